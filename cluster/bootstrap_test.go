@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testport"
 )
 
@@ -116,7 +118,7 @@ func TestAddressesChange(t *testing.T) {
 	for i, n := range r.nodes {
 		n.ready()
 		n.wantValue("k", "v", cluster.ReadOptions{})
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			if got := n.Status().Members[i].GetPeerUrl(); got != moved[i].URL {
 				return errors.New("the record still has " + got)
 			}

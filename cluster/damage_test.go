@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/statemachine"
 )
 
@@ -68,7 +69,7 @@ func TestRebuildWaitsForSpaceWithoutHashes(t *testing.T) {
 		}
 	}))
 	n.start()
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if attempts.Load() < 2 {
 			return errors.New("the node does not report the lack of space")
 		}
@@ -78,7 +79,7 @@ func TestRebuildWaitsForSpaceWithoutHashes(t *testing.T) {
 		t.Errorf("%d hashes were requested for a copy that does not fit", hashes.Load())
 	}
 	free["c"].Store(1 << 50)
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if len(n.files("damaged/2-*")) == 0 {
 			return errors.New("the replica is not rebuilt")
 		}
@@ -120,7 +121,7 @@ func TestDamagedFilesYieldToNewReplicas(t *testing.T) {
 			n.removeFiles("raft/*/*/logdb-0/CURRENT")
 			n.start()
 			n.ready()
-			eventually(t, func() error {
+			testkit.Eventually(t, patience, func(context.Context) error {
 				if len(n.files("damaged/0-*/sm")) > 0 || len(n.files("sm/2-*/db-*/*.blob")) == 0 {
 					return errors.New("the damaged files are kept, or the state is not copied")
 				}

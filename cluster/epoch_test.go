@@ -1,12 +1,14 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -32,7 +34,7 @@ func TestRegressionEtcd15247DeposedLeader(t *testing.T) {
 		result, err := old.Propose(ctx, shard, putCommand("late", "v"))
 		late <- outcome{result, err}
 	}()
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if n := r.leader(rest[0], shard); n == old {
 			return errors.New("the others have no new leader")
 		}
@@ -63,7 +65,7 @@ func TestExpiryAcrossFailover(t *testing.T) {
 	grant(t, rest[0], 7, ttl)
 	leader.kill()
 
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if lease := getLease(t, rest[1], 7); lease != nil {
 			return errors.New("the lease goes on")
 		}
@@ -86,7 +88,7 @@ func TestAdvanceClock(t *testing.T) {
 		t.Fatal("the lease ended before its time")
 	}
 	n.AdvanceClock(time.Minute)
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if getLease(t, n, 7) != nil {
 			return errors.New("the lease goes on")
 		}
@@ -121,7 +123,7 @@ func TestClockKeepsUpWhileIdle(t *testing.T) {
 	n := newRig(t, 1).nodes[0]
 	const ttl = time.Hour
 	grant(t, n, 7, ttl)
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		answer, err := n.Query(within(t), shard, cluster.ReadOptions{Serializable: true}, &queryv1.Query{
 			NamespaceId: namespace, Body: &queryv1.Query_GetLease{GetLease: &queryv1.GetLease{LeaseId: 7}},
 		})

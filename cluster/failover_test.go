@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // longTimeout is an election timeout that no early election reaches on a busy machine.
@@ -35,7 +37,7 @@ func (r *rig) leadAll(leader *node) {
 	for _, n := range r.nodes {
 		n.put("k", "before")
 		n.wantValue("k", "before", cluster.ReadOptions{})
-		eventually(r.t, func() error {
+		testkit.Eventually(r.t, patience, func(context.Context) error {
 			for _, s := range n.Status().Shards {
 				if s.Leader != leader.config.Name {
 					return fmt.Errorf("node %s follows %q in shard %d", n.config.Name, s.Leader, s.Shard)
@@ -91,7 +93,7 @@ func TestEarlyElectionAfterFailedElection(t *testing.T) {
 	r.leadAll(leader)
 	network.set(refusing, ways(r.nodes[:1], r.nodes[1:2])...)
 	leader.put("k", "last")
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		cluster.Campaign(behind.Cluster, shard) // skipped while entries are unapplied
 		for _, s := range ahead.Status().Shards {
 			if s.Shard == shard && s.Leader == "" {

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -100,7 +101,7 @@ func TestForcedNodeGoesOn(t *testing.T) {
 		clients.Go(func() { seen.work(ctx, survivor.Cluster, client) })
 	}
 	enough := 50 + rand.IntN(200)
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		seen.Lock()
 		defer seen.Unlock()
 		if len(seen.written) < enough {
@@ -165,7 +166,7 @@ func TestLostNodesComeBack(t *testing.T) {
 	own := c.Status().ClusterID
 
 	warned := func(n *node) {
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			if got := n.Status().Successor; got != own {
 				return fmt.Errorf("node %s knows of cluster %x, not of %x", n.config.Name, got, own)
 			}
@@ -187,7 +188,7 @@ func TestLostNodesComeBack(t *testing.T) {
 		if err := os.RemoveAll(n.config.Dir); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, func() error { return second(c.AddMember(within(t), n.config.Name, n.url(), false)) })
+		testkit.Eventually(t, patience, func(context.Context) error { return second(c.AddMember(within(t), n.config.Name, n.url(), false)) })
 		n.config.JoinExisting = true
 		n.start()
 		n.ready()

@@ -11,6 +11,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // pausable is a machine that applies nothing while its lock is held.
@@ -45,7 +46,7 @@ func TestStalledShardDoesNotBlockForwarding(t *testing.T) {
 	if err != nil || blue.GetShardId() == shard {
 		t.Fatalf("%v, %v", blue, err)
 	}
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		now := r.leader(follower, blue.GetShardId())
 		if now == leading {
 			return nil

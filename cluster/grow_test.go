@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -34,7 +36,7 @@ func (r *rig) grow(name string) *node {
 // settled waits until a node is a member that votes.
 func (r *rig) settled(from *node, name string) {
 	r.t.Helper()
-	eventually(r.t, func() error {
+	testkit.Eventually(r.t, patience, func(context.Context) error {
 		for _, m := range from.Status().Members {
 			if m.GetName() == name && m.GetStage() == logv1.Node_STAGE_UNSPECIFIED && !m.GetLearner() {
 				return nil
@@ -372,7 +374,7 @@ func TestMembersChangeWhileLeadersDie(t *testing.T) {
 		n.ready()
 		n.wantValue("k", "v", cluster.ReadOptions{})
 	}
-	eventually(t, func() error { // the node may still have to hear that d is out
+	testkit.Eventually(t, patience, func(context.Context) error { // the node may still have to hear that d is out
 		_, hashes, err := original[0].Hash(within(t), 1)
 		if err != nil || len(hashes) != 3 || hashes[0].Hash == "" || hashes[0].Hash != hashes[1].Hash || hashes[0].Hash != hashes[2].Hash {
 			return fmt.Errorf("hashes of the system shard: %v, %v", hashes, err)

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 var localRead = cluster.ReadOptions{Serializable: true}
@@ -126,7 +128,7 @@ func TestLearnerDoesNotWaitForHeartbeats(t *testing.T) {
 		value := fmt.Sprint(i)
 		r.nodes[0].put("k", value)
 		written := time.Now()
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			if got := string(learner.get("k", localRead).GetValue()); got != value {
 				return fmt.Errorf("the learner has %q, want %q", got, value)
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // keepReadPending has a ReadIndex pending at a leader with distant followers at all times, until stop is
@@ -64,7 +65,7 @@ func (r *rig) joinLate(name string, learner bool) *node {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	eventually(r.t, func() error { return r.nodes[0].hasMember(added.GetReplicaId()) })
+	testkit.Eventually(r.t, patience, func(context.Context) error { return r.nodes[0].hasMember(added.GetReplicaId()) })
 	r.nodes[0].put("k", name)
 	n.start()
 	n.ready()
@@ -133,7 +134,7 @@ func TestReplicaMovesUnderReads(t *testing.T) {
 	with, without := r.split(shard)
 	leader, from, to := with[0], with[1], without[0]
 	for id, n := range map[uint64]*node{shard: leader, cluster.SystemShard: with[2]} {
-		eventually(t, func() error { return n.TransferLeader(within(t), id, n.config.Name) })
+		testkit.Eventually(t, patience, func(context.Context) error { return n.TransferLeader(within(t), id, n.config.Name) })
 	}
 	leader.keepReadPending()
 
@@ -144,7 +145,7 @@ func TestReplicaMovesUnderReads(t *testing.T) {
 	if err := leader.MoveShard(within(t), shard, from.config.Name, to.config.Name); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		joining, ok := cluster.ReplicaOf(to.Cluster, shard)
 		if !ok {
 			return errors.New("the new replica has not started")

@@ -1,11 +1,13 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // Eight logs that are each within their own limit exceed the node's budget together. Half of
@@ -58,7 +60,7 @@ func TestLogsShareABudget(t *testing.T) {
 	for _, name := range long {
 		write(name, 15)
 	}
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if got := retained(names...); got > 4*perShard+shards*entryBytes { // the first entry of a log may not count
 			return fmt.Errorf("the logs have %d KiB", got>>10)
 		}

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/callstack"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // rebuilding is a machine that takes long to rebuild its state from a snapshot.
@@ -48,7 +50,7 @@ func TestCatchingUpTakesOneSnapshot(t *testing.T) {
 		return slow
 	}
 	away.start()
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if slow.begun.Load() == 0 {
 			return errors.New("it got no snapshot")
 		}
@@ -103,7 +105,7 @@ func TestLargeEntriesCutTheLog(t *testing.T) {
 		before := cuts.Load()
 		r.nodes[0].put("k", strings.Repeat("x", 600<<10))
 		r.nodes[0].put("k", strings.Repeat("x", 600<<10))
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			if cuts.Load() == before {
 				r.nodes[0].put("k", "") // Dragonboat considers one request per applied index
 				return fmt.Errorf("the state was made durable %d times, want more", before)
@@ -145,7 +147,7 @@ func TestRejectedLogCompactionIsRetried(t *testing.T) {
 	for range 7 {
 		r.nodes[0].put("k", strings.Repeat("x", 600<<10))
 	}
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if n := attempts.Load(); n != 2 {
 			r.nodes[0].put("k", "") // Dragonboat considers one request per applied index
 			return fmt.Errorf("%d attempts to compact the log, want 2", n)

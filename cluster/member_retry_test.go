@@ -1,9 +1,11 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -34,7 +36,7 @@ func TestMembershipCallsAreIdempotent(t *testing.T) {
 	d.ready()
 	wantRefusal(t, logv1.Reason_REASON_INVALID_ARGUMENT, second(a.AddMember(within(t), "d", d.url(), true)))
 
-	eventually(t, func() error { return a.PromoteMember(within(t), "d") })
+	testkit.Eventually(t, patience, func(context.Context) error { return a.PromoteMember(within(t), "d") })
 	twice(t, func() error { return a.PromoteMember(within(t), "d") })
 	twice(t, func() error { return a.UpdateMember(within(t), "d", d.url()) })
 	d.stop()
@@ -76,7 +78,7 @@ func twice(t *testing.T, call func() error) {
 // complete waits until no change of a member is in progress.
 func (r *rig) complete(from *node, name string) {
 	r.t.Helper()
-	eventually(r.t, func() error {
+	testkit.Eventually(r.t, patience, func(context.Context) error {
 		for _, m := range from.Status().Members {
 			if m.GetName() == name && m.GetStage() == logv1.Node_STAGE_UNSPECIFIED {
 				return nil

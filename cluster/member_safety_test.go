@@ -2,12 +2,14 @@ package cluster_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"path/filepath"
 	"sync"
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -68,7 +70,7 @@ func TestOperatorsAtOnce(t *testing.T) {
 		}
 	}
 	operators.Wait()
-	eventually(t, func() error { return second(a.Propose(within(t), shard, putCommand("k", "v"))) })
+	testkit.Eventually(t, patience, func(context.Context) error { return second(a.Propose(within(t), shard, putCommand("k", "v"))) })
 	for _, m := range a.Status().Members {
 		if m.GetGeneration() != 1 {
 			t.Errorf("a running node was replaced: %v", m)
@@ -150,7 +152,7 @@ func TestTwoFoundersServe(t *testing.T) {
 	c.config.ClusterToken, c.config.JoinExisting = "", true
 	r.startAll(c)
 	a.kill()
-	eventually(t, func() error { return second(c.Propose(within(t), shard, putCommand("k", "v"))) })
+	testkit.Eventually(t, patience, func(context.Context) error { return second(c.Propose(within(t), shard, putCommand("k", "v"))) })
 }
 
 // A founder that has never started can be replaced or removed, and its replica ID is not reused.
@@ -192,7 +194,7 @@ func TestAbsentMemberFindsNewLeader(t *testing.T) {
 			if replica := d.Status().ReplicaID; replica != 4 {
 				t.Fatalf("the new node is replica %d", replica)
 			}
-			eventually(t, func() error { return d.TransferLeader(within(t), 0, "d") })
+			testkit.Eventually(t, patience, func(context.Context) error { return d.TransferLeader(within(t), 0, "d") })
 			d.put("k", "v")
 			r.startAll(c)
 			c.wantValue("k", "v", cluster.ReadOptions{})

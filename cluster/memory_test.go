@@ -1,12 +1,14 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -31,7 +33,7 @@ func TestMemoryLimit(t *testing.T) {
 	}
 	wantFull := func(names ...string) {
 		t.Helper()
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			for _, n := range r.nodes {
 				if got := n.Status().NoMemory; !slices.Equal(got, names) {
 					return fmt.Errorf("%s reports %v", n.config.Name, got)
@@ -91,7 +93,7 @@ func TestMemoryLimitWithPlacement(t *testing.T) {
 		n.stop()
 		n.config.StateMemory = 1
 		r.startAll(n)
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			for _, other := range r.nodes {
 				if got := other.Status().NoMemory; !slices.Contains(got, n.config.Name) {
 					return fmt.Errorf("%s reports %v", other.config.Name, got)

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -84,7 +86,7 @@ func TestShardsChangeDuringBackup(t *testing.T) {
 		if err := with[1].DeleteNamespace(within(t), "blue"); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, func() error { // until it applies the deletion, the node can still save the shard
+		testkit.Eventually(t, patience, func(context.Context) error { // until it applies the deletion, the node can still save the shard
 			if with[0].row(id).ID != 0 {
 				return errors.New("the node that takes the backup still lists the shard")
 			}

@@ -1,10 +1,12 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // etcd clients that require a leader are rejected by a node that knows none.
@@ -26,7 +28,7 @@ func TestNodeWasDownWhenPlacementBegan(t *testing.T) {
 	a, down := r.nodes[0], r.nodes[3]
 	a.put("k", "v")
 	down.kill()
-	eventually(t, func() error { // otherwise the planner may keep its replicas
+	testkit.Eventually(t, patience, func(context.Context) error { // otherwise the planner may keep its replicas
 		for _, n := range r.nodes[:3] {
 			for _, peer := range n.Placement().Nodes {
 				if peer.Reachable == (peer.Name == down.config.Name) {

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/restored"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -74,7 +76,7 @@ func TestShardLosesItsQuorum(t *testing.T) {
 	with[2].kill()
 
 	outside.putIn("blue", "k", "w")
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if row := outside.row(shard); row.Leader != "" || !row.UnderReplicated || row.Blocked == "" || survivor.Healthy() != nil {
 			return fmt.Errorf("%+v; health: %v", row, survivor.Healthy())
 		}
@@ -104,7 +106,7 @@ func TestShardLosesItsQuorum(t *testing.T) {
 	if names, err := outside.DropShard(within(t), shard, true); err != nil || !slices.Equal(names, []string{"default"}) {
 		t.Fatal(names, err)
 	}
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if ns, ok := outside.LocalNamespace("default"); !ok || ns.Shard == shard {
 			return errors.New("there is no new default namespace")
 		}

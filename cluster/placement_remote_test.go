@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"runtime"
@@ -13,6 +14,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/statemachine"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
@@ -67,7 +69,7 @@ func TestRemoteReadsReuseStreams(t *testing.T) {
 	}
 	outside.wantValue("k", "v", cluster.ReadOptions{})
 	outside.stop()
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if callsOf("reader.(*Server).Read") > 0 {
 			return errors.New("the streams of a stopped node are open")
 		}

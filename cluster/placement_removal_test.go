@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -40,7 +42,7 @@ func TestBlockedRemovalAllowsOtherChanges(t *testing.T) {
 			via, leaver, dead := with[0], with[1].config.Name, without[0]
 			via.put("k", "v")
 			dead.kill()
-			eventually(t, func() error { // or the replica would begin to move there
+			testkit.Eventually(t, patience, func(context.Context) error { // or the replica would begin to move there
 				for _, n := range with {
 					if !slices.ContainsFunc(n.Placement().Nodes, func(n cluster.PlacedNode) bool { return n.Name == dead.config.Name && !n.Reachable }) {
 						return fmt.Errorf("%s has not noticed the failure", n.config.Name)
@@ -48,7 +50,7 @@ func TestBlockedRemovalAllowsOtherChanges(t *testing.T) {
 				}
 				return nil
 			})
-			eventually(t, func() error {
+			testkit.Eventually(t, patience, func(context.Context) error {
 				ctx, cancel := timeLimit(t, time.Second)
 				defer cancel()
 				if err := via.RemoveMember(ctx, leaver); via.row(shard).Blocked == "" {
@@ -60,7 +62,7 @@ func TestBlockedRemovalAllowsOtherChanges(t *testing.T) {
 			if err := unblock(r, via, dead); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, func() error {
+			testkit.Eventually(t, patience, func(context.Context) error {
 				if p := via.Placement(); slices.ContainsFunc(p.Nodes, func(n cluster.PlacedNode) bool { return n.Name == leaver }) {
 					return fmt.Errorf("not removed: %+v", p)
 				}

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // replicated waits until some nodes agree that each shard has a leader and count voters in three
 // zones, all among them.
 func (r *rig) replicated(count int, nodes []*node) {
 	r.t.Helper()
-	eventually(r.t, func() error {
+	testkit.Eventually(r.t, patience, func(context.Context) error {
 		for _, n := range nodes {
 			for _, s := range n.Placement().Shards {
 				zones := make(map[string]int)
@@ -81,7 +82,7 @@ func TestFiveReplicasSurviveTwoFailures(t *testing.T) {
 		n.putIn("default", n.config.Name, "v")
 	}
 
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		_, err := alive[0].SetPlacement(within(t), cluster.PlacementChange{RepairAfter: 100 * time.Millisecond})
 		return err
 	})

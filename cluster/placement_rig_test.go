@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -17,7 +19,7 @@ func newPlacedRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig 
 	t.Helper()
 	r := newRig(t, size, change...)
 	// The planner retires the replicas of an unreachable node first, which would leave an uneven layout.
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		for _, n := range r.nodes {
 			seen := n.Placement().Nodes
 			if len(seen) != size || slices.ContainsFunc(seen, func(other cluster.PlacedNode) bool { return !other.Reachable }) {
@@ -33,7 +35,7 @@ func newPlacedRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig 
 
 func (r *rig) place(change cluster.PlacementChange) {
 	r.t.Helper()
-	eventually(r.t, func() error { return second(r.nodes[0].SetPlacement(within(r.t), change)) }) // until all have registered
+	testkit.Eventually(r.t, patience, func(context.Context) error { return second(r.nodes[0].SetPlacement(within(r.t), change)) }) // until all have registered
 }
 
 // placed waits until each shard has three voters and a leader, and each of the nodes, which default to
@@ -43,7 +45,7 @@ func (r *rig) placed(nodes ...*node) {
 	if nodes == nil {
 		nodes = r.nodes
 	}
-	eventually(r.t, func() error {
+	testkit.Eventually(r.t, patience, func(context.Context) error {
 		for _, n := range nodes {
 			if err := n.matchesTable(); err != nil {
 				return fmt.Errorf("node %s: %w", n.config.Name, err)
@@ -102,7 +104,7 @@ func (r *rig) move(id uint64, from, to *node) {
 	if err := to.MoveShard(within(r.t), id, from.config.Name, to.config.Name); err != nil {
 		r.t.Fatal(err)
 	}
-	eventually(r.t, func() error {
+	testkit.Eventually(r.t, patience, func(context.Context) error {
 		if row := r.nodes[0].row(id); hosts(row, from) {
 			return fmt.Errorf("the replica has not moved: %+v", row)
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
@@ -173,7 +174,7 @@ func TestGrowDrainAndRemove(t *testing.T) {
 
 	wantReplicas := func(want ...int) {
 		t.Helper()
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			var have []int
 			for _, n := range a.Placement().Nodes {
 				have = append(have, n.Replicas)
@@ -210,7 +211,7 @@ func TestRepairAndReturn(t *testing.T) {
 	dead := r.leader(r.nodes[0], shard)
 	dead.kill()
 	alive := r.others(dead)
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if row := alive[0].row(shard); hosts(row, dead) {
 			return fmt.Errorf("not repaired: %+v", row)
 		}
@@ -228,7 +229,7 @@ func TestReplacePlacedNode(t *testing.T) {
 	a, c := r.nodes[0], r.nodes[2]
 	a.put("k", "v")
 	c.kill()
-	eventually(t, func() error { return second(a.ReplaceMember(within(t), "c")) })
+	testkit.Eventually(t, patience, func(context.Context) error { return second(a.ReplaceMember(within(t), "c")) })
 	if err := os.RemoveAll(c.config.Dir); err != nil {
 		t.Fatal(err)
 	}
@@ -253,7 +254,7 @@ func TestKillsDuringMoves(t *testing.T) {
 		pause.For(t.Context(), rand.N(200*time.Millisecond))
 		victim.kill()
 		r.startAll(victim)
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			if row := r.nodes[0].row(shard); hosts(row, from) || !hosts(row, to) {
 				return fmt.Errorf("after a kill of %s: %+v", victim.config.Name, row)
 			}
@@ -299,7 +300,7 @@ func TestOwnShardsLeaveNothingBehind(t *testing.T) {
 		cycle(i + 1)
 	}
 	r.placed()
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if now := shardGoroutines(); now > goroutines || now == 0 {
 			return fmt.Errorf("%d goroutines, %d before", now, goroutines)
 		}

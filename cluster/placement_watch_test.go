@@ -11,6 +11,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -89,7 +90,7 @@ func TestWatchBeginsAfterRemoteRead(t *testing.T) {
 	})
 	<-reached.Done()
 	r.move(shard, leaving, arriving)
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if arriving.get("probe", cluster.ReadOptions{}); lastReader.Load() != arriving.config.Name {
 			return errors.New("the node does not read its new replica")
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine"
@@ -26,7 +27,7 @@ func newTenant(t *testing.T, opts cluster.NamespaceOptions, change ...func(*clus
 	r := startRig(t, 3, append(change, func(c *cluster.Config) { c.DataShards = 1 })...)
 	follower := r.others(r.leader(r.nodes[0], shard))[0]
 	var created *logv1.Namespace
-	eventually(t, func() (err error) { // until all nodes have reported their format
+	testkit.Eventually(t, patience, func(context.Context) (err error) { // until all nodes have reported their format
 		created, err = follower.CreateNamespaceWith(within(t), "blue", opts)
 		return err
 	})
@@ -54,7 +55,7 @@ func (b tenant) must(cmd *logv1.Command) *logv1.Result {
 // untilRejected repeats a put until a quota rejects it.
 func (b tenant) untilRejected() (over *cluster.QuotaError) {
 	b.rig.t.Helper()
-	eventually(b.rig.t, func() error {
+	testkit.Eventually(b.rig.t, patience, func(context.Context) error {
 		_, err := b.try(putCommand("probe", ""))
 		if !errors.As(err, &over) {
 			return fmt.Errorf("the put was not rejected by a quota: %v", err)
@@ -96,9 +97,9 @@ func TestSizeQuota(t *testing.T) {
 	blue.put("neighbor", "is not affected")
 
 	blue.cleanUp(token)
-	eventually(t, func() error { return second(blue.try(putCommand("again", ""))) })
+	testkit.Eventually(t, patience, func(context.Context) error { return second(blue.try(putCommand("again", ""))) })
 	for _, n := range blue.rig.nodes {
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			if used, most, err := n.NamespaceUsage(within(t), blue.Namespace); err != nil || used > limit || most != limit {
 				return fmt.Errorf("node %s: %d of %d bytes, %v", n.config.Name, used, most, err)
 			}
@@ -124,7 +125,7 @@ func TestWriteQuota(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, n := range blue.rig.nodes {
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			if stats := n.TenantStats(); len(stats) > 0 {
 				return fmt.Errorf("node %s still follows %v", n.config.Name, stats)
 			}
@@ -193,7 +194,7 @@ func TestIdleTenantIsNotMeasured(t *testing.T) {
 	}).nodes[0]
 	var idle *logv1.Namespace
 	for _, name := range []string{"busy", "idle"} {
-		eventually(t, func() (err error) { // until the node has reported its format
+		testkit.Eventually(t, patience, func(context.Context) (err error) { // until the node has reported its format
 			idle, err = n.CreateNamespaceWith(within(t), name, cluster.NamespaceOptions{MaxBytes: 1 << 20})
 			return err
 		})
@@ -202,14 +203,14 @@ func TestIdleTenantIsNotMeasured(t *testing.T) {
 	write := func(i int) {
 		before := n.TenantStats()[0].UsedBytes
 		n.putIn("busy", numbered("k", i), strings.Repeat("v", 1000))
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			if stats := n.TenantStats(); stats[0].UsedBytes < before+1000 || len(stats) < 2 || !stats[1].Measured {
 				return fmt.Errorf("the put is not measured: %+v", stats)
 			}
 			return nil
 		})
 	}
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if stats := n.TenantStats(); len(stats) < 2 {
 			return fmt.Errorf("the node follows %+v", stats)
 		}

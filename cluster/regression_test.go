@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -56,7 +57,7 @@ func TestRegressionEtcd9395LeaseAcrossLeaders(t *testing.T) {
 	grant(t, leader, 7, time.Second)
 	grant(t, leader, 8, 2*time.Hour)
 	leader.AdvanceClock(time.Hour + 59*time.Minute)
-	eventually(t, func() error { // a timer that fires carries the clock into the log
+	testkit.Eventually(t, patience, func(context.Context) error { // a timer that fires carries the clock into the log
 		if getLease(t, rest[0], 7) != nil {
 			return errors.New("the first lease goes on")
 		}
@@ -64,7 +65,7 @@ func TestRegressionEtcd9395LeaseAcrossLeaders(t *testing.T) {
 	})
 	leader.kill()
 	next := leader
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if next = r.leader(rest[0], shard); next == leader {
 			return errors.New("the others have no new leader")
 		}
@@ -75,7 +76,7 @@ func TestRegressionEtcd9395LeaseAcrossLeaders(t *testing.T) {
 	}
 	const step = 2 * time.Second
 	var more time.Duration
-	eventually(t, func() error { // whoever leads: on a slow machine it may have changed again
+	testkit.Eventually(t, patience, func(context.Context) error { // whoever leads: on a slow machine it may have changed again
 		if more += step; more > time.Hour {
 			t.Fatal("the second lease goes on for an hour more")
 		}

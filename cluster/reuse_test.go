@@ -2,11 +2,13 @@ package cluster_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -66,7 +68,7 @@ func TestRecreatedNamespace(t *testing.T) {
 		if err := r.nodes[2].DeleteNamespace(within(t), "blue"); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			if _, known := r.nodes[1].LocalNamespace("blue"); known {
 				return cluster.ErrUnavailable
 			}
@@ -152,7 +154,7 @@ func TestRecreatedNamespaceIsFilled(t *testing.T) {
 	where, err = n.Namespace(within(t), "blue")
 	check(where, err)
 	var newest uint64
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		answer, err := n.Query(within(t), where.Shard, cluster.ReadOptions{}, &queryv1.Query{
 			NamespaceId: where.ID, Body: &queryv1.Query_PeekJobs{PeekJobs: &queryv1.PeekJobs{Queue: "q", State: logv1.JobState_JOB_STATE_READY}},
 		})

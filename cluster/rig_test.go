@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testport"
 	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -160,12 +161,7 @@ func testLog() zerolog.Logger {
 	return zerolog.New(os.Stderr).With().Timestamp().Logger()
 }
 
-func within(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	t.Cleanup(cancel)
-	return ctx
-}
+func within(t *testing.T) context.Context { return testkit.Within(t, patience) }
 
 // start starts the node or fails the test.
 func (n *node) start() {
@@ -232,7 +228,7 @@ func (r *rig) node(name string) *node {
 func (r *rig) leader(from *node, shard uint64) *node {
 	r.t.Helper()
 	var leader *node
-	eventually(r.t, func() error {
+	testkit.Eventually(r.t, patience, func(context.Context) error {
 		for _, s := range from.Status().Shards {
 			if s.Shard == shard && s.Leader != "" {
 				leader = r.node(s.Leader)
@@ -253,25 +249,6 @@ func (r *rig) others(not *node) []*node {
 		}
 	}
 	return others
-}
-
-// eventually polls until a condition holds.
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	ctx := within(t)
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			t.Fatal(err)
-		}
-	}
 }
 
 // shard is the shard of the default namespace in these tests.

@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/statemachine"
 )
 
@@ -148,7 +149,7 @@ func TestSnapshotOfUnknownSize(t *testing.T) {
 		}
 	}))
 	away.start()
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if !rejected.Load() {
 			return errors.New("the node does not reject the snapshot")
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -36,7 +37,7 @@ func watched(names ...string) (disks, func(*cluster.Config)) {
 // wantShort waits until all nodes know which ones are short.
 func (r *rig) wantShort(names ...string) {
 	r.t.Helper()
-	eventually(r.t, func() error {
+	testkit.Eventually(r.t, patience, func(context.Context) error {
 		for _, n := range r.nodes {
 			if got := n.Status().NoSpace; !slices.Equal(got, names) {
 				return errors.New(n.config.Name + " believes otherwise")
@@ -125,7 +126,7 @@ func TestTablesAreRewrittenForRoom(t *testing.T) {
 		t.Error("tables are rewritten although writes are possible")
 	}
 	free["a"].Store(least - 1)
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if next() != 0 {
 			return errors.New("writes are refused, and an estimate decides whether tables are rewritten")
 		}
@@ -201,7 +202,7 @@ func TestNoSpaceForDeletes(t *testing.T) {
 
 	free["b"].Store(least - 1)
 	r.wantShort("b")
-	eventually(t, func() error { // that there is more to spare comes with the next answer
+	testkit.Eventually(t, patience, func(context.Context) error { // that there is more to spare comes with the next answer
 		return second(r.nodes[0].Propose(within(t), shard, deletesOf("large/", "large0")[0]))
 	})
 	if kv := r.nodes[0].get("large/0000", cluster.ReadOptions{}); kv != nil {

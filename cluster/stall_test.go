@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -97,7 +99,7 @@ func TestRenewalSurvivesAStall(t *testing.T) {
 	pause.For(t.Context(), ttl+100*time.Millisecond)
 	resume()
 	renewing.Wait()
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if getLease(t, n, abandoned) != nil {
 			return errors.New("the abandoned lease has not expired")
 		}
@@ -137,7 +139,7 @@ func TestLargeCommandsAcrossAFailover(t *testing.T) {
 	}
 	first.start()
 	first.ready()
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		head, err := first.Query(within(t), shard, cluster.ReadOptions{},
 			&queryv1.Query{NamespaceId: namespace, Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
 		if err == nil && head.GetGetHead().GetCompacting() {

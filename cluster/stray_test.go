@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // wipe stops the node and empties its data directory.
@@ -42,7 +44,7 @@ func (r *rig) refound() *node {
 // wantConflict waits until a node reports a conflict with a peer.
 func (r *rig) wantConflict(n *node, with string) {
 	r.t.Helper()
-	eventually(r.t, func() error {
+	testkit.Eventually(r.t, patience, func(context.Context) error {
 		conflicts := n.Status().Conflicts
 		if len(conflicts) != 1 || conflicts[0].Node != with || !strings.Contains(conflicts[0].Reason, "conclave member replace "+with) {
 			return fmt.Errorf("conflicts of node %s: %v, want one with %s", n.config.Name, conflicts, with)
@@ -80,14 +82,14 @@ func (n *node) wantRunning() {
 }
 
 // logs makes a node report whether it has logged a text since its next start.
-func (n *node) logs(text string) func() error {
+func (n *node) logs(text string) func(context.Context) error {
 	var seen atomic.Bool
 	n.config.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, msg string) {
 		if strings.Contains(msg, text) {
 			seen.Store(true)
 		}
 	}))
-	return func() error {
+	return func(context.Context) error {
 		if !seen.Load() {
 			return fmt.Errorf("node %s has not logged %q", n.config.Name, text)
 		}
@@ -123,7 +125,7 @@ func TestStrayStopsNoMajority(t *testing.T) {
 			b.kill()
 			rejected := a.logs("a minority of the members rejects this node")
 			a.start()
-			eventually(t, rejected)
+			testkit.Eventually(t, patience, rejected)
 			r.startAll(b)
 			a.ready()
 			a.wantValue("k", "v", cluster.ReadOptions{})
@@ -131,7 +133,7 @@ func TestStrayStopsNoMajority(t *testing.T) {
 			b.wantRunning()
 
 			r.nodes[2].kill()
-			eventually(t, func() error {
+			testkit.Eventually(t, patience, func(context.Context) error {
 				if conflicts := a.Status().Conflicts; len(conflicts) > 0 {
 					return fmt.Errorf("conflicts without the stray node: %v", conflicts)
 				}
@@ -160,7 +162,7 @@ func TestStaleRemovalStopsNobody(t *testing.T) {
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
 	d := r.grow("d")
 	r.shrink(a, "d")
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if members := c.Status().Members; len(members) != 3 {
 			return fmt.Errorf("members: %v", members)
 		}
@@ -169,12 +171,12 @@ func TestStaleRemovalStopsNobody(t *testing.T) {
 	w.isolate("c") // from a and b; d dials directly
 	d.wipe()
 	d.config.Dial = nil
-	eventually(t, func() error { return second(a.AddMember(within(t), "d", d.url(), true)) })
+	testkit.Eventually(t, patience, func(context.Context) error { return second(a.AddMember(within(t), "d", d.url(), true)) })
 	r.startAll(d)
 	d.kill()
 	r.startAll(d)
 	// d probes its peers when it starts, so it has asked c by now.
-	eventually(t, func() error { return reachable(t, d, "c") })
+	testkit.Eventually(t, patience, func(context.Context) error { return reachable(t, d, "c") })
 	b.put("k", "v")
 	d.wantValue("k", "v", cluster.ReadOptions{})
 	d.wantRunning()
@@ -253,5 +255,5 @@ func TestConfiguredNonMembers(t *testing.T) {
 	a.config.InitialCluster = append(a.config.InitialCluster, cluster.Peer{Name: "b", URL: "http://127.0.0.1:1"})
 	warned := a.logs("not members of this node's cluster: b")
 	a.start()
-	eventually(t, warned)
+	testkit.Eventually(t, patience, warned)
 }

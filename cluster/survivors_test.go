@@ -18,6 +18,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 )
 
@@ -181,7 +182,7 @@ func TestRescueBesideADamagedSurvivor(t *testing.T) {
 	with[2].kill()
 	startWithoutLog(t, with[1])
 	wantParts(t, with[0].RescueNamespace(within(t), "default", new(bytes.Buffer)), "node "+with[1].config.Name+" is damaged", "--data-dir")
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		_, err := with[0].DropShard(within(t), shard, true)
 		if strings.Contains(fmt.Sprint(err), "still has a quorum or a leader") {
 			return err
@@ -201,7 +202,7 @@ func TestDropBesideAQuarantinedSurvivor(t *testing.T) {
 	survivor, _ := cluster.ReplicaOf(with[0].Cluster, shard)
 	survivor.Quarantine(datadir.Quarantine{Reason: "its hash differs", Diverged: true})
 	for _, n := range []*node{with[0], without[0]} {
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			_, err := n.DropShard(within(t), shard, true)
 			if strings.Contains(fmt.Sprint(err), "still has a quorum or a leader") {
 				return err
@@ -243,7 +244,7 @@ func TestForceReportsTheLossOfEachShard(t *testing.T) {
 		t.Fatal(err)
 	}
 	idle := time.Now().Truncate(time.Second)
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if n.put("k", "v"); time.Since(idle) < 1500*time.Millisecond {
 			return fmt.Errorf("it is still %v", idle)
 		}

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -37,7 +39,7 @@ func TestLeaderURLs(t *testing.T) {
 		if n == leader {
 			want = nil
 		}
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			if got := n.LeaderURLs(shard); !cmp.Equal(got, want) {
 				return fmt.Errorf("node %s says %q, want %q", n.config.Name, got, want)
 			}
@@ -189,7 +191,7 @@ func TestNoMajority(t *testing.T) {
 	for _, other := range r.others(n) {
 		other.kill()
 	}
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if n.Healthy() == nil || n.Status().Shards[1].Leader != "" {
 			return errors.New("still healthy without a majority")
 		}

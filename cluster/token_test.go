@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // A member joins without the cluster's token if the cluster expects it at its URL, and restarts
@@ -59,7 +60,7 @@ func TestRebuildInPlace(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	eventually(t, waits)
+	testkit.Eventually(t, patience, waits)
 	b.wipe()
 	b.start()
 	if first.Wait(); t.Failed() {

@@ -10,6 +10,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // hanging is a machine that applies nothing while its test holds the lock.
@@ -44,7 +45,7 @@ func TestWorksUnlessItHangs(t *testing.T) {
 	machine.Lock()
 	var writing sync.WaitGroup
 	writing.Go(func() { n.put("k", "2") })
-	eventually(t, func() error { // until the write is in the log
+	testkit.Eventually(t, patience, func(context.Context) error { // until the write is in the log
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
 		if n.Works(ctx) == nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/conclavetest"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -267,8 +268,4 @@ func TestElapseWhileClaiming(t *testing.T) {
 	}
 }
 
-func within(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	t.Cleanup(cancel)
-	return ctx
-}
+func within(t *testing.T) context.Context { return testkit.Within(t, time.Minute) }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclavehq/conclave/conclavetest/internal/relay"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -13,7 +13,7 @@ import (
 // cut. It ends with the test.
 type Line struct {
 	cluster   *cluster
-	relays    []*relay.Relay // one for each node
+	proxies   []*testkit.Proxy // one for each node
 	endpoints []string
 }
 
@@ -24,15 +24,11 @@ func (s *Server) Line(t testing.TB) *Line {
 	l := &Line{cluster: s.cluster}
 	for _, n := range s.nodes {
 		scheme, address, _ := strings.Cut(n.endpoint, "://")
-		r, err := relay.Listen(address)
-		if err != nil {
-			t.Fatalf("conclavetest: %v", err)
-		}
-		t.Cleanup(r.Close)
-		l.relays = append(l.relays, r)
-		endpoint := scheme + "://" + r.Address()
+		p := testkit.StartProxy(t, address)
+		l.proxies = append(l.proxies, p)
+		endpoint := scheme + "://" + p.Address().String()
 		l.endpoints = append(l.endpoints, endpoint)
-		s.cluster.addPath(endpoint, func() bool { return n.runs() && r.Passes() })
+		s.cluster.addPath(endpoint, func() bool { return n.runs() && p.Passes() })
 	}
 	return l
 }
@@ -50,14 +46,14 @@ func (l *Line) Client(t testing.TB, opts ...conclave.Option) *conclave.Client {
 // answers, and sessions end when no renewal was acknowledged in time. Server.Elapse makes
 // that time pass at once.
 func (l *Line) Cut() {
-	for _, r := range l.relays {
-		r.Cut()
+	for _, p := range l.proxies {
+		p.Cut()
 	}
 }
 
 // Heal ends a Cut. Connections that neither side has given up go on.
 func (l *Line) Heal() {
-	for _, r := range l.relays {
-		r.Heal()
+	for _, p := range l.proxies {
+		p.Heal()
 	}
 }

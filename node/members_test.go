@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/node"
 )
@@ -54,7 +55,7 @@ func wantMembers(t *testing.T, port string, want []string) {
 		t.Fatal(err)
 	}
 	defer func() { _ = client.Close() }()
-	check := func() error {
+	check := func(ctx context.Context) error {
 		client.SetEndpoints(port) // an early Sync gets the client URLs of nodes that have not reported yet
 		if err := client.Sync(ctx); err != nil {
 			return err
@@ -68,13 +69,7 @@ func wantMembers(t *testing.T, port string, want []string) {
 		}
 		return nil
 	}
-	for err := check(); err != nil; err = check() { // the nodes hear of each other twice a second
-		select {
-		case <-ctx.Done():
-			t.Fatal(err)
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
+	testkit.Eventually(t, 30*time.Second, check) // the nodes hear of each other twice a second
 	for _, url := range want {
 		client.SetEndpoints(url)
 		if _, err := client.Get(ctx, "k"); err != nil {

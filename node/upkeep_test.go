@@ -11,6 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/node"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -31,22 +32,6 @@ func client(t *testing.T, n *node.Node) *conclave.Client {
 	return c
 }
 
-// until calls done every moment until it returns true.
-func until(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !done() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatal("not in time: " + what)
-		}
-	}
-}
-
 // History that is older than --auto-compaction-retention goes by itself, and no key with it.
 func TestAutoCompaction(t *testing.T) {
 	s := settings(t)
@@ -59,7 +44,7 @@ func TestAutoCompaction(t *testing.T) {
 	if _, err := c.Put(t.Context(), "k", "new"); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the first revision is removed", func() bool {
+	testkit.Until(t, 30*time.Second, "the first revision is removed", func() bool {
 		_, err := c.Get(t.Context(), "k", conclave.AtRevision(first))
 		return err != nil && strings.Contains(err.Error(), "compacted")
 	})
@@ -76,7 +61,7 @@ func TestQuota(t *testing.T) {
 	c := client(t, startWith(t, node.Options{Settings: s, Log: zerolog.Nop()}))
 	value, i := make([]byte, 64<<10), 0
 	_, _ = rand.Read(value) // nothing that compresses
-	until(t, "a write is refused", func() bool {
+	testkit.Until(t, 30*time.Second, "a write is refused", func() bool {
 		i++
 		_, err := c.Put(t.Context(), "k"+strconv.Itoa(i), string(value))
 		return errors.Is(err, conclave.ErrNoSpace)

@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/statemachine"
 )
@@ -204,12 +205,7 @@ func (s *site) want(method, body, want string) {
 // until posts until the answer is as it should be.
 func (s *site) until(method, body string, done func(map[string]any) bool) {
 	s.t.Helper()
-	deadline := time.Now().Add(patience)
-	for !done(s.ok(method, body)) {
-		if time.Now().After(deadline) {
-			s.t.Fatalf("%s %s is still not as it should be", method, body)
-		}
-	}
+	testkit.Until(s.t, patience, "the response to "+method+" "+body, func() bool { return done(s.ok(method, body)) })
 }
 
 // revision is that of the default namespace, plus more.

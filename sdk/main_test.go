@@ -4,12 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"testing"
 
 	"go.uber.org/goleak"
 
-	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -44,27 +42,11 @@ func run(m *testing.M) (code int, err error) {
 }
 
 func startNode() (url string, stop func() error, err error) {
-	binary, err := launch.Conclave.Find()
+	cluster, err := profile.Start(profile.Config{Open: true, Size: 1})
 	if err != nil {
 		return "", nil, err
 	}
-	dir, err := os.MkdirTemp("", "conclave-sdk")
-	if err != nil {
-		return "", nil, err
-	}
-	urls := launch.URLs(2)
-	node, err := launch.Start(exec.Command(binary, launch.AloneArgs(dir, urls[0], urls[1])...))
-	if err != nil {
-		return "", nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	stop = func() error {
-		node.Kill()
-		return os.RemoveAll(dir)
-	}
-	if err := node.WaitReady(); err != nil {
-		return "", nil, errors.Join(err, stop())
-	}
-	return urls[0], stop, nil
+	return cluster.Nodes[0].ClientURL, cluster.Close, nil
 }
 
 func startProduction() (url string, stop func() error, err error) {

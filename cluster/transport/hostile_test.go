@@ -12,6 +12,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // Strangers that are silent, slow, half-open or noisy must not delay a peer, even if
@@ -113,7 +115,7 @@ func TestRegressionDragonboatSilentConnectionLosesItsSlot(t *testing.T) {
 	silent := b.dialRaw(t)
 	mustBeClosed(t, silent)
 	a := startPeer(t, clusterNode("n1"), nil).knows(b)
-	eventually(t, func() bool { return b.mux.handshakes.Len() == 0 })
+	testkit.Until(t, patience, "no handshake is left", func() bool { return b.mux.handshakes.Len() == 0 })
 	a.mustReach(t, b)
 }
 
@@ -125,9 +127,9 @@ func TestRegressionDragonboatHandshakesAreBounded(t *testing.T) {
 		m.HandshakeTimeout = patience
 	})
 	first := b.dialRaw(t)
-	eventually(t, func() bool { return b.mux.handshakes.Len() == 1 })
+	testkit.Until(t, patience, "one handshake", func() bool { return b.mux.handshakes.Len() == 1 })
 	b.dialRaw(t)
-	eventually(t, func() bool { return b.mux.handshakes.Len() == 2 })
+	testkit.Until(t, patience, "two handshakes", func() bool { return b.mux.handshakes.Len() == 2 })
 	b.dialRaw(t)
 	mustBeClosed(t, first)
 	if n := b.mux.handshakes.Len(); n != 2 {
@@ -173,7 +175,7 @@ func TestStrangersAreBounded(t *testing.T) {
 	}
 	startPeer(t, clusterNode("n1"), nil).knows(b).mustReach(t, b)
 	_ = known.Close()
-	eventually(t, func() bool { return b.mux.strangers.Len() == 2 })
+	testkit.Until(t, patience, "two strangers", func() bool { return b.mux.strangers.Len() == 2 })
 }
 
 func write(t *testing.T, conn net.Conn, b []byte) {

@@ -11,19 +11,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
-)
 
-// eventually polls until a condition holds.
-func eventually(t *testing.T, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(patience); !ok(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatal("condition not reached")
-		}
-	}
-}
+	"github.com/conclavehq/conclave/internal/testkit"
+)
 
 func serveHTTP(t *testing.T, m *Mux) {
 	t.Helper()
@@ -111,7 +101,7 @@ func TestCloseEndsEverything(t *testing.T) {
 	silent := b.dialRaw(t)
 	web := b.dialRaw(t)
 	write(t, web, []byte("GET / HTTP/1.1\r\n")) // nobody accepts it
-	eventually(t, func() bool { return b.mux.handshakes.Len() == 2 })
+	testkit.Until(t, patience, "two handshakes", func() bool { return b.mux.handshakes.Len() == 2 })
 	if err := b.mux.Close(); err != nil {
 		t.Fatal(err)
 	}

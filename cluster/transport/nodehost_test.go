@@ -6,6 +6,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/lni/dragonboat/v4"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 func TestThreeNodeHosts(t *testing.T) {
@@ -38,7 +40,7 @@ func TestThreeNodeHosts(t *testing.T) {
 	if got := moved.set(t, 16); got != 31 {
 		t.Fatalf("flags %b through the moved node", got)
 	}
-	eventually(t, func() bool { return moved.flags() == 31 })
+	testkit.Until(t, patience, "the moved node catches up", func() bool { return moved.flags() == 31 })
 
 	// A fourth joins after the log it needs was compacted: it gets a snapshot.
 	joinBySnapshot(t, nodes)
@@ -57,12 +59,12 @@ func joinBySnapshot(t *testing.T, nodes []*raftNode) {
 		}
 	}
 	fourth := newRaftNode(t, 4)
-	eventually(t, func() bool {
+	testkit.Until(t, patience, "the replica is added", func() bool {
 		return nodes[0].host.SyncRequestAddReplica(ctx, testShard, 4, nodeHostID(fourth.self), 0) == nil
 	})
 	fourth.start(t, nil, true)
 	introduceAll(append(nodes, fourth))
-	eventually(t, func() bool { return fourth.flags() == 31 })
+	testkit.Until(t, patience, "the new node catches up", func() bool { return fourth.flags() == 31 })
 	if fourth.chunks.Load() == 0 {
 		t.Error("the new node caught up without a snapshot")
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/lni/dragonboat/v4/logger"
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 func init() {
@@ -132,7 +134,7 @@ func (n *raftNode) set(t *testing.T, v uint64) uint64 {
 	t.Helper()
 	cmd := binary.BigEndian.AppendUint64(nil, v)
 	var result dbsm.Result
-	eventually(t, func() bool {
+	testkit.Until(t, patience, "the proposal succeeds", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		var err error

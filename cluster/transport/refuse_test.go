@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/lni/dragonboat/v4/raftio"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // Promise S2: a node of another cluster is refused, and stops.
@@ -148,7 +150,7 @@ func TestConnectionsPerPeerAreBounded(t *testing.T) {
 		t.Fatalf("dial: %v, want a refusal for now", err)
 	}
 	last.Close()
-	eventually(t, func() bool {
+	testkit.Until(t, patience, "a connection is accepted", func() bool {
 		conn, err := a.dial(t, b)
 		if err == nil {
 			conn.Close()

@@ -8,6 +8,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 type nodesKey struct{}
@@ -22,34 +23,27 @@ func startNodes(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: node NAME...")
 	}
-	urls := launch.URLs(2 * len(args)) // for clients, then for the other nodes
-	endpoints, peers := urls[:len(args)], urls[len(args):]
-	var members []string
 	zones := make([]string, len(args))
 	for i := range args {
 		args[i], zones[i], _ = strings.Cut(args[i], "@")
 	}
-	for i, name := range args {
-		members = append(members, name+"="+peers[i])
-		ts.Setenv(name, endpoints[i])
-		ts.Setenv(name+"_peer", peers[i])
-	}
-	ts.Setenv("CONCLAVE_ENDPOINTS", strings.Join(endpoints, ","))
 	program, err := lookProgram(ts)
 	ts.Check(err)
+	c, err := profile.PrepareIn(ts.MkAbs("."), profile.Config{Open: true, Binary: program, Names: args})
+	ts.Check(err)
+	ts.Defer(func() { ts.Check(c.Close()) })
+	ts.Setenv("CONCLAVE_ENDPOINTS", strings.Join(c.Endpoints(profile.ClientPort), ","))
 
 	all := ts.Value(nodesKey{}).(nodes)
-	for i, name := range args {
-		cmd := exec.Command(program, "server", "--name", name, "--data-dir", ts.MkAbs(name),
-			"--listen-client-urls", endpoints[i], "--listen-peer-urls", peers[i],
-			"--initial-cluster", strings.Join(members, ","), "--log-format", "json")
+	for i, n := range c.Nodes {
+		ts.Setenv(n.Name, n.ClientURL)
+		ts.Setenv(n.Name+"_peer", n.PeerURL)
 		if zones[i] != "" {
-			cmd.Args = append(cmd.Args, "--zone", zones[i])
+			n.Flags = []string{"--zone", zones[i]}
 		}
-		cmd.Env = []string{"PATH=" + ts.Getenv("PATH"), "HOME=" + ts.Getenv("HOME"), "TMPDIR=" + ts.Getenv("TMPDIR")}
-		all[name], err = launch.Start(cmd)
-		ts.Check(err)
-		ts.Defer(func() { all.kill(name) })
+		n.Env = []string{"PATH=" + ts.Getenv("PATH"), "HOME=" + ts.Getenv("HOME"), "TMPDIR=" + ts.Getenv("TMPDIR")}
+		ts.Check(n.Start())
+		all[n.Name] = n.Process
 	}
 	for _, name := range args {
 		ts.Check(all[name].WaitReady())

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -104,15 +105,12 @@ func retry(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	want, err := regexp.Compile("(?m)" + args[0])
 	ts.Check(err)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(patience); time.Now().Before(end); <-tick.C {
+	if !testkit.Poll(patience, func() bool {
 		err = ts.Exec(args[1], args[2:]...)
-		if want.MatchString(ts.ReadFile("stdout")) {
-			return
-		}
+		return want.MatchString(ts.ReadFile("stdout"))
+	}) {
+		ts.Fatalf("it never printed what matches %q; it ended with %v", args[0], err)
 	}
-	ts.Fatalf("it never printed what matches %q; it ended with %v", args[0], err)
 }
 
 // await is `await FILE [TEXT]`: it waits until a program in the background has written the
@@ -126,15 +124,12 @@ func await(ts *testscript.TestScript, neg bool, args []string) {
 		want = args[1]
 	}
 	var text []byte
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(patience); time.Now().Before(end); <-tick.C {
+	if !testkit.Poll(patience, func() bool {
 		text, _ = os.ReadFile(file) // may not be there yet
-		if strings.Contains(string(text), want) {
-			return
-		}
+		return strings.Contains(string(text), want)
+	}) {
+		ts.Fatalf("%s never contained %q; it is:\n%s", args[0], want, text)
 	}
-	ts.Fatalf("%s never contained %q; it is:\n%s", args[0], want, text)
 }
 
 // capture is `capture VARIABLE [N]`: it sets an environment variable to the output of the

@@ -1,11 +1,13 @@
 package etcd_test
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/rpc/etcd"
 )
@@ -56,7 +58,7 @@ func TestHealthPage(t *testing.T) {
 	}
 	sites[1].stop()
 	sites[2].stop()
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if alone.Standing(where.Shard).LeaderID != 0 {
 			return io.ErrNoProgress
 		}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -179,7 +180,7 @@ func TestAdoptionOverSizeQuota(t *testing.T) {
 			}
 			node.full.Store(true)
 			unlock(t, s.native, holder.GetKey())
-			eventually(t, func() error {
+			testkit.Eventually(t, patience, func(context.Context) error {
 				if node.rejected.Load() < 2 {
 					return errors.New("the call does not retry its write")
 				}

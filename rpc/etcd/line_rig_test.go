@@ -9,6 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // lineOf is the keys of a lock or an election, the first to come first.
@@ -27,7 +29,7 @@ func lineOf(t *testing.T, conn *grpc.ClientConn, name string) []*mvccpb.KeyValue
 func waitLine(t *testing.T, conn *grpc.ClientConn, name string, length int) []*mvccpb.KeyValue {
 	t.Helper()
 	var line []*mvccpb.KeyValue
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if line = lineOf(t, conn, name); len(line) != length {
 			return fmt.Errorf("%d keys in the line of %s: %v, want %d", len(line), name, line, length)
 		}

@@ -17,6 +17,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // withoutCode is how etcd answers with an error of its own from these services.
@@ -136,7 +138,7 @@ func TestLockWaiterGoesAway(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		waitLine(t, conn, name, 2)
-		eventually(t, func() error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			if left := leases(t, conn); len(left) != known {
 				return fmt.Errorf("leases %v, want %d of them", left, known)
 			}

@@ -1,6 +1,7 @@
 package etcd_test
 
 import (
+	"context"
 	"os"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/rpc/etcd"
 )
@@ -57,7 +59,7 @@ func TestStatusWithoutLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	upkeep := pb.NewMaintenanceClient(alone.native)
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		got, err := upkeep.Status(within(t), &pb.StatusRequest{})
 		if err != nil {
 			t.Fatal(err)

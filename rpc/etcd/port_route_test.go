@@ -8,6 +8,8 @@ import (
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // byteWriter splits every write into single bytes.
@@ -30,22 +32,15 @@ type frameClient struct {
 	settings, pings, pages int
 }
 
-func (c *frameClient) check(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-}
-
 // request sends a GET whose headers span two frames.
 func (c *frameClient) request() {
 	var block bytes.Buffer
 	encoder := hpack.NewEncoder(&block)
 	for _, field := range [][2]string{{":method", "GET"}, {":scheme", "http"}, {":authority", "x"}, {":path", "/"}} {
-		c.check(encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]}))
+		testkit.Must(c.t, encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]}))
 	}
-	c.check(c.WriteHeaders(http2.HeadersFrameParam{StreamID: c.stream, BlockFragment: block.Next(2), EndStream: true}))
-	c.check(c.WriteContinuation(c.stream, true, block.Bytes()))
+	testkit.Must(c.t, c.WriteHeaders(http2.HeadersFrameParam{StreamID: c.stream, BlockFragment: block.Next(2), EndStream: true}))
+	testkit.Must(c.t, c.WriteContinuation(c.stream, true, block.Bytes()))
 	c.stream += 2
 }
 
@@ -53,13 +48,13 @@ func (c *frameClient) request() {
 func (c *frameClient) await(counter *int) {
 	for before := *counter; *counter == before; {
 		frame, err := c.ReadFrame()
-		c.check(err)
+		testkit.Must(c.t, err)
 		switch frame := frame.(type) {
 		case *http2.SettingsFrame:
 			if frame.IsAck() {
 				c.settings++
 			} else {
-				c.check(c.WriteSettingsAck())
+				testkit.Must(c.t, c.WriteSettingsAck())
 			}
 		case *http2.PingFrame:
 			c.pings++
@@ -84,9 +79,9 @@ func TestMovedConnectionAcknowledgesEverythingOnce(t *testing.T) {
 		}
 		c := &frameClient{Framer: http2.NewFramer(out, conn), t: t, stream: 1}
 		_, err := io.WriteString(out, http2.ClientPreface)
-		c.check(err)
-		c.check(c.WriteSettings())
-		c.check(c.WritePing(false, [8]byte{1}))
+		testkit.Must(c.t, err)
+		testkit.Must(c.t, c.WriteSettings())
+		testkit.Must(c.t, c.WritePing(false, [8]byte{1}))
 		if waits {
 			c.await(&c.pings)
 		}
@@ -94,7 +89,7 @@ func TestMovedConnectionAcknowledgesEverythingOnce(t *testing.T) {
 			c.request()
 			c.await(&c.pages)
 		}
-		c.check(c.WriteSettings())
+		testkit.Must(c.t, c.WriteSettings())
 		c.await(&c.settings)
 		if c.settings != 2 || c.pings != 1 {
 			t.Fatalf("waits %v, splits %v: %d settings and %d pings acknowledged, want 2 and 1", waits, splits, c.settings, c.pings)

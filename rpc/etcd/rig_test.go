@@ -21,6 +21,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rights"
@@ -189,31 +190,7 @@ func (s *site) ports() map[string]*grpc.ClientConn {
 	return map[string]*grpc.ClientConn{"native": s.native, "connect": s.connect}
 }
 
-func within(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-// eventually waits for a state that nothing announces.
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	ctx := within(t)
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			t.Fatal(err)
-		}
-	}
-}
+func within(t *testing.T) context.Context { return testkit.Within(t, patience) }
 
 // led waits until all sites know the same leader of the namespace's shard, and
 // returns it and another one.
@@ -223,7 +200,7 @@ func led(t *testing.T, sites []*site) (leader, other *site) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		known := sites[0].Standing(where.Shard).LeaderID
 		leader, other = nil, nil
 		for _, s := range sites {

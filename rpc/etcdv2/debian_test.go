@@ -1,7 +1,6 @@
 package etcdv2_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -12,9 +11,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
-	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // debian is etcd 3.4 as Debian has it, the last one with the v2 API.
@@ -103,33 +102,11 @@ func runIn(dir string, args ...string) error {
 // start runs a single etcd and returns its URL.
 func (d debian) start(t *testing.T) string {
 	t.Helper()
-	urls := launch.URLs(2)
-	client, peer := urls[0], urls[1]
-	var log bytes.Buffer
-	cmd := exec.Command(d.etcd, "--enable-v2", "--name", "n1", "--data-dir", t.TempDir(), "--log-level", "error",
-		"--listen-client-urls", client, "--advertise-client-urls", client,
-		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "n1="+peer)
-	cmd.Stdout, cmd.Stderr = &log, &log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		if t.Failed() {
-			t.Logf("etcd: %s", log.String())
-		}
-	})
-	look, deadline := time.NewTicker(20*time.Millisecond), time.After(patience)
-	defer look.Stop()
-	for !healthy(client) {
-		select {
-		case <-look.C:
-		case <-deadline:
-			t.Fatal("etcd does not answer")
-		}
-	}
-	return client
+	c := profile.Prepare(t, profile.Config{Open: true, AsEtcd: true, Size: 1, Binary: d.etcd, Flags: []string{"--enable-v2", "--log-level", "error"}})
+	n := c.Nodes[0]
+	testkit.Must(t, n.Start())
+	testkit.Until(t, patience, "etcd is healthy", func() bool { return healthy(n.ClientURL) })
+	return n.ClientURL
 }
 
 func healthy(at string) bool {

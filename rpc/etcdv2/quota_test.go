@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // limit sets the quotas of the default namespace and writes until one of them rejects a put.
@@ -13,18 +15,12 @@ func (s *site) limit(maxBytes, maxWrites int64) reply {
 	if _, err := s.node.SetQuota(s.t.Context(), "default", &maxBytes, &maxWrites); err != nil {
 		s.t.Fatal(err)
 	}
-	tick, deadline := time.NewTicker(10*time.Millisecond), time.After(patience)
-	defer tick.Stop()
-	for {
-		if got := s.call("PUT", "/filler", "value="+strings.Repeat("x", 1000)); got.status/100 != 2 {
-			return got
-		}
-		select {
-		case <-tick.C:
-		case <-deadline:
-			s.t.Fatal("the quota rejected no put")
-		}
-	}
+	var got reply
+	testkit.Until(s.t, patience, "the quota rejects a put", func() bool {
+		got = s.call("PUT", "/filler", "value="+strings.Repeat("x", 1000))
+		return got.status/100 != 2
+	})
+	return got
 }
 
 // v2 clients discard the body of a 5xx response and report a lost leader.
@@ -68,15 +64,7 @@ func TestRefreshOverQuota(t *testing.T) {
 	s.call("PUT", "/dir/inner", "value=1")
 	s.call("PUT", "/permanent", "value=1")
 	s.limit(1, 0)
-	tick, deadline := time.NewTicker(50*time.Millisecond), time.After(patience)
-	defer tick.Stop()
-	for s.ask("GET", "/dir", "").Node.TTL > 597 {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatal("the TTL does not decrease")
-		}
-	}
+	testkit.Until(t, patience, "the TTL decreases", func() bool { return s.ask("GET", "/dir", "").Node.TTL <= 597 })
 
 	for _, c := range []struct {
 		before       node

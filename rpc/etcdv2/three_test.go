@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 )
 
@@ -34,7 +35,7 @@ func keysAnywhere(t *testing.T, sites []*site) {
 		}
 	}
 	there.want(t, "2 set /a/0=x", "3 set /a/1=x", "4 set /a/2=x")
-	until(t, "a local read sees it", func() bool {
+	testkit.Until(t, patience, "a local read sees it", func() bool {
 		return sites[1].call("GET", "/a/2?quorum=false", "").status == 200
 	})
 }
@@ -81,7 +82,7 @@ func members(t *testing.T, sites []*site) {
 		return got
 	}
 	var all struct{ Members []member }
-	until(t, "all members are on record", func() bool {
+	testkit.Until(t, patience, "all members are on record", func() bool {
 		get("/v2/members", &all)
 		return len(all.Members) == 3
 	})
@@ -91,7 +92,7 @@ func members(t *testing.T, sites []*site) {
 		}
 	}
 	var leader member
-	until(t, "there is a leader", func() bool { return get("/v2/members/leader", &leader).status == 200 })
+	testkit.Until(t, patience, "there is a leader", func() bool { return get("/v2/members/leader", &leader).status == 200 })
 	var self struct {
 		Name, ID, State string
 		LeaderInfo      struct{ Leader string }

@@ -6,20 +6,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
-
-// until waits until something holds.
-func until(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); {
-		if time.Now().After(deadline) {
-			t.Fatal("not in time: " + what)
-		}
-	}
-}
 
 // A node has a lease for as long as it has a TTL, and no lease is left behind.
 func TestLeases(t *testing.T) {
@@ -116,7 +107,7 @@ func TestExpiry(t *testing.T) {
 	if dir := expiries["/dir"]; !dir.Node.Dir || dir.PrevNode == nil || !dir.PrevNode.Dir {
 		t.Errorf("expired: %+v", dir)
 	}
-	until(t, "all leases have ended", func() bool { return s.leases() == 0 })
+	testkit.Until(t, patience, "all leases have ended", func() bool { return s.leases() == 0 })
 	if got := s.ask("GET", "/d", ""); !got.Node.Dir || len(got.Node.Nodes) != 0 {
 		t.Errorf("the directory that was made by name: %+v", got)
 	}

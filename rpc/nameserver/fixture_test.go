@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rights"
@@ -172,15 +173,8 @@ func (f *fixture) attach() {
 func running(t testing.TB, cfg Config) *fixture {
 	f := detached(t, cfg)
 	f.attach()
-	must(t, f.server.source.Load().freshness.confirm(t.Context()))
+	testkit.Must(t, f.server.source.Load().freshness.confirm(t.Context()))
 	return f
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // question returns a query for "NAME TYPE".
@@ -191,7 +185,7 @@ func question(text string) *dns.Msg {
 
 func pack(t testing.TB, query *dns.Msg) []byte {
 	packet, err := query.Pack()
-	must(t, err)
+	testkit.Must(t, err)
 	return packet
 }
 
@@ -199,7 +193,7 @@ func pack(t testing.TB, query *dns.Msg) []byte {
 func (f *fixture) exchange(query *dns.Msg, over transport) (*dns.Msg, int) {
 	f.t.Helper()
 	packet, response := f.server.respond(pack(f.t, query), over), new(dns.Msg)
-	must(f.t, response.Unpack(packet))
+	testkit.Must(f.t, response.Unpack(packet))
 	return response, len(packet)
 }
 

@@ -9,28 +9,29 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testport"
 )
 
 func (f *fixture) listen() string {
 	address, err := f.server.Listen(f.t.Context(), net.ListenConfig{}, testport.Addresses(1)[0])
-	must(f.t, err)
+	testkit.Must(f.t, err)
 	return address
 }
 
 func connect(t *testing.T, network, address string) *dns.Conn {
 	conn, err := dns.Dial(network, address)
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
-	must(t, conn.SetDeadline(time.Now().Add(tcpTimeout/2)))
+	testkit.Must(t, conn.SetDeadline(time.Now().Add(tcpTimeout/2)))
 	return conn
 }
 
 func wantAnswer(t *testing.T, conn *dns.Conn) {
 	t.Helper()
-	must(t, conn.WriteMsg(question(webA)))
+	testkit.Must(t, conn.WriteMsg(question(webA)))
 	response, err := conn.ReadMsg()
-	must(t, err)
+	testkit.Must(t, err)
 	if got := summary(response); got != "NOERROR, 10.0.0.1" {
 		t.Error("got", got)
 	}
@@ -49,7 +50,7 @@ func TestTransports(t *testing.T) {
 	udp := connect(t, "udp", address)
 	for _, junk := range [][]byte{{}, {1, 2, 3}} {
 		_, err := udp.Conn.Write(junk)
-		must(t, err)
+		testkit.Must(t, err)
 	}
 	wantAnswer(t, udp)
 
@@ -59,7 +60,7 @@ func TestTransports(t *testing.T) {
 	for _, junk := range [][]byte{{0, 0}, {0xff, 0xff}} {
 		conn := connect(t, "tcp", address)
 		_, err := conn.Conn.Write(junk)
-		must(t, err)
+		testkit.Must(t, err)
 		wantClosed(t, conn)
 	}
 
@@ -85,12 +86,12 @@ func TestIdleConnectionsDoNotLockOutClients(t *testing.T) {
 func TestPortInUse(t *testing.T) {
 	address := testport.Addresses(1)[0]
 	taken, err := net.ListenPacket("udp", address)
-	must(t, err)
+	testkit.Must(t, err)
 	f := detached(t, Config{})
 	if _, err := f.server.Listen(t.Context(), net.ListenConfig{}, address); err == nil {
 		t.Fatal("Listen succeeded")
 	}
-	must(t, taken.Close())
+	testkit.Must(t, taken.Close())
 	_, err = f.server.Listen(t.Context(), net.ListenConfig{}, address)
-	must(t, err)
+	testkit.Must(t, err)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rights"
@@ -179,7 +180,7 @@ func TestOutdatedPermissions(t *testing.T) {
 	f := detached(t, Config{})
 	f.put(1, web("10.0.0.1"))
 	f.server.Attach(f.fakeCluster, func(context.Context, string, uint64) (Viewer, error) { return nil, rights.ErrOutdated })
-	must(t, f.server.source.Load().freshness.confirm(t.Context()))
+	testkit.Must(t, f.server.source.Load().freshness.confirm(t.Context()))
 	f.want(webA, "SERVFAIL")
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -195,7 +196,7 @@ func TestMalformedQueries(t *testing.T) {
 		got := ""
 		if packet := f.server.respond(test.packet, overUDP); packet != nil {
 			response := new(dns.Msg)
-			must(t, response.Unpack(packet))
+			testkit.Must(t, response.Unpack(packet))
 			got = summary(response)
 		}
 		if got != test.want {
@@ -221,7 +222,7 @@ func FuzzRespond(fuzz *testing.F) {
 			return
 		}
 		response := new(dns.Msg)
-		must(t, response.Unpack(packed))
+		testkit.Must(t, response.Unpack(packed))
 		if !response.Response || string(packed[:2]) != string(packet[:2]) || len(packed) > maxUDPBytes || response.IsEdns0() == nil && len(packed) > dns.MinMsgSize {
 			t.Fatalf("%d bytes:\n%v", len(packed), response)
 		}

@@ -16,37 +16,31 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/grpcresolver"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // serve starts a gRPC server and registers it as an instance of web.
 func serve(t *testing.T, s *conclave.Session, status conclave.InstanceStatus) (string, *conclave.Registration) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	testkit.Must(t, err)
 	server := grpc.NewServer()
 	healthv1.RegisterHealthServer(server, health.NewServer())
 	go func() { _ = server.Serve(l) }() // ends with Stop
 	t.Cleanup(server.Stop)
 	address := l.Addr().String()
 	r, err := s.Register(t.Context(), conclave.Instance{Service: "web", ID: address, Address: address, Status: status})
-	must(t, err)
+	testkit.Must(t, err)
 	return address, r
 }
 
 func dial(t *testing.T, c *conclave.Client, target string) healthv1.HealthClient {
 	conn, err := grpc.NewClient(target, grpc.WithResolvers(grpcresolver.New(c)), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
-	must(t, err)
-	t.Cleanup(func() { must(t, conn.Close()) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, conn.Close()) })
 	return healthv1.NewHealthClient(conn)
 }
 
@@ -61,24 +55,15 @@ func call(t *testing.T, client healthv1.HealthClient) (string, error) {
 	return server.Addr.String(), nil
 }
 
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for began := time.Now(); !done(); pause.For(t.Context(), 10*time.Millisecond) {
-		if time.Since(began) > launch.Patience {
-			t.Fatal("timed out waiting until", what)
-		}
-	}
-}
-
 // awaitServers waits until a series of calls reaches exactly these servers. No call may fail.
 func awaitServers(t *testing.T, client healthv1.HealthClient, want ...string) {
 	t.Helper()
 	slices.Sort(want)
-	eventually(t, "calls reach "+strings.Join(want, ", "), func() bool {
+	testkit.Until(t, launch.Patience, "calls reach "+strings.Join(want, ", "), func() bool {
 		reached := make(map[string]bool)
 		for range 12 {
 			server, err := call(t, client)
-			must(t, err)
+			testkit.Must(t, err)
 			reached[server] = true
 		}
 		return slices.Equal(slices.Sorted(maps.Keys(reached)), want)
@@ -89,7 +74,7 @@ func TestResolver(t *testing.T) {
 	c, ctx := profile.ForTest(t, profile.Config{}), t.Context()
 	owner, reader := c.Client(t, profile.ClientPort, profile.Register), c.Client(t, profile.EtcdPort, profile.ReadServices)
 	s, err := owner.NewSession(ctx, conclave.WithTTL(time.Hour))
-	must(t, err)
+	testkit.Must(t, err)
 	a, first := serve(t, s, conclave.InstanceServing)
 	b, second := serve(t, s, conclave.InstanceServing)
 	fallback, third := serve(t, s, conclave.InstanceWarning)
@@ -108,7 +93,7 @@ func TestResolver(t *testing.T) {
 	}
 
 	// A drain stops new calls, although the server still accepts them.
-	must(t, first.Drain(ctx))
+	testkit.Must(t, first.Drain(ctx))
 	awaitServers(t, web, b)
 
 	// During an outage, the last list stays in use. Afterwards, changes arrive again.
@@ -119,21 +104,21 @@ func TestResolver(t *testing.T) {
 		awaitServers(t, web, b)
 	}
 	for _, n := range c.Nodes {
-		must(t, n.Start())
+		testkit.Must(t, n.Start())
 	}
 	for _, n := range c.Nodes {
-		must(t, n.WaitReady())
+		testkit.Must(t, n.WaitReady())
 	}
-	must(t, second.Deregister(ctx))
+	testkit.Must(t, second.Deregister(ctx))
 	awaitServers(t, web, fallback)
 
-	must(t, third.Drain(ctx))
-	eventually(t, "calls fail without an instance", func() bool {
+	testkit.Must(t, third.Drain(ctx))
+	testkit.Until(t, launch.Patience, "calls fail without an instance", func() bool {
 		_, err := call(t, web)
 		return err != nil
 	})
 	d, _ := serve(t, s, conclave.InstanceServing)
-	eventually(t, "calls reach a new instance", func() bool {
+	testkit.Until(t, launch.Patience, "calls reach a new instance", func() bool {
 		server, _ := call(t, web)
 		return server == d
 	})

@@ -13,6 +13,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -146,7 +147,7 @@ func TestInstanceThatResetsIdleConnectionsIsAvoided(t *testing.T) {
 	}
 	gets.Wait()
 	backend(t, s, "well")
-	until(t, "the balancer knows", func() bool {
+	testkit.Until(t, 30*time.Second, "the balancer knows", func() bool {
 		_, err := b.Pick(t.Context(), "broken")
 		return err == nil
 	})

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -69,7 +70,7 @@ func TestConnectionAfterExpiredSession(t *testing.T) {
 	kept, dropped := dialThrough(t, patient), dialThrough(t, hasty)
 	await := func(except ...string) {
 		for _, b := range []*conclave.Balancer{patient, hasty} {
-			until(t, "the balancer knows", func() bool { _, err := b.Pick(t.Context(), except...); return err == nil })
+			testkit.Until(t, 30*time.Second, "the balancer knows", func() bool { _, err := b.Pick(t.Context(), except...); return err == nil })
 		}
 	}
 

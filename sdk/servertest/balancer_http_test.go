@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -97,7 +98,7 @@ func certificates(t *testing.T) (*x509.CertPool, func(host string) tls.Certifica
 // awaitUnused waits until the balancer no longer picks the only instance that is not excepted.
 func awaitUnused(t *testing.T, b *conclave.Balancer, except ...string) {
 	t.Helper()
-	until(t, "the balancer knows", func() bool {
+	testkit.Until(t, 30*time.Second, "the balancer knows", func() bool {
 		_, err := b.Pick(t.Context(), except...)
 		return errors.Is(err, conclave.ErrNoInstance)
 	})
@@ -294,7 +295,7 @@ func TestPooledConnections(t *testing.T) {
 				}
 				awaitUnused(t, b, id)
 				if test.mayFail {
-					until(t, "the pool has dialed again", func() bool { got, _ := post(transport, test.url, ""); return got == id })
+					testkit.Until(t, 30*time.Second, "the pool has dialed again", func() bool { got, _ := post(transport, test.url, ""); return got == id })
 				}
 				for range 5 {
 					if got, err := post(transport, test.url, "!"); got != id+"!" || err != nil {
@@ -356,7 +357,7 @@ func TestBalancerFollowsChanges(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 	backend(t, s, "1")
-	until(t, "the new address is used", func() bool { got, _ := post(transport, "http://web/", ""); return got == "1" })
+	testkit.Until(t, 30*time.Second, "the new address is used", func() bool { got, _ := post(transport, "http://web/", ""); return got == "1" })
 	if _, err := c.Balancer("").Pick(t.Context()); !errors.Is(err, conclave.ErrInvalid) {
 		t.Errorf("a balancer without a name: %v", err)
 	}

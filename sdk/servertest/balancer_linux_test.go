@@ -8,27 +8,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 // unresponsive returns the address of a socket with a full accept queue, which ignores connection attempts.
 func unresponsive(t *testing.T) string {
-	must := func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-	must(err)
-	t.Cleanup(func() { must(syscall.Close(socket)) })
-	must(syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
-	must(syscall.Listen(socket, 0))
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, syscall.Close(socket)) })
+	testkit.Must(t, syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
+	testkit.Must(t, syscall.Listen(socket, 0))
 	bound, err := syscall.Getsockname(socket)
-	must(err)
+	testkit.Must(t, err)
 	address := fmt.Sprint("127.0.0.1:", bound.(*syscall.SockaddrInet4).Port)
 	queued, err := net.Dial("tcp", address)
-	must(err)
-	t.Cleanup(func() { must(queued.Close()) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, queued.Close()) })
 	return address
 }
 

@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -178,7 +179,7 @@ func rollingRestart(t *testing.T, start func(t *testing.T, instance conclave.Ins
 		requests atomic.Int64
 	)
 	awaitTraffic := func(name string) {
-		until(t, name+" gets requests", func() bool { _, ok := served.Load(name); return ok })
+		testkit.Until(t, 30*time.Second, name+" gets requests", func() bool { _, ok := served.Load(name); return ok })
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer func() {
@@ -201,7 +202,7 @@ func rollingRestart(t *testing.T, start func(t *testing.T, instance conclave.Ins
 		startAt(i, fmt.Sprint("old-", i))
 	}
 	b := clientFor(t, profile.ReadServices).Balancer(service)
-	until(t, "an instance serves", func() bool { _, err := b.Pick(ctx); return err == nil })
+	testkit.Until(t, 30*time.Second, "an instance serves", func() bool { _, err := b.Pick(ctx); return err == nil })
 	for range 3 {
 		for _, transport := range []http.RoundTripper{b.Transport(&http.Transport{}), &http.Transport{DialContext: b.DialContext}} {
 			load.Go(func() {

@@ -12,21 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
-
-// check ends the test after an error.
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func isHeld(t *testing.T, c *conclave.Client, name string) bool {
 	t.Helper()
 	info, err := c.GetMutex(t.Context(), name)
-	check(t, err)
+	testkit.Must(t, err)
 	return info.Hold != nil
 }
 
@@ -35,25 +28,25 @@ func TestCloseWithRunningCode(t *testing.T) {
 	c := alone(t)
 	s := open(t, c, conclave.WithTTL(time.Minute))
 	_, err := s.Mutex("explicit").Lock(t.Context())
-	check(t, err)
+	testkit.Must(t, err)
 	err = s.Mutex("block", conclave.WithLockDelay(time.Minute)).Do(t.Context(), func(ctx context.Context, _ *conclave.Hold) error {
-		check(t, s.Close(ctx))
+		testkit.Must(t, s.Close(ctx))
 		if ctx.Err() == nil || !isHeld(t, c, "block") || isHeld(t, c, "explicit") {
 			t.Errorf("after Close, the context has %v; held: block %t, explicit %t", ctx.Err(), isHeld(t, c, "block"), isHeld(t, c, "explicit"))
 		}
 		return nil
 	})
-	check(t, err)
+	testkit.Must(t, err)
 	_, err = open(t, c).Mutex("block").TryLock(t.Context()) // the function's end has revoked the session
-	check(t, err)
+	testkit.Must(t, err)
 }
 
 func TestCloseKeepsTheJobOfALoopBody(t *testing.T) {
 	c := alone(t)
 	s, id := open(t, c), fillQueue(t, c, "q", 1)[0]
 	for _, err := range s.Worker("q").Jobs(t.Context()) {
-		check(t, err)
-		check(t, s.Close(t.Context()))
+		testkit.Must(t, err)
+		testkit.Must(t, s.Close(t.Context()))
 		wantJob(t, c.Queue("q"), id, conclave.JobClaimed, 1)
 		break
 	}
@@ -84,9 +77,9 @@ func TestCodeOutlastsAClose(t *testing.T) {
 			s := open(t, own, conclave.WithTTL(2*time.Second))
 			err := block(s, open(t, c), func() {
 				if whole {
-					check(t, holderOf(own).Close())
+					testkit.Must(t, holderOf(own).Close())
 				} else {
-					check(t, s.Close(t.Context()))
+					testkit.Must(t, s.Close(t.Context()))
 				}
 			})
 			if !errors.Is(err, conclave.ErrLostAfterBlock) || !errors.Is(err, conclave.ErrLost) || errors.Is(err, conclave.ErrClosed) != whole {
@@ -101,7 +94,7 @@ func TestErrorsOfNestedBlocks(t *testing.T) {
 	c := alone(t)
 	s := open(t, c)
 	_, err := open(t, c).Mutex("busy").Lock(t.Context())
-	check(t, err)
+	testkit.Must(t, err)
 	for _, wrap := range []func(error) error{func(err error) error { return err }, func(err error) error { return fmt.Errorf("billing: %w", err) }} {
 		var inner error
 		outer := s.Mutex("outer").Do(t.Context(), func(ctx context.Context, _ *conclave.Hold) error {
@@ -142,13 +135,13 @@ func TestConditionalAckOfManyJobs(t *testing.T) {
 	c := alone(t)
 	fillQueue(t, c, "q", 20)
 	jobs, err := open(t, c).Worker("q").Claim(t.Context(), 20)
-	check(t, err)
+	testkit.Must(t, err)
 	txn := holderOf(c).Txn()
 	for _, job := range jobs {
 		txn.Else(job.OpAck())
 	}
 	_, err = txn.Commit(t.Context())
-	check(t, err)
+	testkit.Must(t, err)
 }
 
 func TestOneOfSeveralLocksIsLost(t *testing.T) {
@@ -168,7 +161,7 @@ func TestRejectedSuccessorStillResigns(t *testing.T) {
 	s := open(t, c)
 	for _, to := range []string{"nobody", strings.Repeat("x", 10_000), "\xff"} {
 		term, err := s.Election("e").Campaign(t.Context(), "")
-		check(t, err)
+		testkit.Must(t, err)
 		if err := term.Resign(t.Context(), conclave.ResignTo(to)); err == nil {
 			t.Errorf("%.10q is a candidate", to)
 		}
@@ -183,11 +176,11 @@ func TestBothBranchesAreFenced(t *testing.T) {
 	c := reading(alone(t)) // for the compare
 	s, id := open(t, c), fillQueue(t, c, "q", 1)[0]
 	hold, err := s.Mutex("m").Lock(t.Context())
-	check(t, err)
+	testkit.Must(t, err)
 	term, err := s.Election("e").Campaign(t.Context(), "")
-	check(t, err)
+	testkit.Must(t, err)
 	jobs, err := s.Worker("q").Claim(t.Context(), 1)
-	check(t, err)
+	testkit.Must(t, err)
 	for name, end := range map[string]struct {
 		op    conclave.Op
 		admin func() error
@@ -196,7 +189,7 @@ func TestBothBranchesAreFenced(t *testing.T) {
 		"term": {term.OpResign(), func() error { return c.Election("e").Resign(t.Context(), term.Number()) }},
 		"job":  {conclave.OpTxn(c.Txn().Then(jobs[0].OpAck())), func() error { return c.Queue("q").Cancel(t.Context(), id, "obsolete") }},
 	} {
-		check(t, end.admin())
+		testkit.Must(t, end.admin())
 		_, err := holderOf(c).Txn().If(conclave.Version("k").Equal(7)).Then(end.op).Commit(t.Context())
 		if !errors.Is(err, conclave.ErrLost) && !errors.Is(err, conclave.ErrNoLeader) {
 			t.Errorf("%s: got %v", name, err)
@@ -211,7 +204,7 @@ func TestHandlerContinuesAfterItsAck(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	second := make(chan struct{})
-	check(t, open(t, c).Worker("q").Work(ctx, 1, func(ctx context.Context, job *conclave.Job) error {
+	testkit.Must(t, open(t, c).Worker("q").Work(ctx, 1, func(ctx context.Context, job *conclave.Job) error {
 		if job.ID == ids[1] {
 			close(second)
 			cancel()
@@ -234,7 +227,7 @@ func TestRunCampaignsAgain(t *testing.T) {
 	terms, done := 0, errors.New("done")
 	err := holderOf(c).Election("e").Run(ctx, "v", func(ctx context.Context, _ *conclave.Term) error {
 		leader, err := c.Election("e").Leader(t.Context())
-		check(t, err)
+		testkit.Must(t, err)
 		if leader.Card.Identity != "scheduler-1" || leader.Priority != 3 {
 			t.Errorf("the leader is %+v", leader)
 		}
@@ -246,14 +239,14 @@ func TestRunCampaignsAgain(t *testing.T) {
 		default:
 			return done
 		}
-		check(t, err)
+		testkit.Must(t, err)
 		<-ctx.Done()
 		return ctx.Err()
 	}, conclave.WithIdentity("scheduler-1"), conclave.WithPriority(3))
 	if _, gone := c.Election("e").Leader(ctx); err != done || !errors.Is(gone, conclave.ErrNoLeader) {
 		t.Errorf("Run returned %v after %d terms; the election has %v", err, terms, gone)
 	}
-	check(t, holderOf(c).Election("e").Run(ctx, "v", func(ctx context.Context, _ *conclave.Term) error {
+	testkit.Must(t, holderOf(c).Election("e").Run(ctx, "v", func(ctx context.Context, _ *conclave.Term) error {
 		cancel()
 		return ctx.Err()
 	}))
@@ -289,7 +282,7 @@ func TestRemovalAfterARebalanceIsReported(t *testing.T) {
 			t.Errorf("a rebalance is reported: %s", line)
 		case <-time.After(time.Second):
 		}
-		check(t, c.Group("g").Break(t.Context(), s.ID(), "stuck", "ada"))
+		testkit.Must(t, c.Group("g").Break(t.Context(), s.ID(), "stuck", "ada"))
 		select {
 		case <-logged:
 		case <-time.After(20 * time.Second):
@@ -323,19 +316,19 @@ func loseAHold(t *testing.T, after string) {
 	c := dial(t, conclave.WithExitOnLoss())
 	s := open(t, c)
 	hold, err := s.Mutex("m", conclave.WithLockDelay(time.Second)).Lock(t.Context())
-	check(t, err)
+	testkit.Must(t, err)
 	_, err = c.BreakMutex(t.Context(), "m", "deploy", "ada")
-	check(t, err)
+	testkit.Must(t, err)
 	switch <-hold.Context().Done(); after {
 	case "unlock":
 		if err := hold.Unlock(t.Context()); !errors.Is(err, conclave.ErrLost) {
 			t.Errorf("got %v", err)
 		}
 	case "close":
-		check(t, s.Close(t.Context()))
+		testkit.Must(t, s.Close(t.Context()))
 	}
 	_, err = open(t, c).Mutex("m").Lock(t.Context()) // the lock-delay exceeds the time to stop
-	check(t, err)
+	testkit.Must(t, err)
 }
 
 // unanswered lets a downgrade take effect, and never delivers its response.
@@ -357,7 +350,7 @@ func TestUnknownDowngradeInABlock(t *testing.T) {
 	c := alone(t)
 	own, err := conclave.Dial(t.Context(), endpoints, conclave.WithNamespace(c.Namespace()), conclave.WithoutPipeline(),
 		conclave.WithHTTPClient(&http.Client{Transport: unanswered{transport}}))
-	check(t, err)
+	testkit.Must(t, err)
 	defer own.Close()
 	s, rival := open(t, own), open(t, c)
 	err = s.Mutex("m").Do(t.Context(), func(ctx context.Context, hold *conclave.Hold) error {
@@ -375,5 +368,5 @@ func TestUnknownDowngradeInABlock(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	_, err = rival.Mutex("m", conclave.WithWait(20*time.Second)).Lock(t.Context())
-	check(t, err)
+	testkit.Must(t, err)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -31,7 +32,7 @@ func TestElection(t *testing.T) {
 			}
 			terms <- term
 		}()
-		waitFor(t, func() bool {
+		testkit.Until(t, patience, "the candidate waits", func() bool {
 			info, err := c.Election("e").Info(ctx)
 			return err == nil && info.Waiting == int64(i+1)
 		})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/embed"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/internal/hooks"
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -99,7 +100,7 @@ func TestNodesStopOneAfterTheOther(t *testing.T) {
 		}
 	}(begun)
 	<-begun
-	waitFor(t, func() bool {
+	testkit.Until(t, patience, "one waiter", func() bool {
 		info, err := c.GetMutex(ctx, "m")
 		return err == nil && info.Waiting == 1
 	})

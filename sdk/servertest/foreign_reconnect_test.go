@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -29,8 +30,8 @@ func TestAnotherServerIsLeft(t *testing.T) {
 	other.Start()
 	defer other.Close()
 
-	between := newCutter(t, other.URL)
-	c, err := conclave.Dial(t.Context(), []string{between.url()})
+	between := testkit.StartProxy(t, other.URL)
+	c, err := conclave.Dial(t.Context(), []string{between.URL()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,6 +64,6 @@ func TestAnotherServerIsLeft(t *testing.T) {
 			t.Fatal("the other server is not asked")
 		}
 	}
-	between.lead(endpoints[0])
+	between.Route(endpoints[0])
 	calls.Wait()
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/internal/hooks"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -50,18 +51,6 @@ func setStatus(t *testing.T, c *conclave.Client, id string, status conclave.Inst
 	t.Helper()
 	if _, err := c.UpdateInstance(t.Context(), "web", id, conclave.SetStatus(status)); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// until polls a condition.
-func until(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(30 * time.Second); !holds(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
 	}
 }
 
@@ -150,9 +139,9 @@ func TestSeveralChecks(t *testing.T) {
 	r := register(t, s, conclave.Instance{ID: "1"})
 	r.KeepChecked(checkEvery, func(context.Context) error { return errors.New("sick") })
 	r.KeepChecked(checkEvery, pass)
-	until(t, "it is down", func() bool { return r.Instance().Status == conclave.InstanceDown })
+	testkit.Until(t, 30*time.Second, "it is down", func() bool { return r.Instance().Status == conclave.InstanceDown })
 	down, then := r.Instance(), passes.Load()
-	until(t, "more checks have passed", func() bool { return passes.Load() > then+5 })
+	testkit.Until(t, 30*time.Second, "more checks have passed", func() bool { return passes.Load() > then+5 })
 	if now := r.Instance(); now.Modified != down.Modified {
 		t.Errorf("the status changed: %+v", now)
 	}

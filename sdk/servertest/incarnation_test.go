@@ -11,24 +11,25 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 // rebirth is a namespace that is deleted and created again while a client reaches
-// it through a cutter.
+// it through a proxy.
 type rebirth struct {
 	t       *testing.T
 	name    string
-	between *cutter
-	far     *conclave.Client // through the cutter
+	between *testkit.Proxy
+	far     *conclave.Client // through the proxy
 	near    *conclave.Client // of the namespace that is there now, without it
 }
 
 func newRebirth(t *testing.T, opts ...conclave.Option) *rebirth {
-	r := &rebirth{t: t, name: strings.ToLower(rand.Text()), between: newCutter(t, endpoints[0])}
+	r := &rebirth{t: t, name: strings.ToLower(rand.Text()), between: testkit.StartProxy(t, endpoints[0])}
 	r.create()
 	opts = append(opts, conclave.WithNamespace(r.name))
-	far, err := conclave.Dial(t.Context(), []string{r.between.url()}, opts...)
+	far, err := conclave.Dial(t.Context(), []string{r.between.URL()}, opts...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,10 +81,10 @@ func TestWatchAcrossNamespaces(t *testing.T) {
 					break
 				}
 				if told = append(told, event.KV.Key); len(told) == 3 {
-					r.between.close()
+					r.between.Refuse()
 					r.again()
 					r.put(r.near, "new/2", "new/3", "new/4", "new/5", "new/6", "new/7")
-					r.between.open()
+					r.between.Route(endpoints[0])
 				}
 			}
 			if want := []string{"old/2", "old/3", "old/4"}; !slices.Equal(told, want) {
@@ -106,7 +107,7 @@ func TestRetryAcrossNamespaces(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRebirth(t, opts...)
 			r.put(r.far, "warm") // what it is sent over is open
-			r.between.answers.close()
+			r.between.Responses.Shut()
 			done := make(chan error, 1)
 			go func() {
 				_, err := r.far.Put(t.Context(), "k", "v")
@@ -121,8 +122,8 @@ func TestRetryAcrossNamespaces(t *testing.T) {
 				}
 			}
 			r.again()
-			r.between.cut()
-			r.between.answers.open()
+			r.between.Disconnect()
+			r.between.Responses.Open()
 			if err := <-done; !errors.Is(err, conclave.ErrNamespaceNotFound) {
 				t.Errorf("it ended with %v", err)
 			}
@@ -142,15 +143,15 @@ func TestLateWriteAcrossNamespaces(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRebirth(t, opts...)
 			r.put(r.far, "warm")
-			r.between.requests.close()
+			r.between.Requests.Shut()
 			done := make(chan error, 1)
 			go func() {
 				_, err := r.far.Put(t.Context(), "k", "v")
 				done <- err
 			}()
-			<-r.between.requests.held
+			testkit.Until(t, patience, "the request is at the proxy", r.between.Requests.Holds)
 			r.again()
-			r.between.requests.open()
+			r.between.Requests.Open()
 			if err := <-done; !errors.Is(err, conclave.ErrNamespaceNotFound) {
 				t.Errorf("it ended with %v", err)
 			}
@@ -176,13 +177,13 @@ func TestSessionAcrossNamespaces(t *testing.T) {
 		return s, hold
 	}
 	old, oldHold := lock(r.far)
-	r.between.close()
+	r.between.Refuse()
 	r.again()
 	fresh, freshHold := lock(r.near)
 	if freshHold.Token() <= oldHold.Token() {
 		t.Errorf("token %d follows token %d", freshHold.Token(), oldHold.Token())
 	}
-	r.between.open()
+	r.between.Route(endpoints[0])
 
 	select {
 	case <-old.Context().Done():
@@ -247,9 +248,9 @@ func TestStreamsAcrossNamespaces(t *testing.T) {
 	for range streams {
 		<-began
 	}
-	r.between.close()
+	r.between.Refuse()
 	r.again()
-	r.between.open()
+	r.between.Route(endpoints[0])
 	running.Wait()
 	for i := range 3 {
 		if _, err := r.far.Get(ctx, fmt.Sprint(i)); !errors.Is(err, conclave.ErrNamespaceNotFound) {

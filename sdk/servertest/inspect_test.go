@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -18,7 +19,7 @@ func waitInLine(t *testing.T, c *conclave.Client, name string, n int, lock func(
 	var waiting sync.WaitGroup
 	waiting.Go(func() { lock(t.Context()) })
 	t.Cleanup(waiting.Wait)
-	waitFor(t, func() bool { return len(info(t, c, name).Waiters) == n })
+	testkit.Until(t, patience, "the number of waiters", func() bool { return len(info(t, c, name).Waiters) == n })
 }
 
 func TestExplainFindsCyclesThroughSharedLocks(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -31,14 +31,11 @@ func wantJob(t *testing.T, q *conclave.Queue, id conclave.JobID, state conclave.
 
 func awaitWaitingWorker(t *testing.T, q *conclave.Queue) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	for pause.For(ctx, time.Millisecond) {
-		if stats, err := q.Stats(ctx); err == nil && stats.WaitingWorkers > 0 {
-			return
-		}
-	}
-	t.Fatal("no worker waits")
+	ctx := testkit.Within(t, patience)
+	testkit.Until(t, patience, "a worker waits", func() bool {
+		stats, err := q.Stats(ctx)
+		return err == nil && stats.WaitingWorkers > 0
+	})
 }
 
 func TestHandlerOutcomesAreNeverRejected(t *testing.T) {

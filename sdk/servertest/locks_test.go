@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -70,19 +71,19 @@ func TestUpgrade(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	gone := make(chan error)
 	go func() { gone <- hold.Upgrade(ctx) }()
-	waitFor(t, func() bool { return info(t, c, "doc").Waiting == 1 })
+	testkit.Until(t, patience, "one waiter", func() bool { return info(t, c, "doc").Waiting == 1 })
 	cancel()
 	if err := <-gone; !errors.Is(err, context.Canceled) || !hold.Held() {
 		t.Errorf("the canceled upgrade: %v, held %v", err, hold.Held())
 	}
-	waitFor(t, func() bool { return info(t, c, "doc").Waiting == 0 })
+	testkit.Until(t, patience, "no waiter", func() bool { return info(t, c, "doc").Waiting == 0 })
 	if used := info(t, c, "doc").Used; used != 2 {
 		t.Errorf("%d readers are left", used)
 	}
 
 	before := other.Token()
 	go func() { gone <- hold.Upgrade(t.Context()) }()
-	waitFor(t, func() bool { return info(t, c, "doc").Waiting == 1 })
+	testkit.Until(t, patience, "one waiter", func() bool { return info(t, c, "doc").Waiting == 1 })
 	if err := other.Unlock(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -223,7 +224,7 @@ func TestDeadlockIsNamed(t *testing.T) {
 				return one.Mutex("dead/b").Do(ctx, func(context.Context, *conclave.Hold) error { return nil })
 			})
 		}()
-		waitFor(t, func() bool { return info(t, c, "dead/b").Waiting == 1 })
+		testkit.Until(t, patience, "one waiter", func() bool { return info(t, c, "dead/b").Waiting == 1 })
 		_, err := two.Mutex("dead/a").Lock(ctx)
 		return err
 	})

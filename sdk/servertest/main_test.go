@@ -17,6 +17,9 @@ import (
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
+// patience bounds the wait for a condition.
+const patience = 20 * time.Second
+
 // endpoints are those of a node that all tests of this package
 // share, so each uses different names. They need no dial options.
 var endpoints []string

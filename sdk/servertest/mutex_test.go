@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -35,7 +36,7 @@ func TestMutexServesTheLineInOrder(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		waitFor(t, func() bool {
+		testkit.Until(t, patience, "the next waiter", func() bool {
 			info, err := c.GetMutex(t.Context(), "line")
 			return err == nil && info.Waiting == int64(i+1)
 		})
@@ -164,7 +165,7 @@ func TestWaitBounds(t *testing.T) {
 	if _, err := s.Mutex("bound").Lock(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("bounded by its context: %v", err)
 	}
-	waitFor(t, func() bool { // given up in the background if that takes over a second
+	testkit.Until(t, patience, "no waiter", func() bool { // given up in the background if that takes over a second
 		info, err := c.GetMutex(t.Context(), "bound")
 		return err == nil && info.Waiting == 0
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -51,7 +52,7 @@ func TestPartitionsNeverOverlap(t *testing.T) {
 			}
 		})
 	}
-	waitFor(t, func() bool {
+	testkit.Until(t, patience, "the group settles", func() bool {
 		info, err := c.Group("pages").Info(t.Context())
 		done := err == nil && info.Size == members && left.Load() == 2*(members-2)
 		for i := range working {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/conclavetest"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -43,7 +44,7 @@ func TestPresenceSetting(t *testing.T) {
 	} {
 		s := open(t, c, opt)
 		lease, err := c.GetLease(t.Context(), s.ID())
-		if check(t, err); lease.ReleaseOnDisconnect != want {
+		if testkit.Must(t, err); lease.ReleaseOnDisconnect != want {
 			t.Errorf("the grace period is %v, want %v", lease.ReleaseOnDisconnect, want)
 		}
 		hears(t, c, s)
@@ -57,34 +58,34 @@ func TestPresenceSetting(t *testing.T) {
 func TestDisconnectEndsAllGrants(t *testing.T) {
 	srv := conclavetest.Start(t)
 	ctx, f, other := t.Context(), newFrontend(t, srv.Endpoints()...), srv.Client(t)
-	s := open(t, dialAt(t, []string{f.url}), longTTL, shortGrace, conclave.WithGrace(time.Minute))
+	s := open(t, dialAt(t, []string{f.URL()}), longTTL, shortGrace, conclave.WithGrace(time.Minute))
 	hold, err := s.Mutex("m").Lock(ctx)
-	check(t, err)
+	testkit.Must(t, err)
 	term, err := s.Election("e").Campaign(ctx, "v")
-	check(t, err)
+	testkit.Must(t, err)
 	fillQueue(t, other, "q", 1)
 	jobs, err := s.Worker("q").Claim(ctx, 1)
-	check(t, err)
+	testkit.Must(t, err)
 	instance := register(t, s, conclave.Instance{Service: "s", ID: "i", Address: "127.0.0.1:1"})
 	grants := []context.Context{s.Context(), hold.Context(), term.Context(), jobs[0].Context(), instance.Context()}
 
-	f.stop()
+	f.Refuse()
 	for i, grant := range grants {
 		if err := ended(t, grant); !errors.Is(err, conclave.ErrSessionExpired) || !strings.Contains(err.Error(), "disconnected") {
 			t.Errorf("context %d: %v", i, err)
 		}
 	}
-	until(t, "the lock is free", func() bool { return !isHeld(t, other, "m") })
+	testkit.Until(t, 30*time.Second, "the lock is free", func() bool { return !isHeld(t, other, "m") })
 }
 
 func TestPresenceReattaches(t *testing.T) {
 	srv := conclavetest.Start(t)
 	f, other := newFrontend(t, srv.Endpoints()...), srv.Client(t)
-	s := open(t, dialAt(t, []string{f.url}), longTTL, conclave.WithReleaseOnDisconnect(time.Minute))
+	s := open(t, dialAt(t, []string{f.URL()}), longTTL, conclave.WithReleaseOnDisconnect(time.Minute))
 	for range 3 {
-		f.cut()
+		f.Disconnect()
 		hears(t, other, s) // no renewal is due, so this needs a new stream
-		until(t, "hold-until is restored", func() bool { return s.Remaining() > time.Minute })
+		testkit.Until(t, 30*time.Second, "hold-until is restored", func() bool { return s.Remaining() > time.Minute })
 	}
 }
 
@@ -92,12 +93,12 @@ func TestPresenceReattaches(t *testing.T) {
 func TestPresenceOutlivesTheClient(t *testing.T) {
 	srv := conclavetest.Start(t)
 	f, other := newFrontend(t, srv.Endpoints()...), srv.Client(t)
-	c := dialAt(t, []string{f.url}, shortGrace)
+	c := dialAt(t, []string{f.URL()}, shortGrace)
 	_, err := open(t, c, longTTL).Mutex("m").Lock(t.Context())
-	check(t, err)
+	testkit.Must(t, err)
 	idle := open(t, c, longTTL, conclave.WithReleaseOnDisconnect(300*time.Millisecond))
-	check(t, c.Close())
-	until(t, "the session without grants expires", func() bool {
+	testkit.Must(t, c.Close())
+	testkit.Until(t, 30*time.Second, "the session without grants expires", func() bool {
 		_, err := other.GetLease(t.Context(), idle.ID())
 		return errors.Is(err, conclave.ErrLeaseNotFound)
 	})
@@ -110,7 +111,7 @@ func TestPresenceWithElapse(t *testing.T) {
 	srv := conclavetest.StartTLS(t)
 	s := open(t, srv.Client(t, shortGrace))
 	srv.Elapse(t, time.Minute)
-	check(t, context.Cause(s.Context()))
+	testkit.Must(t, context.Cause(s.Context()))
 }
 
 // Sessions share a few connections, and keep their streams on different nodes.
@@ -118,17 +119,17 @@ func TestPresenceBehindOneEndpoint(t *testing.T) {
 	testtier.Slow(t)
 	srv := conclavetest.StartCluster(t, 3)
 	f := newFrontend(t, srv.Endpoints()...)
-	c := dialAt(t, []string{f.url}, shortGrace)
+	c := dialAt(t, []string{f.URL()}, shortGrace)
 	all := openMany(t, c, *presenceSessions)
-	if n := f.connections(); n > 20 {
+	if n := f.Accepted(); n > 20 {
 		t.Errorf("%d sessions have opened %d connections", len(all), n)
 	}
 	srv.Nodes()[0].Kill(t) // it got the first connections
 	hears(t, c, open(t, c, longTTL))
 	for _, s := range all {
-		check(t, context.Cause(s.Context()))
+		testkit.Must(t, context.Cause(s.Context()))
 	}
-	t.Logf("%d sessions, %d connections", len(all), f.connections())
+	t.Logf("%d sessions, %d connections", len(all), f.Accepted())
 }
 
 // Sessions share the search for a second node, and a dead endpoint does not prevent them.
@@ -136,11 +137,11 @@ func TestPresenceWithOneReachableNode(t *testing.T) {
 	testtier.Slow(t)
 	srv := conclavetest.StartCluster(t, 3)
 	f, dead := newFrontend(t, srv.Endpoints()[0]), newFrontend(t, srv.Endpoints()[1])
-	dead.stop()
-	c, began := dialAt(t, []string{f.url, dead.url}, shortGrace), time.Now()
+	dead.Refuse()
+	c, began := dialAt(t, []string{f.URL(), dead.URL()}, shortGrace), time.Now()
 	all := openMany(t, c, 100)
 	hears(t, c, all[0])
-	if n := f.connections(); n > 20+int(time.Since(began).Seconds()) {
+	if n := f.Accepted(); n > 20+int(time.Since(began).Seconds()) {
 		t.Errorf("%d sessions have opened %d connections", len(all), n)
 	}
 }
@@ -158,6 +159,6 @@ func openMany(t *testing.T, c *conclave.Client, n int) []*conclave.Session {
 		})
 	}
 	opening.Wait()
-	check(t, errors.Join(errs...))
+	testkit.Must(t, errors.Join(errs...))
 	return all
 }

@@ -10,15 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // A tenant with a backlog neither exceeds its limit nor delays the others, and each job is delivered once.
 func TestLanesShareWorkers(t *testing.T) {
@@ -26,13 +20,13 @@ func TestLanesShareWorkers(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	q := c.Queue("lanes")
-	noError(t, q.Set(ctx, conclave.MaxRunningPerLane(3)))
+	testkit.Must(t, q.Set(ctx, conclave.MaxRunningPerLane(3)))
 	txn := c.Txn()
 	for i := range 64 {
 		txn.Then(conclave.OpEnqueue(q.Name(), nil, conclave.WithLane(fmt.Sprint("tenant ", max(0, i-59)))))
 	}
 	_, err := txn.Commit(ctx)
-	noError(t, err)
+	testkit.Must(t, err)
 
 	var (
 		mu               sync.Mutex
@@ -40,7 +34,7 @@ func TestLanesShareWorkers(t *testing.T) {
 		big, most, total int
 	)
 	small.Add(4)
-	noError(t, open(t, c).Worker(q.Name()).Work(ctx, 12, func(_ context.Context, job *conclave.Job) error {
+	testkit.Must(t, open(t, c).Worker(q.Name()).Work(ctx, 12, func(_ context.Context, job *conclave.Job) error {
 		count := func(n int) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -62,7 +56,7 @@ func TestLanesShareWorkers(t *testing.T) {
 		return nil
 	}))
 	stats, err := q.Stats(t.Context())
-	noError(t, err)
+	testkit.Must(t, err)
 	if most > 3 || total != 64 || stats.Acked != 64 || stats.Policy.MaxRunningPerLane != 3 {
 		t.Errorf("%d deliveries, up to %d at once in one lane; the queue is %+v", total, most, stats)
 	}
@@ -73,11 +67,11 @@ func TestWorkEndsAHungJob(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	q := c.Queue("hung")
-	noError(t, q.Set(ctx, conclave.JobTimeout(300*time.Millisecond)))
+	testkit.Must(t, q.Set(ctx, conclave.JobTimeout(300*time.Millisecond)))
 	id, err := q.Enqueue(ctx, nil, conclave.WithMaxAttempts(2), conclave.WithBackoff(0, time.Millisecond))
-	noError(t, err)
+	testkit.Must(t, err)
 	var cause error
-	noError(t, open(t, c).Worker(q.Name()).Work(ctx, 1, func(ctx context.Context, job *conclave.Job) error {
+	testkit.Must(t, open(t, c).Worker(q.Name()).Work(ctx, 1, func(ctx context.Context, job *conclave.Job) error {
 		if job.Attempt == 2 {
 			cancel()
 			panic("nil map")
@@ -87,7 +81,7 @@ func TestWorkEndsAHungJob(t *testing.T) {
 		return cause
 	}))
 	job, err := q.Get(t.Context(), id)
-	noError(t, err)
+	testkit.Must(t, err)
 	if !errors.Is(cause, conclave.ErrJobTimeout) || !errors.Is(cause, conclave.ErrLost) || job.History[0].Outcome != "timed out" {
 		t.Errorf("the handler ended with %v, and the history is %+v", cause, job.History)
 	}
@@ -105,7 +99,7 @@ func TestWorkAcksBesideACanceledJob(t *testing.T) {
 	const jobs = 20
 	for range jobs {
 		_, err := q.Enqueue(ctx, nil)
-		noError(t, err)
+		testkit.Must(t, err)
 	}
 	var started sync.WaitGroup
 	started.Add(jobs)
@@ -120,12 +114,12 @@ func TestWorkAcksBesideACanceledJob(t *testing.T) {
 			return err
 		})
 	}()
-	until(t, "the acks", func() bool {
+	testkit.Until(t, 30*time.Second, "the acks", func() bool {
 		stats, err := q.Stats(ctx)
 		return err == nil && stats.Acked == jobs-1
 	})
 	cancel()
-	noError(t, <-worked)
+	testkit.Must(t, <-worked)
 }
 
 func TestReleaseInTransaction(t *testing.T) {
@@ -146,16 +140,16 @@ func TestReleaseInTransaction(t *testing.T) {
 		}},
 	} {
 		hold, err := s.Mutex(name).Lock(ctx)
-		noError(t, err)
+		testkit.Must(t, err)
 		term, err := s.Election(name).Campaign(ctx, "")
-		noError(t, err)
+		testkit.Must(t, err)
 		res, err := test.txn(conclave.OpPut("release/"+name, "v"), hold.OpUnlock(), term.OpResign()).Commit(hold.Context())
 		if !errors.Is(err, test.fails) || hold.Held() || term.Held() {
 			t.Fatalf("%s: got %v; held: %v and %v", name, err, hold.Held(), term.Held())
 		}
-		noError(t, errors.Join(hold.Unlock(ctx), term.Resign(ctx)))
+		testkit.Must(t, errors.Join(hold.Unlock(ctx), term.Resign(ctx)))
 		next, err := rival.Mutex(name).TryLock(ctx)
-		noError(t, err)
+		testkit.Must(t, err)
 		_, err = c.Election(name).Leader(ctx)
 		_, missing := c.Get(ctx, "release/"+name)
 		if got := []bool{errors.Is(err, conclave.ErrNoLeader), missing == nil}; !slices.Equal(got, []bool{true, test.wrote}) {

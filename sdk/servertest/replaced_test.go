@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -47,8 +48,8 @@ func TestStreamsInARecreatedCluster(t *testing.T) {
 		}
 		return url
 	}
-	between, recreated := newCutter(t, create("old", "k/1", "k/2")), create("new", "k/1")
-	c, plain := connect(between.url()), connect(between.url(), conclave.WithoutPipeline())
+	between, recreated := testkit.StartProxy(t, create("old", "k/1", "k/2")), create("new", "k/1")
+	c, plain := connect(between.URL()), connect(between.URL(), conclave.WithoutPipeline())
 	observe, follow := pull(t, c.Election("e").Observe(ctx)), pull(t, c.Follow(ctx, "k/"))
 	follows := func(want string) {
 		t.Helper()
@@ -70,8 +71,8 @@ func TestStreamsInARecreatedCluster(t *testing.T) {
 		watches = append(watches, watch)
 	}
 
-	between.lead(recreated)
-	between.cut()
+	between.Route(recreated)
+	between.Disconnect()
 	for _, watch := range watches {
 		if event, err := watch(); !errors.Is(err, conclave.ErrClusterReplaced) {
 			t.Errorf("the watch yielded %v, %v", event, err)

@@ -1,13 +1,12 @@
 package servertest
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -15,18 +14,14 @@ import (
 // awaitSchedule polls a schedule until a condition holds.
 func awaitSchedule(t *testing.T, s *conclave.ScheduleAdmin, done func(*conclave.ScheduleInfo) bool) *conclave.ScheduleInfo {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	for {
-		info, err := s.Info(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if done(info) {
-			return info
-		}
-		pause.For(ctx, 20*time.Millisecond)
-	}
+	const timeout = 30 * time.Second
+	ctx := testkit.Within(t, timeout)
+	var info *conclave.ScheduleInfo
+	testkit.Until(t, timeout, "the schedule's state", func() bool {
+		info = testkit.Value(s.Info(ctx))(t)
+		return done(info)
+	})
+	return info
 }
 
 // Guarantee P8.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/conclavetest"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -72,7 +73,7 @@ func TestSessionRenewsItself(t *testing.T) {
 		return lease.Remaining
 	})
 	// The client learns of the renewal after the service has committed it.
-	waitFor(t, func() bool { return s.Remaining() > s.TTL()/2 })
+	testkit.Until(t, patience, "a renewal", func() bool { return s.Remaining() > s.TTL()/2 })
 	if err := context.Cause(s.Context()); err != nil || s.Remaining() > s.TTL() {
 		t.Errorf("%v are left of %v, %v", s.Remaining(), s.TTL(), err)
 	}
@@ -82,7 +83,7 @@ func TestSessionRenewsItself(t *testing.T) {
 func extended(t testing.TB, left func() time.Duration) {
 	t.Helper()
 	least := left()
-	waitFor(t, func() bool {
+	testkit.Until(t, patience, "a renewal", func() bool {
 		now := left()
 		least = min(least, now)
 		return now > least+time.Second
@@ -106,7 +107,7 @@ func TestSessionIsToldThatItIsLost(t *testing.T) {
 		}
 		granted <- h
 	}()
-	waitFor(t, func() bool {
+	testkit.Until(t, patience, "one waiter", func() bool {
 		info, err := c.GetMutex(t.Context(), "a")
 		return err == nil && info.Waiting == 1
 	})
@@ -233,20 +234,5 @@ func TestSessionShowsWhoItIs(t *testing.T) {
 	lease, err := c.GetLease(t.Context(), s.ID())
 	if err != nil || lease.Card.Purpose != "nightly run" || len(lease.Owns) != 1 {
 		t.Errorf("%+v, %v", lease, err)
-	}
-}
-
-// waitFor polls a condition that has no event to wait for.
-func waitFor(t testing.TB, done func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	late := time.After(20 * time.Second)
-	for !done() {
-		select {
-		case <-tick.C:
-		case <-late:
-			t.Fatal("it does not happen")
-		}
 	}
 }

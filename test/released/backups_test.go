@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -93,7 +94,7 @@ func TestLaterBackupInARelease(t *testing.T) {
 		old, now := launch.Release(t, release), launch.Conclave.Path(t)
 		c, released := startCluster(t, 1, old), startCluster(t, 1, old)
 		restore := func(file string) []string {
-			return slices.Concat([]string{"snapshot", "restore", file}, newCluster(t, 1).identity(0))
+			return slices.Concat([]string{"snapshot", "restore", file}, newCluster(t, 1).nodes[0].Identity())
 		}
 		c.nodes[0].Kill()
 		c.start(0, now)
@@ -122,12 +123,11 @@ func TestRebuildByAnOlderRelease(t *testing.T) {
 	old, now := launch.Release(t, lastUnstatedRelease), launch.Conclave.Path(t)
 	c := startCluster(t, 3, now)
 	c.nodes[0].Kill()
-	flags := c.identity(0)
-	if err := os.RemoveAll(filepath.Join(flags[slices.Index(flags, "--data-dir")+1], "sm", "1-1")); err != nil {
+	if err := os.RemoveAll(filepath.Join(c.nodes[0].Dir, "sm", "1-1")); err != nil {
 		t.Fatal(err)
 	}
 	c.spawn(0, old)
-	c.await("the copy to be rejected", func() bool { return strings.Contains(c.nodes[0].Output(), "upgrade that node") })
+	testkit.Until(c, launch.Patience, "the copy to be rejected", func() bool { return strings.Contains(c.nodes[0].Output(), "upgrade that node") })
 	c.nodes[0].Kill()
 	c.start(0, now)
 }

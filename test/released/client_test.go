@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -57,7 +58,7 @@ func (r response) list(field string) (list []response) {
 func (c *client) call(method, format string, args ...any) (r response) {
 	c.Helper()
 	body := bytes.ReplaceAll(fmt.Appendf(nil, "{"+format+"}", args...), []byte("$name"), []byte(c.name))
-	c.await(method, func() bool {
+	testkit.Until(c, launch.Patience, method, func() bool {
 		req, err := http.NewRequest(http.MethodPost, c.url+"/conclave.v1."+method, bytes.NewReader(body))
 		if err != nil {
 			c.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -81,7 +82,7 @@ func runDemo(t *testing.T, binary string) {
 		t.Fatal(err)
 	}
 	defer p.Kill()
-	c.await("the demo to start", func() bool { return !p.Runs() || strings.Contains(p.Output(), "/console/") })
+	testkit.Until(c, launch.Patience, "the demo to start", func() bool { return !p.Runs() || strings.Contains(p.Output(), "/console/") })
 	if code, err := p.End(syscall.SIGTERM); code != 0 || err != nil {
 		t.Errorf("demo exited with %d, %v:\n%s", code, err, p.Tail())
 	}

@@ -60,7 +60,7 @@ func TestBackupsRestore(t *testing.T) {
 
 		source.must(old, "role", "add", "auditor")
 		restored := newCluster(t, 1)
-		restored.must(now, slices.Concat([]string{"snapshot", "restore", save("--all")}, restored.identity(0))...)
+		restored.must(now, slices.Concat([]string{"snapshot", "restore", save("--all")}, restored.nodes[0].Identity())...)
 		restored.start(0, now)
 		restored.unchanged(source.record(old, clusterLooks), restored.record(now, clusterLooks))
 		if roles := restored.must(now, "role", "list"); !strings.Contains(roles, "auditor") {

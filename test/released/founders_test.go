@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -15,7 +16,7 @@ func TestMixedVersionStart(t *testing.T) {
 		old, now := launch.Release(t, release), launch.Conclave.Path(t)
 		c := newCluster(t, 3)
 		c.spawn(0, old)
-		c.await("the old node to start", func() bool { return strings.Contains(c.nodes[0].Output(), "node started") })
+		testkit.Until(c, launch.Patience, "the old node to start", func() bool { return strings.Contains(c.nodes[0].Output(), "node started") })
 		c.spawn(1, now)
 		c.spawn(2, now)
 		for node := range c.nodes {

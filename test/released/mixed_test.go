@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/statemachine/entry"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -28,7 +29,7 @@ func mixVersions(t *testing.T, release string, auth bool) {
 	c := startCluster(t, 3, old)
 	const first, last = 0, 2
 	// A release can be ready before its member table has the node itself.
-	c.await("the member table", func() bool {
+	testkit.Until(c, launch.Patience, "the member table", func() bool {
 		return c.client(last).call("ClusterService/MoveLeader", `"to":%q`, nodeName(last)).text("code") != "not_found"
 	})
 	const credentials = `"name":"root","password":"secret"`

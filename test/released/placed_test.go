@@ -3,6 +3,7 @@ package released
 import (
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -20,7 +21,7 @@ func TestOldDataIsPlaced(t *testing.T) {
 			node.Kill()
 			c.start(i, now)
 		}
-		c.await("placement", func() bool { return c.command(now, "placement", "set", "--replicas", "3").Run() == nil })
+		testkit.Until(c, launch.Patience, "placement", func() bool { return c.command(now, "placement", "set", "--replicas", "3").Run() == nil })
 		c.must(now, "member", "drain", "n2")
 		c.must(now, "member", "drain", "n2", "--undo")
 		c.must(now, "member", "drain", "n1") // so n2 receives a snapshot of every shard

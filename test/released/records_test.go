@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -46,7 +47,7 @@ func (c *cluster) populate(cli string) {
 		}
 		c.Cleanup(func() { _, _ = holder.End(syscall.SIGTERM) })
 	}
-	c.await("the lock and the registration", func() bool {
+	testkit.Until(c, launch.Patience, "the lock and the registration", func() bool {
 		return strings.Contains(c.must(cli, "mutex", "show", "held", "-w", "json"), `"token"`) &&
 			strings.Contains(c.must(cli, "service", "list", "web"), "10.0.0.7:80")
 	})

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/version"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/statemachine/entry"
@@ -214,7 +215,7 @@ func testFinalize(t *testing.T, release string) {
 	c.nodes[2].Kill()
 	c.reject(`node "n3" is unreachable`, "upgrade", "finalize")
 	c.start(2, now)
-	c.await("all nodes to be ready", func() bool {
+	testkit.Until(c, launch.Patience, "all nodes to be ready", func() bool {
 		return strings.Contains(c.upgradeStatus(), fmt.Sprintf("format %d becomes active in 2", entry.Format))
 	})
 	c.wantOutput(c.must(now, "status"), fmt.Sprintf("not finalized, format %d is active; a rollback is possible", formats[release]), "conclave upgrade finalize")
@@ -256,7 +257,7 @@ func testFinalizeAfter(t *testing.T, release string) {
 		c.ready(node)
 	}
 	left := func() (d time.Duration) {
-		c.await("a time for the finalization", func() bool {
+		testkit.Until(c, launch.Patience, "a time for the finalization", func() bool {
 			text, _ := fields(c.must(now, "upgrade", "status", "-w", "json"))["0.finalize_in"].(string)
 			d, _ = time.ParseDuration(text)
 			return d > 0
@@ -266,12 +267,12 @@ func testFinalizeAfter(t *testing.T, release string) {
 	restart(0, now, "--finalize-after=1ms")
 	restart(1, now, "--finalize-after=1ms")
 	restart(2, now, "--finalize-after=0")
-	c.await("all nodes to be ready", func() bool {
+	testkit.Until(c, launch.Patience, "all nodes to be ready", func() bool {
 		return strings.Contains(c.upgradeStatus(), fmt.Sprintf("format %d becomes active with", entry.Format))
 	})
 
 	restart(2, now, "--finalize-after=10m")
-	c.await("the delay to run", func() bool { return left() <= 10*time.Minute-5*time.Second })
+	testkit.Until(c, launch.Patience, "the delay to run", func() bool { return left() <= 10*time.Minute-5*time.Second })
 	restart(2, now, "--finalize-after=10m")
 	if d := left(); d > 10*time.Minute-5*time.Second {
 		t.Errorf("%v are left after a restart", d)
@@ -284,7 +285,7 @@ func testFinalizeAfter(t *testing.T, release string) {
 	}
 
 	restart(2, now, "--finalize-after=1s")
-	c.await("the finalization", func() bool { return strings.Contains(c.upgradeStatus(), "a rollback is not possible") })
+	testkit.Until(c, launch.Patience, "the finalization", func() bool { return strings.Contains(c.upgradeStatus(), "a rollback is not possible") })
 }
 
 // A single node does not mistake the unflushed state of a crashed old version for a new cluster, and
@@ -296,18 +297,16 @@ func TestNothingElseFinalizes(t *testing.T) { eachRollbackRelease(t, testNothing
 func testNothingElseFinalizes(t *testing.T, release string) {
 	old, now := launch.Release(t, release), launch.Conclave.Path(t)
 	c := newCluster(t, 2)
-	both := c.peerURLs
-	c.peerURLs = both[:1]
+	c.nodes[0].InitialCluster = "n1=" + c.nodes[0].PeerURL
 	c.start(0, old)
 	c.nodes[0].Kill()
 	c.start(0, now)
 	c.wantOutput(c.upgradeStatus(), "a rollback is possible")
 
-	c.must(now, "member", "add", "n2", "--peer-urls", both[1])
-	c.peerURLs = both
+	c.must(now, "member", "add", "n2", "--peer-urls", c.nodes[1].PeerURL)
 	c.spawn(1, now, "--initial-cluster-state=existing")
 	c.ready(1)
-	c.await("n2 to vote", func() bool { return !strings.Contains(c.must(now, "member", "list"), "joining") })
+	testkit.Until(c, launch.Patience, "n2 to vote", func() bool { return !strings.Contains(c.must(now, "member", "list"), "joining") })
 	c.must(now, "put", "k", "v")
 	for _, node := range c.nodes {
 		node.Kill()

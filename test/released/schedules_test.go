@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/embed"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -73,7 +74,7 @@ func (c *cluster) warnings() (names []string) {
 
 func (c *cluster) awaitWarnings(want ...string) {
 	c.Helper()
-	c.await("the warnings", func() bool { return len(c.warnings()) >= len(want) })
+	testkit.Until(c, launch.Patience, "the warnings", func() bool { return len(c.warnings()) >= len(want) })
 	if got := c.warnings(); !slices.Equal(got, want) {
 		c.Fatalf("got warnings for %v, want %v", got, want)
 	}
@@ -98,7 +99,7 @@ func TestStoredScheduleFiresByCrontab(t *testing.T) {
 	// An embedded node on the same data lets weeks pass.
 	clock := new(embed.Clock)
 	node, err := embed.Start(t.Context(), embed.Config{
-		Name: nodeName(0), Dir: filepath.Join(c.dir, nodeName(0)), ClientURL: c.urls[0], PeerURL: c.peerURLs[0], Clock: clock,
+		Name: nodeName(0), Dir: c.nodes[0].Dir, ClientURL: c.urls[0], PeerURL: c.nodes[0].PeerURL, Clock: clock,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -185,7 +186,7 @@ func TestSchedulesInClusterBackup(t *testing.T) {
 	f.store(source, old)
 	source.must(old, "snapshot", "save", "--all", backup)
 	c := newCluster(t, 1)
-	c.must(now, slices.Concat([]string{"snapshot", "restore", backup}, c.identity(0))...)
+	c.must(now, slices.Concat([]string{"snapshot", "restore", backup}, c.nodes[0].Identity())...)
 	c.start(0, now)
 	c.awaitWarnings("paused", "report")
 	c.expectNext(now, f.times(10, true))

@@ -3,6 +3,9 @@ package released
 import (
 	"strings"
 	"sync"
+
+	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // workload sends successful and rejected requests of every recipe, and ends holds in every
@@ -83,7 +86,7 @@ func (w *workload) takeOver(recipe, acquire, breakHold string) (grant response) 
 	var waiter sync.WaitGroup
 	defer waiter.Wait()
 	waiter.Go(func() { grant = w.ok(service+acquire, id+`"name":"$name","leaseId":%q,"wait":"30s"`, w.other) })
-	w.await("the waiter", func() bool {
+	testkit.Until(w, launch.Patience, "the waiter", func() bool {
 		return w.ok(service+"Get"+recipe, `"name":"$name"`).object(strings.ToLower(recipe)).text("waiting") == "1"
 	})
 	w.apply(service+breakHold, breakFields)
@@ -127,7 +130,7 @@ func (w *workload) registry() {
 // expiry loses a claim through a timer, which the leader proposes.
 func (w *workload) expiry() {
 	w.claim("$name-expiry", "0.1s")
-	w.await("the claim to expire", func() bool {
+	testkit.Until(w, launch.Patience, "the claim to expire", func() bool {
 		return w.ok("QueueService/GetQueue", `"queue":"$name-expiry"`).object("stats").text("expiredTotal") == "1"
 	})
 }
@@ -177,7 +180,7 @@ func (w *workload) schedule() {
 // fireSchedule waits until the leader has enqueued a job for a schedule.
 func (w *workload) fireSchedule() {
 	w.apply("ScheduleService/CreateSchedule", scheduleFields, "$name-due", "@every 1s")
-	w.await("the schedule to fire", func() bool {
+	testkit.Until(w, launch.Patience, "the schedule to fire", func() bool {
 		return w.ok("ScheduleService/GetSchedule", `"name":"$name-due"`).object("schedule")["last"] != nil
 	})
 	w.apply("ScheduleService/PauseSchedule", `"name":"$name-due"`)

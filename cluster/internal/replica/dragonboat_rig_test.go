@@ -19,7 +19,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/raftdb"
 	"github.com/conclavehq/conclave/cluster/transport"
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // The shard and the replicas of a bare engine. Only self runs.
@@ -191,22 +191,10 @@ func (e *bareEngine) next(what string, match func(pb.Message) bool) pb.Message {
 	}
 }
 
-// retry repeats a request until it succeeds.
-func (e *bareEngine) retry(request func(context.Context) error) {
-	e.t.Helper()
-	ctx, cancel := context.WithTimeout(e.t.Context(), patience)
-	defer cancel()
-	for err := request(ctx); err != nil; err = request(ctx) {
-		if !pause.For(ctx, 5*time.Millisecond) {
-			e.t.Fatal(err)
-		}
-	}
-}
-
 // lead makes the replica the leader, adds a learner and returns the term.
 func (e *bareEngine) lead() (term uint64) {
 	e.t.Helper()
-	e.retry(func(ctx context.Context) error {
+	testkit.Eventually(e.t, patience, func(ctx context.Context) error {
 		e.deliver(pb.Message{Type: pb.TimeoutNow, From: self})
 		return e.host.SyncRequestAddNonVoting(ctx, bareShard, nonVoter, bareTarget(nonVoter), 0)
 	})

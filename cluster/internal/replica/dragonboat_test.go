@@ -23,6 +23,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/logfile"
 	"github.com/conclavehq/conclave/cluster/transport"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // These tests check the assumptions that docs/contributing/dragonboat.md lists.
@@ -30,7 +31,7 @@ import (
 func TestDragonboatSendsCommitsBeforeSaving(t *testing.T) {
 	e := startBareEngine(t, self)
 	e.lead()
-	e.retry(func(ctx context.Context) error {
+	testkit.Eventually(e.t, patience, func(ctx context.Context) error {
 		_, err := e.host.SyncPropose(ctx, e.host.GetNoOPSession(bareShard), []byte("first"))
 		return err
 	})
@@ -107,7 +108,7 @@ func TestDragonboatKeepsReadsPendingAfterShrinking(t *testing.T) {
 	e := startBareEngine(t, self, otherVoter)
 	term := e.lead()
 	read, beat := e.pendRead()
-	e.retry(func(ctx context.Context) error { return e.host.SyncRequestDeleteReplica(ctx, bareShard, otherVoter, 0) })
+	testkit.Eventually(e.t, patience, func(ctx context.Context) error { return e.host.SyncRequestDeleteReplica(ctx, bareShard, otherVoter, 0) })
 	for pause.For(t.Context(), 100*time.Millisecond); len(e.sent) > 0; {
 		if heartbeatTo(nonVoter)(<-e.sent) {
 			t.Fatal("the learner got a heartbeat")
@@ -135,7 +136,7 @@ func TestDragonboatAnswersOnlyTheLastReadIndex(t *testing.T) {
 func TestDragonboatDropsEarlyReads(t *testing.T) {
 	e := startBareEngine(t, self, otherVoter)
 	e.mute.Store(true)
-	e.retry(func(context.Context) error {
+	testkit.Eventually(e.t, patience, func(context.Context) error {
 		e.deliver(pb.Message{Type: pb.TimeoutNow, From: self})
 		if leader, _, _, err := e.host.GetLeaderID(bareShard); leader != self {
 			return errors.Join(errors.New("not the leader"), err)
@@ -171,7 +172,7 @@ func TestDragonboatCampaignsOnTimeoutNow(t *testing.T) {
 	e := startBareEngine(t, self, otherVoter)
 	e.deliver(pb.Message{Type: pb.Heartbeat, From: otherVoter, Term: 5}, pb.Message{Type: pb.TimeoutNow, From: otherVoter, Term: 4})
 	e.next("the rejection of an earlier term", func(m pb.Message) bool { return m.Type == pb.NoOP && m.Term == 5 })
-	e.retry(func(context.Context) error { // until it has applied its membership
+	testkit.Eventually(e.t, patience, func(context.Context) error { // until it has applied its membership
 		e.deliver(pb.Message{Type: pb.TimeoutNow, From: otherVoter, Term: 5})
 		if len(e.sent) == 0 {
 			return errors.New("no campaign")
@@ -191,7 +192,7 @@ func TestDragonboatSavesAtEveryTick(t *testing.T) {
 			idle.Add(1)
 		}
 	}))
-	e.retry(func(context.Context) error {
+	testkit.Eventually(e.t, patience, func(context.Context) error {
 		if idle.Load() < 5 {
 			return errors.New("an idle replica would never write a deferred commit index")
 		}
@@ -204,7 +205,7 @@ func TestDragonboatDialsANewLabelAtOnce(t *testing.T) {
 	e := startBareEngine(t, self, otherVoter)
 	e.lead()
 	e.down.Store(true)
-	e.retry(func(context.Context) error {
+	testkit.Eventually(e.t, patience, func(context.Context) error {
 		if e.label.Load() < 150 {
 			return errors.New("Dragonboat pauses between the labels")
 		}

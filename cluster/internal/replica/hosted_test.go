@@ -10,6 +10,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // emptyMachine has no state, and must get no commands.
@@ -30,7 +31,7 @@ func TestQuarantineSkipsSnapshots(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e.retry(func(ctx context.Context) error {
+	testkit.Eventually(e.t, patience, func(ctx context.Context) error {
 		_, err := e.host.SyncGetShardMembership(ctx, shard) // a snapshot needs an applied entry
 		return err
 	})

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -83,7 +84,7 @@ func (c *client) driver(t *testing.T) command {
 	if c.build != nil {
 		c.built.Do(func() { c.err = run(commandIn(c.dir, c.build...)()) })
 	}
-	must(t, c.err)
+	testkit.Must(t, c.err)
 	return commandIn(c.dir, c.run...)
 }
 
@@ -101,9 +102,9 @@ func (c *client) mutated(t *testing.T, m mutant) command {
 	t.Helper()
 	c.driver(t)
 	original, err := filepath.Abs(c.dir)
-	must(t, err)
+	testkit.Must(t, err)
 	source, err := os.ReadFile(filepath.Join(original, m.File))
-	must(t, err)
+	testkit.Must(t, err)
 	text, dir := string(source), t.TempDir()
 	for i, find := range m.Find {
 		if n := strings.Count(text, find); n != 1 {
@@ -114,9 +115,9 @@ func (c *client) mutated(t *testing.T, m mutant) command {
 	if c.run == nil {
 		file, overlay, binary := filepath.Join(dir, "mutant.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "driver")
 		replace, err := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(original, m.File): file}})
-		must(t, errors.Join(err, os.WriteFile(file, []byte(text), 0o600), os.WriteFile(overlay, replace, 0o600)))
+		testkit.Must(t, errors.Join(err, os.WriteFile(file, []byte(text), 0o600), os.WriteFile(overlay, replace, 0o600)))
 		build := func(program launch.Program) {
-			must(t, run(launch.Go(".", "build", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, string(program))))
+			testkit.Must(t, run(launch.Go(".", "build", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, string(program))))
 		}
 		if c == wrapper {
 			build(launch.Conclave)
@@ -125,10 +126,10 @@ func (c *client) mutated(t *testing.T, m mutant) command {
 		build(goDriver)
 		return commandIn(".", binary)
 	}
-	must(t, copySource(original, dir))
-	must(t, os.WriteFile(filepath.Join(dir, m.File), []byte(text), 0o600))
+	testkit.Must(t, copySource(original, dir))
+	testkit.Must(t, os.WriteFile(filepath.Join(dir, m.File), []byte(text), 0o600))
 	if c.build != nil {
-		must(t, run(commandIn(dir, c.build...)()))
+		testkit.Must(t, run(commandIn(dir, c.build...)()))
 	}
 	return commandIn(dir, c.run...)
 }
@@ -153,11 +154,4 @@ func copySource(from, to string) error {
 			return errors.Join(err, os.WriteFile(target, data, 0o600))
 		}
 	})
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -2,14 +2,11 @@ package conformance
 
 import (
 	"crypto/tls"
-	"fmt"
-	"os/exec"
-	"strings"
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/oidc/oidctest"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -25,26 +22,7 @@ type cluster struct {
 }
 
 func openCluster(t *testing.T) *cluster {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
-	c, peerURLs := &cluster{urls: launch.URLs(3)}, launch.URLs(3)
-	var peers []string
-	for i, url := range peerURLs {
-		peers = append(peers, fmt.Sprintf("n%d=%s", i, url))
-	}
-	var nodes []*launch.Process
-	for i, url := range c.urls {
-		p, err := launch.Start(exec.Command(launch.Conclave.Path(t), "server", "--name", fmt.Sprint("n", i), "--data-dir", t.TempDir(),
-			"--listen-client-urls", url, "--listen-etcd-urls", "", "--listen-peer-urls", peerURLs[i], "--initial-cluster", strings.Join(peers, ",")))
-		must(t, err)
-		t.Cleanup(p.Kill)
-		nodes = append(nodes, p)
-	}
-	for _, p := range nodes {
-		must(t, p.WaitReady())
-	}
-	return c
+	return &cluster{urls: profile.ForTest(t, profile.Config{Open: true}).Endpoints(profile.ClientPort)}
 }
 
 // productionCluster gives drivers the smallest role for what they do, and endpoints on both ports.
@@ -53,19 +31,19 @@ func productionCluster(t *testing.T) (*cluster, *profile.Cluster) {
 	p := profile.ForTest(t, profile.Config{Flags: []string{"--auth-issuers", issuer.Setting()}})
 	user, err := p.User(t.Context(), profile.ReadKeys, profile.WriteKeys, profile.Lock, profile.ReadMutexes, profile.Campaign,
 		profile.ReadElections, profile.Work, profile.Count, profile.Register, profile.ReadServices, profile.JoinPartitions, profile.ReadPartitions)
-	must(t, err)
-	must(t, p.Root.AddUser(t.Context(), "test:"+idSubject, "", user.Name))
+	testkit.Must(t, err)
+	testkit.Must(t, p.Root.AddUser(t.Context(), "test:"+idSubject, "", user.Name))
 	c := &cluster{issuer: issuer, urls: p.Endpoints(profile.ClientPort), options: p.DialOptions(profile.Root()), env: p.Env(user), client: p.TLS()}
 	c.urls[0] = p.Nodes[0].URL(profile.EtcdPort)
 	c.server, err = p.ProxyTLS()
-	must(t, err)
+	testkit.Must(t, err)
 	return c, p
 }
 
 func (c *cluster) dial(t *testing.T, namespace string) *conclave.Client {
 	t.Helper()
 	root, err := conclave.Dial(t.Context(), c.urls, append([]conclave.Option{conclave.WithNamespace(namespace)}, c.options...)...)
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() { _ = root.Close() }) // its sessions end with the cluster
 	return root
 }

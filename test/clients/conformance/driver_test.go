@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // fields are those of a request to a driver.
@@ -61,11 +63,11 @@ func startDriver(t *testing.T, start command, env []string) *driver {
 	// A driver is killed with its process group, because a forked child that hangs keeps the output open.
 	d.cmd.SysProcAttr = cmp.Or(d.cmd.SysProcAttr, &syscall.SysProcAttr{Setpgid: true})
 	output, written, err := os.Pipe()
-	must(t, err)
+	testkit.Must(t, err)
 	d.cmd.Stdout, d.output = written, written
 	d.input, err = d.cmd.StdinPipe()
-	must(t, err)
-	must(t, d.cmd.Start())
+	testkit.Must(t, err)
+	testkit.Must(t, d.cmd.Start())
 	go func() {
 		d.note("exit", fmt.Append(nil, errors.Join(d.cmd.Wait(), written.Close())))
 	}()

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -232,11 +233,11 @@ func TestFrameworks(t *testing.T) {
 	})
 	t.Run("gocron", func(t *testing.T) {
 		dir := t.TempDir()
-		must(t, run(launch.Go(filepath.Join(checkout, "examples/gocron"), "build", "-o", dir, ".")))
+		testkit.Must(t, run(launch.Go(filepath.Join(checkout, "examples/gocron"), "build", "-o", dir, ".")))
 		runSite(t, c, installation{dir: dir}, func(s site) { s.requireOneScheduler("./gocron") })
 	})
 }
 
 func installMore(t *testing.T, to installation, packages ...string) {
-	must(t, run(commandIn(to.dir, append([]string{"npm", "install", "--prefer-offline", "--no-audit", "--no-fund", "--ignore-scripts"}, packages...)...)()))
+	testkit.Must(t, run(commandIn(to.dir, append([]string{"npm", "install", "--prefer-offline", "--no-audit", "--no-fund", "--ignore-scripts"}, packages...)...)()))
 }

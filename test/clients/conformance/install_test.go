@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 )
@@ -34,7 +35,7 @@ func followInstallPage(t *testing.T, dir, commands string, env ...string) string
 
 // downloaded returns the modules whose source is in a module cache.
 func downloaded(t *testing.T, cache string) (modules []string) {
-	must(t, fs.WalkDir(os.DirFS(filepath.Join(cache, "cache/download")), ".", func(path string, _ fs.DirEntry, err error) error {
+	testkit.Must(t, fs.WalkDir(os.DirFS(filepath.Join(cache, "cache/download")), ".", func(path string, _ fs.DirEntry, err error) error {
 		if module, _, ok := strings.Cut(path, "/@v/"); ok && strings.HasSuffix(path, ".zip") {
 			modules = append(modules, module)
 		}
@@ -57,14 +58,14 @@ func main() { fmt.Println(conclave.InstanceServing) }
 func TestInstallGo(t *testing.T) {
 	blocks, dir, cache := manual.Blocks(t, "install.md", "Go", 3), t.TempDir(), t.TempDir()
 	settings, err := exec.Command("go", "env", "GOMODCACHE", "GOPROXY").Output()
-	must(t, err)
+	testkit.Must(t, err)
 	// The new cache fills from the existing one, whose checksums are verified.
 	ownCache, proxy, _ := strings.Cut(strings.TrimSpace(string(settings)), "\n")
 	env := []string{
 		"GOMODCACHE=" + cache, "GOPROXY=file://" + ownCache + "/cache/download," + proxy, "GOSUMDB=off",
 		"GOFLAGS=" + os.Getenv("GOFLAGS") + " -modcacherw", "GOBIN=" + filepath.Join(dir, "bin"),
 	}
-	must(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(sdkProgram), 0o600))
+	testkit.Must(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(sdkProgram), 0o600))
 	if out := followInstallPage(t, dir, "go mod init example.com/app\n"+blocks[0]+blocks[1]+"go run .", env...); !strings.HasSuffix(out, "serving\n") {
 		t.Errorf("the program printed:\n%s", out)
 	}
@@ -82,9 +83,9 @@ func TestInstallGo(t *testing.T) {
 
 func TestInstallPageHasCurrentVersions(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(checkout, "docs/install.md"))
-	must(t, err)
+	testkit.Must(t, err)
 	module, err := os.ReadFile(filepath.Join(checkout, "go.mod"))
-	must(t, err)
+	testkit.Must(t, err)
 	versions := regexp.MustCompile("`([a-z][^ `]* v?[0-9]+[.][0-9.]+)`").FindAllSubmatch(page, -1)
 	if len(versions) == 0 {
 		t.Error("the page names no versions")

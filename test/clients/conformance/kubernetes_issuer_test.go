@@ -15,8 +15,9 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/conclavehq/conclave/internal/oidc/oidctest"
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // apiServer is a kube-apiserver with RBAC, as an issuer of ID tokens.
@@ -36,17 +37,13 @@ func newAPIServer(t *testing.T) *apiServer {
 	if k.programs == "" && os.Getenv("CI") == "" {
 		t.Skip("run make test-clients-full: CONCLAVE_TEST_KUBERNETES is not set")
 	}
-	urls := launch.URLs(2)
-	storage, err := launch.Start(exec.Command(launch.Conclave.Path(t), launch.AloneArgs(t.TempDir(), urls[0], urls[1])...))
-	must(t, err)
-	t.Cleanup(storage.Kill)
-	must(t, storage.WaitReady())
+	storage := profile.ForTest(t, profile.Config{Open: true, Size: 1}).Nodes[0]
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
-	must(t, err)
+	testkit.Must(t, err)
 	ecKey := oidctest.NewKey()
 	ecBytes, err := x509.MarshalECPrivateKey(ecKey)
-	must(t, err)
-	k.storage, k.keys = urls[0], map[string]any{"RS256": rsaKey, "ES256": ecKey}
+	testkit.Must(t, err)
+	k.storage, k.keys = storage.ClientURL, map[string]any{"RS256": rsaKey, "ES256": ecKey}
 	oidctest.Write(k.file("RS256"), string(pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(rsaKey)})))
 	oidctest.Write(k.file("ES256"), string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: ecBytes})))
 	oidctest.Write(k.file("users.csv"), "secret,admin,1,system:masters")
@@ -71,9 +68,9 @@ func (k *apiServer) restart(algorithms ...string) {
 	cmd.Dir = k.dir
 	var err error
 	k.Process, err = launch.Start(cmd)
-	must(k.t, err)
+	testkit.Must(k.t, err)
 	k.t.Cleanup(k.Process.Kill)
-	eventually(k.t, "kube-apiserver", func() bool {
+	testkit.Until(k.t, 2*time.Minute, "kube-apiserver", func() bool {
 		if !k.Runs() {
 			k.t.Fatalf("kube-apiserver has exited:\n%s", k.Tail())
 		}
@@ -90,29 +87,20 @@ func (k *apiServer) kubectl(args ...string) *exec.Cmd {
 
 func (k *apiServer) token(account, audience string) string {
 	out, err := k.kubectl("create", "token", account, "--audience", audience).Output()
-	must(k.t, err)
+	testkit.Must(k.t, err)
 	return strings.TrimSpace(string(out))
 }
 
 // signerOf signs with the key of a token, for claims that Kubernetes would not issue.
 func (k *apiServer) signerOf(text string) oidctest.Signer {
 	token, _, err := jwt.NewParser().ParseUnverified(text, jwt.MapClaims{})
-	must(k.t, err)
+	testkit.Must(k.t, err)
 	return oidctest.Signer{URL: k.url, KeyID: token.Header["kid"].(string), Method: token.Method, Key: k.keys[token.Method.Alg()]}
 }
 
 // fetches counts the requests for the keys that had the nodes' token.
 func (k *apiServer) fetches() int {
 	log, err := os.ReadFile(k.file("fetches.log"))
-	must(k.t, err)
+	testkit.Must(k.t, err)
 	return strings.Count(string(log), "\n")
-}
-
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for began := time.Now(); !done(); pause.For(t.Context(), 500*time.Millisecond) {
-		if time.Since(began) > 2*time.Minute {
-			t.Fatal("timed out waiting for ", what)
-		}
-	}
 }

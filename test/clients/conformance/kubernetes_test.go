@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/conclavehq/conclave/internal/oidc/oidctest"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -49,7 +50,7 @@ func newFederation(t *testing.T) *federation {
 	f := &federation{apiServer: newAPIServer(t)}
 	f.restart("RS256")
 	for _, account := range []string{"node", "worker", "other", "unknown"} {
-		must(t, run(f.kubectl("create", "serviceaccount", account)))
+		testkit.Must(t, run(f.kubectl("create", "serviceaccount", account)))
 	}
 	f.rotateFiles()
 	p := profile.ForTest(t, profile.Config{Flags: []string{
@@ -58,13 +59,13 @@ func newFederation(t *testing.T) *federation {
 			f.url, f.file("apiserver.crt"), f.file("node")),
 	}})
 	role, err := p.User(t.Context(), profile.Lock, profile.WriteKeys)
-	must(t, err)
+	testkit.Must(t, err)
 	for _, user := range []string{"k8s:" + workerSubject, "generic:" + workerSubject, "k8s:system:serviceaccount:default:other"} {
-		must(t, p.Root.AddUser(t.Context(), user, "", role.Name))
+		testkit.Must(t, p.Root.AddUser(t.Context(), user, "", role.Name))
 	}
 	for _, n := range p.Nodes {
 		n.Flags = []string{"--auth-required", "--client-cert-optional"}
-		must(t, n.Restart())
+		testkit.Must(t, n.Restart())
 	}
 	anonymous := p.TLS()
 	anonymous.GetClientCertificate = nil
@@ -75,7 +76,7 @@ func newFederation(t *testing.T) *federation {
 		env: append(p.Env(role), identityEnv(f.file("worker"))...),
 	}
 	f.cluster.server, err = p.ProxyTLS()
-	must(t, err)
+	testkit.Must(t, err)
 	return f
 }
 
@@ -123,10 +124,10 @@ func (f *federation) checkRejections() {
 	if n := f.fetches() - before; before == 0 || n > 1+int(time.Since(began)/(10*time.Second)) {
 		t.Errorf("%d fetches at startup, and %d more in %v", before, n, time.Since(began))
 	}
-	must(t, f.logIn(valid)) // failures do not throttle it
+	testkit.Must(t, f.logIn(valid)) // failures do not throttle it
 
 	audit, err := os.ReadFile(f.file("audit.log"))
-	must(t, err)
+	testkit.Must(t, err)
 	invalid[valid] = "none"
 	for token, defect := range invalid {
 		if claims := strings.Split(token, ".")[1]; len(claims) > 1 && strings.Contains(string(audit)+f.nodes.Nodes[0].Output(), claims) {
@@ -145,9 +146,9 @@ func (f *federation) checkPermissions() {
 	}
 	worker, other := dial("worker"), dial("other")
 	session, err := worker.NewSession(ctx)
-	must(t, err)
+	testkit.Must(t, err)
 	_, err = session.Mutex("m").Lock(ctx)
-	must(t, err)
+	testkit.Must(t, err)
 	fails := func(want conclave.Reason) {
 		t.Helper()
 		_, err := other.RevokeLease(ctx, session.ID(), "")
@@ -157,12 +158,12 @@ func (f *federation) checkPermissions() {
 	}
 	fails("NOT_OWNER")
 	who, err := other.Auth(ctx)
-	must(t, err)
-	must(t, f.nodes.Root.RevokeRole(ctx, who.User, who.Roles[0]))
+	testkit.Must(t, err)
+	testkit.Must(t, f.nodes.Root.RevokeRole(ctx, who.User, who.Roles[0]))
 	fails("PERMISSION_DENIED")
-	must(t, f.nodes.Root.DeleteUser(ctx, who.User))
+	testkit.Must(t, f.nodes.Root.DeleteUser(ctx, who.User))
 	fails("UNAUTHENTICATED")
-	must(t, errors.Join(session.Close(ctx), worker.Close(), other.Close()))
+	testkit.Must(t, errors.Join(session.Close(ctx), worker.Close(), other.Close()))
 }
 
 // holder is a driver with a lock.
@@ -216,7 +217,7 @@ func (f *federation) holders() (all []*holder) {
 func (f *federation) holdUntil(all []*holder, what string, done func(*holder) bool) {
 	f.t.Helper()
 	for _, h := range all {
-		eventually(f.t, h.client.name+": "+what, func() bool {
+		testkit.Until(f.t, 2*time.Minute, h.client.name+": "+what, func() bool {
 			f.play(h.rig, func(r *rig) { r.require(h.held(), "the lock was lost before %s", what) })
 			h.mu.Lock()
 			defer h.mu.Unlock()
@@ -232,12 +233,12 @@ func (f *federation) checkRotation() {
 	f.restart("ES256", "RS256")
 	current := f.rotateFiles()
 	f.holdUntil(all, "a login with the new key", func(h *holder) bool { return slices.Contains(h.logins, current) })
-	must(f.t, f.logIn(old))
+	testkit.Must(f.t, f.logIn(old))
 
 	f.restart("ES256")
 	unknown := f.signerOf(current)
 	unknown.KeyID = "causes a refresh"
-	eventually(f.t, "the removed key to fail", func() bool {
+	testkit.Until(f.t, 2*time.Minute, "the removed key to fail", func() bool {
 		return f.logIn(unknown.Token(workerSubject, nil)) != nil && f.logIn(old) != nil
 	})
 	f.rejects(old, "signing key")
@@ -254,8 +255,8 @@ func (f *federation) checkDiscovery() {
 	if err := f.logIn(token); connect.CodeOf(err) != connect.CodeUnavailable {
 		f.t.Errorf("while discovery is forbidden: %v", err)
 	}
-	must(f.t, run(f.kubectl("create", "clusterrolebinding", "public", "--clusterrole=system:service-account-issuer-discovery", "--group=system:unauthenticated")))
-	eventually(f.t, "a login through discovery", func() bool { return f.logIn(token) == nil })
+	testkit.Must(f.t, run(f.kubectl("create", "clusterrolebinding", "public", "--clusterrole=system:service-account-issuer-discovery", "--group=system:unauthenticated")))
+	testkit.Until(f.t, 2*time.Minute, "a login through discovery", func() bool { return f.logIn(token) == nil })
 }
 
 func (f *federation) checkOutage() {
@@ -264,7 +265,7 @@ func (f *federation) checkOutage() {
 	f.Kill()
 	oidctest.Write(f.file("worker"), f.signerOf(valid).Expired(workerSubject))
 	for _, n := range f.nodes.Nodes {
-		must(f.t, n.Restart())
+		testkit.Must(f.t, n.Restart())
 	}
 	restarted := time.Now()
 	if err := f.logIn(valid); connect.CodeOf(err) != connect.CodeUnavailable {

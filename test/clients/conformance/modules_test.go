@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 )
@@ -32,11 +33,11 @@ func runIn(t *testing.T, in installation, command string) {
 	t.Helper()
 	cmd := commandIn(in.dir, strings.Fields(command)...)()
 	cmd.Env = append(append(launch.Environment(), in.env...), "CONCLAVE_TEST_BINARY="+launch.Conclave.Path(t))
-	must(t, run(cmd))
+	testkit.Must(t, run(cmd))
 }
 
 func writeIn(t *testing.T, in installation, name, text string) {
-	must(t, os.WriteFile(filepath.Join(in.dir, name), []byte(text), 0o600))
+	testkit.Must(t, os.WriteFile(filepath.Join(in.dir, name), []byte(text), 0o600))
 }
 
 // TestPackages uses the package as an ES module.
@@ -68,15 +69,15 @@ func TestPytestGuide(t *testing.T) {
 // Each name in the table of features exists in its client.
 func TestFeatureTable(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(checkout, "docs/clients.md"))
-	must(t, err)
+	testkit.Must(t, err)
 	words := func(patterns ...string) map[string]bool {
 		found := map[string]bool{}
 		for _, pattern := range patterns {
 			files, err := filepath.Glob(filepath.Join(checkout, pattern))
-			must(t, err)
+			testkit.Must(t, err)
 			for _, file := range files {
 				source, err := os.ReadFile(file)
-				must(t, err)
+				testkit.Must(t, err)
 				for _, word := range identifier.FindAllString(string(source), -1) {
 					found[word] = true
 				}

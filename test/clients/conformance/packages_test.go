@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -26,13 +27,13 @@ type installation struct {
 
 func absolute(t *testing.T, path string) string {
 	path, err := filepath.Abs(path)
-	must(t, err)
+	testkit.Must(t, err)
 	return path
 }
 
 func onlyFile(t *testing.T, pattern string) string {
 	files, err := filepath.Glob(pattern)
-	if must(t, err); len(files) != 1 {
+	if testkit.Must(t, err); len(files) != 1 {
 		t.Fatalf("%s matches %q", pattern, files)
 	}
 	return files[0]
@@ -48,8 +49,8 @@ func installPython(t *testing.T, examples string, source func(python, dir string
 		t.Skipf("run make test-clients: %v", err)
 	}
 	dir, python := t.TempDir(), "python3"
-	must(t, os.CopyFS(dir, os.DirFS(filepath.Join(examples, "clients/python/examples"))))
-	must(t, run(commandIn(dir, python, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--target", "site", source(python, dir))()))
+	testkit.Must(t, os.CopyFS(dir, os.DirFS(filepath.Join(examples, "clients/python/examples"))))
+	testkit.Must(t, run(commandIn(dir, python, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--target", "site", source(python, dir))()))
 	onlyFile(t, filepath.Join(dir, "site", "conclave", "py.typed"))
 	return installation{dir, []string{"PYTHONPATH=site"}, func(example string) []string { return []string{python, example + ".py"} }}
 }
@@ -59,7 +60,7 @@ var installers = map[string]func(t *testing.T, source, examples string) installa
 
 func installWheel(t *testing.T, source, examples string) installation {
 	return installPython(t, examples, func(python, dir string) string {
-		must(t, run(commandIn(dir, python, "-m", "build", "--no-isolation", "--outdir", "dist", absolute(t, filepath.Join(source, "clients/python")))()))
+		testkit.Must(t, run(commandIn(dir, python, "-m", "build", "--no-isolation", "--outdir", "dist", absolute(t, filepath.Join(source, "clients/python")))()))
 		return onlyFile(t, filepath.Join(dir, "dist", "*.whl"))
 	})
 }
@@ -75,11 +76,11 @@ func installNPM(t *testing.T, source, examples string) installation {
 	if _, err := os.Stat(filepath.Join(source, "node_modules")); err != nil && os.Getenv("CI") == "" {
 		t.Skipf("run make test-clients: %v", err)
 	}
-	must(t, run(commandIn(source, "npm", "pack", "--pack-destination", dir)()))
-	must(t, os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600))
-	must(t, run(commandIn(dir, "npm", "install", "--prefer-offline", "--no-audit", "--no-fund", "--engine-strict", onlyFile(t, filepath.Join(dir, "*.tgz")))()))
-	must(t, os.CopyFS(filepath.Join(dir, "examples"), os.DirFS(filepath.Join(examples, "clients/typescript/examples"))))
-	must(t, compile(t, dir, "examples/worker.ts", "examples/scheduler.ts", "examples/service.ts"))
+	testkit.Must(t, run(commandIn(source, "npm", "pack", "--pack-destination", dir)()))
+	testkit.Must(t, os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600))
+	testkit.Must(t, run(commandIn(dir, "npm", "install", "--prefer-offline", "--no-audit", "--no-fund", "--engine-strict", onlyFile(t, filepath.Join(dir, "*.tgz")))()))
+	testkit.Must(t, os.CopyFS(filepath.Join(dir, "examples"), os.DirFS(filepath.Join(examples, "clients/typescript/examples"))))
+	testkit.Must(t, compile(t, dir, "examples/worker.ts", "examples/scheduler.ts", "examples/service.ts"))
 	return installation{dir, nil, func(example string) []string { return []string{"node", "examples/" + example + ".js"} }}
 }
 
@@ -140,7 +141,7 @@ func (i installation) inNamespace(c *cluster, namespace, example string) *exec.C
 // runReadme runs the Python or the TypeScript program in the repository's README.
 func runReadme(t *testing.T, c *cluster, installed installation, typeScript bool) {
 	readme, err := os.ReadFile(filepath.Join(checkout, "README.md"))
-	must(t, err)
+	testkit.Must(t, err)
 	language, file := "python", "readme.py"
 	if typeScript {
 		language, file = "ts", "examples/readme.ts"
@@ -149,13 +150,13 @@ func runReadme(t *testing.T, c *cluster, installed installation, typeScript bool
 	if len(blocks) != 1 {
 		t.Fatalf("the README has %d blocks of %s, and the test runs one", len(blocks), language)
 	}
-	must(t, os.WriteFile(filepath.Join(installed.dir, file), blocks[0][1], 0o600))
+	testkit.Must(t, os.WriteFile(filepath.Join(installed.dir, file), blocks[0][1], 0o600))
 	if typeScript {
-		must(t, compile(t, installed.dir, file))
+		testkit.Must(t, compile(t, installed.dir, file))
 	}
 	namespace := newNamespace(t, c)
 	p, err := launch.Start(installed.inNamespace(c, namespace, "readme"))
-	must(t, err)
+	testkit.Must(t, err)
 	if code, err := p.Wait(); err != nil || code != 0 {
 		t.Fatalf("exit code %d: %v\n%s", code, err, p.Output())
 	}
@@ -169,7 +170,7 @@ func runExamples(t *testing.T, c *cluster, installed installation) {
 		t.Run(example, func(t *testing.T) {
 			namespace := newNamespace(t, c)
 			p, err := launch.Start(installed.inNamespace(c, namespace, example))
-			must(t, err)
+			testkit.Must(t, err)
 			defer p.Kill()
 			r := &rig{t: t, ctx: t.Context(), root: c.dial(t, namespace)}
 			if failure := r.play(func(r *rig) {

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
@@ -37,7 +38,7 @@ func snippets(t *testing.T, language string) (all []snippet) {
 			continue // they depend on each other; clients/python/tests/test_follow.py runs them
 		}
 		text, err := os.ReadFile(filepath.Join(checkout, "docs/recipes", page+".md"))
-		must(t, err)
+		testkit.Must(t, err)
 		for i, match := range fenced.FindAllStringSubmatch(string(text), -1) {
 			all = append(all, snippet{fmt.Sprintf("%s_%d", page, i+1), page, match[1]})
 		}
@@ -46,7 +47,7 @@ func snippets(t *testing.T, language string) (all []snippet) {
 }
 
 func (i installation) write(t *testing.T, name, text string) {
-	must(t, os.WriteFile(filepath.Join(i.dir, name), []byte(text), 0o700))
+	testkit.Must(t, os.WriteFile(filepath.Join(i.dir, name), []byte(text), 0o700))
 }
 
 // builders turn the snippets of a language into programs.
@@ -70,7 +71,7 @@ const work = async (..._: unknown[]) => console.log("work");
 			files = append(files, "examples/"+s.name+".ts")
 			i.write(t, files[len(files)-1], prelude+"{\n"+s.text+"}\nawait client.close();\n")
 		}
-		must(t, compile(t, i.dir, files...))
+		testkit.Must(t, compile(t, i.dir, files...))
 		return i
 	},
 	"sh": func(t *testing.T, all []snippet) installation {
@@ -113,7 +114,7 @@ func buildGoSnippets(t *testing.T, all []snippet) installation {
 	dir := t.TempDir()
 	i := installation{dir, nil, func(name string) []string { return []string{filepath.Join(dir, "main"), name} }}
 	i.write(t, "main.go", source)
-	must(t, run(launch.Go(checkout, "build", "-o", dir, filepath.Join(dir, "main.go"))))
+	testkit.Must(t, run(launch.Go(checkout, "build", "-o", dir, filepath.Join(dir, "main.go"))))
 	return i
 }
 
@@ -133,9 +134,9 @@ func TestRecipePages(t *testing.T) {
 				t.Run(s.name, func(t *testing.T) {
 					if s.page == "registry" {
 						session, err := c.dial(t, namespaces[s.page]).NewSession(t.Context())
-						must(t, err)
+						testkit.Must(t, err)
 						_, err = session.Register(t.Context(), conclave.Instance{Service: "users", ID: s.name, Address: users.Listener.Addr().String()})
-						must(t, err)
+						testkit.Must(t, err)
 					}
 					var parties sync.WaitGroup
 					for range max(1, map[string]int{"barrier": 3}[s.page]) {

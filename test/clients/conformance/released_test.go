@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -26,10 +27,10 @@ var clientsReleases = map[string]struct{ python, typeScript string }{
 func releasedSource(t *testing.T, commit string) string {
 	source, root := launch.Source(t, commit), t.TempDir()
 	for _, dir := range []string{"clients", "proto"} {
-		must(t, os.CopyFS(filepath.Join(root, dir), os.DirFS(filepath.Join(source, dir))))
+		testkit.Must(t, os.CopyFS(filepath.Join(root, dir), os.DirFS(filepath.Join(source, dir))))
 	}
 	const modules = "clients/typescript/node_modules"
-	must(t, os.Symlink(absolute(t, filepath.Join(checkout, modules)), filepath.Join(root, modules)))
+	testkit.Must(t, os.Symlink(absolute(t, filepath.Join(checkout, modules)), filepath.Join(root, modules)))
 	return root
 }
 
@@ -101,13 +102,13 @@ var (
 // provided types become those of the sibling directory "current".
 func copyDeclarations(t *testing.T, from installation, to string) {
 	dist := os.DirFS(filepath.Join(from.dir, "node_modules/@conclavehq/client/dist"))
-	must(t, fs.WalkDir(dist, ".", func(name string, _ fs.DirEntry, err error) error {
+	testkit.Must(t, fs.WalkDir(dist, ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".d.ts") {
 			return err
 		}
 		text, err := fs.ReadFile(dist, name)
-		must(t, err)
-		must(t, os.MkdirAll(filepath.Dir(filepath.Join(to, name)), 0o700))
+		testkit.Must(t, err)
+		testkit.Must(t, os.MkdirAll(filepath.Dir(filepath.Join(to, name)), 0o700))
 		current := strings.Repeat("../", strings.Count(name, "/")+1) + "current/index.js"
 		text = provided.ReplaceAll(text, []byte(`${1}${3}import("`+current+`").${2}${4}`))
 		return os.WriteFile(filepath.Join(to, name), hidden.ReplaceAll(text, nil), 0o600)
@@ -118,7 +119,7 @@ func copyDeclarations(t *testing.T, from installation, to string) {
 func typeScriptAssertions(t *testing.T, dir string) string {
 	read := func(module string) string {
 		text, err := os.ReadFile(filepath.Join(dir, module+".d.ts"))
-		must(t, err)
+		testkit.Must(t, err)
 		return string(text)
 	}
 	var program strings.Builder
@@ -160,7 +161,7 @@ func typeScriptIncompatibilities(t *testing.T, old, current installation) string
 	dir := filepath.Join(current.dir, "compatible") // its parent has the package's dependencies
 	copyDeclarations(t, old, filepath.Join(dir, "old"))
 	copyDeclarations(t, current, filepath.Join(dir, "current"))
-	must(t, os.WriteFile(filepath.Join(dir, "check.ts"), []byte(typeScriptAssertions(t, filepath.Join(dir, "old"))), 0o600))
+	testkit.Must(t, os.WriteFile(filepath.Join(dir, "check.ts"), []byte(typeScriptAssertions(t, filepath.Join(dir, "old"))), 0o600))
 	if err := compile(t, dir, "--noEmit", "--skipLibCheck", "check.ts"); err != nil {
 		return err.Error()
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -46,7 +47,7 @@ type rig struct {
 func newNamespace(t *testing.T, c *cluster) string {
 	name := strings.ToLower(rand.Text())
 	_, err := c.dial(t, "default").CreateNamespace(t.Context(), name)
-	must(t, err)
+	testkit.Must(t, err)
 	return name
 }
 
@@ -113,9 +114,7 @@ func (r *rig) brief() context.Context {
 
 // until polls a condition.
 func (r *rig) until(what string, done func() bool) {
-	for ctx := r.brief(); !done(); {
-		r.require(pause.For(ctx, 20*time.Millisecond), "timed out waiting for %s", what)
-	}
+	r.require(testkit.Poll(patience, done), "timed out waiting for %s", what)
 }
 
 // await waits until a channel is closed.

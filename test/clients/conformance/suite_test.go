@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -92,8 +94,8 @@ func TestMutants(t *testing.T) {
 		t.Run(client.name, func(t *testing.T) {
 			var mutants []mutant
 			list, err := os.ReadFile(filepath.Join("mutants", client.name+".json"))
-			must(t, err)
-			must(t, json.Unmarshal(list, &mutants))
+			testkit.Must(t, err)
+			testkit.Must(t, json.Unmarshal(list, &mutants))
 			for _, m := range mutants {
 				t.Run(m.Rule, func(t *testing.T) {
 					steps := caseNamed(m.Case, client)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -19,11 +20,11 @@ func TestWire(t *testing.T) {
 	post := func(url, method, kind, body string) *http.Response {
 		t.Helper()
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url+"/conclave.v1."+method, strings.NewReader(body))
-		must(t, err)
+		testkit.Must(t, err)
 		req.Header.Set("Content-Type", kind)
 		req.SetBasicAuth(profile.Root().Name, profile.Root().Password)
 		res, err := web.Do(req)
-		must(t, err)
+		testkit.Must(t, err)
 		t.Cleanup(func() { _ = res.Body.Close() })
 		return res
 	}
@@ -31,7 +32,7 @@ func TestWire(t *testing.T) {
 		t.Helper()
 		res := post(url, method, "application/json", body)
 		got, err := io.ReadAll(res.Body)
-		if must(t, err); res.StatusCode != status || !strings.Contains(string(got), text) {
+		if testkit.Must(t, err); res.StatusCode != status || !strings.Contains(string(got), text) {
 			t.Errorf("%s %s: %s %s, want %d and %s", method, body, res.Status, got, status, text)
 		}
 		return res.Header

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -22,8 +23,8 @@ var wrapper = &client{name: "cli", dir: "../../../cmd/conclave", partitions: tru
 func wrapperDriver(t *testing.T, binary string) command {
 	driver := cliDriver.Path(t)
 	sockets, err := os.MkdirTemp("", "") // the path of t.TempDir may be too long for a socket
-	must(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(sockets)) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, os.RemoveAll(sockets)) })
 	return func() *exec.Cmd {
 		cmd := exec.Command(driver, binary, sockets)
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // also keeps wrappers away from the terminal

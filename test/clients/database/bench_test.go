@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
 )
@@ -35,7 +36,7 @@ func BenchmarkFence(b *testing.B) {
 	db.exec(b, "ALTER TABLE accounts ADD PRIMARY KEY (id)")
 	fence := sqlfence.New(db.DB, sqlfence.Postgres)
 	term, err := session.Election(unique()).Campaign(ctx, "")
-	must(b, err)
+	testkit.Must(b, err)
 
 	unfenced := func(fn func(*sql.Tx) error) error {
 		tx, err := db.BeginTx(ctx, nil)
@@ -101,6 +102,6 @@ func throughput(b *testing.B, concurrent int, in transact) float64 {
 		})
 	}
 	workers.Wait()
-	must(b, cmp.Or(errs...))
+	testkit.Must(b, cmp.Or(errs...))
 	return float64(done.Load()) / time.Since(began).Seconds()
 }

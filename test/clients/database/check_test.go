@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -28,8 +29,8 @@ func newSession(t testing.TB) *conclave.Session {
 	t.Helper()
 	client := sharedCluster(t).Client(t, profile.ClientPort, profile.Lock, profile.Campaign)
 	session, err := client.NewSession(t.Context(), conclave.WithTTL(longTTL))
-	must(t, err)
-	t.Cleanup(func() { must(t, session.Close(context.Background())) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, session.Close(context.Background())) })
 	return session
 }
 
@@ -40,7 +41,7 @@ func eachServer(t *testing.T, test func(h *holder)) {
 			h.fence = sqlfence.New(h.db.DB, sqlfence.Dialect(s.dialect))
 			var err error
 			h.hold, err = h.session.Mutex(h.name).Lock(t.Context())
-			must(t, err)
+			testkit.Must(t, err)
 			test(h)
 		})
 	}
@@ -62,18 +63,18 @@ func TestCheckDelaysTheSuccessor(t *testing.T) {
 	eachServer(t, func(h *holder) {
 		tx := h.transaction()
 		h.wantError(h.fence.Check(h.Context(), tx, h.hold), "call Advance")
-		must(h, tx.Rollback())
+		testkit.Must(h, tx.Rollback())
 
-		must(h, h.fence.Advance(h.Context(), h.hold))
+		testkit.Must(h, h.fence.Advance(h.Context(), h.hold))
 		tx = h.transaction()
-		must(h, h.fence.Check(h.Context(), tx, h.hold))
+		testkit.Must(h, h.fence.Check(h.Context(), tx, h.hold))
 		h.breakLock()
 		next, err := newSession(h).Mutex(h.name).Lock(h.Context())
-		must(h, err)
+		testkit.Must(h, err)
 		advanced := make(chan error, 1)
 		go func() { advanced <- h.fence.Advance(h.Context(), next) }()
 		h.db.awaitWaiting(h, 1)
-		must(h, errors.Join(h.increment(tx), tx.Commit(), <-advanced))
+		testkit.Must(h, errors.Join(h.increment(tx), tx.Commit(), <-advanced))
 		h.wantCounter(1)
 
 		err = h.fence.Check(h.Context(), h.transaction(), h.hold)
@@ -85,9 +86,9 @@ func TestCheckDelaysTheSuccessor(t *testing.T) {
 
 func TestCheckNeedsATransaction(t *testing.T) {
 	eachServer(t, func(h *holder) {
-		must(h, h.fence.Advance(h.Context(), h.hold))
+		testkit.Must(h, h.fence.Advance(h.Context(), h.hold))
 		conn, err := h.db.Conn(h.Context())
-		must(h, err)
+		testkit.Must(h, err)
 		defer conn.Close()
 		for _, notTx := range []sqlfence.Querier{h.db.DB, conn} {
 			h.wantError(h.fence.Check(h.Context(), notTx, h.hold), "needs a transaction")
@@ -97,11 +98,11 @@ func TestCheckNeedsATransaction(t *testing.T) {
 
 func TestCheckRejectsASnapshotFromBeforeAdvance(t *testing.T) {
 	eachServer(t, func(h *holder) {
-		must(h, h.advanceTo(1))
+		testkit.Must(h, h.advanceTo(1))
 		tx, err := h.db.BeginTx(h.Context(), &sql.TxOptions{Isolation: sql.LevelRepeatableRead})
-		must(h, err)
-		must(h, tx.QueryRow(read.Text).Scan(new(int64)))
-		must(h, h.fence.Advance(h.Context(), h.hold))
+		testkit.Must(h, err)
+		testkit.Must(h, tx.QueryRow(read.Text).Scan(new(int64)))
+		testkit.Must(h, h.fence.Advance(h.Context(), h.hold))
 		h.wantError(h.fence.Check(h.Context(), tx, h.hold), pick(h.db.server, "could not serialize", "snapshot is outdated"))
 	})
 }
@@ -112,19 +113,19 @@ func TestDocumentedPrivilegesSuffice(t *testing.T) {
 		h.db.exec(h, "GRANT SELECT, INSERT, UPDATE ON conclave_fence TO "+h.name+pick(h.db.server, "", "@localhost"))
 		source := strings.Replace(h.db.source(h.db.database), pick(h.db.server, "postgres@", "root@"), h.name+"@", 1)
 		db, err := sql.Open(pick(h.db.server, "pgx", "mysql"), source)
-		must(h, err)
+		testkit.Must(h, err)
 		defer db.Close()
 		fence := sqlfence.New(db, sqlfence.Dialect(h.db.dialect))
-		must(h, fence.Tx(h.Context(), h.hold, nil, func(tx *sql.Tx) error { return fence.Check(h.Context(), tx, h.hold) }))
+		testkit.Must(h, fence.Tx(h.Context(), h.hold, nil, func(tx *sql.Tx) error { return fence.Check(h.Context(), tx, h.hold) }))
 
 		// They also let a successor end the transaction of a paused holder.
 		paused, err := db.BeginTx(h.Context(), nil)
-		must(h, err)
-		must(h, fence.Check(h.Context(), paused, h.hold))
+		testkit.Must(h, err)
+		testkit.Must(h, fence.Check(h.Context(), paused, h.hold))
 		h.breakLock()
 		next, err := newSession(h).Mutex(h.name).Lock(h.Context())
-		must(h, err)
-		must(h, sqlfence.New(db, sqlfence.Dialect(h.db.dialect), sqlfence.WithIdleTimeout(time.Second)).Advance(h.Context(), next))
+		testkit.Must(h, err)
+		testkit.Must(h, sqlfence.New(db, sqlfence.Dialect(h.db.dialect), sqlfence.WithIdleTimeout(time.Second)).Advance(h.Context(), next))
 		if paused.Commit() == nil {
 			h.Fatal("the former holder has committed")
 		}
@@ -136,7 +137,7 @@ func TestNestedTxWithAnotherFence(t *testing.T) {
 	eachServer(t, func(h *holder) {
 		ctx, cancel := context.WithTimeout(h.Context(), launch.Patience)
 		defer cancel()
-		must(h, h.fence.Tx(ctx, h.hold, nil, func(*sql.Tx) error {
+		testkit.Must(h, h.fence.Tx(ctx, h.hold, nil, func(*sql.Tx) error {
 			return sqlfence.New(h.db.DB, sqlfence.Dialect(h.db.dialect)).Tx(ctx, h.hold, nil, h.increment)
 		}))
 		h.wantCounter(1)
@@ -146,7 +147,7 @@ func TestNestedTxWithAnotherFence(t *testing.T) {
 func TestTxOptions(t *testing.T) {
 	eachServer(t, func(h *holder) {
 		options := &sql.TxOptions{Isolation: sql.LevelSerializable, ReadOnly: true}
-		must(h, h.fence.Tx(h.Context(), h.hold, options, func(tx *sql.Tx) error {
+		testkit.Must(h, h.fence.Tx(h.Context(), h.hold, options, func(tx *sql.Tx) error {
 			if h.db.server == mariadb {
 				return tx.QueryRow(read.Text).Scan(new(int64))
 			}
@@ -168,8 +169,8 @@ func TestTxCleansUpAfterAPanicOrACancellation(t *testing.T) {
 		}
 		func() {
 			defer func() { h.wantError(recover().(error), "bug") }()
-			must(h, h.fence.Tx(h.Context(), h.hold, nil, func(tx *sql.Tx) error {
-				must(h, h.increment(tx))
+			testkit.Must(h, h.fence.Tx(h.Context(), h.hold, nil, func(tx *sql.Tx) error {
+				testkit.Must(h, h.increment(tx))
 				panic(errors.New("bug"))
 			}))
 		}()
@@ -188,11 +189,11 @@ func TestTxCleansUpAfterAPanicOrACancellation(t *testing.T) {
 
 func TestTxFollowsUpgradesAndDowngrades(t *testing.T) {
 	eachServer(t, func(h *holder) {
-		must(h, h.fence.Tx(h.Context(), h.hold, nil, h.increment))
-		must(h, h.hold.Downgrade(h.Context()))
+		testkit.Must(h, h.fence.Tx(h.Context(), h.hold, nil, h.increment))
+		testkit.Must(h, h.hold.Downgrade(h.Context()))
 		h.wantError(h.fence.Tx(h.Context(), h.hold, nil, h.increment), "shared")
-		must(h, h.hold.Upgrade(h.Context()))
-		must(h, h.fence.Tx(h.Context(), h.hold, nil, h.increment))
+		testkit.Must(h, h.hold.Upgrade(h.Context()))
+		testkit.Must(h, h.fence.Tx(h.Context(), h.hold, nil, h.increment))
 		h.wantRow(h.id(), "default", int64(h.hold.Token()))
 		h.wantCounter(2)
 	})

@@ -6,9 +6,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -31,15 +31,15 @@ var schedule = []fault{pause, breakHold, killLeader, breakHold, pause, restore, 
 func (l *workload) inject(f fault, holder *attempt) (resume func()) {
 	switch f {
 	case pause:
-		must(l, holder.w.process.Signal(syscall.SIGSTOP))
-		return func() { must(l, holder.w.process.Signal(syscall.SIGCONT)) }
+		testkit.Must(l, holder.w.process.Signal(syscall.SIGSTOP))
+		return func() { testkit.Must(l, holder.w.process.Signal(syscall.SIGCONT)) }
 	case breakHold:
 		l.breakHold(holder)
 	case killLeader:
 		leader := l.leader()
 		leader.Kill()
 		l.breakHold(holder) // the hold survives the failover
-		return func() { must(l, leader.Restart()) }
+		return func() { testkit.Must(l, leader.Restart()) }
 	case restore:
 		l.restoreCluster()
 	}
@@ -48,15 +48,15 @@ func (l *workload) inject(f fault, holder *attempt) (resume func()) {
 
 func (l *workload) breakHold(a *attempt) {
 	_, err := l.cluster.Root.BreakMutex(l.Context(), counterLock, "test", "test", conclave.OnlyToken(a.token))
-	must(l, err)
+	testkit.Must(l, err)
 }
 
 // leader returns the node that leads the lock's shard.
 func (l *workload) leader() *profile.Node {
 	var name string
-	found := eventually(func() bool {
+	found := testkit.Poll(launch.Patience, func() bool {
 		_, members, err := l.cluster.Root.NamespaceMembers(l.Context())
-		must(l, err)
+		testkit.Must(l, err)
 		for _, m := range members {
 			if m.IsLeader {
 				name = m.Name
@@ -72,33 +72,21 @@ func (l *workload) leader() *profile.Node {
 
 func (l *workload) takeBackup() {
 	var backup bytes.Buffer
-	must(l, l.cluster.Root.Backup(l.Context(), &backup, nil))
+	testkit.Must(l, l.cluster.Root.Backup(l.Context(), &backup, nil))
 	l.backup = filepath.Join(l.TempDir(), "backup.conclave")
-	must(l, os.WriteFile(l.backup, backup.Bytes(), 0o600))
+	testkit.Must(l, os.WriteFile(l.backup, backup.Bytes(), 0o600))
 }
 
 // restoreCluster follows docs/backup.md.
 func (l *workload) restoreCluster() {
-	_, members, err := l.cluster.Root.Members(l.Context())
-	must(l, err)
-	var peers []string
-	for _, m := range members {
-		peers = append(peers, m.Name+"="+m.PeerURL)
-	}
 	for _, n := range l.cluster.Nodes {
 		n.Kill()
 	}
 	for _, n := range l.cluster.Nodes {
-		must(l, os.RemoveAll(n.Dir))
-		cmd := exec.Command(n.Binary, "snapshot", "restore", l.backup, "--data-dir", n.Dir, "--name", n.Name,
-			"--initial-cluster", strings.Join(peers, ","))
+		testkit.Must(l, os.RemoveAll(n.Dir))
+		cmd := exec.Command(n.Binary, append([]string{"snapshot", "restore", l.backup}, n.Identity()...)...)
 		cmd.Env = launch.Environment()
-		must(l, run(cmd))
+		testkit.Must(l, run(cmd))
 	}
-	for _, n := range l.cluster.Nodes {
-		must(l, n.Start())
-	}
-	for _, n := range l.cluster.Nodes {
-		must(l, n.WaitReady())
-	}
+	testkit.Must(l, l.cluster.Serve())
 }

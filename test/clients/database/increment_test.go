@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -133,7 +135,7 @@ func (l *workload) handOver(holder, successor *worker, f fault) {
 		defer done.Store(true)
 		next = l.mustEnter(successor, longTTL)
 	})
-	if !eventually(func() bool { return done.Load() || f != pause && l.db.waiting(l) > 0 }) {
+	if !testkit.Poll(launch.Patience, func() bool { return done.Load() || f != pause && l.db.waiting(l) > 0 }) {
 		l.Fatalf("%s: the successor neither reads nor waits", f)
 	}
 	resume()
@@ -181,7 +183,7 @@ type attempt struct {
 
 // mustEnter repeats an attempt until it has read, because a session may not survive a fault.
 func (l *workload) mustEnter(w *worker, ttl time.Duration) (a *attempt) {
-	if !eventually(func() bool { a = l.acquire(w, ttl); return a != nil && a.read() }) {
+	if !testkit.Poll(launch.Patience, func() bool { a = l.acquire(w, ttl); return a != nil && a.read() }) {
 		l.Fatalf("%s cannot read the counter", w.driver)
 	}
 	return a

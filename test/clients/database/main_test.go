@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -45,7 +46,7 @@ func sharedCluster(t testing.TB) *profile.Cluster {
 	t.Helper()
 	binary := conclaveBinary(t)
 	shared.once.Do(func() { shared.cluster, shared.err = profile.Start(profile.Config{Binary: binary}) })
-	must(t, shared.err)
+	testkit.Must(t, shared.err)
 	return shared.cluster
 }
 
@@ -73,10 +74,10 @@ func newSchemaOf(t testing.TB, s *server, checkout string) *schema {
 	s.require(t)
 	name := unique()
 	_, err := s.admin.Exec("CREATE DATABASE " + name)
-	must(t, err)
+	testkit.Must(t, err)
 	db, err := s.open(name)
-	must(t, err)
-	t.Cleanup(func() { must(t, db.Close()) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, db.Close()) })
 	d := &schema{s, db, name, checkout}
 	d.createFence(t)
 	d.exec(t, "CREATE TABLE counter (n bigint NOT NULL, token bigint NOT NULL)")
@@ -93,12 +94,12 @@ func (d *schema) createFence(t testing.TB) {
 func (d *schema) exec(t testing.TB, statement string, args ...any) {
 	t.Helper()
 	_, err := d.Exec(statement, args...)
-	must(t, err)
+	testkit.Must(t, err)
 }
 
 func (d *schema) number(t testing.TB, query string) (n int64) {
 	t.Helper()
-	must(t, d.QueryRow(query).Scan(&n))
+	testkit.Must(t, d.QueryRow(query).Scan(&n))
 	return n
 }
 
@@ -116,7 +117,7 @@ func (d *schema) waiting(t testing.TB) int64 {
 
 func (d *schema) awaitWaiting(t testing.TB, n int64) {
 	t.Helper()
-	if !eventually(func() bool { return d.waiting(t) == n }) {
+	if !testkit.Poll(launch.Patience, func() bool { return d.waiting(t) == n }) {
 		t.Fatalf("%d statements wait for the fence, want %d", d.waiting(t), n)
 	}
 }
@@ -130,6 +131,6 @@ func fenceID(kind, name string) int64 {
 func parse(t testing.TB, text string) int64 {
 	t.Helper()
 	n, err := strconv.ParseInt(text, 10, 64)
-	must(t, err)
+	testkit.Must(t, err)
 	return n
 }

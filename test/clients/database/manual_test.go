@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
 	"github.com/conclavehq/conclave/test/rig/manual"
@@ -80,9 +81,9 @@ func (i *invoices) environment() []string {
 
 func TestManualGo(t *testing.T) {
 	source, err := os.ReadFile("manual_test.go")
-	must(t, err)
+	testkit.Must(t, err)
 	readme, err := os.ReadFile(filepath.Join(manual.Root(t), "README.md"))
-	must(t, err)
+	testkit.Must(t, err)
 	blocks := manual.Blocks(t, page, "Go", 2)
 	for _, block := range blocks {
 		if !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), block) {
@@ -94,14 +95,14 @@ func TestManualGo(t *testing.T) {
 	}
 
 	i, session := newInvoices(t, postgres), newSession(t)
-	must(t, exampleTx(t.Context(), session, i.db.DB))
+	testkit.Must(t, exampleTx(t.Context(), session, i.db.DB))
 	i.wantSent("Tx")
 	pool, err := pgxpool.New(t.Context(), postgres.source(i.db.database))
-	must(t, err)
+	testkit.Must(t, err)
 	defer pool.Close()
 	fence := sqlfence.New(stdlib.OpenDBFromPool(pool), sqlfence.Postgres)
-	must(t, session.Mutex("invoice/42").Do(t.Context(), func(ctx context.Context, h *conclave.Hold) error {
-		must(t, examplePgx(ctx, fence, pool, h))
+	testkit.Must(t, session.Mutex("invoice/42").Do(t.Context(), func(ctx context.Context, h *conclave.Hold) error {
+		testkit.Must(t, examplePgx(ctx, fence, pool, h))
 		if err := sqlfence.CheckFunc(ctx, fence, pool.QueryRow, h); err == nil {
 			t.Error("CheckFunc accepts a pool")
 		}
@@ -130,7 +131,7 @@ func TestManualPlainSQL(t *testing.T) {
 			i, dir := newInvoices(t, s), t.TempDir()
 			connected := fmt.Sprintf("mariadb --no-defaults -h 127.0.0.1 -P %d -u root %s", s.port, i.db.database)
 			script := blocks[0] + pick(s, blocks[1], strings.Replace(blocks[2], "mariadb billing", connected, 1))
-			must(t, os.WriteFile(filepath.Join(dir, "send.sh"), []byte(script), 0o600))
+			testkit.Must(t, os.WriteFile(filepath.Join(dir, "send.sh"), []byte(script), 0o600))
 			const locked = "conclave lock invoice/42 -- bash send.sh"
 			for range 2 {
 				manual.Run(t, dir, i.environment(), locked)
@@ -156,16 +157,16 @@ func TestManualJobs(t *testing.T) {
 			db := newSchema(t, s)
 			db.exec(t, blocks[0])
 			first, err := db.BeginTx(t.Context(), nil)
-			must(t, err)
+			testkit.Must(t, err)
 			_, err = first.Exec(blocks[1])
-			must(t, err)
+			testkit.Must(t, err)
 			second := make(chan error, 1)
 			go func() {
 				_, err := db.Exec(blocks[1])
 				second <- err
 			}()
 			db.awaitWaiting(t, 1)
-			must(t, first.Commit())
+			testkit.Must(t, first.Commit())
 			if err := <-second; err == nil || !strings.Contains(strings.ToLower(err.Error()), "duplicate") {
 				t.Errorf("the second attempt got %v, want a duplicate key", err)
 			}

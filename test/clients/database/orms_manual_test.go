@@ -10,6 +10,7 @@ import (
 	gormpostgres "gorm.io/driver/postgres"
 	"gorm.io/gorm"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/outbox"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
@@ -58,13 +59,13 @@ func TestManualORMs(t *testing.T) {
 	}
 
 	source, err := os.ReadFile("orms_manual_test.go")
-	must(t, err)
+	testkit.Must(t, err)
 	if block := manual.Blocks(t, ormsPage, "GORM", 1)[0]; !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), block) {
 		t.Errorf("this file lacks the example:\n%s", block)
 	}
 	db, err := gorm.Open(gormpostgres.New(gormpostgres.Config{Conn: b.db.DB}))
-	must(t, err)
-	must(t, newSession(t).Mutex("account/1").Do(t.Context(), func(ctx context.Context, h *conclave.Hold) error {
+	testkit.Must(t, err)
+	testkit.Must(t, newSession(t).Mutex("account/1").Do(t.Context(), func(ctx context.Context, h *conclave.Hold) error {
 		return exampleGORM(ctx, db, sqlfence.New(b.db.DB, sqlfence.Postgres), outbox.New(nil, sqlfence.Postgres), h)
 	}))
 	wantFencedPayment()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -69,7 +70,7 @@ func (b *bank) run(language string, args ...string) {
 	var out strings.Builder
 	cmd := b.program(language, args...)
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &out, time.Second
-	must(b, cmd.Start())
+	testkit.Must(b, cmd.Start())
 	defer time.AfterFunc(2*longTTL, func() { _ = cmd.Process.Kill() }).Stop() // Wait reports it
 	if err := cmd.Wait(); err != nil {
 		b.Fatalf("%v\n%s", err, &out)
@@ -116,7 +117,7 @@ func TestORMsUnderFaults(t *testing.T) {
 			t.Parallel()
 			b := newBank(t, postgres)
 			pooler, err := url.Parse(startPoolerOfSize(t, b.db.database, 3))
-			must(t, err)
+			testkit.Must(t, err)
 			b.port = int(parse(t, pooler.Port()))
 			b.payUnderFaults(d)
 		})
@@ -141,12 +142,12 @@ func (b *bank) payUnderFaults(d driver) {
 
 	// It may commit before it learns that, while its successor waits.
 	former.do(b, pay)
-	must(b, former.process.Signal(syscall.SIGSTOP))
+	testkit.Must(b, former.process.Signal(syscall.SIGSTOP))
 	b.breakLock()
 	next.send(b, pay)
 	b.db.awaitWaiting(b, 1)
 	former.send(b, commit)
-	must(b, former.process.Signal(syscall.SIGCONT))
+	testkit.Must(b, former.process.Signal(syscall.SIGCONT))
 	outcome := former.receive(b)
 	next.receive(b).value(b)
 	next.do(b, commit)
@@ -158,12 +159,12 @@ func (b *bank) payUnderFaults(d driver) {
 
 	// It stays paused, so its successor must end its transaction.
 	former.do(b, pay)
-	must(b, former.process.Signal(syscall.SIGSTOP))
+	testkit.Must(b, former.process.Signal(syscall.SIGSTOP))
 	b.breakLock()
 	impatient := pay
 	impatient.Idle = shortIdle.Milliseconds()
 	book(next, impatient)
-	must(b, former.process.Signal(syscall.SIGCONT))
+	testkit.Must(b, former.process.Signal(syscall.SIGCONT))
 	if former.try(b, commit).Error == "" {
 		b.Fatal("the former holder reports a commit after its successor's")
 	}

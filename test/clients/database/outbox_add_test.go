@@ -1,12 +1,14 @@
 package database
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/outbox"
 )
@@ -15,7 +17,7 @@ func TestAddNeedsATransaction(t *testing.T) {
 	eachPostbox(t, func(p *postbox) {
 		ctx, box := p.Context(), p.outbox(nil)
 		conn, err := p.db.Conn(ctx)
-		must(p, err)
+		testkit.Must(p, err)
 		defer conn.Close()
 		for _, err := range []error{box.Add(ctx, conn, p.queue, nil), outbox.AddFunc(ctx, box, p.db.ExecContext, p.queue, nil)} {
 			if err == nil || !strings.Contains(err.Error(), "needs an open transaction") {
@@ -23,28 +25,28 @@ func TestAddNeedsATransaction(t *testing.T) {
 			}
 		}
 		_, err = conn.ExecContext(ctx, "BEGIN")
-		must(p, err)
-		must(p, box.Add(ctx, conn, p.queue, nil))
+		testkit.Must(p, err)
+		testkit.Must(p, box.Add(ctx, conn, p.queue, nil))
 		_, err = conn.ExecContext(ctx, "COMMIT")
-		must(p, err)
+		testkit.Must(p, err)
 		p.awaitRows(1)
 	})
 }
 
 func TestAddWithPgxIsOneRoundTrip(t *testing.T) {
 	ctx, p := t.Context(), newPostbox(t, newSchema(t, postgres), sharedCluster(t))
-	counter := countTrips(t, postgres.port)
+	counter := testkit.StartProxy(t, fmt.Sprint("127.0.0.1:", postgres.port))
 	config, err := pgx.ParseConfig(postgres.source(p.db.database) + "&default_query_exec_mode=exec")
-	must(t, err)
-	config.Port = uint16(counter.port)
+	testkit.Must(t, err)
+	config.Port = uint16(counter.Address().Port)
 	conn, err := pgx.ConnectConfig(ctx, config)
-	must(t, err)
-	defer func() { must(t, conn.Close(ctx)) }()
+	testkit.Must(t, err)
+	defer func() { testkit.Must(t, conn.Close(ctx)) }()
 	tx, err := conn.Begin(ctx)
-	must(t, err)
-	counter.trips.Store(0)
-	must(t, outbox.AddFunc(ctx, p.outbox(nil), tx.Exec, p.queue, nil))
-	if trips := counter.trips.Load(); trips != 1 {
+	testkit.Must(t, err)
+	before := counter.RoundTrips()
+	testkit.Must(t, outbox.AddFunc(ctx, p.outbox(nil), tx.Exec, p.queue, nil))
+	if trips := counter.RoundTrips() - before; trips != 1 {
 		t.Errorf("%d round trips, want 1", trips)
 	}
 }
@@ -73,5 +75,5 @@ func TestAddHasTheLimitsOfTheServer(t *testing.T) {
 			}
 		}
 	}
-	must(t, tx.Commit())
+	testkit.Must(t, tx.Commit())
 }

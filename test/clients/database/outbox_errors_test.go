@@ -7,9 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/outbox"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
+	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -36,8 +38,8 @@ func TestOutboxSkipsInvalidRows(t *testing.T) {
 		p.want(valid...)
 		for i, r := range invalid {
 			var reason sql.NullString
-			eventually(func() bool {
-				must(p, p.db.QueryRow(fmt.Sprint("SELECT error FROM conclave_outbox ORDER BY seq LIMIT 1 OFFSET ", i)).Scan(&reason))
+			testkit.Poll(launch.Patience, func() bool {
+				testkit.Must(p, p.db.QueryRow(fmt.Sprint("SELECT error FROM conclave_outbox ORDER BY seq LIMIT 1 OFFSET ", i)).Scan(&reason))
 				return reason.Valid
 			})
 			if !strings.Contains(reason.String, r.reason) {
@@ -54,16 +56,16 @@ func TestOutboxSkipsInvalidRows(t *testing.T) {
 func TestOutboxServesOtherQueues(t *testing.T) {
 	eachPostbox(t, func(p *postbox) {
 		user, denied := profile.NamedUser(unique(), profile.ReadKeys, profile.WriteKeys), strings.ToUpper(p.queue)
-		must(p, user.Create(p.Context(), p.cluster.Root))
+		testkit.Must(p, user.Create(p.Context(), p.cluster.Root))
 		allow := func(queue string) {
-			must(p, p.cluster.Root.GrantPermission(p.Context(), user.Name, conclave.Permission{Thing: "queue", Name: queue, Rights: []string{"write"}}))
+			testkit.Must(p, p.cluster.Root.GrantPermission(p.Context(), user.Name, conclave.Permission{Thing: "queue", Name: queue, Rights: []string{"write"}}))
 		}
 		allow(p.queue)
 		client, err := p.cluster.Dial(p.Context(), profile.ClientPort, user)
-		must(p, err)
-		p.Cleanup(func() { must(p, client.Close()) })
+		testkit.Must(p, err)
+		p.Cleanup(func() { testkit.Must(p, client.Close()) })
 		p.add("before")
-		must(p, p.begin(denied, numbered(150)...).Commit())
+		testkit.Must(p, p.begin(denied, numbered(150)...).Commit())
 		p.add("after")
 		p.relay(p.db.DB, client)
 		p.awaitRows(150)
@@ -78,10 +80,10 @@ func TestOutboxServesOtherQueues(t *testing.T) {
 // inNamespace returns the root user's client of a new namespace.
 func (p *postbox) inNamespace(name string) *conclave.Client {
 	_, err := p.cluster.Root.CreateNamespace(p.Context(), name)
-	must(p, err)
+	testkit.Must(p, err)
 	client, err := p.cluster.Dial(p.Context(), profile.ClientPort, profile.Root(), conclave.WithNamespace(name))
-	must(p, err)
-	p.Cleanup(func() { must(p, client.Close()) })
+	testkit.Must(p, err)
+	p.Cleanup(func() { testkit.Must(p, client.Close()) })
 	return client
 }
 
@@ -90,13 +92,13 @@ func TestOutboxWaitsAtAQuota(t *testing.T) {
 		name := unique()
 		client := p.inNamespace(name)
 		_, err := client.Put(p.Context(), "ballast", strings.Repeat("x", 1<<20))
-		must(p, err)
+		testkit.Must(p, err)
 		setQuota := func(bytes int64) {
 			_, err := p.cluster.Root.SetQuota(p.Context(), name, conclave.QuotaChange{MaxBytes: &bytes})
-			must(p, err)
+			testkit.Must(p, err)
 		}
 		setQuota(1)
-		eventually(func() bool {
+		testkit.Poll(launch.Patience, func() bool {
 			_, err := client.Put(p.Context(), "probe", "x")
 			return errors.Is(err, conclave.ErrQuotaExceeded)
 		})
@@ -128,13 +130,13 @@ func TestOutboxRejectsAForeignKey(t *testing.T) {
 		p.add("first")
 		p.awaitRows(0)
 		var key string
-		must(p, p.db.QueryRow("SELECT relay_key FROM conclave_outbox_relay").Scan(&key))
+		testkit.Must(p, p.db.QueryRow("SELECT relay_key FROM conclave_outbox_relay").Scan(&key))
 		_, err := p.cluster.Root.Put(p.Context(), key, "2 ') OR ('' = '\n")
-		must(p, err)
+		testkit.Must(p, err)
 		p.add("second")
 		p.awaitLog("not written by a relay")
 		_, err = p.cluster.Root.Delete(p.Context(), key)
-		must(p, err)
+		testkit.Must(p, err)
 		p.awaitRows(0)
 		p.want("first", "second")
 	})
@@ -158,9 +160,9 @@ func TestOutboxWithWrongSetups(t *testing.T) {
 		fails(box.Relay(ctx, p.cluster.Client(p, profile.ClientPort, profile.Enqueue), "test"), "outbox/test/")
 		for _, setting := range pick(p.db.server, nil, []string{"autocommit=0", "tx_isolation='READ-UNCOMMITTED'"}) {
 			db, err := mariadb.open(p.db.database + "?" + setting)
-			must(p, err)
+			testkit.Must(p, err)
 			fails(p.outbox(db).Relay(ctx, client, "test"), "need autocommit")
-			must(p, db.Close())
+			testkit.Must(p, db.Close())
 		}
 
 		ended := make(chan error, 1)
@@ -172,7 +174,7 @@ func TestOutboxWithWrongSetups(t *testing.T) {
 				p.Errorf("a relay with another name or namespace got %v", err)
 			}
 		}
-		must(p, p.cluster.Root.DeleteNamespace(ctx, name))
+		testkit.Must(p, p.cluster.Root.DeleteNamespace(ctx, name))
 		p.add("second")
 		if err := <-ended; !errors.Is(err, conclave.ErrNamespaceNotFound) {
 			p.Fatalf("the relay of a deleted namespace got %v", err)

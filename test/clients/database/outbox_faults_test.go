@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
@@ -26,7 +27,7 @@ func (p *postbox) startExampleAt(source string) *launch.Process {
 	cmd := exec.Command(exampleRelay.PathIn(p, filepath.Join(manual.Root(p), "examples/outbox")), "-name", "billing", "-dialect", p.db.dialect)
 	cmd.Env = append(append(launch.Environment(), environment(p, p.cluster, relayTasks...)...), "DATABASE_URL="+source)
 	process, err := launch.Start(cmd)
-	must(p, err)
+	testkit.Must(p, err)
 	p.Cleanup(func() {
 		if process.Kill(); p.Failed() {
 			p.Log(process.Tail())
@@ -120,7 +121,7 @@ func outboxUnderFaults(t *testing.T, p *postbox) {
 			kv, _ := p.cluster.Root.Get(ctx, key) // it may not exist yet
 			return kv.Modified
 		}
-		if before := key(); !eventually(func() bool { return key() > before }) {
+		if before := key(); !testkit.Poll(launch.Patience, func() bool { return key() > before }) {
 			t.Fatal("no relay makes progress")
 		}
 	}
@@ -131,12 +132,12 @@ func outboxUnderFaults(t *testing.T, p *postbox) {
 			leader := (&workload{T: t, cluster: p.cluster}).leader()
 			leader.Kill()
 			progress()
-			must(t, leader.Restart())
+			testkit.Must(t, leader.Restart())
 		case i%2 == 0:
-			must(t, relays[victim].Signal(syscall.SIGSTOP))
+			testkit.Must(t, relays[victim].Signal(syscall.SIGSTOP))
 			progress()
 			progress()
-			must(t, relays[victim].Signal(syscall.SIGCONT))
+			testkit.Must(t, relays[victim].Signal(syscall.SIGCONT))
 		default:
 			relays[victim].Kill()
 			relays[victim] = p.startExample()

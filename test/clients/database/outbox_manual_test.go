@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/outbox"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
@@ -29,7 +30,7 @@ func exampleAdd(ctx context.Context, db *sql.DB, tx *sql.Tx) error {
 func wantInSource(t *testing.T, file, example string) {
 	t.Helper()
 	source, err := os.ReadFile(file)
-	must(t, err)
+	testkit.Must(t, err)
 	if !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), example) {
 		t.Errorf("%s lacks the example:\n%s", file, example)
 	}
@@ -40,7 +41,7 @@ func TestManualOutbox(t *testing.T) {
 	ctx, i, blocks := t.Context(), newInvoices(t, postgres), manual.Blocks(t, outboxPage, "Add a job", 4)
 	p := newPostbox(t, i.db, sharedCluster(t))
 	wantInSource(t, "outbox_manual_test.go", blocks[0])
-	must(t, exampleAdd(ctx, i.db.DB, p.begin("")))
+	testkit.Must(t, exampleAdd(ctx, i.db.DB, p.begin("")))
 	command(t, "python")
 	manual.Run(t, t.TempDir(), append(i.environment(), "EXAMPLE="+blocks[1]), python+` -B -c "$EXAMPLE"`)
 	command(t, "typescript")
@@ -48,11 +49,11 @@ func TestManualOutbox(t *testing.T) {
 	manual.Run(t, typescriptDir, append(i.environment(), "EXAMPLE="+script), `node --input-type=module -e "$EXAMPLE"`)
 	i.db.exec(t, blocks[3])
 	conn, err := pgx.Connect(ctx, postgres.source(i.db.database))
-	must(t, err)
-	must(t, pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+	testkit.Must(t, err)
+	testkit.Must(t, pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 		return outbox.AddFunc(ctx, p.outbox(nil), tx.Exec, "emails", []byte(body), conclave.WithPriority(5))
 	}))
-	must(t, conn.Close(ctx))
+	testkit.Must(t, conn.Close(ctx))
 
 	relay := p.startExample()
 	p.awaitRows(0)

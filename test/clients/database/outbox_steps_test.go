@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // step is a moment before or after a statement.
@@ -78,7 +80,7 @@ func (p *postbox) interrupted(at step, interrupt func() error) (stop func()) {
 		done = true
 		return interrupt()
 	}})
-	p.Cleanup(func() { must(p, db.Close()) })
+	p.Cleanup(func() { testkit.Must(p, db.Close()) })
 	return p.relay(db, p.client())
 }
 

@@ -14,9 +14,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/outbox"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
+	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -105,16 +107,16 @@ func (p *postbox) relay(db *sql.DB, client *conclave.Client) (stop func()) {
 func (p *postbox) begin(queue string, bodies ...string) *sql.Tx {
 	p.Helper()
 	tx, err := p.db.BeginTx(p.Context(), nil)
-	must(p, err)
+	testkit.Must(p, err)
 	for _, body := range bodies {
-		must(p, p.outbox(nil).Add(p.Context(), tx, queue, []byte(body)))
+		testkit.Must(p, p.outbox(nil).Add(p.Context(), tx, queue, []byte(body)))
 	}
 	return tx
 }
 
 func (p *postbox) add(bodies ...string) {
 	p.Helper()
-	must(p, p.begin(p.queue, bodies...).Commit())
+	testkit.Must(p, p.begin(p.queue, bodies...).Commit())
 }
 
 func numbered(n int) (bodies []string) {
@@ -127,14 +129,14 @@ func numbered(n int) (bodies []string) {
 func (p *postbox) awaitRows(n int64) {
 	p.Helper()
 	count := func() int64 { return p.db.number(p, "SELECT count(*) FROM conclave_outbox") }
-	if !eventually(func() bool { return count() == n }) {
+	if !testkit.Poll(launch.Patience, func() bool { return count() == n }) {
 		p.Fatalf("the outbox has %d rows, want %d", count(), n)
 	}
 }
 
 func (p *postbox) awaitLog(text string) {
 	p.Helper()
-	if !eventually(func() bool { return strings.Contains(p.logged.String(), text) }) {
+	if !testkit.Poll(launch.Patience, func() bool { return strings.Contains(p.logged.String(), text) }) {
 		p.Fatalf("no relay has logged %q", text)
 	}
 }
@@ -142,7 +144,7 @@ func (p *postbox) awaitLog(text string) {
 func (p *postbox) jobs(queue *conclave.Queue, state conclave.JobState) (jobs []*conclave.JobInfo) {
 	p.Helper()
 	for job, err := range queue.Peek(p.Context(), state) {
-		must(p, err)
+		testkit.Must(p, err)
 		jobs = append(jobs, job)
 	}
 	return jobs
@@ -207,8 +209,8 @@ func TestOutboxWithOverlappingTransactions(t *testing.T) {
 		slow, failing := p.begin(p.queue, "slow"), p.begin(p.queue, "rolled back")
 		p.add(numbered(50)...)
 		p.awaitRows(0) // the open transactions do not block the deletion
-		must(p, failing.Rollback())
-		must(p, slow.Commit())
+		testkit.Must(p, failing.Rollback())
+		testkit.Must(p, slow.Commit())
 		p.awaitRows(0)
 		p.want(append(numbered(50), "slow")...)
 	})

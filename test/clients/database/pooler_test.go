@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -25,7 +26,7 @@ func startPoolerOfSize(t *testing.T, database string, size int) string {
 	address := launch.Addresses(1)[0]
 	host, port, _ := net.SplitHostPort(address)
 	settings := filepath.Join(postgres.dir, database+".ini")
-	must(t, os.WriteFile(settings, fmt.Appendf(nil, `[databases]
+	testkit.Must(t, os.WriteFile(settings, fmt.Appendf(nil, `[databases]
 %s = host=127.0.0.1 port=%d user=postgres
 [pgbouncer]
 listen_addr = %s
@@ -36,13 +37,13 @@ pool_mode = transaction
 default_pool_size = %d
 `, database, postgres.port, host, port, size), 0o644))
 	credential, err := postgres.credential()
-	must(t, err)
+	testkit.Must(t, err)
 	cmd := exec.Command(program, settings)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: credential, Pdeathsig: syscall.SIGKILL}
 	process, err := launch.Start(cmd)
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() { process.Kill() })
-	if !eventually(func() bool { return strings.Contains(process.Tail(), "process up") }) {
+	if !testkit.Poll(launch.Patience, func() bool { return strings.Contains(process.Tail(), "process up") }) {
 		t.Fatalf("PgBouncer did not start:\n%s", process.Tail())
 	}
 	return fmt.Sprintf("postgres://postgres@%s/%s?sslmode=disable", address, database)
@@ -64,9 +65,9 @@ func TestRelayBehindAPooler(t *testing.T) {
 	var failure error
 	for range 2 { // the first is rejected for its name, after it has prepared its statements
 		db, err := sql.Open("pgx", source)
-		must(t, err)
+		testkit.Must(t, err)
 		failure = p.outbox(db).Relay(t.Context(), p.client(), "test")
-		must(t, db.Close())
+		testkit.Must(t, db.Close())
 	}
 	if failure == nil || !strings.Contains(failure.Error(), "default_query_exec_mode=exec") {
 		t.Errorf("a relay with prepared statements: %v", failure)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -42,7 +43,7 @@ func (p *postbox) says(code int, text string, args ...string) string {
 func (p *postbox) startRelay(flags ...string) *launch.Process {
 	p.Helper()
 	process, err := launch.Start(p.conclave(append([]string{"outbox", "relay", "--name", p.db.database}, flags...)...))
-	must(p, err)
+	testkit.Must(p, err)
 	p.Cleanup(func() {
 		if process.Kill(); p.Failed() {
 			p.Log(process.Tail())
@@ -54,7 +55,7 @@ func (p *postbox) startRelay(flags ...string) *launch.Process {
 
 func (p *postbox) awaitOutput(process *launch.Process, text string) {
 	p.Helper()
-	eventually(func() bool { return !process.Runs() || strings.Contains(process.Output(), text) })
+	testkit.Poll(launch.Patience, func() bool { return !process.Runs() || strings.Contains(process.Output(), text) })
 	if !strings.Contains(process.Output(), text) {
 		p.Fatalf("the relay has not logged %q", text)
 	}
@@ -64,9 +65,9 @@ func (p *postbox) awaitOutput(process *launch.Process, text string) {
 func (p *postbox) awaitFindings(want string) {
 	p.Helper()
 	var got string
-	if !eventually(func() bool {
+	if !testkit.Poll(launch.Patience, func() bool {
 		overview, err := p.cluster.Root.Overview(p.Context())
-		must(p, err)
+		testkit.Must(p, err)
 		got = ""
 		for _, f := range overview.Findings {
 			if strings.HasPrefix(f.Resource.Name, "outbox/"+p.db.database+"/") {
@@ -158,7 +159,7 @@ try {
 }`)
 	programs := []string{python + ` -B -c "$PY"`, `node --input-type=module -e "$JS"`}
 	for _, program := range programs {
-		must(t, p.begin("emails", "1", "2").Commit())
+		testkit.Must(t, p.begin("emails", "1", "2").Commit())
 		if out := manual.Run(t, typescriptDir, env, program); !strings.Contains(out, "2 2\n") {
 			t.Errorf("%s printed %s", program, out)
 		}
@@ -202,7 +203,7 @@ func TestRelayIsNotified(t *testing.T) {
 	}
 	p.startRelay()
 	var listen string
-	if !eventually(func() bool {
+	if !testkit.Poll(launch.Patience, func() bool {
 		return p.db.QueryRow("SELECT query FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN%'").Scan(&listen) == nil
 	}) {
 		t.Fatal("the relay does not listen")
@@ -210,16 +211,16 @@ func TestRelayIsNotified(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), launch.Patience)
 	defer cancel()
 	conn, err := pgx.Connect(ctx, p.databaseURL())
-	must(t, err)
+	testkit.Must(t, err)
 	defer conn.Close(ctx)
 	_, err = conn.Exec(ctx, listen)
-	must(t, err)
+	testkit.Must(t, err)
 	slow := p.begin(p.queue, "notifies")
 	p.add("is polled") // the trigger does not wait for the other transaction
 	p.awaitRows(0)
-	must(t, slow.Commit())
+	testkit.Must(t, slow.Commit())
 	_, err = conn.WaitForNotification(ctx)
-	must(t, err)
+	testkit.Must(t, err)
 	p.awaitRows(0)
 	p.want("is polled", "notifies")
 }

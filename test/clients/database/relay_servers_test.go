@@ -13,12 +13,13 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // another returns a server of the same kind for one test.
 func (s *server) another(t testing.TB, commands func(dir, port string) (initialize, serve []string)) *server {
 	own := &server{name: s.name, dialect: s.dialect, owner: s.owner, stop: s.stop, commands: commands}
-	t.Cleanup(func() { must(t, own.close()) })
+	t.Cleanup(func() { testkit.Must(t, own.close()) })
 	return own
 }
 
@@ -26,8 +27,8 @@ func (s *server) another(t testing.TB, commands func(dir, port string) (initiali
 func (s *server) withTLS(t testing.TB, files string) *server {
 	save := func(path string) func(authority.Pair, error) authority.Pair {
 		return func(pair authority.Pair, err error) authority.Pair {
-			must(t, err)
-			must(t, pair.Save(path+".pem", path+"-key.pem"))
+			testkit.Must(t, err)
+			testkit.Must(t, pair.Save(path+".pem", path+"-key.pem"))
 			return pair
 		}
 	}
@@ -39,10 +40,10 @@ func (s *server) withTLS(t testing.TB, files string) *server {
 		dir := filepath.Dir(data)
 		save(dir+"/ca")(ca, nil)
 		save(dir + "/db")(ca.Issue(authority.Server("db", []string{"127.0.0.1"}, time.Hour)))
-		must(t, os.WriteFile(dir+"/hba", []byte("host all postgres all trust\nhostssl all relay all scram-sha-256 clientcert=verify-full\n"), 0o644))
+		testkit.Must(t, os.WriteFile(dir+"/hba", []byte("host all postgres all trust\nhostssl all relay all scram-sha-256 clientcert=verify-full\n"), 0o644))
 		owner, err := own.credential()
-		if must(t, err); owner != nil {
-			must(t, os.Chown(dir+"/db-key.pem", int(owner.Uid), int(owner.Gid)))
+		if testkit.Must(t, err); owner != nil {
+			testkit.Must(t, os.Chown(dir+"/db-key.pem", int(owner.Uid), int(owner.Gid)))
 		}
 		initialize, serve = s.commands(data, port)
 		return initialize, append(serve, strings.Fields(strings.ReplaceAll(pick(s,
@@ -72,7 +73,7 @@ func relayWithCredentials(p *postbox, files string) {
 	p.db.exec(p, pick(p.db.server, "CREATE USER relay PASSWORD 'p%@ss/1'", "CREATE USER relay IDENTIFIED BY 'p%@ss/1' REQUIRE X509"))
 	p.db.exec(p, "GRANT SELECT, UPDATE, DELETE ON conclave_outbox TO relay")
 	p.db.exec(p, "GRANT SELECT, INSERT, UPDATE ON conclave_outbox_relay TO relay")
-	setPassword := func(text string) { must(p, os.WriteFile(files+"/password", []byte(text), 0o600)) }
+	setPassword := func(text string) { testkit.Must(p, os.WriteFile(files+"/password", []byte(text), 0o600)) }
 	source := fmt.Sprintf("--database-url=%s://relay@127.0.0.1:%d/%s", p.db.dialect, p.db.port, p.db.database)
 	flags := []string{source, "--database-password-file", files + "/password", "--database-cacert", files + "/ca.pem",
 		"--database-cert", files + "/relay.pem", "--database-key", files + "/relay-key.pem"}
@@ -123,7 +124,7 @@ func relayLeavesADemotedServer(old, next *postbox) {
 	}
 	old.awaitLog("read-only")
 	name.Store(next.db)
-	must(next, next.begin(old.queue, "after").Commit())
+	testkit.Must(next, next.begin(old.queue, "after").Commit())
 	next.awaitRows(0)
 	old.want("before", "after")
 }
@@ -141,10 +142,10 @@ func relayFollowsAPromotion(t *testing.T) {
 	p.add("before")
 	p.awaitRows(0)
 	_, err := primary.process.End(os.Interrupt)
-	must(t, err)
+	testkit.Must(t, err)
 	primary.process = nil
 	p.db.DB, err = standby.open(p.db.database)
-	must(t, err)
+	testkit.Must(t, err)
 	defer p.db.Close()
 	p.db.exec(t, "SELECT pg_promote()")
 	p.add("after")

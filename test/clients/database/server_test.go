@@ -1,7 +1,6 @@
 package database
 
 import (
-	"context"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -15,11 +14,11 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -87,7 +86,7 @@ func (s *server) require(t testing.TB) {
 	if errors.Is(s.err, os.ErrNotExist) {
 		unavailable(t, s.err)
 	}
-	must(t, s.err)
+	testkit.Must(t, s.err)
 }
 
 func (s *server) start() (err error) {
@@ -121,7 +120,7 @@ func (s *server) start() (err error) {
 	if s.admin, err = s.open(pick(s, "postgres", "mysql")); err != nil {
 		return err
 	}
-	if !eventually(func() bool { err = s.admin.Ping(); return err == nil || !s.process.Runs() }) || err != nil {
+	if !testkit.Poll(launch.Patience, func() bool { err = s.admin.Ping(); return err == nil || !s.process.Runs() }) || err != nil {
 		return fmt.Errorf("%s did not start: %w\n%s", s.name, err, s.process.Tail())
 	}
 	return nil
@@ -165,27 +164,4 @@ func pick[T any](s *server, forPostgres, forMariaDB T) T {
 		return forPostgres
 	}
 	return forMariaDB
-}
-
-// eventually polls a condition that no event announces.
-func eventually(condition func() bool) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), launch.Patience)
-	defer cancel()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !condition() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return true
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -140,7 +141,7 @@ func (s *scene) id() int64 { return fenceID("mutex", s.name) }
 func (s *scene) breakLock() {
 	s.Helper()
 	_, err := s.cluster.Root.BreakMutex(s.Context(), s.name, "test", "test")
-	must(s, err)
+	testkit.Must(s, err)
 }
 
 func (s *scene) wantCounter(want int64) {
@@ -154,7 +155,7 @@ func (s *scene) wantRow(id int64, origin string, token int64) {
 	s.Helper()
 	var gotOrigin string
 	var gotToken int64
-	must(s, s.db.QueryRow(fmt.Sprint("SELECT origin, token FROM conclave_fence WHERE id = ", id)).Scan(&gotOrigin, &gotToken))
+	testkit.Must(s, s.db.QueryRow(fmt.Sprint("SELECT origin, token FROM conclave_fence WHERE id = ", id)).Scan(&gotOrigin, &gotToken))
 	if gotOrigin != origin || gotToken != token {
 		s.Fatalf("the row has token %d of %q, want %d of %q", gotToken, gotOrigin, token, origin)
 	}
@@ -179,7 +180,7 @@ func (s *scene) check(tx *sql.Tx) (token int64, err error) {
 func (s *scene) transaction() *sql.Tx {
 	s.Helper()
 	tx, err := s.db.BeginTx(s.Context(), nil)
-	must(s, err)
+	testkit.Must(s, err)
 	return tx
 }
 
@@ -188,6 +189,6 @@ func (s *scene) checked() *sql.Tx {
 	s.Helper()
 	tx := s.transaction()
 	_, err := s.check(tx)
-	must(s, err)
+	testkit.Must(s, err)
 	return tx
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/sessions"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -37,11 +38,11 @@ func TestBusyHolder(t *testing.T) {
 				}
 
 				// A lower token ends no transaction.
-				must(t, s.advanceTo(1<<52))
+				testkit.Must(t, s.advanceTo(1<<52))
 				later := s.checked()
 				s.lock()
 				s.try(begin).fails(t, "origin")
-				must(t, later.Commit())
+				testkit.Must(t, later.Commit())
 			})
 		}
 	}
@@ -51,19 +52,19 @@ func TestBusyHolder(t *testing.T) {
 func TestRowOfAnEarlierTest(t *testing.T) {
 	t.Parallel()
 	cluster, err := profile.Start(profile.Config{Binary: conclaveBinary(t)})
-	must(t, err)
-	defer func() { must(t, cluster.Close()) }()
+	testkit.Must(t, err)
+	defer func() { testkit.Must(t, cluster.Close()) }()
 	id, _, err := cluster.Root.Members(t.Context())
-	must(t, err)
+	testkit.Must(t, err)
 	sessions.MarkTemporary(id)
 	session, err := cluster.Root.NewSession(t.Context())
-	must(t, err)
+	testkit.Must(t, err)
 	for _, server := range servers {
 		s := &scene{T: t, db: newSchema(t, server), name: fmt.Sprint("lock/", server.name)}
-		must(t, s.advanceTo(1<<52))
+		testkit.Must(t, s.advanceTo(1<<52))
 		hold, err := session.Mutex(s.name).Lock(t.Context())
-		must(t, err)
-		must(t, sqlfence.New(s.db.DB, sqlfence.Dialect(server.dialect)).Advance(t.Context(), hold))
+		testkit.Must(t, err)
+		testkit.Must(t, sqlfence.New(s.db.DB, sqlfence.Dialect(server.dialect)).Advance(t.Context(), hold))
 		s.wantRow(s.id(), "default", int64(hold.Token()))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
@@ -47,14 +48,14 @@ func TestManualTracing(t *testing.T) {
 	wantInSource(t, "tracing_test.go", blocks[0])
 	namespace := unique()
 	_, err := cluster.Root.CreateNamespace(ctx, namespace)
-	must(t, err)
+	testkit.Must(t, err)
 	client, err := cluster.Dial(ctx, profile.ClientPort, profile.Root(), conclave.WithNamespace(namespace), exampleTraced())
-	must(t, err)
-	defer func() { must(t, client.Close()) }()
+	testkit.Must(t, err)
+	defer func() { testkit.Must(t, client.Close()) }()
 	cmd := exec.Command("python3", "-B", "-c", printSpans+blocks[1])
 	cmd.Env = append(append(launch.Environment(), environment(t, cluster, profile.Work)...), "CONCLAVE_NAMESPACE="+namespace)
 	worker, err := launch.Start(cmd)
-	must(t, err)
+	testkit.Must(t, err)
 	defer worker.Kill()
 
 	nested := client.Txn().Then(conclave.OpTxn(client.Txn().Then(conclave.OpEnqueue("emails", nil))))
@@ -69,15 +70,15 @@ func TestManualTracing(t *testing.T) {
 		commit, // the transaction has not kept the first context
 	} {
 		traced, span := sdktrace.NewTracerProvider().Tracer("test").Start(ctx, "produce")
-		must(t, enqueue(traced))
+		testkit.Must(t, enqueue(traced))
 		span.End()
 		link := " links to " + spanName(span.SpanContext())
-		if !eventually(func() bool { return strings.Contains(worker.Output(), link) }) {
+		if !testkit.Poll(launch.Patience, func() bool { return strings.Contains(worker.Output(), link) }) {
 			t.Fatalf("call %d: no span%s:\n%s", i, link, worker.Output())
 		}
 		var next *conclave.JobInfo
 		for next, err = range client.Queue("receipts").Peek(ctx, conclave.JobReady) {
-			must(t, err)
+			testkit.Must(t, err)
 		}
 		consumer := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier(next.Headers)))
 		if !strings.Contains(worker.Output(), spanName(consumer)+link) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/restored"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -24,15 +25,15 @@ func checkDoesNotOvertake(s *scene) {
 	s.w.send(s, begin)
 	s.db.awaitWaiting(s, 2)
 	s.breakLock()
-	must(s, earlier.Commit())
-	must(s, <-advanced)
+	testkit.Must(s, earlier.Commit())
+	testkit.Must(s, <-advanced)
 	s.w.receive(s).fails(s, "stale")
 	s.wantRow(s.id(), "default", token+1)
 }
 
 // A stream of overlapping transactions cannot starve Advance.
 func advanceIsNotOvertaken(s *scene) {
-	must(s, s.advanceTo(1))
+	testkit.Must(s, s.advanceTo(1))
 	earlier, later := s.checked(), s.transaction()
 	token := s.lock()
 	s.w.send(s, begin)
@@ -45,12 +46,12 @@ func advanceIsNotOvertaken(s *scene) {
 		checked <- err
 	}()
 	s.db.awaitWaiting(s, 2)
-	must(s, earlier.Commit())
-	must(s, <-checked)
+	testkit.Must(s, earlier.Commit())
+	testkit.Must(s, <-checked)
 	if seen != token {
 		s.Fatalf("a later check saw token %d, want %d", seen, token)
 	}
-	must(s, later.Commit())
+	testkit.Must(s, later.Commit())
 	s.w.receive(s).value(s)
 	s.do(commit)
 }
@@ -59,13 +60,13 @@ func advanceIsNotOvertaken(s *scene) {
 func frozenHolder(s *scene) {
 	token := parse(s, s.do(lock(s.name, 3*time.Second)))
 	s.do(begin, add)
-	must(s, s.w.process.Signal(syscall.SIGSTOP))
+	testkit.Must(s, s.w.process.Signal(syscall.SIGSTOP))
 	began := time.Now()
-	must(s, s.advanceTo(token+1))
+	testkit.Must(s, s.advanceTo(token+1))
 	if took := time.Since(began); took > 20*time.Second {
 		s.Errorf("the successor waited for %v", took)
 	}
-	must(s, s.w.process.Signal(syscall.SIGCONT))
+	testkit.Must(s, s.w.process.Signal(syscall.SIGCONT))
 	// The hold is lost and the connection is closed, so the fence may report either.
 	if res := s.try(commit); res.Kind != "stale" {
 		res.fails(s, "")
@@ -94,7 +95,7 @@ func idleTimeoutIsRestored(s *scene) {
 	s.do(begin)
 	s.try(rollback).fails(s, "", "rolled back")
 	wantRestored("a rollback")
-	must(s, s.advanceTo(1<<52))
+	testkit.Must(s, s.advanceTo(1<<52))
 	s.try(begin).fails(s, "origin")
 	wantRestored("a rejection")
 }
@@ -112,14 +113,14 @@ func (s *scene) useRepeatableRead() {
 // Promise R8.
 func snapshotFollowsAdvance(s *scene) {
 	s.useRepeatableRead()
-	must(s, s.advanceTo(1))
+	testkit.Must(s, s.advanceTo(1))
 	earlier := s.checked()
 	_, err := earlier.Exec(add.Text)
-	must(s, err)
+	testkit.Must(s, err)
 	s.lock()
 	s.w.send(s, begin)
 	s.db.awaitWaiting(s, 1)
-	must(s, earlier.Commit())
+	testkit.Must(s, earlier.Commit())
 	s.w.receive(s).value(s)
 	if got := s.do(read); got != "1" {
 		s.Fatalf("the first read returned %s, want 1", got)
@@ -136,14 +137,14 @@ func (s *scene) reset(rejected response) {
 func recreatedNamespace(s *scene) {
 	create := func() string {
 		created, err := s.cluster.Root.CreateNamespace(s.Context(), s.name)
-		must(s, err)
+		testkit.Must(s, err)
 		s.reopen(func(r *request) { r.Namespace = s.name })
 		return created.Address()
 	}
 	first := create()
 	token := s.lock()
 	s.do(begin, commit, unlock)
-	must(s, s.cluster.Root.DeleteNamespace(s.Context(), s.name))
+	testkit.Must(s, s.cluster.Root.DeleteNamespace(s.Context(), s.name))
 	second := create()
 	s.do(lock(unique(), longTTL), unlock) // makes the next token higher in any case
 	higher := s.lock()
@@ -157,12 +158,12 @@ func recreatedNamespace(s *scene) {
 
 func tokenAfterRestore(s *scene) {
 	var backup bytes.Buffer
-	must(s, s.cluster.Root.BackupNamespace(s.Context(), &backup, 0, nil))
+	testkit.Must(s, s.cluster.Root.BackupNamespace(s.Context(), &backup, 0, nil))
 	target, err := s.cluster.Dial(s.Context(), profile.ClientPort, profile.Root(), conclave.WithNamespace(s.name))
-	must(s, err)
+	testkit.Must(s, err)
 	defer target.Close()
 	_, err = target.RestoreNamespace(s.Context(), &backup, restored.DefaultBump)
-	must(s, err)
+	testkit.Must(s, err)
 	s.reopen(func(r *request) { r.Namespace = s.name })
 	token := s.lock()
 	s.do(begin, add, commit)
@@ -189,7 +190,7 @@ func serializationFailure(s *scene) {
 
 // An earlier cluster has left a higher token under the same origin.
 func newCluster(s *scene) {
-	must(s, s.advanceTo(1<<52))
+	testkit.Must(s, s.advanceTo(1<<52))
 	token := s.lock()
 	rejected := s.try(begin)
 	rejected.fails(s, "origin", fmt.Sprint(token), fmt.Sprint(1<<52))

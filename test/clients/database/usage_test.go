@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 func commitAndRollback(s *scene) {
@@ -27,7 +29,7 @@ func names(s *scene) {
 		s.do(begin, commit)
 		s.wantRow(id, "default", token)
 		var stored string
-		must(s, s.db.QueryRow(fmt.Sprint("SELECT name FROM conclave_fence WHERE id = ", id)).Scan(&stored))
+		testkit.Must(s, s.db.QueryRow(fmt.Sprint("SELECT name FROM conclave_fence WHERE id = ", id)).Scan(&stored))
 		if stored != r.Name {
 			s.Errorf("the row has the name %q, want %q", stored, r.Name)
 		}
@@ -54,11 +56,11 @@ func deletedRow(s *scene) {
 	// A holder that is broken while its check waits must not create the row again.
 	deleting := s.transaction()
 	_, err := deleting.Exec("DELETE FROM conclave_fence")
-	must(s, err)
+	testkit.Must(s, err)
 	s.w.send(s, begin)
 	s.db.awaitWaiting(s, 1)
 	s.breakLock()
-	must(s, deleting.Commit())
+	testkit.Must(s, deleting.Commit())
 	s.w.receive(s).fails(s, "stale")
 	if n := s.db.number(s, "SELECT count(*) FROM conclave_fence"); n != 0 {
 		s.Fatal("a former holder has recorded its token")
@@ -103,7 +105,7 @@ func endedHold(s *scene) {
 	// Whether or not the holder has noticed the break, it cannot lower its successor's token.
 	token := s.lock()
 	s.breakLock()
-	must(s, s.advanceTo(token+1))
+	testkit.Must(s, s.advanceTo(token+1))
 	s.try(begin).fails(s, "stale")
 	s.wantRow(s.id(), "default", token+1)
 }
@@ -192,7 +194,7 @@ func canceledTask(s *scene) {
 	}
 	token, began := s.lock(), time.Now()
 	s.try(request{Op: "cancel", Text: pick(s.db.server, "SELECT pg_sleep(1)", "SELECT SLEEP(1)")}).fails(s, "", "TimeoutError")
-	must(s, s.advanceTo(token))
+	testkit.Must(s, s.advanceTo(token))
 	if time.Since(began) > longTTL/2 {
 		s.Error("the transaction stayed open until its idle timeout")
 	}
@@ -204,7 +206,7 @@ func idleBlock(s *scene) {
 	s.reopen(func(r *request) { r.Idle = time.Second.Milliseconds() })
 	token := s.lock()
 	s.do(begin)
-	must(s, s.advanceTo(token))
+	testkit.Must(s, s.advanceTo(token))
 	s.try(commit).fails(s, "")
 	if s.w.pooled() {
 		s.do(begin, commit)

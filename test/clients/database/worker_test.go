@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -70,7 +71,7 @@ func command(t testing.TB, language string) *exec.Cmd {
 		if _, err := os.Stat(typescriptDir + "/node_modules/pg"); err != nil {
 			unavailable(t, err)
 		}
-		must(t, buildTypeScript())
+		testkit.Must(t, buildTypeScript())
 		return exec.Command("node", typescriptDir+"/build/database/test/sql-driver.js")
 	}
 	return exec.Command(goDriver.Path(t))
@@ -80,7 +81,7 @@ func command(t testing.TB, language string) *exec.Cmd {
 func environment(t testing.TB, c *profile.Cluster, more ...profile.Task) []string {
 	t.Helper()
 	u, err := c.User(t.Context(), append(more, profile.Lock, profile.Campaign)...)
-	must(t, err)
+	testkit.Must(t, err)
 	return append(c.CLIEnv(profile.ClientPort, u), "PYTHONPATH="+filepath.Join(manual.Root(t), "clients/python/src"))
 }
 
@@ -123,10 +124,10 @@ func startCommand(t *testing.T, c *profile.Cluster, d driver, cmd *exec.Cmd, env
 	cmd.Env, cmd.Stderr = slices.Concat(launch.Environment(), environment(t, c), env), &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	in, err := cmd.StdinPipe()
-	must(t, err)
+	testkit.Must(t, err)
 	out, err := cmd.StdoutPipe()
-	must(t, err)
-	must(t, cmd.Start())
+	testkit.Must(t, err)
+	testkit.Must(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill() // it may have crashed
 		_ = cmd.Wait()         // reports the kill
@@ -152,7 +153,7 @@ func (w *worker) read(out io.Reader) {
 
 func (w *worker) send(t testing.TB, r request) {
 	t.Helper()
-	must(t, w.in.Encode(r))
+	testkit.Must(t, w.in.Encode(r))
 }
 
 func (w *worker) receive(t testing.TB) response {

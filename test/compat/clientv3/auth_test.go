@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -17,7 +18,7 @@ func clientContext(t *testing.T) (context.Context, context.CancelFunc) {
 // Without users, a client with a password does without. What users may do is compared by
 // etcdctl's transcripts.
 func testAuth(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	status, err := c.AuthStatus(ctx)
 	if err != nil || status.Enabled {
 		t.Errorf("status: %v, %v", status, err)

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
+	"github.com/conclavehq/conclave/test/rig/profile"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -15,7 +17,7 @@ import (
 func TestCompaction(t *testing.T) {
 	rig.Each(t, func(t *testing.T, kind rig.Program) {
 		t.Parallel()
-		c, ctx := connect(t, rig.Start(t, kind, 1).Endpoints()...), rig.Within(t, rig.Patience)
+		c, ctx := connect(t, rig.Start(t, kind, 1).Addresses(profile.EtcdPort)...), testkit.Within(t, rig.Patience)
 		for i := 2; i <= 9; i++ {
 			if _, err := c.Put(ctx, "k", fmt.Sprint(i)); err != nil {
 				t.Fatal(err)

@@ -4,13 +4,14 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
 func testElection(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	name := key(t, "e")
 	first, second := concurrency.NewElection(session(t, c), name), concurrency.NewElection(session(t, s.client(t)), name)
 	if _, err := first.Leader(ctx); !errors.Is(err, concurrency.ErrElectionNoLeader) {
@@ -62,7 +63,7 @@ func testElection(t *testing.T, s site) {
 }
 
 func testElectionObserved(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	name := key(t, "e")
 	observed := concurrency.NewElection(session(t, s.client(t)), name).Observe(ctx)
 	sees := func(value string) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -22,7 +23,7 @@ func refused(t *testing.T, what string, err, want error) {
 }
 
 func testErrors(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	k, lease := key(t, "k"), clientv3.LeaseID(0x7a11)
 	if _, err := c.Grant(ctx, 60); err != nil {
 		t.Fatal(err)
@@ -93,7 +94,7 @@ func testErrors(t *testing.T, s site) {
 
 // What is refused before it is looked at, and a lease that exists.
 func testLimits(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	k := key(t, "k")
 	_, err := c.Put(ctx, k, strings.Repeat("x", 1_600_000))
 	refused(t, "a large put", err, rpctypes.ErrRequestTooLarge)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding/gzip"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 )
 
@@ -21,7 +22,7 @@ func testGzip(t *testing.T, s site) {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
-	ctx, value := rig.Within(t, rig.Patience), strings.Repeat("v", 100_000)
+	ctx, value := testkit.Within(t, rig.Patience), strings.Repeat("v", 100_000)
 	if _, err := c.Put(ctx, key(t, "k"), value); err != nil {
 		t.Fatal(err)
 	}

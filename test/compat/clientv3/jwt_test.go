@@ -15,8 +15,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // With etcd's flags, a login returns a JWT, and who has the key can make one: etcd's client
@@ -35,7 +37,7 @@ func TestJWT(t *testing.T) {
 	rig.Each(t, func(t *testing.T, kind rig.Program) {
 		t.Parallel()
 		node := rig.Start(t, kind, 1, "--auth-token", "jwt,sign-method=RS256,priv-key="+file+",ttl=1m", "--bcrypt-cost", "4").Nodes[0]
-		client, ctx := connect(t, node.Endpoint), rig.Within(t, rig.Patience)
+		client, ctx := connect(t, node.Address(profile.EtcdPort)), testkit.Within(t, rig.Patience)
 		for _, step := range []func() error{
 			func() error { _, err := client.UserAdd(ctx, "root", "secret"); return err },
 			func() error { _, err := client.RoleAdd(ctx, "root"); return err },
@@ -61,7 +63,7 @@ func TestJWT(t *testing.T) {
 			t.Fatal(err)
 		}
 		for name, token := range map[string]string{"login": login.Token, "foreign": foreign} {
-			holder, err := clientv3.New(clientv3.Config{Endpoints: []string{node.Endpoint}, Token: token, DialTimeout: rig.Patience, Logger: zap.NewNop()})
+			holder, err := clientv3.New(clientv3.Config{Endpoints: []string{node.Address(profile.EtcdPort)}, Token: token, DialTimeout: rig.Patience, Logger: zap.NewNop()})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -69,7 +71,7 @@ func TestJWT(t *testing.T) {
 				t.Errorf("%s: put: %v", name, err)
 			}
 			_ = holder.Close()
-			etcdctl := exec.CommandContext(ctx, etcdctlPath, "--endpoints", node.Endpoint, "--auth-jwt-token", token, "get", name)
+			etcdctl := exec.CommandContext(ctx, etcdctlPath, "--endpoints", node.Address(profile.EtcdPort), "--auth-jwt-token", token, "get", name)
 			etcdctl.Env = launch.Environment()
 			if out, err := etcdctl.CombinedOutput(); err != nil || string(out) != name+"\nv\n" {
 				t.Errorf("%s: etcdctl: %q, %v", name, out, err)

@@ -5,12 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 func testKV(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	k := key(t, "k")
 
 	first, err := c.Put(ctx, k, "one")
@@ -53,7 +54,7 @@ func testKV(t *testing.T, s site) {
 
 // rangesAndOrder asks for keys in every order that the client knows.
 func rangesAndOrder(t *testing.T, c *clientv3.Client) {
-	ctx := rig.Within(t, rig.Patience)
+	ctx := testkit.Within(t, rig.Patience)
 	prefix := key(t, "range/")
 	for _, pair := range []string{"c=1", "a=3", "b=2", "b=0"} {
 		name, value, _ := strings.Cut(pair, "=")
@@ -97,7 +98,7 @@ func rangesAndOrder(t *testing.T, c *clientv3.Client) {
 }
 
 func testTxn(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	k, other, missing := key(t, "k"), key(t, "other"), key(t, "missing")
 	lease, err := c.Grant(ctx, 60)
 	if err != nil {
@@ -150,7 +151,7 @@ func testTxn(t *testing.T, s site) {
 
 // A transaction within a transaction decides on the state before the outer one.
 func testNestedTxn(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	a, b := key(t, "a"), key(t, "b")
 	if _, err := c.Put(ctx, a, "old"); err != nil {
 		t.Fatal(err)
@@ -174,7 +175,7 @@ func testNestedTxn(t *testing.T, s site) {
 }
 
 func testGetStream(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	prefix := key(t, "")
 	value := strings.Repeat("x", 10_000)
 	var keys []string

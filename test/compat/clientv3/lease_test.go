@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -11,7 +12,7 @@ import (
 )
 
 func testLease(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	granted, err := c.Grant(ctx, 100)
 	if err != nil || granted.TTL != 100 || granted.ID <= 0 {
 		t.Fatalf("grant: %v, %v", granted, err)
@@ -53,7 +54,7 @@ func testLease(t *testing.T, s site) {
 }
 
 func testLeaseKeepAlive(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	granted, err := c.Grant(ctx, 2)
 	if err != nil {
 		t.Fatal(err)
@@ -87,7 +88,7 @@ func testLeaseKeepAlive(t *testing.T, s site) {
 }
 
 func testLeaseExpires(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	granted, err := c.Grant(ctx, 2)
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/health/grpc_health_v1"
@@ -16,7 +17,7 @@ import (
 )
 
 func testHealth(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	health := grpc_health_v1.NewHealthClient(c.ActiveConnection())
 	if r, err := health.Check(ctx, &grpc_health_v1.HealthCheckRequest{}); err != nil || r.Status != grpc_health_v1.HealthCheckResponse_SERVING {
 		t.Errorf("health: %v, %v", r, err)
@@ -57,7 +58,7 @@ func listServices(ctx context.Context, reflection grpc_reflection_v1.ServerRefle
 }
 
 func testMaintenance(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	put, err := c.Put(ctx, key(t, "k"), strings.Repeat("x", 100_000))
 	if err != nil {
 		t.Fatal(err)
@@ -101,7 +102,7 @@ func testMaintenance(t *testing.T, s site) {
 }
 
 func testMembers(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	members, err := c.MemberList(ctx)
 	if err != nil || len(members.Members) != 1 {
 		t.Fatalf("members: %v, %v", members, err)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/test/compat/rig"
+	"github.com/conclavehq/conclave/test/rig/profile"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
@@ -64,9 +65,9 @@ func TestOneNode(t *testing.T) {
 	t.Parallel()
 	etcd, conclave := rig.Start(t, rig.Etcd, 1), rig.Start(t, rig.Conclave, 1)
 	for name, s := range map[string]site{
-		"etcd":                   {false, etcd.Nodes[0].Endpoint},
-		"conclave":               {true, conclave.Nodes[0].Endpoint},
-		"conclave's client port": {true, conclave.Nodes[0].Site},
+		"etcd":                   {false, etcd.Nodes[0].Address(profile.EtcdPort)},
+		"conclave":               {true, conclave.Nodes[0].Address(profile.EtcdPort)},
+		"conclave's client port": {true, conclave.Nodes[0].Address(profile.ClientPort)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, c := range shared {

@@ -2,76 +2,15 @@ package clientv3
 
 import (
 	"fmt"
-	"io"
-	"net"
 	"strconv"
-	"sync"
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
+	"github.com/conclavehq/conclave/test/rig/profile"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
-
-// proxy passes connections on to a server, and cuts them.
-type proxy struct {
-	net.Listener
-	to string
-
-	mu    sync.Mutex
-	conns []net.Conn
-}
-
-// startProxy starts a proxy that ends with the test.
-func startProxy(t *testing.T, to string) *proxy {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &proxy{Listener: l, to: to}
-	go p.serve()
-	t.Cleanup(func() {
-		_ = l.Close()
-		p.cut()
-	})
-	return p
-}
-
-func (p *proxy) serve() {
-	for {
-		in, err := p.Accept()
-		if err != nil {
-			return
-		}
-		out, err := net.Dial("tcp", p.to)
-		if err != nil {
-			_ = in.Close()
-			continue
-		}
-		p.mu.Lock()
-		p.conns = append(p.conns, in, out)
-		p.mu.Unlock()
-		for _, way := range [][2]net.Conn{{in, out}, {out, in}} {
-			go func() {
-				_, _ = io.Copy(way[0], way[1])
-				_ = way[0].Close()
-			}()
-		}
-	}
-}
-
-// cut ends all connections. It returns how many there were.
-func (p *proxy) cut() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	n := len(p.conns) / 2
-	for _, c := range p.conns {
-		_ = c.Close()
-	}
-	p.conns = nil
-	return n
-}
 
 // A watch and a lease outlive the connection: nothing is missed, and nothing comes
 // twice.
@@ -79,16 +18,16 @@ func TestConnectionCut(t *testing.T) {
 	rig.Each(t, func(t *testing.T, kind rig.Program) {
 		t.Parallel()
 		server := rig.Start(t, kind, 1).Nodes[0]
-		for name, endpoint := range map[string]string{"native": server.Endpoint, "client port": server.Site} {
-			t.Run(name, func(t *testing.T) { survivesCuts(t, server.Endpoint, startProxy(t, endpoint)) })
+		for name, endpoint := range map[string]string{"native": server.Address(profile.EtcdPort), "client port": server.Address(profile.ClientPort)} {
+			t.Run(name, func(t *testing.T) { survivesCuts(t, server.Address(profile.EtcdPort), testkit.StartProxy(t, endpoint)) })
 		}
 	})
 }
 
-func survivesCuts(t *testing.T, server string, p *proxy) {
+func survivesCuts(t *testing.T, server string, p *testkit.Proxy) {
 	const cuts, each = 5, 20
-	ctx := rig.Within(t, rig.Patience)
-	c, writer := connect(t, p.Addr().String()), connect(t, server)
+	ctx := testkit.Within(t, rig.Patience)
+	c, writer := connect(t, p.Address().String()), connect(t, server)
 	lease, err := c.Grant(ctx, 5)
 	if err != nil {
 		t.Fatal(err)
@@ -101,7 +40,7 @@ func survivesCuts(t *testing.T, server string, p *proxy) {
 	<-watch
 	go func() {
 		for i := range cuts * each {
-			if i%each == 0 && p.cut() == 0 {
+			if i%each == 0 && p.Disconnect() == 0 {
 				t.Error("there was no connection to cut")
 			}
 			if _, err := writer.Put(ctx, key(t, "k"), strconv.Itoa(i)); err != nil {
@@ -117,7 +56,7 @@ func survivesCuts(t *testing.T, server string, p *proxy) {
 			want++
 		}
 	}
-	p.cut()
+	p.Disconnect()
 	if r, err := c.Get(ctx, key(t, "k")); err != nil || string(r.Kvs[0].Value) != fmt.Sprint(cuts*each-1) {
 		t.Errorf("a read: %v, %v", r, err)
 	}

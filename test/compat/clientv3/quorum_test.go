@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
+	"github.com/conclavehq/conclave/test/rig/profile"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/ordering"
@@ -18,7 +20,7 @@ func TestThreeNodes(t *testing.T) {
 	rig.Each(t, func(t *testing.T, kind rig.Program) {
 		t.Parallel()
 		three := rig.Start(t, kind, 3)
-		c, ctx := connect(t, three.Endpoints()...), rig.Within(t, 2*rig.Patience)
+		c, ctx := connect(t, three.Addresses(profile.EtcdPort)...), testkit.Within(t, 2*rig.Patience)
 		put, err := c.Put(ctx, "k", "v")
 		if err != nil {
 			t.Fatal(err)
@@ -47,14 +49,14 @@ func TestThreeNodes(t *testing.T) {
 	})
 }
 
-func sameHashes(t *testing.T, c *clientv3.Client, three *rig.Cluster, revision int64) {
+func sameHashes(t *testing.T, c *clientv3.Client, three *profile.Cluster, revision int64) {
 	t.Helper()
-	ctx := rig.Within(t, rig.Patience)
+	ctx := testkit.Within(t, rig.Patience)
 	hashes := make(map[uint32]bool)
 	for _, n := range three.Nodes {
 		// A node may be a moment behind.
-		rig.Eventually(t, func(context.Context) error {
-			hash, err := c.HashKV(ctx, n.Endpoint, revision)
+		testkit.Eventually(t, rig.Patience, func(context.Context) error {
+			hash, err := c.HashKV(ctx, n.Address(profile.EtcdPort), revision)
 			if err == nil {
 				hashes[hash.Hash] = true
 			}
@@ -67,12 +69,12 @@ func sameHashes(t *testing.T, c *clientv3.Client, three *rig.Cluster, revision i
 }
 
 // leadershipMoves hands it over to each of the others in turn.
-func leadershipMoves(t *testing.T, three *rig.Cluster) {
+func leadershipMoves(t *testing.T, three *profile.Cluster) {
 	t.Helper()
-	ctx := rig.Within(t, rig.Patience)
+	ctx := testkit.Within(t, rig.Patience)
 	for _, n := range three.Nodes {
-		c := connect(t, n.Endpoint)
-		status, err := c.Status(ctx, n.Endpoint)
+		c := connect(t, n.Address(profile.EtcdPort))
+		status, err := c.Status(ctx, n.Address(profile.EtcdPort))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -81,7 +83,7 @@ func leadershipMoves(t *testing.T, three *rig.Cluster) {
 		}
 		_, err = c.MoveLeader(ctx, status.Header.MemberId)
 		refused(t, "who does not lead hands over", err, rpctypes.ErrNotLeader)
-		leads := connect(t, leader(t, c, three).Endpoint)
+		leads := connect(t, leader(t, c, three).Address(profile.EtcdPort))
 		if _, err := leads.MoveLeader(ctx, status.Header.MemberId); err != nil {
 			t.Fatal(err)
 		}
@@ -92,10 +94,10 @@ func leadershipMoves(t *testing.T, three *rig.Cluster) {
 }
 
 // readsInOrder reads from all nodes what one of them may not know yet.
-func readsInOrder(t *testing.T, three *rig.Cluster) {
+func readsInOrder(t *testing.T, three *profile.Cluster) {
 	t.Helper()
-	ctx := rig.Within(t, rig.Patience)
-	writer, reader := connect(t, three.Nodes[0].Endpoint), connect(t, three.Endpoints()...)
+	ctx := testkit.Within(t, rig.Patience)
+	writer, reader := connect(t, three.Nodes[0].Address(profile.EtcdPort)), connect(t, three.Addresses(profile.EtcdPort)...)
 	kv := ordering.NewKV(reader.KV, func(clientv3.Op, clientv3.OpResponse, int64) error { return nil }) // asks again
 	last := int64(0)
 	for range 30 {
@@ -115,10 +117,10 @@ func readsInOrder(t *testing.T, three *rig.Cluster) {
 }
 
 // minority is what one of three can do: tell what it knows, and nothing more.
-func minority(t *testing.T, three *rig.Cluster) {
+func minority(t *testing.T, three *profile.Cluster) {
 	t.Helper()
 	left := three.Nodes[2]
-	c, ctx := connect(t, left.Endpoint), rig.Within(t, 2*rig.Patience)
+	c, ctx := connect(t, left.Address(profile.EtcdPort)), testkit.Within(t, 2*rig.Patience)
 	watch := c.Watch(clientv3.WithRequireLeader(ctx), "k", clientv3.WithCreatedNotify())
 	<-watch
 	three.Nodes[0].Kill()
@@ -131,7 +133,7 @@ func minority(t *testing.T, three *rig.Cluster) {
 	}
 	_, err := c.Get(clientv3.WithRequireLeader(ctx), "k", clientv3.WithSerializable())
 	refused(t, "a read that requires a leader", err, rpctypes.ErrNoLeader)
-	status, err := c.Status(ctx, left.Endpoint)
+	status, err := c.Status(ctx, left.Address(profile.EtcdPort))
 	if err != nil || status.Leader != 0 || !slices.Contains(status.Errors, rpctypes.ErrNoLeader.Error()) {
 		t.Errorf("status: %v, %v", status, err)
 	}
@@ -140,8 +142,8 @@ func minority(t *testing.T, three *rig.Cluster) {
 	if _, err := c.Put(short, "k", "w"); err == nil {
 		t.Error("a minority accepts a put")
 	}
-	three.Nodes[0].Start()
-	three.Nodes[0].WaitReady()
+	testkit.Must(t, three.Nodes[0].Start())
+	testkit.Must(t, three.Nodes[0].WaitReady())
 	if err := eventuallyPut(ctx, c, "k", "w"); err != nil {
 		t.Error(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	recipe "go.etcd.io/etcd/client/v3/experimental/recipes"
 	"golang.org/x/sync/errgroup"
@@ -19,7 +20,7 @@ func testRecipes(t *testing.T, s site) {
 		"rwmutex":        readersAndWriters,
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx, done := rig.Within(t, rig.Patience), make(chan error, 1)
+			ctx, done := testkit.Within(t, rig.Patience), make(chan error, 1)
 			go func() { done <- test(t, s) }() // they take no context
 			select {
 			case err := <-done:

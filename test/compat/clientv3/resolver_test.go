@@ -6,6 +6,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/naming/endpoints"
@@ -34,7 +35,7 @@ func backend(t *testing.T) string {
 // A gRPC client finds the backends of a service by its name, balances its calls
 // among them, and follows when they come and go.
 func testResolver(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	service := key(t, "service")
 	manager, err := endpoints.NewManager(c, service)
 	if err != nil {
@@ -81,7 +82,7 @@ func testResolver(t *testing.T, s site) {
 // reaches waits until calls go to exactly these backends.
 func reaches(t *testing.T, conn *grpc.ClientConn, want ...string) {
 	t.Helper()
-	rig.Eventually(t, func(ctx context.Context) error {
+	testkit.Eventually(t, rig.Patience, func(ctx context.Context) error {
 		found := make(map[string]bool)
 		for range 4 * len(want) {
 			var to peer.Peer

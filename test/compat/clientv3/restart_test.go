@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
+	"github.com/conclavehq/conclave/test/rig/profile"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -19,7 +21,7 @@ func TestRestart(t *testing.T) {
 	rig.Each(t, func(t *testing.T, kind rig.Program) {
 		t.Parallel()
 		server := rig.Start(t, kind, 1)
-		c, ctx := connect(t, server.Endpoints()...), rig.Within(t, 2*rig.Patience)
+		c, ctx := connect(t, server.Addresses(profile.EtcdPort)...), testkit.Within(t, 2*rig.Patience)
 		mine := session(t, c, concurrency.WithTTL(20))
 		m := concurrency.NewMutex(mine, key(t, "m"))
 		if err := m.Lock(ctx); err != nil {
@@ -40,7 +42,8 @@ func TestRestart(t *testing.T) {
 		next(t, watch)
 
 		for i := 1; i <= 2; i++ {
-			server.Nodes[0].Restart()
+			server.Nodes[0].Kill()
+			testkit.Must(t, server.Nodes[0].Restart())
 			if err := eventuallyPut(ctx, c, key(t, "k"), strconv.Itoa(i)); err != nil {
 				t.Fatal(err)
 			}
@@ -89,7 +92,7 @@ func TestLeaderKilled(t *testing.T) {
 	rig.Each(t, func(t *testing.T, kind rig.Program) {
 		t.Parallel()
 		three := rig.Start(t, kind, 3)
-		c, ctx := connect(t, three.Endpoints()...), rig.Within(t, 2*rig.Patience)
+		c, ctx := connect(t, three.Addresses(profile.EtcdPort)...), testkit.Within(t, 2*rig.Patience)
 		mine := session(t, c, concurrency.WithTTL(20))
 		if _, err := c.Put(ctx, key(t, "leased"), "x", clientv3.WithLease(mine.Lease())); err != nil {
 			t.Fatal(err)
@@ -143,13 +146,13 @@ func TestLeaderKilled(t *testing.T) {
 }
 
 // leader finds the node that leads.
-func leader(t *testing.T, c *clientv3.Client, of *rig.Cluster) *rig.Node {
+func leader(t *testing.T, c *clientv3.Client, of *profile.Cluster) *profile.Node {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	for {
 		for _, n := range of.Nodes {
-			if status, err := c.Status(ctx, n.Endpoint); err == nil && status.Leader != 0 && status.Leader == status.Header.MemberId {
+			if status, err := c.Status(ctx, n.Address(profile.EtcdPort)); err == nil && status.Leader != 0 && status.Leader == status.Header.MemberId {
 				return n
 			}
 		}

@@ -3,6 +3,7 @@ package clientv3
 import (
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -15,7 +16,7 @@ import (
 
 // A lock that the server takes: its key is there to compare with.
 func testLockService(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	locks := v3lockpb.NewLockClient(c.ActiveConnection())
 	first, second := session(t, c), session(t, c)
 	name := []byte(key(t, "lock"))
@@ -66,7 +67,7 @@ func testLockService(t *testing.T, s site) {
 }
 
 func testElectionService(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	elections := v3electionpb.NewElectionClient(c.ActiveConnection())
 	first, second := session(t, c), session(t, c)
 	name := []byte(key(t, "chief"))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -24,7 +25,7 @@ func session(t *testing.T, c *clientv3.Client, options ...concurrency.SessionOpt
 }
 
 func testSession(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	first := session(t, c, concurrency.WithTTL(5))
 	if _, err := c.Put(ctx, key(t, "k"), "x", clientv3.WithLease(first.Lease())); err != nil {
 		t.Fatal(err)
@@ -61,7 +62,7 @@ func (w cancelingWatcher) Watch(ctx context.Context, key string, opts ...clientv
 }
 
 func testMutex(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	one := concurrency.NewMutex(session(t, c), key(t, "m"))
 	short, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -100,7 +101,7 @@ func testMutex(t *testing.T, s site) {
 
 // Of many that want it, one has it at a time, and all of them get it.
 func testMutexMany(t *testing.T, s site) {
-	ctx := rig.Within(t, rig.Patience)
+	ctx := testkit.Within(t, rig.Patience)
 	const workers, turns = 8, 4
 	name, inside, total := key(t, "m"), 0, 0
 	var group errgroup.Group
@@ -134,7 +135,7 @@ func testMutexMany(t *testing.T, s site) {
 }
 
 func testMutexSessionLost(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	holder, waiter, lost := session(t, c), session(t, c), session(t, c)
 	name := key(t, "m")
 	held := concurrency.NewMutex(holder, name)
@@ -172,7 +173,7 @@ func testMutexSessionLost(t *testing.T, s site) {
 
 // A transaction can be bound to holding a mutex.
 func testMutexOwner(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	mine := session(t, c)
 	m := concurrency.NewMutex(mine, key(t, "m"))
 	if err := m.Lock(ctx); err != nil {

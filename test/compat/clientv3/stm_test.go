@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -25,7 +26,7 @@ func testSTM(t *testing.T, s site) {
 	const accounts, workers, transfers = 4, 4, 8
 	for name, level := range isolations {
 		t.Run(name, func(t *testing.T) {
-			c, ctx := s.client(t), rig.Within(t, rig.Patience)
+			c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 			account := func(i int) string { return key(t, strconv.Itoa(i%accounts)) }
 			for i := range accounts {
 				if _, err := c.Put(ctx, account(i), "100"); err != nil {
@@ -70,7 +71,7 @@ func testSTM(t *testing.T, s site) {
 // total adds the numbers under a prefix up.
 func total(t *testing.T, c *clientv3.Client, prefix string) int {
 	t.Helper()
-	got, err := c.Get(rig.Within(t, rig.Patience), prefix, clientv3.WithPrefix())
+	got, err := c.Get(testkit.Within(t, rig.Patience), prefix, clientv3.WithPrefix())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +98,7 @@ func testSTMSkew(t *testing.T, s site) {
 		"read committed":        {true, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, ctx := s.client(t), rig.Within(t, rig.Patience)
+			c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 			a, b := key(t, "a"), key(t, "b")
 			if _, err := c.Put(ctx, a, "0"); err != nil {
 				t.Fatal(err)

@@ -12,8 +12,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // With certificates as kubeadm makes them, one CA for all, etcd's client and etcdctl work
@@ -25,20 +27,25 @@ func TestTLS(t *testing.T) {
 		files := certificates(t)
 		c := rig.Prepare(t, kind, 1)
 		node := c.Nodes[0]
-		node.Secure("--cert-file", files.CertFile, "--key-file", files.KeyFile, "--trusted-ca-file", files.TrustedCAFile, "--client-cert-auth=true")
-		node.Start()
-		node.WaitReady()
+		url := &node.EtcdURL
+		if kind == rig.Etcd {
+			url = &node.ClientURL
+		}
+		*url = "https://" + node.Address(profile.EtcdPort)
+		node.Flags = []string{"--cert-file", files.CertFile, "--key-file", files.KeyFile, "--trusted-ca-file", files.TrustedCAFile, "--client-cert-auth=true"}
+		testkit.Must(t, node.Start())
+		testkit.Must(t, node.WaitReady())
 
 		own, err := transport.TLSInfo{CertFile: files.ClientCertFile, KeyFile: files.ClientKeyFile, TrustedCAFile: files.TrustedCAFile}.ClientConfig()
 		if err != nil {
 			t.Fatal(err)
 		}
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{"https://" + node.Endpoint}, TLS: own, DialTimeout: rig.Patience})
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{"https://" + node.Address(profile.EtcdPort)}, TLS: own, DialTimeout: rig.Patience})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer client.Close()
-		ctx := rig.Within(t, rig.Patience)
+		ctx := testkit.Within(t, rig.Patience)
 		put, err := client.Put(ctx, "k", "v")
 		if err != nil {
 			t.Fatal(err)
@@ -51,7 +58,7 @@ func TestTLS(t *testing.T) {
 		}
 
 		etcdctl := func(args ...string) (string, error) {
-			cmd := exec.CommandContext(ctx, etcdctlPath, append([]string{"--endpoints", "https://" + node.Endpoint, "--cacert", files.TrustedCAFile}, args...)...)
+			cmd := exec.CommandContext(ctx, etcdctlPath, append([]string{"--endpoints", "https://" + node.Address(profile.EtcdPort), "--cacert", files.TrustedCAFile}, args...)...)
 			cmd.Env = launch.Environment()
 			out, err := cmd.CombinedOutput()
 			return string(out), err

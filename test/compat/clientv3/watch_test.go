@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -44,7 +45,7 @@ func events(t *testing.T, watch clientv3.WatchChan, n int) []string {
 }
 
 func testWatchHistory(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	prefix := key(t, "")
 	first, err := c.Put(ctx, prefix+"a", "1")
 	if err != nil {
@@ -79,7 +80,7 @@ func testWatchHistory(t *testing.T, s site) {
 
 // Many watches of one client, each of which sees its own keys only.
 func testWatchMany(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	const watches, changes = 50, 5
 	var all []clientv3.WatchChan
 	for i := range watches {
@@ -114,7 +115,7 @@ func testWatchMany(t *testing.T, s site) {
 }
 
 func testWatchOptions(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	k := key(t, "k")
 	put, err := c.Put(ctx, k, "1")
 	if err != nil {
@@ -161,7 +162,7 @@ func testWatchOptions(t *testing.T, s site) {
 
 // Events that are too large for one message are put together again.
 func testWatchFragments(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	prefix := key(t, "")
 	var first int64
 	for i := range 4 {
@@ -192,7 +193,7 @@ func testWatchFragments(t *testing.T, s site) {
 }
 
 func testWatchProgress(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	k := key(t, "k")
 	watch := c.Watch(ctx, k, clientv3.WithCreatedNotify())
 	<-watch

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -16,7 +17,7 @@ import (
 
 // A client that sees only what is below a prefix.
 func testNamespace(t *testing.T, s site) {
-	plain, c, ctx := s.client(t), s.client(t), rig.Within(t, rig.Patience)
+	plain, c, ctx := s.client(t), s.client(t), testkit.Within(t, rig.Patience)
 	prefix := key(t, "")
 	c.KV = namespace.NewKV(c.KV, prefix)
 	c.Watcher = namespace.NewWatcher(c.Watcher, prefix)
@@ -57,7 +58,7 @@ func testNamespace(t *testing.T, s site) {
 
 // Two caches of one prefix, each of which owns keys that the other one asks for.
 func testLeasing(t *testing.T, s site) {
-	ctx, prefix := rig.Within(t, rig.Patience), key(t, "leasing/")
+	ctx, prefix := testkit.Within(t, rig.Patience), key(t, "leasing/")
 	plain := s.client(t)
 	one, closeOne, err := leasing.NewKV(s.client(t), prefix, concurrency.WithTTL(10))
 	if err != nil {
@@ -104,7 +105,7 @@ func testLeasing(t *testing.T, s site) {
 
 // No read goes back behind what was read before.
 func testOrdering(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	kv := ordering.NewKV(c.KV, ordering.NewOrderViolationSwitchEndpointClosure(c))
 	for range 20 {
 		put, err := c.Put(ctx, key(t, "k"), "x")
@@ -123,7 +124,7 @@ func testOrdering(t *testing.T, s site) {
 
 // A copy of a prefix as it was, and what came after.
 func testMirror(t *testing.T, s site) {
-	c, ctx := s.client(t), rig.Within(t, rig.Patience)
+	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	prefix := key(t, "")
 	var puts []clientv3.Op
 	for i := range 100 {
@@ -151,7 +152,7 @@ func testMirror(t *testing.T, s site) {
 
 // What Kubernetes asks of etcd.
 func testKubernetes(t *testing.T, s site) {
-	ctx, prefix := rig.Within(t, rig.Patience), key(t, "registry/")
+	ctx, prefix := testkit.Within(t, rig.Patience), key(t, "registry/")
 	c, err := kubernetes.New(clientv3.Config{Endpoints: []string{s.endpoint}, DialTimeout: rig.Patience})
 	if err != nil {
 		t.Fatal(err)

@@ -14,40 +14,41 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 )
 
 // fill writes keys of more than one page, leases, users and roles, and enables authentication.
 func fill(t *testing.T, all members) (root *clientv3.Client) {
-	ctx, client := rig.Within(t, rig.Patience), all.dial()
-	lease := must(client.Grant(ctx, 600))
-	must(client.Grant(ctx, 700))
-	must(client.Put(ctx, "app/leased", "v", clientv3.WithLease(lease.ID)))
+	ctx, client := testkit.Within(t, rig.Patience), all.dial()
+	lease := testkit.Value(client.Grant(ctx, 600))(t)
+	testkit.Value(client.Grant(ctx, 700))(t)
+	testkit.Value(client.Put(ctx, "app/leased", "v", clientv3.WithLease(lease.ID)))(t)
 	for i := range 8 {
-		must(client.Put(ctx, fmt.Sprint("large/", i%5), strings.Repeat("x", 400_000+i)))
+		testkit.Value(client.Put(ctx, fmt.Sprint("large/", i%5), strings.Repeat("x", 400_000+i)))(t)
 	}
-	must(client.Delete(ctx, "large/4"))
-	must(client.RoleAdd(ctx, "root"))
-	must(client.RoleAdd(ctx, "app"))
-	must(client.RoleGrantPermission(ctx, "app", "app/", "app0", clientv3.PermissionType(clientv3.PermReadWrite)))
+	testkit.Value(client.Delete(ctx, "large/4"))(t)
+	testkit.Value(client.RoleAdd(ctx, "root"))(t)
+	testkit.Value(client.RoleAdd(ctx, "app"))(t)
+	testkit.Value(client.RoleGrantPermission(ctx, "app", "app/", "app0", clientv3.PermissionType(clientv3.PermReadWrite)))(t)
 	for _, user := range []string{"root", "app"} {
-		must(client.UserAdd(ctx, user, "secret"))
-		must(client.UserGrantRole(ctx, user, user))
+		testkit.Value(client.UserAdd(ctx, user, "secret"))(t)
+		testkit.Value(client.UserGrantRole(ctx, user, user))(t)
 	}
-	must(client.AuthEnable(ctx))
+	testkit.Value(client.AuthEnable(ctx))(t)
 	return all.dial("root", "secret")
 }
 
 // wantClosed checks on each member that the users of fill have their permissions and no others.
 func wantClosed(t *testing.T, all members) {
 	t.Helper()
-	ctx := rig.Within(t, rig.Patience)
+	ctx := testkit.Within(t, rig.Patience)
 	for _, m := range all {
 		if _, err := (members{m}).dial().Get(ctx, "app/leased"); !errors.Is(err, rpctypes.ErrUserEmpty) {
 			t.Errorf("a read without a user: %v", err)
 		}
 		app := (members{m}).dial("app", "secret")
-		must(app.Get(ctx, "app/leased"))
+		testkit.Value(app.Get(ctx, "app/leased"))(t)
 		if _, err := app.Put(ctx, "large/0", "v"); !errors.Is(err, rpctypes.ErrPermissionDenied) {
 			t.Errorf("a write outside the role: %v", err)
 		}
@@ -65,37 +66,37 @@ func settle(t *testing.T, all members, login ...string) (keys string, revision i
 func TestKilledClusterInPlace(t *testing.T) {
 	all := newMembers(t, 3)
 	for _, m := range all {
-		m.flags = []string{"--backend-batch-interval", "1h"} // the last writes are only in the WAL
+		m.Flags = []string{"--backend-batch-interval", "1h"} // the last writes are only in the WAL
 	}
 	all.serve(rig.Etcd)
-	must(fill(t, all).Put(rig.Within(t, rig.Patience), "last", "acknowledged"))
+	testkit.Value(fill(t, all).Put(testkit.Within(t, rig.Patience), "last", "acknowledged"))(t)
 	keys, revision := settle(t, all, "root", "secret")
 	all.end(syscall.SIGKILL)
 	files := all[0].etcdFiles()
 
-	all[0].cluster = "n1=" + all[0].peer // as in the manifest of kubeadm's first node
+	all[0].InitialCluster = "n1=" + all[0].PeerURL // as in the manifest of kubeadm's first node
 	all.serve(rig.Conclave)
 	all[0].logs("converted etcd's data")
 	if got, at := settle(t, all, "root", "secret"); got != keys || at != revision {
 		t.Fatalf("revision %d:\n%s\nwant revision %d:\n%s", at, got, revision, keys)
 	}
 	wantClosed(t, all)
-	ctx, root := rig.Within(t, rig.Patience), all.dial("root", "secret")
-	if leases := must(root.Leases(ctx)).Leases; len(leases) != 2 {
+	ctx, root := testkit.Within(t, rig.Patience), all.dial("root", "secret")
+	if leases := testkit.Value(root.Leases(ctx))(t).Leases; len(leases) != 2 {
 		t.Errorf("leases: %v", leases)
 	}
-	if put := must(root.Put(ctx, "after", "v")); put.Header.Revision != revision+1 {
+	if put := testkit.Value(root.Put(ctx, "after", "v"))(t); put.Header.Revision != revision+1 {
 		t.Errorf("revision %d follows %d", put.Header.Revision, revision)
 	}
-	run(t, rig.Conclave, "endpoint", "hash", "--endpoints", all[0].client, "--user", "root:secret")
+	run(t, rig.Conclave, "endpoint", "hash", "--endpoints", all[0].ClientURL, "--user", "root:secret")
 	keys, _ = settle(t, all, "root", "secret")
 
 	// A restart does not convert again, nor does a start on a copy of the directory.
 	all.end(syscall.SIGTERM)
 	all[0].wantEtcdFiles(files)
 	copied := filepath.Join(t.TempDir(), "copy")
-	check(os.CopyFS(copied, os.DirFS(all[1].dir)))
-	all[1].dir = copied
+	testkit.Must(t, os.CopyFS(copied, os.DirFS(all[1].Dir)))
+	all[1].Dir = copied
 	all.serve(rig.Conclave)
 	if got, _ := settle(t, all, "root", "secret"); got != keys || strings.Contains(all[1].Output(), "converting") {
 		t.Errorf("after a restart:\n%s", got)
@@ -113,11 +114,11 @@ func TestKilledClusterInPlace(t *testing.T) {
 func TestFoundersWithDifferentData(t *testing.T) {
 	all := newMembers(t, 3)
 	all.serve(rig.Etcd)
-	ctx := rig.Within(t, rig.Patience)
-	must(all.dial().Put(ctx, "k", "old"))
+	ctx := testkit.Within(t, rig.Patience)
+	testkit.Value(all.dial().Put(ctx, "k", "old"))(t)
 	settle(t, all)
 	all[:1].end(syscall.SIGTERM)
-	must(all[1:].dial().Put(ctx, "k", "new"))
+	testkit.Value(all[1:].dial().Put(ctx, "k", "new"))(t)
 	keys, _ := settle(t, all[1:])
 
 	all[0].start(all[0].command(rig.Conclave))
@@ -129,14 +130,14 @@ func TestFoundersWithDifferentData(t *testing.T) {
 	for _, m := range all {
 		m.logs("the newest data is on node \\\"n2\\\"")
 		if live, ready := m.status("/livez"), m.status("/readyz"); live != http.StatusOK || ready != http.StatusServiceUnavailable {
-			t.Errorf("%s: /livez is %d and /readyz %d", m.name, live, ready)
+			t.Errorf("%s: /livez is %d and /readyz %d", m.Name, live, ready)
 		}
 	}
 
 	// The remedy of that message.
 	all.end(syscall.SIGTERM)
-	check(os.RemoveAll(filepath.Join(all[0].dir, "member")))
-	check(os.CopyFS(filepath.Join(all[0].dir, "member"), os.DirFS(filepath.Join(all[1].dir, "member"))))
+	testkit.Must(t, os.RemoveAll(filepath.Join(all[0].Dir, "member")))
+	testkit.Must(t, os.CopyFS(filepath.Join(all[0].Dir, "member"), os.DirFS(filepath.Join(all[1].Dir, "member"))))
 	all.serve(rig.Conclave)
 	if got, _ := settle(t, all); got != keys {
 		t.Errorf("keys:\n%s", got)
@@ -151,7 +152,7 @@ func TestRestoredSnapshots(t *testing.T) {
 	settle(t, all, "root", "secret")
 	snapshot := filepath.Join(t.TempDir(), "snapshot.db")
 	save := func() {
-		run(t, rig.Etcdctl, "--endpoints", all[0].client, "--user", "root:secret", "snapshot", "save", snapshot)
+		run(t, rig.Etcdctl, "--endpoints", all[0].ClientURL, "--user", "root:secret", "snapshot", "save", snapshot)
 	}
 	save()
 	for i, way := range []struct {
@@ -162,12 +163,12 @@ func TestRestoredSnapshots(t *testing.T) {
 			save()
 		}
 		if i > 0 {
-			revision = must(all.dial("root", "secret").Put(rig.Within(t, rig.Patience), "later", "v")).Header.Revision
+			revision = testkit.Value(all.dial("root", "secret").Put(testkit.Within(t, rig.Patience), "later", "v"))(t).Header.Revision
 		}
 		all.end(syscall.SIGKILL)
 		for _, m := range all {
-			m.dir = filepath.Join(t.TempDir(), "restored")
-			run(t, way.program, slices.Concat([]string{"snapshot", "restore", snapshot}, m.identity(), way.flags)...)
+			m.Dir = filepath.Join(t.TempDir(), "restored")
+			run(t, way.program, slices.Concat([]string{"snapshot", "restore", snapshot}, m.Identity(), way.flags)...)
 		}
 		all.serve(rig.Conclave)
 		root := all.dial("root", "secret")
@@ -175,7 +176,7 @@ func TestRestoredSnapshots(t *testing.T) {
 		if got != keys || at <= revision || at >= 1<<53 || id == cluster {
 			t.Fatalf("restore %d: cluster %x after %x, revision %d after %d:\n%s", i, id, cluster, at, revision, got)
 		}
-		if _, err := root.Get(rig.Within(t, rig.Patience), "later", clientv3.WithRev(revision)); !errors.Is(err, rpctypes.ErrCompacted) {
+		if _, err := root.Get(testkit.Within(t, rig.Patience), "later", clientv3.WithRev(revision)); !errors.Is(err, rpctypes.ErrCompacted) {
 			t.Errorf("restore %d: a read at a revision of the former cluster: %v", i, err)
 		}
 		cluster = id
@@ -184,28 +185,28 @@ func TestRestoredSnapshots(t *testing.T) {
 
 	// The same snapshot again, moved into a directory that has served.
 	all.end(syscall.SIGKILL)
-	m, served := all[0], all[0].dir
-	m.dir = filepath.Join(t.TempDir(), "restored")
-	run(t, rig.Etcdutl, append([]string{"snapshot", "restore", snapshot}, m.identity()...)...)
-	check(os.RemoveAll(filepath.Join(served, "member")))
-	check(os.Rename(filepath.Join(m.dir, "member"), filepath.Join(served, "member")))
-	m.dir = served
+	m, served := all[0], all[0].Dir
+	m.Dir = filepath.Join(t.TempDir(), "restored")
+	run(t, rig.Etcdutl, append([]string{"snapshot", "restore", snapshot}, m.Identity()...)...)
+	testkit.Must(t, os.RemoveAll(filepath.Join(served, "member")))
+	testkit.Must(t, os.Rename(filepath.Join(m.Dir, "member"), filepath.Join(served, "member")))
+	m.Dir = served
 	m.refuses("contains both Conclave data and new or changed etcd data")
 }
 
 func TestInterruptedConversion(t *testing.T) {
 	all := newMembers(t, 1)
 	m := all[0]
-	m.flags = []string{"--wal-dir", filepath.Join(t.TempDir(), "wal")}
+	m.Flags = []string{"--wal-dir", filepath.Join(t.TempDir(), "wal")}
 	all.serve(rig.Etcd)
 	keys, _, _ := contents(t, fill(t, all))
-	second := *m
-	second.client, second.peer, second.cluster = "http://127.0.0.1:0", "http://127.0.0.1:0", "n1=http://127.0.0.1:0"
+	second := member{m.Clone(), t}
+	second.ClientURL, second.PeerURL, second.InitialCluster = "http://127.0.0.1:0", "http://127.0.0.1:0", "n1=http://127.0.0.1:0"
 	second.refuses("an etcd is running on")
 	all.end(syscall.SIGKILL)
 	files := m.etcdFiles()
 
-	second.flags = nil
+	second.Flags = nil
 	second.refuses("start this node with the --wal-dir of the etcd")
 	// No file can grow beyond 50 KiB, as on a full disk.
 	m.start(append([]string{"sh", "-c", `ulimit -f 100; exec "$@"`, "sh"}, m.command(rig.Conclave)...))
@@ -214,7 +215,7 @@ func TestInterruptedConversion(t *testing.T) {
 	}
 	for _, step := range []string{"converting etcd's data; its files", "converting etcd's data: writing", "converted etcd's data", "is part of a new cluster"} {
 		m.start(m.command(rig.Conclave))
-		rig.Eventually(t, m.loggedOrReady(step))
+		testkit.Eventually(t, rig.Patience, m.loggedOrReady(step))
 		m.Kill()
 	}
 	all.serve(rig.Conclave)
@@ -222,7 +223,7 @@ func TestInterruptedConversion(t *testing.T) {
 		t.Errorf("keys:\n%s", got)
 	}
 	m.wantEtcdFiles(files)
-	if link := must(os.Readlink(filepath.Join(m.dir, "raft"))); filepath.Dir(link) != m.flags[1] {
+	if link := testkit.Value(os.Readlink(filepath.Join(m.Dir, "raft")))(t); filepath.Dir(link) != m.Flags[1] {
 		t.Errorf("the Raft log is in %s", link)
 	}
 }
@@ -231,14 +232,14 @@ func TestInterruptedConversion(t *testing.T) {
 func TestForceNewCluster(t *testing.T) {
 	all := newMembers(t, 3)
 	all.serve(rig.Etcd)
-	must(all.dial().Put(rig.Within(t, rig.Patience), "k", "v"))
+	testkit.Value(all.dial().Put(testkit.Within(t, rig.Patience), "k", "v"))(t)
 	keys, revision := settle(t, all)
 	all.end(syscall.SIGKILL)
 	m := all[2]
 	m.start(m.command(rig.Conclave))
 	m.logs("waiting for the other founding members")
 	m.Kill()
-	m.flags = []string{"--force-new-cluster"}
+	m.Flags = []string{"--force-new-cluster"}
 	all[2:].serve(rig.Conclave)
 	if got, at := settle(t, all[2:]); got != keys || at < revision+1_000_000_000 {
 		t.Errorf("revision %d:\n%s", at, got)
@@ -248,12 +249,12 @@ func TestForceNewCluster(t *testing.T) {
 func TestStopWhileWaitingForFounders(t *testing.T) {
 	all := newMembers(t, 2)
 	all.serve(rig.Etcd)
-	must(all.dial().Put(rig.Within(t, rig.Patience), "k", "v"))
+	testkit.Value(all.dial().Put(testkit.Within(t, rig.Patience), "k", "v"))(t)
 	settle(t, all)
 	all.end(syscall.SIGKILL)
 	all[0].start(all[0].command(rig.Conclave))
 	all[0].logs("waiting for the other founding members")
-	check(all[0].Signal(syscall.SIGTERM))
+	testkit.Must(t, all[0].Signal(syscall.SIGTERM))
 	if code, err := all[0].Wait(); code != 0 || err != nil {
 		t.Fatalf("exit code %d, %v", code, err)
 	}

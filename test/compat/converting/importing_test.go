@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
@@ -31,16 +32,16 @@ func destination(t *testing.T) []string {
 func TestManualLiveImportAndBack(t *testing.T) {
 	all := newMembers(t, 2)
 	all.serve(rig.Etcd)
-	ctx, source, env, dir := rig.Within(t, 4*rig.Patience), all.dial(), destination(t), t.TempDir()
-	must(source.Put(ctx, "copied", "v"))
-	commands := strings.NewReplacer("http://10.0.0.1:2379", all[0].client, "http://10.0.0.2:2379", all[1].client).
+	ctx, source, env, dir := testkit.Within(t, 4*rig.Patience), all.dial(), destination(t), t.TempDir()
+	testkit.Value(source.Put(ctx, "copied", "v"))(t)
+	commands := strings.NewReplacer("http://10.0.0.1:2379", all[0].ClientURL, "http://10.0.0.2:2379", all[1].ClientURL).
 		Replace(manual.Blocks(t, importPage, "Importing a live cluster", 2)[0])
 	cmd := exec.Command("bash", "-c", "unset ${!ETCDCTL_*}; exec "+commands) // those variables would be the source's
 	cmd.Env = append(launch.Environment(), env...)
-	importing := must(launch.Start(cmd))
+	importing := testkit.Value(launch.Start(cmd))(t)
 	t.Cleanup(importing.Kill)
 	arrives := func(key string) {
-		rig.Eventually(t, func(ctx context.Context) error {
+		testkit.Eventually(t, rig.Patience, func(ctx context.Context) error {
 			if out, err := manual.Try(ctx, dir, env, "conclave get "+key+" | grep "+key); err != nil {
 				return fmt.Errorf("%w: %s\n%s", err, out, importing.Tail())
 			}
@@ -48,7 +49,7 @@ func TestManualLiveImportAndBack(t *testing.T) {
 		})
 	}
 	arrives("copied")
-	must(source.Put(ctx, "followed", "v"))
+	testkit.Value(source.Put(ctx, "followed", "v"))(t)
 	arrives("followed")
 	if code, err := importing.End(syscall.SIGINT); code != 0 || err != nil || !strings.Contains(importing.Output(), "both sides have the same keys") {
 		t.Fatalf("exit code %d, %v:\n%s", code, err, importing.Tail())
@@ -60,7 +61,7 @@ func TestManualLiveImportAndBack(t *testing.T) {
 		manual.Run(t, dir, env, block)
 	}
 	manual.Run(t, dir, env, "conclave get -n restored followed | grep followed")
-	all[0].dir = filepath.Join(dir, "restored.etcd")
+	all[0].Dir = filepath.Join(dir, "restored.etcd")
 	all[:1].serve(rig.Etcd)
 	if got, _ := settle(t, all[:1], profile.Root().Name, profile.Root().Password); got != keys {
 		t.Errorf("etcd has:\n%s\nwant:\n%s", got, keys)
@@ -71,10 +72,10 @@ func TestManualLiveImportAndBack(t *testing.T) {
 func TestManualOfflineImport(t *testing.T) {
 	all := newMembers(t, 1)
 	all.serve(rig.Etcd)
-	must(all.dial().Put(rig.Within(t, rig.Patience), "color", "blue"))
+	testkit.Value(all.dial().Put(testkit.Within(t, rig.Patience), "color", "blue"))(t)
 	env, dir := destination(t), t.TempDir()
-	run(t, rig.Etcdctl, "--endpoints", all[0].client, "snapshot", "save", filepath.Join(dir, "backup.db"))
+	run(t, rig.Etcdctl, "--endpoints", all[0].ClientURL, "snapshot", "save", filepath.Join(dir, "backup.db"))
 	all.end(syscall.SIGKILL)
-	manual.Run(t, dir, env, strings.ReplaceAll(manual.Blocks(t, importPage, "Importing a data directory or snapshot", 1)[0], "/var/lib/etcd", all[0].dir))
+	manual.Run(t, dir, env, strings.ReplaceAll(manual.Blocks(t, importPage, "Importing a data directory or snapshot", 1)[0], "/var/lib/etcd", all[0].Dir))
 	manual.Run(t, dir, env, "conclave get color | grep blue; conclave get -n kube color | grep blue")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/compat/transcript"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // One node answers etcdctl as etcd does.
@@ -65,14 +66,14 @@ func run(t *testing.T, kind rig.Program, nodes int, path string) {
 	if err := os.Symlink(rig.Etcdctl.Path(t), filepath.Join(tools, "etcdctl")); err != nil {
 		t.Fatal(err)
 	}
-	env := append(launch.Environment(), "PATH="+tools+":"+os.Getenv("PATH"), "ALL="+strings.Join(c.Endpoints(), ","))
+	env := append(launch.Environment(), "PATH="+tools+":"+os.Getenv("PATH"), "ALL="+strings.Join(c.Addresses(profile.EtcdPort), ","))
 	if nodes == 1 { // etcdctl refuses to be told twice
-		env = append(env, "ETCDCTL_ENDPOINTS="+c.Nodes[0].Endpoint)
+		env = append(env, "ETCDCTL_ENDPOINTS="+c.Nodes[0].Address(profile.EtcdPort))
 	}
 	for i, n := range c.Nodes {
 		word := "NODE" + strconv.Itoa(i+1)
-		env = append(env, word+"="+n.Endpoint)
-		names[n.Site], names[n.Endpoint], names[n.Peer] = word, word, "PEER"+strconv.Itoa(i+1)
+		env = append(env, word+"="+n.Address(profile.EtcdPort))
+		names[n.Address(profile.ClientPort)], names[n.Address(profile.EtcdPort)], names[strings.TrimPrefix(n.PeerURL, "http://")] = word, word, "PEER"+strconv.Itoa(i+1)
 	}
 	transcript.Session{Env: env, Names: names, Model: kind == rig.Etcd || filepath.Base(filepath.Dir(path)) == "conclave"}.Run(t, path)
 }

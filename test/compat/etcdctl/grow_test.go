@@ -8,8 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // The tutorials grow and shrink a cluster with etcdctl: the new node is started with the lines
@@ -23,7 +25,7 @@ func TestMembersComeAndGo(t *testing.T) {
 
 		second := join(t, c, "n2", "--learner")
 		waitFor(t, first, "member list", ", started, n2, ", ", true")
-		rig.Eventually(t, func(ctx context.Context) error {
+		testkit.Eventually(t, rig.Patience, func(ctx context.Context) error {
 			_, err := try(ctx, t, first, "member", "promote", idOf(t, first, "n2"))
 			return err
 		})
@@ -34,13 +36,13 @@ func TestMembersComeAndGo(t *testing.T) {
 
 		// Two of three are a majority, and the first one can go.
 		second.Kill()
-		rig.Eventually(t, func(ctx context.Context) error { return failed(try(ctx, t, third, "put", "color", "red")) })
-		second.Start()
-		second.WaitReady()
-		rig.Eventually(t, func(ctx context.Context) error {
+		testkit.Eventually(t, rig.Patience, func(ctx context.Context) error { return failed(try(ctx, t, third, "put", "color", "red")) })
+		testkit.Must(t, second.Start())
+		testkit.Must(t, second.WaitReady())
+		testkit.Eventually(t, rig.Patience, func(ctx context.Context) error {
 			return failed(try(ctx, t, third, "member", "remove", idOf(t, third, "n1")))
 		})
-		rig.Eventually(t, func(ctx context.Context) error {
+		testkit.Eventually(t, rig.Patience, func(ctx context.Context) error {
 			out, err := try(ctx, t, second, "get", "color", "--print-value-only")
 			if strings.TrimSpace(out) != "red" {
 				return fmt.Errorf("color is %q, %v", out, err)
@@ -54,28 +56,29 @@ func TestMembersComeAndGo(t *testing.T) {
 }
 
 // join adds a node and starts it with the lines that etcdctl prints.
-func join(t *testing.T, c *rig.Cluster, name string, flags ...string) *rig.Node {
+func join(t *testing.T, c *profile.Cluster, name string, flags ...string) *profile.Node {
 	t.Helper()
-	n := c.Join(t)
+	n := testkit.Value(c.Add())(t)
+	n.Name = "" // the variables that etcdctl prints have it
 	var out string
-	rig.Eventually(t, func(ctx context.Context) (err error) { // etcd wants all members to be healthy for a while
-		out, err = try(ctx, t, c.Nodes[0], slices.Concat([]string{"member", "add", name, "--peer-urls=http://" + n.Peer}, flags)...)
+	testkit.Eventually(t, rig.Patience, func(ctx context.Context) (err error) { // etcd wants all members to be healthy for a while
+		out, err = try(ctx, t, c.Nodes[0], slices.Concat([]string{"member", "add", name, "--peer-urls=" + n.PeerURL}, flags)...)
 		return err
 	})
 	for _, line := range strings.Split(out, "\n") {
 		if strings.HasPrefix(line, "ETCD_") {
-			n.Variables = append(n.Variables, strings.ReplaceAll(line, `"`, ""))
+			n.Env = append(n.Env, strings.ReplaceAll(line, `"`, ""))
 		}
 	}
-	if len(n.Variables) != 4 {
+	if len(n.Env) != 4 {
 		t.Fatalf("member add printed %s", out)
 	}
-	n.Start()
-	n.WaitReady()
+	testkit.Must(t, n.Start())
+	testkit.Must(t, n.WaitReady())
 	return n
 }
 
-func idOf(t *testing.T, at *rig.Node, name string) string {
+func idOf(t *testing.T, at *profile.Node, name string) string {
 	t.Helper()
 	for _, line := range strings.Split(etcdctl(t, at, "member", "list"), "\n") {
 		if fields := strings.Split(line, ", "); len(fields) > 2 && fields[2] == name {
@@ -87,9 +90,9 @@ func idOf(t *testing.T, at *rig.Node, name string) string {
 }
 
 // waitFor waits until a line of the output of etcdctl has all parts.
-func waitFor(t *testing.T, at *rig.Node, command string, parts ...string) {
+func waitFor(t *testing.T, at *profile.Node, command string, parts ...string) {
 	t.Helper()
-	rig.Eventually(t, func(ctx context.Context) error {
+	testkit.Eventually(t, rig.Patience, func(ctx context.Context) error {
 		out, err := try(ctx, t, at, strings.Fields(command)...)
 		for _, line := range strings.Split(out, "\n") {
 			if !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(line, part) }) {
@@ -100,9 +103,9 @@ func waitFor(t *testing.T, at *rig.Node, command string, parts ...string) {
 	})
 }
 
-func etcdctl(t *testing.T, at *rig.Node, args ...string) string {
+func etcdctl(t *testing.T, at *profile.Node, args ...string) string {
 	t.Helper()
-	out, err := try(rig.Within(t, rig.Patience), t, at, args...)
+	out, err := try(testkit.Within(t, rig.Patience), t, at, args...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,9 +113,9 @@ func etcdctl(t *testing.T, at *rig.Node, args ...string) string {
 }
 
 // try runs etcdctl against a node and returns its output.
-func try(ctx context.Context, t *testing.T, at *rig.Node, args ...string) (string, error) {
+func try(ctx context.Context, t *testing.T, at *profile.Node, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, rig.Etcdctl.Path(t), args...)
-	cmd.Env = append(launch.Environment(), "ETCDCTL_ENDPOINTS="+at.Endpoint)
+	cmd.Env = append(launch.Environment(), "ETCDCTL_ENDPOINTS="+at.Address(profile.EtcdPort))
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("etcdctl %s: %w: %s", strings.Join(args, " "), err, out)

@@ -9,6 +9,7 @@ import (
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/compat/transcript"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // The same requests have the same bodies and codes for answers.
@@ -51,17 +52,17 @@ func onConclave(t *testing.T, path string, model bool) {
 	t.Run("conclave", func(t *testing.T) { run(t, rig.Start(t, rig.Conclave, 1).Nodes[0], path, model) })
 	t.Run("conclave's client port", func(t *testing.T) {
 		n := rig.Start(t, rig.Conclave, 1).Nodes[0]
-		n.Endpoint, n.Site = n.Site, n.Endpoint
+		n.EtcdURL, n.ClientURL = n.ClientURL, n.EtcdURL
 		run(t, n, path, false)
 	})
 }
 
 // run runs a transcript on a server, whose URL is $SERVER.
-func run(t *testing.T, n *rig.Node, path string, model bool) {
-	names := transcript.Names{n.Endpoint: "NODE1", n.Peer: "PEER1"}
-	names[n.Site] = "NODE1" // which may be the same
+func run(t *testing.T, n *profile.Node, path string, model bool) {
+	names := transcript.Names{n.Address(profile.EtcdPort): "NODE1", strings.TrimPrefix(n.PeerURL, "http://"): "PEER1"}
+	names[n.Address(profile.ClientPort)] = "NODE1" // which may be the same
 	transcript.Session{
-		Env:   append(launch.Environment(), "SERVER=http://"+n.Endpoint),
+		Env:   append(launch.Environment(), "SERVER=http://"+n.Address(profile.EtcdPort)),
 		Names: names,
 		Model: model,
 	}.Run(t, path)

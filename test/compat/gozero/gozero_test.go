@@ -8,8 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
@@ -70,7 +72,7 @@ func (p *process) kill() {
 // says waits for a line.
 func (p *process) says(want string) {
 	p.t.Helper()
-	ctx, said := rig.Within(p.t, rig.Patience), []string(nil)
+	ctx, said := testkit.Within(p.t, rig.Patience), []string(nil)
 	for {
 		select {
 		case line, ok := <-p.lines:
@@ -97,25 +99,26 @@ func TestDiscovery(t *testing.T) {
 			p.says("published")
 			return p
 		}
-		first := publish(server.Endpoint, "one")
-		subscriber, other := start(t, "subscribe", server.Endpoint, service), start(t, "subscribe", server.Site, service)
+		first := publish(server.Address(profile.EtcdPort), "one")
+		subscriber, other := start(t, "subscribe", server.Address(profile.EtcdPort), service), start(t, "subscribe", server.Address(profile.ClientPort), service)
 		hear := func(values string) {
 			t.Helper()
 			subscriber.says(values)
 			other.says(values)
 		}
 		hear("one")
-		second := publish(server.Site, "two")
+		second := publish(server.Address(profile.ClientPort), "two")
 		hear("one two")
 
 		second.kill() // its lease ends
 		hear("one")
-		revokeLeases(t, server.Endpoint) // it registers again
+		revokeLeases(t, server.Address(profile.EtcdPort)) // it registers again
 		hear("")
 		hear("one")
 
-		server.Restart()
-		third := publish(server.Endpoint, "three")
+		server.Kill()
+		testkit.Must(t, server.Restart())
+		third := publish(server.Address(profile.EtcdPort), "three")
 		hear("one three")
 
 		if err := first.input.Close(); err != nil { // it says good-bye
@@ -130,7 +133,7 @@ func TestDiscovery(t *testing.T) {
 // revokeLeases takes the leases of all services away.
 func revokeLeases(t *testing.T, endpoint string) {
 	t.Helper()
-	ctx := rig.Within(t, rig.Patience)
+	ctx := testkit.Within(t, rig.Patience)
 	c, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)

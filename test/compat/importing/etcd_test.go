@@ -16,18 +16,15 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // patience is how long anything may take that a test waits for.
 const patience = time.Minute
 
 // within ends a test's calls in time.
-func within(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	t.Cleanup(cancel)
-	return ctx
-}
+func within(t *testing.T) context.Context { return testkit.Within(t, patience) }
 
 // server is a real etcd in this process, and a connection to it.
 type server struct {

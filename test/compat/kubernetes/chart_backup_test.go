@@ -4,6 +4,7 @@ import (
 	"os/exec"
 	"strings"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -15,7 +16,7 @@ func (s *site) serveBucket() {
 	cmd := exec.Command(deployTool(s.t, "rclone"), "serve", "s3", "--addr", address, "--auth-key", "conclave,test-secret", "s3")
 	cmd.Dir, cmd.Env = s.root, s.variables
 	server, err := launch.Start(cmd)
-	must(s.t, err)
+	testkit.Must(s.t, err)
 	s.t.Cleanup(server.Kill)
 	s.eventually("rclone --config rclone.conf lsf offsite:", "backups/")
 }

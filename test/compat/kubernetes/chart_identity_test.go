@@ -12,6 +12,7 @@ import (
 	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/version"
 )
 
@@ -66,14 +67,14 @@ func TestChartIdentity(t *testing.T) {
 // unknown user. stop requires that each kind of request has had a response, and that none has succeeded.
 func (s *site) requestWithoutAUser() (stop func()) {
 	ca, err := authority.Load(s.root+"/ca.pem", s.root+"/ca-key.pem")
-	must(s.t, err)
+	testkit.Must(s.t, err)
 	unknown, err := ca.Issue(authority.Client("unknown", time.Hour))
-	must(s.t, err)
+	testkit.Must(s.t, err)
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
 	for _, certificates := range [][]tls.Certificate{nil, {unknown.TLS()}} {
 		config, err := secure.ForClient(secure.Files{CA: s.root + "/ca.pem"}, secure.Files{})
-		must(s.t, err)
+		testkit.Must(s.t, err)
 		config.Certificates = certificates
 		client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: config}}
 		for _, pod := range []string{"conclave-0", "conclave-1", "conclave-2"} {

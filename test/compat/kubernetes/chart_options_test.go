@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // The module with the Prometheus Operator's types and their definitions, and its checksum.
@@ -36,8 +38,8 @@ func TestChartOptions(t *testing.T) {
 
 	var rule struct{ Spec any }
 	var source any
-	must(t, json.Unmarshal([]byte(s.step("kubectl get prometheusrule locks -o json")), &rule))
-	must(t, yaml.Unmarshal([]byte(s.read("deploy/monitoring/alerts.yaml")), &source))
+	testkit.Must(t, json.Unmarshal([]byte(s.step("kubectl get prometheusrule locks -o json")), &rule))
+	testkit.Must(t, yaml.Unmarshal([]byte(s.read("deploy/monitoring/alerts.yaml")), &source))
 	if !reflect.DeepEqual(rule.Spec, source) {
 		t.Errorf("the rules differ from alerts.yaml: %v", rule.Spec)
 	}

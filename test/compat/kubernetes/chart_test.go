@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/version"
 )
 
@@ -38,9 +39,9 @@ func (s *site) wantOwnKeys() {
 		etc := filepath.Join(s.root, "pods", name, "conclave/etc")
 		s.step("grep -Rl 'PRIVATE KEY' "+etc+" | xargs -n1 basename | sort", "^exec-key.pem\nnode-key.pem\n$")
 		pair, err := authority.Load(etc+"/conclave/node.pem", etc+"/conclave/node-key.pem")
-		must(s.t, err)
+		testkit.Must(s.t, err)
 		for _, host := range []string{name + "." + s.release + "-nodes.conclave.svc", s.release + ".conclave.svc", s.release} {
-			must(s.t, pair.Cert.VerifyHostname(host))
+			testkit.Must(s.t, pair.Cert.VerifyHostname(host))
 		}
 	}
 }

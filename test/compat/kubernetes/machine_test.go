@@ -17,7 +17,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
@@ -242,10 +242,10 @@ func probe(t *testing.T, process *launch.Process, url string) {
 // await repeats a check until it succeeds, while a process runs.
 func await(t *testing.T, process *launch.Process, check func(context.Context) error) {
 	t.Helper()
-	ctx := rig.Within(t, patience)
-	for err := check(ctx); err != nil; err = check(ctx) {
-		if !process.Runs() || !pause.For(ctx, 250*time.Millisecond) {
-			t.Fatalf("%v; the process logged:\n%s", err, process.Tail())
-		}
+	ctx := testkit.Within(t, patience)
+	var err error
+	testkit.Poll(patience, func() bool { err = check(ctx); return err == nil || !process.Runs() })
+	if err != nil {
+		t.Fatalf("%v; the process logged:\n%s", err, process.Tail())
 	}
 }

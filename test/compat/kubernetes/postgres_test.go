@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -14,8 +15,8 @@ import (
 // manual's DATABASE_URL, db-password and db-ca.pem, and returns a command that runs psql.
 func (s *site) servePostgres() (psql string) {
 	dir, err := os.MkdirTemp("", "conclave-postgres") // its user cannot enter the test's directory
-	must(s.t, err)
-	s.t.Cleanup(func() { must(s.t, os.RemoveAll(dir)) })
+	testkit.Must(s.t, err)
+	s.t.Cleanup(func() { testkit.Must(s.t, os.RemoveAll(dir)) })
 	address := launch.Addresses(1)[0]
 	host, port, _ := net.SplitHostPort(address)
 	s.variables = append(s.variables, "DATABASE_URL=postgres://relay@"+address+"/postgres")
@@ -28,10 +29,10 @@ func (s *site) servePostgres() (psql string) {
 	cmd := exec.Command(words[0], append(words[1:], "-h", host, "-p", port)...)
 	cmd.Dir = dir
 	server, err := launch.Start(cmd)
-	must(s.t, err)
+	testkit.Must(s.t, err)
 	s.t.Cleanup(func() {
 		_, err := server.End(syscall.SIGQUIT)
-		must(s.t, err)
+		testkit.Must(s.t, err)
 	})
 	s.eventually("conclave outbox tables --create --database-password-file db-password")
 	return "PGPASSWORD=secret " + bin + "/psql $DATABASE_URL"

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/version"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -82,7 +83,7 @@ func newSite(t *testing.T, machines int, release string, oldImages ...string) *s
 			`//(?:(%[1]s-\d)\.%[1]s-nodes(?:\.conclave\.svc)?|(%[1]s)|0\.0\.0\.0|127\.0\.0\.1):(7400|7401|7403|2379)\b`, release)),
 		podPorts: make(ports), processes: make(map[string]*launch.Process),
 	}
-	must(t, os.Symlink(filepath.Join(manual.Root(t), "deploy"), filepath.Join(s.root, "deploy")))
+	testkit.Must(t, os.Symlink(filepath.Join(manual.Root(t), "deploy"), filepath.Join(s.root, "deploy")))
 	s.connect()
 	var nodes string
 	for _, zone := range zones {
@@ -95,7 +96,7 @@ func newSite(t *testing.T, machines int, release string, oldImages ...string) *s
 	s.controllers, err = launch.Start(exec.Command(program(t, "kube-controller-manager"),
 		"--kubeconfig="+filepath.Join(s.root, "kubeconfig"), "--secure-port=0", "--leader-elect=false", "--kube-api-qps=200",
 		"--controllers=statefulset,job,disruption,garbagecollector,serviceaccount,pvc-protection,deployment,replicaset,root-ca-cert-publisher"))
-	must(t, err)
+	testkit.Must(t, err)
 	var kubelet sync.WaitGroup
 	kubelet.Go(func() { s.runPods(t.Context()) })
 	t.Cleanup(func() {
@@ -117,9 +118,9 @@ func (s *site) connect() {
 		Key  []byte `json:"client-key-data"`
 	}
 	var config struct{ Users []struct{ User user } }
-	must(s.t, json.Unmarshal([]byte(s.step("kubectl config view --raw -o json")), &config))
+	testkit.Must(s.t, json.Unmarshal([]byte(s.step("kubectl config view --raw -o json")), &config))
 	pair, err := tls.X509KeyPair(config.Users[0].User.Cert, config.Users[0].User.Key)
-	must(s.t, err)
+	testkit.Must(s.t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(s.read("/etc/kubernetes/pki/ca.crt")))
 	s.client = &http.Client{Timeout: time.Minute, Transport: &http.Transport{

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -49,14 +50,14 @@ func download(t *testing.T, name, sum string) string {
 // is replaced.
 func buildStorageSuite(t *testing.T) string {
 	dir := t.TempDir()
-	must(t, os.CopyFS(dir, os.DirFS(download(t, apiserverModule, apiserverSum))))
+	testkit.Must(t, os.CopyFS(dir, os.DirFS(download(t, apiserverModule, apiserverSum))))
 	server := filepath.Join(dir, "pkg/storage/etcd3/testserver")
 	original, err := os.ReadFile(filepath.Join(server, "test_server.go"))
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(server, "test_server.go"), bytes.Replace(original, []byte("func RunEtcd("), []byte("func runEmbedded("), 1), 0o644))
+	testkit.Must(t, err)
+	testkit.Must(t, os.WriteFile(filepath.Join(server, "test_server.go"), bytes.Replace(original, []byte("func RunEtcd("), []byte("func runEmbedded("), 1), 0o644))
 	replacement, err := os.ReadFile("testdata/conclave.go")
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(server, "conclave.go"), replacement, 0o644))
+	testkit.Must(t, err)
+	testkit.Must(t, os.WriteFile(filepath.Join(server, "conclave.go"), replacement, 0o644))
 	goTool(t, dir, "test", "-c", "-trimpath", "-vet=off", "-o", "suite", "./pkg/storage/etcd3")
 	return filepath.Join(dir, "suite")
 }
@@ -65,7 +66,7 @@ func buildStorageSuite(t *testing.T) string {
 // move, and reports whether all replicas are on those nodes.
 func (c tenants) rotate(among []*profile.Node) (begun, inside bool) {
 	placement, err := c.Root.Placement(c.t.Context())
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	shard := placement.Shards[0]
 	if len(shard.Replicas) != 3 {
 		return false, false
@@ -126,7 +127,7 @@ func TestStorageSuite(t *testing.T) {
 
 	caFile, _, _ := c.ClientFiles()
 	ca, err := os.ReadFile(caFile)
-	must(t, err)
+	testkit.Must(t, err)
 	for count, moves := 0, 0; ; {
 		select {
 		case node := <-wanted:
@@ -145,12 +146,5 @@ func TestStorageSuite(t *testing.T) {
 			}
 			return
 		}
-	}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -34,7 +35,7 @@ type tenants struct {
 
 func (c tenants) conclave(args ...string) {
 	c.t.Helper()
-	cmd := exec.CommandContext(rig.Within(c.t, patience), rig.Conclave.Path(c.t), args...)
+	cmd := exec.CommandContext(testkit.Within(c.t, patience), rig.Conclave.Path(c.t), args...)
 	cmd.Env = append(launch.Environment(), c.CLIEnv(profile.ClientPort, profile.Root())...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		c.t.Fatalf("conclave %v: %v\n%s", args, err, out)
@@ -212,7 +213,7 @@ func TestTenantsOnSixNodes(t *testing.T) {
 	for _, use := range users {
 		running.Go(func() { use(ctx) })
 	}
-	for moves, deadline := 0, rig.Within(t, patience); moves < 30; moves += c.move() {
+	for moves, deadline := 0, testkit.Within(t, patience); moves < 30; moves += c.move() {
 		if !pause.For(deadline, time.Second) {
 			t.Fatalf("only %d moves have begun", moves)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -24,18 +25,18 @@ func TestJetcd(t *testing.T) {
 	cmd := exec.Command("java", "-XX:TieredStopAtLevel=1", "--class-path", lib+"/*", "testdata/Jetcd.java",
 		strings.Join(c.Endpoints(profile.EtcdPort), ","), ca, cert, key, u.Name, u.Password)
 	steps, err := cmd.StdinPipe()
-	must(t, err)
+	testkit.Must(t, err)
 	client, err := launch.Start(cmd)
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(client.Kill)
 
 	maintain(t, c, func(step string) {
 		_, err := fmt.Fprintln(steps, step)
-		must(t, err)
-		awaitOutput(rig.Within(t, 4*rig.Patience), t, client, "passed "+step)
+		testkit.Must(t, err)
+		awaitOutput(testkit.Within(t, 4*rig.Patience), t, client, "passed "+step)
 	})
-	must(t, steps.Close())
-	awaitOutput(rig.Within(t, 2*rig.Patience), t, client, "passed the handover")
+	testkit.Must(t, steps.Close())
+	awaitOutput(testkit.Within(t, 2*rig.Patience), t, client, "passed the handover")
 }
 
 func awaitOutput(ctx context.Context, t *testing.T, p *launch.Process, line string) {

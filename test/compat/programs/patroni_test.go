@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -34,16 +35,16 @@ func installPatroni(t *testing.T) *patroni {
 	}
 	require(t, python, initdb)
 	dir, err := os.MkdirTemp("", "conclave-patroni-") // other users cannot enter t.TempDir
-	must(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, os.RemoveAll(dir)) })
 	p := &patroni{dir: dir, postgresBin: filepath.Dir(initdb)}
 	if os.Geteuid() == 0 {
 		owner, err := user.Lookup("postgres")
-		must(t, err)
+		testkit.Must(t, err)
 		p.owner = new(syscall.Credential)
 		_, err = fmt.Sscan(owner.Uid+" "+owner.Gid, &p.owner.Uid, &p.owner.Gid)
-		must(t, err)
-		must(t, os.Chown(dir, int(p.owner.Uid), int(p.owner.Gid)))
+		testkit.Must(t, err)
+		testkit.Must(t, os.Chown(dir, int(p.owner.Uid), int(p.owner.Gid)))
 	}
 	install(t, python, "-m", "pip", "install", "--no-deps", "--target", filepath.Join(dir, "lib"), "--requirement", "testdata/requirements.txt")
 	return p
@@ -60,8 +61,8 @@ func (p *patroni) configure(t *testing.T, c *profile.Cluster, u profile.User) st
 	}
 	for name, from := range map[string]string{"ca.pem": ca, "cert.pem": cert, "key.pem": key, "patroni.yaml": "testdata/patroni.yaml"} {
 		text, err := os.ReadFile(from)
-		must(t, err)
-		must(t, os.WriteFile(filepath.Join(p.dir, name), []byte(os.Expand(string(text), func(v string) string { return values[v] })), 0o644))
+		testkit.Must(t, err)
+		testkit.Must(t, os.WriteFile(filepath.Join(p.dir, name), []byte(os.Expand(string(text), func(v string) string { return values[v] })), 0o644))
 	}
 	return addresses[0]
 }
@@ -75,7 +76,7 @@ func (p *patroni) command(ctx context.Context, program string, args ...string) *
 
 func (p *patroni) run(t *testing.T, program string, args ...string) string {
 	t.Helper()
-	out, err := p.command(rig.Within(t, 2*rig.Patience), program, args...).CombinedOutput()
+	out, err := p.command(testkit.Within(t, 2*rig.Patience), program, args...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%q: %v\n%s", args, err, out)
 	}
@@ -87,7 +88,7 @@ func TestPatroniKeepsItsPrimary(t *testing.T) {
 	c, u := startCluster(t)
 	database := "postgresql://postgres@" + p.configure(t, c, u)
 	daemon, err := launch.Start(p.command(context.Background(), python, "lib/bin/patroni", "patroni.yaml"))
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("Patroni:\n%s", daemon.Tail())
@@ -102,7 +103,7 @@ func TestPatroniKeepsItsPrimary(t *testing.T) {
 	steps, firstRefreshes := 0, 0
 	maintain(t, c, func(step string) {
 		before := logged(cycle)
-		rig.Eventually(t, func(context.Context) error {
+		testkit.Eventually(t, rig.Patience, func(context.Context) error {
 			if logged(cycle) < before+2 {
 				return fmt.Errorf("the leader key was not renewed after %s", step)
 			}

@@ -8,16 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // require skips a test whose software is missing, except in CI.
 func require(t *testing.T, programs ...string) {
@@ -27,13 +21,13 @@ func require(t *testing.T, programs ...string) {
 		if err != nil && os.Getenv("CI") == "" {
 			t.Skipf("see make compat in docs/contributing/testing.md: %v", err)
 		}
-		must(t, err)
+		testkit.Must(t, err)
 	}
 }
 
 func install(t *testing.T, program string, args ...string) {
 	t.Helper()
-	if out, err := exec.CommandContext(rig.Within(t, 5*time.Minute), program, args...).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(testkit.Within(t, 5*time.Minute), program, args...).CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", program, err, out)
 	}
 }
@@ -42,7 +36,7 @@ func install(t *testing.T, program string, args ...string) {
 func startCluster(t *testing.T) (*profile.Cluster, profile.User) {
 	c := profile.ForTest(t, profile.Config{Flags: []string{"--auth-token-ttl", "300", "--auto-compaction-retention", "0"}})
 	user, err := c.User(t.Context(), profile.ReadKeys, profile.WriteKeys)
-	must(t, err)
+	testkit.Must(t, err)
 	return c, user
 }
 
@@ -52,14 +46,14 @@ func maintain(t *testing.T, c *profile.Cluster, check func(step string)) {
 	check("the start")
 	for round, shard := range []uint64{1, 2, 2} {
 		for _, n := range c.Nodes {
-			rig.Eventually(t, func(ctx context.Context) error { return c.Root.MoveLeader(ctx, n.Name, shard) })
+			testkit.Eventually(t, rig.Patience, func(ctx context.Context) error { return c.Root.MoveLeader(ctx, n.Name, shard) })
 		}
 		check(fmt.Sprintf("round %d of the transfers", round+1))
 	}
 	for _, n := range c.Nodes {
-		must(t, n.Stop())
+		testkit.Must(t, n.Stop())
 		check("the stop of " + n.Name)
-		must(t, n.Restart())
+		testkit.Must(t, n.Restart())
 	}
 	check("the rolling restart")
 }

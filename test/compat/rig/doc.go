@@ -1,6 +1,5 @@
-// Package rig starts clusters for the tests of this module: conclave, and etcd as its
-// authors release it, each node with a directory of its own and ended with the test.
+// Package rig runs a profile.Cluster with Conclave, or with etcd as its authors release it.
 //
-// A test that is written against a Cluster runs against both kinds. What etcd does
+// A test that uses Each runs against both. What etcd does
 // not do is not asked of Conclave, and what the test got wrong shows first.
 package rig

@@ -1,6 +1,10 @@
 package rig
 
-import "github.com/conclavehq/conclave/test/rig/launch"
+import (
+	"time"
+
+	"github.com/conclavehq/conclave/test/rig/launch"
+)
 
 // Program is a command that is built for the tests.
 type Program = launch.Program
@@ -12,3 +16,6 @@ const (
 	Etcdctl  Program = "go.etcd.io/etcd/etcdctl/v3"
 	Etcdutl  Program = "go.etcd.io/etcd/etcdutl/v3"
 )
+
+// Patience bounds what a loaded machine may take for anything that is quick.
+const Patience = 30 * time.Second

@@ -6,6 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"testing"
+
+	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // versions is what a node of etcd says at /version.
@@ -18,13 +22,10 @@ type versions struct {
 // its cluster. It serves before: then it tells a storage version of 3.5.0, and its
 // snapshots name no version. When it misses the moment at which the cluster's
 // version is decided, it looks again five seconds later.
-func (n *Node) waitSettled() {
-	n.t.Helper()
-	if n.program != Etcd {
-		return
-	}
-	Eventually(n.t, func(ctx context.Context) error {
-		v, err := n.versions(ctx)
+func waitSettled(t testing.TB, n *profile.Node) {
+	t.Helper()
+	testkit.Eventually(t, Patience, func(ctx context.Context) error {
+		v, err := versionsOf(ctx, n)
 		if err != nil {
 			return err
 		}
@@ -35,8 +36,8 @@ func (n *Node) waitSettled() {
 	})
 }
 
-func (n *Node) versions(ctx context.Context) (v versions, err error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Endpoint+"/version", nil)
+func versionsOf(ctx context.Context, n *profile.Node) (v versions, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, n.ClientURL+"/version", nil)
 	if err != nil {
 		return versions{}, err
 	}

@@ -13,33 +13,21 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
-func must(t *testing.T, err error) {
+// awaitText waits until get returns a text.
+func awaitText(t *testing.T, what, want string, get func() string) {
 	t.Helper()
-	if err != nil {
-		t.Fatal(err)
+	began, got := time.Now(), ""
+	if !testkit.Poll(launch.Patience, func() bool { got = get(); return got == want }) {
+		t.Fatalf("%s: got %q, want %q", what, got, want)
 	}
-}
-
-// eventually waits until get returns want.
-func eventually(t *testing.T, what, want string, get func() string) {
-	t.Helper()
-	for began := time.Now(); ; pause.For(t.Context(), 100*time.Millisecond) {
-		got := get()
-		if got == want {
-			if took := time.Since(began); took > time.Second {
-				t.Logf("%s: %s", what, took.Round(time.Second/10))
-			}
-			return
-		}
-		if time.Since(began) > launch.Patience {
-			t.Fatalf("%s: got %q, want %q", what, got, want)
-		}
+	if took := time.Since(began); took > time.Second {
+		t.Logf("%s: %s", what, took.Round(time.Second/10))
 	}
 }
 
@@ -53,7 +41,7 @@ func sorted(items []string) string {
 func printed(t *testing.T, language, text string, replacements ...string) string {
 	t.Helper()
 	page, err := os.ReadFile("../../../docs/discovery.md")
-	must(t, err)
+	testkit.Must(t, err)
 	blocks := regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(page), -1)
 	blocks = slices.DeleteFunc(blocks, func(block []string) bool { return !strings.Contains(block[1], text) })
 	if len(blocks) != 1 {
@@ -105,7 +93,7 @@ func (c *cluster) addDNSUser() {
 func (c *cluster) client(namespace string) *conclave.Client {
 	client, err := conclave.Dial(c.t.Context(), []string{c.Nodes[0].URL(profile.ClientPort)},
 		append(c.DialOptions(profile.Root()), conclave.WithNamespace(namespace))...)
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	c.t.Cleanup(func() { _ = client.Close() }) // the nodes may be down
 	return client
 }
@@ -113,13 +101,13 @@ func (c *cluster) client(namespace string) *conclave.Client {
 // session returns a session that outlives the test's outages.
 func (c *cluster) session(namespace string) *conclave.Session {
 	s, err := c.client(namespace).NewSession(c.t.Context(), conclave.WithTTL(time.Hour))
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	return s
 }
 
 func (c *cluster) register(s *conclave.Session, service, address string) *conclave.Registration {
 	r, err := s.Register(c.t.Context(), conclave.Instance{Service: service, ID: address, Address: address})
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	return r
 }
 
@@ -154,7 +142,7 @@ func (c *cluster) await(name, want string, nodes ...int) {
 		nodes = []int{0, 1, 2}
 	}
 	for _, node := range nodes {
-		eventually(c.t, fmt.Sprint(name, " at node ", node), want, func() string { return c.lookUp(node, name) })
+		awaitText(c.t, fmt.Sprint(name, " at node ", node), want, func() string { return c.lookUp(node, name) })
 	}
 }
 

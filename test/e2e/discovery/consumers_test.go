@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -26,7 +27,7 @@ func installed(t *testing.T, name string) string {
 	if err != nil && os.Getenv("CI") == "" {
 		t.Skipf("needs %s, such as Debian's", name)
 	}
-	must(t, err)
+	testkit.Must(t, err)
 	return path
 }
 
@@ -44,7 +45,7 @@ type setup struct {
 // start starts a server that ends with the test.
 func start(t *testing.T, program string, args ...string) *launch.Process {
 	process, err := launch.Start(exec.Command(installed(t, program), args...))
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() {
 		if process.Kill(); t.Failed() {
 			t.Logf("%s:\n%s", program, process.Tail())
@@ -55,7 +56,7 @@ func start(t *testing.T, program string, args ...string) *launch.Process {
 
 func write(t *testing.T, dir, name, text string) string {
 	path := filepath.Join(dir, name)
-	must(t, os.WriteFile(path, []byte(text), 0o600))
+	testkit.Must(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -15,13 +16,13 @@ import (
 // without a password presents a certificate.
 func (c *cluster) targets(port profile.Port, user profile.User, query string) string {
 	req, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, c.Nodes[0].URL(port)+"/sd/prometheus?"+query, nil)
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	config := c.TLS()
 	if user.Password != "" {
 		req.SetBasicAuth(user.Name, user.Password)
 	} else if user.Name != "" {
 		config, err = c.UserTLS(user)
-		must(c.t, err)
+		testkit.Must(c.t, err)
 	}
 	client := http.Client{Timeout: launch.Patience, Transport: &http.Transport{TLSClientConfig: config, ForceAttemptHTTP2: true}}
 	defer client.CloseIdleConnections()
@@ -34,7 +35,7 @@ func (c *cluster) targets(port profile.Port, user profile.User, query string) st
 		return fmt.Sprint(response.StatusCode)
 	}
 	var groups []struct{ Targets []string }
-	must(c.t, json.NewDecoder(response.Body).Decode(&groups))
+	testkit.Must(c.t, json.NewDecoder(response.Body).Decode(&groups))
 	var all []string
 	for _, group := range groups {
 		all = append(all, group.Targets...)
@@ -46,16 +47,16 @@ func TestPrometheusTargets(t *testing.T) {
 	t.Parallel()
 	c, ctx := &cluster{Cluster: profile.ForTest(t, profile.Config{}), t: t}, t.Context()
 	_, err := c.Root.CreateNamespace(ctx, "eu")
-	must(t, err)
+	testkit.Must(t, err)
 	s := c.session("default")
 	c.register(s, "web", "a:1")
-	must(t, c.register(s, "web", "drained:1").Drain(ctx))
+	testkit.Must(t, c.register(s, "web", "drained:1").Drain(ctx))
 	c.register(s, "db", "secret:1")
 	c.register(c.session("eu"), "web", "eu:1")
 	root, web := profile.Root(), profile.NamedUser("web")
 	permission := conclave.Permission{Namespace: "default", Thing: "service", Name: "web", Rights: []string{"read"}}
-	must(t, c.Root.GrantPermission(ctx, "web", permission))
-	must(t, c.Root.AddUser(ctx, web.Name, web.Password, "web"))
+	testkit.Must(t, c.Root.GrantPermission(ctx, "web", permission))
+	testkit.Must(t, c.Root.AddUser(ctx, web.Name, web.Password, "web"))
 
 	want := func(user profile.User, query, want string) {
 		t.Helper()
@@ -83,14 +84,14 @@ func TestPrometheusTargets(t *testing.T) {
 	}
 
 	// Promise A2
-	must(t, c.Root.RevokePermission(ctx, "web", permission))
+	testkit.Must(t, c.Root.RevokePermission(ctx, "web", permission))
 	want(web, "service=web", "403")
 	want(web, "", "200 ")
-	must(t, c.Root.GrantPermission(ctx, "web", permission))
+	testkit.Must(t, c.Root.GrantPermission(ctx, "web", permission))
 	want(web, "service=web", "200 a:1")
 
 	c.loseQuorum()
-	eventually(t, "targets without a quorum", "200 a:1", func() string { return c.targets(profile.ClientPort, web, "service=web") })
+	awaitText(t, "targets without a quorum", "200 a:1", func() string { return c.targets(profile.ClientPort, web, "service=web") })
 	want(web, "", "200 a:1")
 	want(root, "service=missing", "503")
 	want(web, "service=db", "403")

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -23,7 +24,7 @@ import (
 // address by default.
 func (s setup) serve(ip string) *http.Server {
 	l, err := net.Listen("tcp", ip+":"+s.webPort)
-	must(s.t, err)
+	testkit.Must(s.t, err)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/metrics" {
 			_, _ = io.WriteString(w, ip)
@@ -38,10 +39,10 @@ func (s setup) serve(ip string) *http.Server {
 func (s setup) instance(ip string, flags ...string) (*http.Server, *launch.Process) {
 	server, address := s.serve(ip), ip+":"+s.webPort
 	user, err := s.User(s.t.Context(), profile.Register)
-	must(s.t, err)
+	testkit.Must(s.t, err)
 	process, err := launch.Start(s.command(user, slices.Concat(
 		[]string{"service", "register", "web", address, "--id", ip, "--zone", "eu-1", "--meta", "not-a.label=x", "--reregister"}, flags)...))
-	must(s.t, err)
+	testkit.Must(s.t, err)
 	s.t.Cleanup(process.Kill)
 	return server, process
 }
@@ -54,7 +55,7 @@ func (s setup) consumers() map[string]consumer {
 func awaitTraffic(t *testing.T, consumers map[string]consumer, want string) {
 	t.Helper()
 	for name, used := range consumers {
-		eventually(t, name, want, func() string { return sorted(used()) })
+		awaitText(t, name, want, func() string { return sorted(used()) })
 	}
 }
 
@@ -67,7 +68,7 @@ func TestTrafficFollowsInstances(t *testing.T) {
 	t.Parallel()
 	s, ctx := setup{startCluster(t), portOf(launch.Addresses(1)[0])}, t.Context()
 	s.addDNSUser()
-	must(t, prometheusUser.Create(ctx, s.Root))
+	testkit.Must(t, prometheusUser.Create(ctx, s.Root))
 
 	s.instance("127.0.0.2", "--check", "tcp")
 	server, cli := s.instance("127.0.0.3", "--check", "tcp", "--ttl", "5s")
@@ -77,14 +78,14 @@ func TestTrafficFollowsInstances(t *testing.T) {
 	consumers := s.consumers()
 	awaitTraffic(t, consumers, "127.0.0.2 127.0.0.3 127.0.0.4")
 	wantSRV := "1 21845 P 7f000002.addr.conclave. 1 21845 P 7f000003.addr.conclave. 1 65535 P 7f000004.addr.conclave."
-	eventually(t, "SRV", strings.ReplaceAll(wantSRV, "P", s.webPort), func() string { return sorted(dig(t, s.dns[1], "_web._tcp")) })
+	awaitText(t, "SRV", strings.ReplaceAll(wantSRV, "P", s.webPort), func() string { return sorted(dig(t, s.dns[1], "_web._tcp")) })
 
 	// One instance comes, one drains while its server still runs, and one dies.
 	s.instance("127.0.0.5", "--check-command", "true")
 	_, err := s.Root.UpdateInstance(ctx, "web", "127.0.0.2", conclave.SetStatus(conclave.InstanceDraining))
-	must(t, err)
+	testkit.Must(t, err)
 	cli.Kill()
-	must(t, server.Close())
+	testkit.Must(t, server.Close())
 	const remaining = "127.0.0.4 127.0.0.5"
 	awaitTraffic(t, consumers, remaining)
 	if heavy := strings.Count(strings.Join(consumers["haproxy"](), " "), "127.0.0.4"); heavy < 40 || heavy > 50 {
@@ -115,7 +116,7 @@ func TestHAProxyUsesAllInstancesOfAHost(t *testing.T) {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, name) }))
 		defer server.Close()
 		_, err := session.Register(t.Context(), conclave.Instance{Service: "web", ID: name, Address: server.Listener.Addr().String()})
-		must(t, err)
+		testkit.Must(t, err)
 	}
 	awaitTraffic(t, map[string]consumer{"haproxy": s.haproxy()}, strings.Join(names, " "))
 }
@@ -140,7 +141,7 @@ func TestLargeService(t *testing.T) {
 			return err
 		})
 	}
-	must(t, group.Wait())
+	testkit.Must(t, group.Wait())
 	distinct := func(items []string) int { return len(slices.Compact(slices.Sorted(slices.Values(items)))) }
 	for name, used := range map[string]consumer{
 		"dig":     s.dig(),
@@ -148,10 +149,10 @@ func TestLargeService(t *testing.T) {
 		"unbound": s.unbound(),
 		"targets": func() []string { return strings.Fields(s.targets(profile.ClientPort, profile.Root(), ""))[1:] },
 	} {
-		eventually(t, name, fmt.Sprint(instances), func() string { return fmt.Sprint(distinct(used())) })
+		awaitText(t, name, fmt.Sprint(instances), func() string { return fmt.Sprint(distinct(used())) })
 	}
 	for name, used := range map[string]consumer{"nginx": s.nginx(), "haproxy": s.haproxy()} {
-		eventually(t, name+" spreads requests without an error", "true", func() string {
+		awaitText(t, name+" spreads requests without an error", "true", func() string {
 			ips := used()
 			return fmt.Sprint(distinct(ips) >= 15 && net.ParseIP(ips[len(ips)-1]) != nil)
 		})

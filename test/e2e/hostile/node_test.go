@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // node is one conclave process with its three ports.
@@ -22,19 +22,10 @@ type node struct {
 // start runs a node alone, in a directory of its own, and ends it with the test.
 func start(t *testing.T) *node {
 	t.Helper()
-	free := launch.Addresses(3)
-	n := &node{client: free[0], etcd: free[1], peer: free[2]}
-	var err error
-	n.Process, err = launch.Start(exec.Command(launch.Conclave.Path(t), "server", "--data-dir", t.TempDir(), "--log-format", "json",
-		"--listen-client-urls", "http://"+n.client, "--listen-etcd-urls", "http://"+n.etcd, "--listen-peer-urls", "http://"+n.peer))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _, _ = n.End(syscall.SIGTERM) })
-	if err := n.WaitReady(); err != nil {
-		t.Fatal(err)
-	}
-	return n
+	c := profile.Prepare(t, profile.Config{Open: true, EtcdPort: true, Names: []string{"default"}})
+	n := c.Nodes[0]
+	testkit.Must(t, c.Serve())
+	return &node{n.Process, n.Address(profile.ClientPort), n.Address(profile.EtcdPort), strings.TrimPrefix(n.PeerURL, "http://")}
 }
 
 // said are the lines of the log that contain a word.

@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // The alert's behavior over days, in simulated time.
@@ -13,7 +15,7 @@ func TestBackupAlertOverTime(t *testing.T) {
 	if err != nil && os.Getenv("CI") == "" {
 		t.Skip("needs promtool, such as Debian's")
 	}
-	must(t, err)
+	testkit.Must(t, err)
 	if out, err := exec.CommandContext(t.Context(), program, "test", "rules", "testdata/backup_alert.yaml").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/internal/keys"
 	"github.com/conclavehq/conclave/internal/oidc/oidctest"
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/statemachine/store"
 	"github.com/conclavehq/conclave/test/faults/wallclock"
@@ -42,18 +42,18 @@ func TestOutageAlerts(t *testing.T) {
 	c, ctx := profile.ForTest(t, profile.Config{}), t.Context()
 	p := startPrometheus(t, c)
 	for i := range 9 {
-		must(t, c.Root.MoveLeader(ctx, c.Nodes[i%len(c.Nodes)].Name, 0))
+		testkit.Must(t, c.Root.MoveLeader(ctx, c.Nodes[i%len(c.Nodes)].Name, 0))
 	}
 	p.fires("ConclaveFrequentElections")
 
 	// A schedule cannot catch up while a job from before its change is unfinished.
-	result(c.Root.Schedule("often").Create(ctx, conclave.Schedule{Cron: "@every 1s", Queue: "a"}))(t)
+	testkit.Value(c.Root.Schedule("often").Create(ctx, conclave.Schedule{Cron: "@every 1s", Queue: "a"}))(t)
 	serial := c.Root.Schedule("serial")
-	result(serial.Create(ctx, conclave.Schedule{Cron: "@every 1s", Queue: "b", NoOverlap: true}))(t)
+	testkit.Value(serial.Create(ctx, conclave.Schedule{Cron: "@every 1s", Queue: "b", NoOverlap: true}))(t)
 	if _, err := serial.Run(ctx); err != nil && !errors.Is(err, conclave.ErrWrongState) { // it may have run by itself
 		t.Fatal(err)
 	}
-	result(serial.Create(ctx, conclave.Schedule{Cron: "@every 1s", Queue: "b", NoOverlap: true, Missed: conclave.MissedAll}, conclave.Replace()))(t)
+	testkit.Value(serial.Create(ctx, conclave.Schedule{Cron: "@every 1s", Queue: "b", NoOverlap: true, Missed: conclave.MissedAll}, conclave.Replace()))(t)
 	old, survivor := c.Nodes[:2], c.Nodes[2]
 	for _, n := range old {
 		n.Kill()
@@ -62,11 +62,11 @@ func TestOutageAlerts(t *testing.T) {
 	p.fires("ConclaveNoLeader")
 
 	survivor.Flags = []string{"--force-new-cluster"}
-	must(t, survivor.Restart())
+	testkit.Must(t, survivor.Restart())
 	p.fires("ConclaveScheduleMissed", `name="often"`)
 	p.fires("ConclaveScheduleFailing", `name="serial"`)
 	for _, n := range old {
-		must(t, n.Start())
+		testkit.Must(t, n.Start())
 	}
 	p.fires("ConclaveSplitBrain")
 	p.fires("ConclavePeerConflict")
@@ -76,7 +76,7 @@ func TestOutageAlerts(t *testing.T) {
 func TestPlacementAlerts(t *testing.T) {
 	t.Parallel()
 	c := profile.ForTest(t, profile.Config{})
-	result(c.Root.SetPlacement(t.Context(), conclave.PlacementChange{Replicas: 3, RepairAfter: 5 * time.Second}))(t)
+	testkit.Value(c.Root.SetPlacement(t.Context(), conclave.PlacementChange{Replicas: 3, RepairAfter: 5 * time.Second}))(t)
 	p := startPrometheus(t, c)
 	p.wantNoAlerts()
 	c.Nodes[2].Kill()
@@ -89,34 +89,34 @@ func TestPlacementAlerts(t *testing.T) {
 func TestCapacityAlerts(t *testing.T) {
 	t.Parallel()
 	c, ctx := profile.ForTest(t, profile.Config{Size: 4, NodeFlags: func(i int) []string { return []string{"--zone", "abcc"[i : i+1]} }}), t.Context()
-	result(c.Root.SetPlacement(ctx, conclave.PlacementChange{Replicas: 3, Balance: new(false)}))(t)
+	testkit.Value(c.Root.SetPlacement(ctx, conclave.PlacementChange{Replicas: 3, Balance: new(false)}))(t)
 	p := startPrometheus(t, c)
-	must(t, c.Root.DrainMember(ctx, "n1"))
+	testkit.Must(t, c.Root.DrainMember(ctx, "n1"))
 	p.fires("ConclaveNodeDrained", `member="n1"`)
 	p.fires("ConclaveZoneToleranceLost", `shard="2"`)
 	wantWarnings(t, c, "drained members: n1", `if zone "c" fails, these shards lose their quorum: 2, 4`)
 
 	c.Nodes[0].Flags = append(c.Nodes[0].Flags, "--quota-backend-bytes=1048576")
-	must(t, c.Nodes[0].Restart())
+	testkit.Must(t, c.Nodes[0].Restart())
 	for i := range 3 {
-		result(c.Root.Put(ctx, fmt.Sprint(i), noise(900<<10)))(t)
+		testkit.Value(c.Root.Put(ctx, fmt.Sprint(i), noise(900<<10)))(t)
 	}
 	p.await(`timestamp(up) > ` + fmt.Sprint(time.Now().Unix()+4)) // nodes report sizes that are up to 3 s old
-	must(t, c.Root.UndrainMember(ctx, "n1"))
+	testkit.Must(t, c.Root.UndrainMember(ctx, "n1"))
 	p.fires("ConclaveNoRepairCapacity", `member="n2"`)
 	wantWarnings(t, c, "too little quota (--quota-backend-bytes) to absorb the loss")
 	if err := c.Root.MoveShard(ctx, 2, "n3", "n1"); !errors.Is(err, conclave.ErrWrongState) || !strings.Contains(err.Error(), "too little quota") {
 		t.Errorf("a move to a node without room: %v", err)
 	}
 
-	result(c.Root.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(1 << 19)), MaxWrites: new(int64(1))}))(t)
+	testkit.Value(c.Root.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(1 << 19)), MaxWrites: new(int64(1))}))(t)
 	p.fires("ConclaveNamespaceNearQuota", `ns="default"`)
 	p.fires("ConclaveNamespaceOverQuota", `ns="default"`)
 	wantWarnings(t, c, "over their size quota: default")
-	result(c.Root.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(0))}))(t)
+	testkit.Value(c.Root.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(0))}))(t)
 	p.await("absent(conclave_namespace_max_bytes)")
 	for range 3 {
-		result(c.Root.Put(ctx, "k", "v"))(t)
+		testkit.Value(c.Root.Put(ctx, "k", "v"))(t)
 	}
 	wantWarnings(t, c, "over their write quota: default")
 	p.fires("ConclaveNamespaceThrottled", `ns="default"`)
@@ -134,15 +134,13 @@ func noise(size int) string {
 // wantWarnings waits until `conclave status` would print some warnings.
 func wantWarnings(t *testing.T, c *profile.Cluster, parts ...string) {
 	t.Helper()
-	for began := time.Now(); ; pause.For(t.Context(), 200*time.Millisecond) {
-		got := strings.Join(result(c.Root.ClusterView(t.Context()))(t).Warnings, "\n")
-		if !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(got, part) }) {
-			return
+	testkit.Eventually(t, launch.Patience, func(context.Context) error {
+		got := strings.Join(testkit.Value(c.Root.ClusterView(t.Context()))(t).Warnings, "\n")
+		if slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(got, part) }) {
+			return fmt.Errorf("the warnings lack one of %q:\n%s", parts, got)
 		}
-		if time.Since(began) > launch.Patience {
-			t.Fatalf("the warnings lack one of %q:\n%s", parts, got)
-		}
-	}
+		return nil
+	})
 }
 
 // One node of the last release is upgraded.
@@ -151,7 +149,7 @@ func TestUpgradeAlerts(t *testing.T) {
 	releases := launch.Releases()
 	c := profile.ForTest(t, profile.Config{Binary: launch.Release(t, releases[len(releases)-1])})
 	c.Nodes[0].Binary = launch.Conclave.Path(t)
-	must(t, c.Nodes[0].Restart())
+	testkit.Must(t, c.Nodes[0].Restart())
 	p := startPrometheus(t, c)
 	p.fires("ConclaveMixedVersions")
 
@@ -159,7 +157,7 @@ func TestUpgradeAlerts(t *testing.T) {
 	if err := wallclock.Supported(); err != nil {
 		t.Skip(err)
 	}
-	must(t, result(wallclock.Attach(c.Nodes[0].PID()))(t).Jump(2*time.Hour))
+	testkit.Must(t, testkit.Value(wallclock.Attach(c.Nodes[0].PID()))(t).Jump(2*time.Hour))
 	p.fires("ConclaveClockOffset")
 	p.await("abs(conclave_clock_offset_seconds - 7200) < 2")
 }
@@ -180,22 +178,22 @@ func TestNodeAlerts(t *testing.T) {
 	// One restart gives the last node few descriptors, a damaged replica and a large reserve on its disk.
 	n := c.Nodes[2]
 	free := scrape(t, c, n).value("conclave_disk_free_bytes")
-	must(t, n.Stop())
+	testkit.Must(t, n.Stop())
 	damage(t, n)
 	history := filepath.Join(n.Dir, "damaged")
 	for i := range 3 { // earlier rebuilds prevent another
-		must(t, os.MkdirAll(filepath.Join(history, fmt.Sprint("2-", time.Now().UnixMilli()-int64(i)*1000)), 0o700))
+		testkit.Must(t, os.MkdirAll(filepath.Join(history, fmt.Sprint("2-", time.Now().UnixMilli()-int64(i)*1000)), 0o700))
 	}
 	script := filepath.Join(t.TempDir(), "conclave")
-	must(t, os.WriteFile(script, fmt.Appendf(nil, "#!/bin/sh\nulimit -n 300 && exec %q \"$@\"\n", n.Binary), 0o700))
+	testkit.Must(t, os.WriteFile(script, fmt.Appendf(nil, "#!/bin/sh\nulimit -n 300 && exec %q \"$@\"\n", n.Binary), 0o700))
 	n.Binary, n.Flags = script, []string{fmt.Sprintf("--min-free-space=%.0f", free*0.7)}
-	must(t, n.Restart())
+	testkit.Must(t, n.Restart())
 	p.fires("ConclaveDiskSpaceLow")
 	p.fires("ConclaveReplicasDiffer")
 	p.fires("ConclaveReplicaDamaged")
 	p.fires("ConclaveReplicaRebuilt")
 	wantWarnings(t, c, "rebuilt damaged data in the last 24 hours: n3")
-	must(t, os.RemoveAll(history))
+	testkit.Must(t, os.RemoveAll(history))
 
 	fillMemory(t, c)
 	p.fires("ConclaveMemoryLow")
@@ -205,7 +203,7 @@ func TestNodeAlerts(t *testing.T) {
 	p.fires("ConclaveConnectionsRejected")
 
 	c.Nodes[1].Flags = []string{"--quota-backend-bytes=1048576"}
-	must(t, c.Nodes[1].Restart())
+	testkit.Must(t, c.Nodes[1].Restart())
 	p.fires("ConclaveNoSpace", `member="n2"`)
 	p.fires("ConclaveNearQuota")
 }
@@ -214,11 +212,11 @@ func TestNodeAlerts(t *testing.T) {
 // scraper can reconnect. Each makes a request, because the node closes a silent one after a few seconds.
 func exhaustConnections(t *testing.T, c *profile.Cluster, n *profile.Node) {
 	for range 300 {
-		conn := result(tls.Dial("tcp", strings.TrimPrefix(n.URL(profile.ClientPort), "https://"), c.TLS()))(t)
+		conn := testkit.Value(tls.Dial("tcp", strings.TrimPrefix(n.URL(profile.ClientPort), "https://"), c.TLS()))(t)
 		defer conn.Close()
-		must(t, conn.SetDeadline(time.Now().Add(launch.Patience)))
-		result(io.WriteString(conn, "GET /version HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"))(t)
-		if status := result(bufio.NewReader(conn).ReadString('\n'))(t); strings.Contains(status, "503") {
+		testkit.Must(t, conn.SetDeadline(time.Now().Add(launch.Patience)))
+		testkit.Value(io.WriteString(conn, "GET /version HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"))(t)
+		if status := testkit.Value(bufio.NewReader(conn).ReadString('\n'))(t); strings.Contains(status, "503") {
 			return
 		}
 	}
@@ -229,27 +227,27 @@ func exhaustConnections(t *testing.T, c *profile.Cluster, n *profile.Node) {
 func shortenCertificates(t *testing.T, c *profile.Cluster, n *profile.Node) {
 	caFile, _, _ := c.ClientFiles()
 	file := func(name string) string { return filepath.Join(filepath.Dir(caFile), name+".pem") }
-	ca := result(authority.Load(caFile, file("ca-key")))(t)
+	ca := testkit.Value(authority.Load(caFile, file("ca-key")))(t)
 	for name, signer := range map[string]authority.Pair{"ca": {}, n.Name: ca} {
-		pair := result(authority.Load(file(name), file(name+"-key")))(t)
+		pair := testkit.Value(authority.Load(file(name), file(name+"-key")))(t)
 		pair.Cert.NotAfter = time.Now().Add(7 * 24 * time.Hour)
-		cert, _, err := result(signer.Sign(pair.Cert, pair.Key))(t).PEM()
-		must(t, err)
-		must(t, os.WriteFile(file("new"), cert, 0o644))
-		must(t, os.Rename(file("new"), file(name)))
+		cert, _, err := testkit.Value(signer.Sign(pair.Cert, pair.Key))(t).PEM()
+		testkit.Must(t, err)
+		testkit.Must(t, os.WriteFile(file("new"), cert, 0o644))
+		testkit.Must(t, os.Rename(file("new"), file(name)))
 	}
 }
 
 // damage adds a record to a data shard of a stopped node.
 func damage(t *testing.T, n *profile.Node) {
-	options := result(filepath.Glob(filepath.Join(n.Dir, "sm", "2-*", "*", "OPTIONS-*")))(t)
+	options := testkit.Value(filepath.Glob(filepath.Join(n.Dir, "sm", "2-*", "*", "OPTIONS-*")))(t)
 	if len(options) == 0 {
 		t.Fatalf("%s has no store of shard 2", n.Dir)
 	}
-	db := result(store.Open(filepath.Dir(options[0]), store.Options{}))(t)
+	db := testkit.Value(store.Open(filepath.Dir(options[0]), store.Options{}))(t)
 	batch := db.NewBatch()
 	batch.Set(keys.Name(keys.Prefix(1, keys.Counter), "stray"), []byte{})
-	must(t, errors.Join(batch.Commit(), db.Close()))
+	testkit.Must(t, errors.Join(batch.Commit(), db.Close()))
 }
 
 // fillMemory grants leases with large labels until the cluster rejects one.

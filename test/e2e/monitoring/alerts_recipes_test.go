@@ -10,18 +10,10 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/relays"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
-
-// result fails the test on an error, and returns the value otherwise.
-func result[T any](value T, err error) func(*testing.T) T {
-	return func(t *testing.T) T {
-		t.Helper()
-		must(t, err)
-		return value
-	}
-}
 
 // inBackground runs a call that waits until the test ends.
 func inBackground(t *testing.T, wait func(ctx context.Context)) {
@@ -33,9 +25,9 @@ func inBackground(t *testing.T, wait func(ctx context.Context)) {
 // reportOutbox writes the keys of an outbox with a relay for each report. test/clients/database has real relays.
 func reportOutbox(t *testing.T, c *conclave.Client, name string, reports ...relays.Report) {
 	key := relays.Prefix + name + "/" + rand.Text() + relays.Status
-	result(c.Put(t.Context(), key, ""))(t)
+	testkit.Value(c.Put(t.Context(), key, ""))(t)
 	for _, report := range reports {
-		result(c.Put(t.Context(), key+"/"+rand.Text(), string(result(json.Marshal(report))(t))))(t)
+		testkit.Value(c.Put(t.Context(), key+"/"+rand.Text(), string(testkit.Value(json.Marshal(report))(t))))(t)
 	}
 }
 
@@ -44,42 +36,44 @@ func reportOutbox(t *testing.T, c *conclave.Client, name string, reports ...rela
 func TestRecipeAlerts(t *testing.T) {
 	t.Parallel()
 	c, ctx := profile.ForTest(t, profile.Config{}), t.Context()
-	session := func() *conclave.Session { return result(c.Root.NewSession(ctx, conclave.WithTTL(time.Minute)))(t) }
+	session := func() *conclave.Session {
+		return testkit.Value(c.Root.NewSession(ctx, conclave.WithTTL(time.Minute)))(t)
+	}
 	holder, leaving := session(), session()
-	result(holder.Mutex("ledger").Lock(ctx))(t)
-	result(leaving.Election("scheduler").Campaign(ctx, "a"))(t)
-	result(leaving.Register(ctx, conclave.Instance{Service: "web", ID: "1", Address: "127.0.0.1:1"}))(t)
-	result(c.Root.Queue("emails").Enqueue(ctx, nil))(t)
-	job := result(holder.Worker("emails").Claim(ctx, 1))(t)[0]
-	result(c.Root.Schedule("later").Create(ctx, conclave.Schedule{Cron: "@every 1d", Queue: "emails"}))(t)
-	result(c.Root.GrantLease(ctx, conclave.WithTTL(time.Minute)))(t)
-	result(c.Root.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(1 << 30))}))(t)
+	testkit.Value(holder.Mutex("ledger").Lock(ctx))(t)
+	testkit.Value(leaving.Election("scheduler").Campaign(ctx, "a"))(t)
+	testkit.Value(leaving.Register(ctx, conclave.Instance{Service: "web", ID: "1", Address: "127.0.0.1:1"}))(t)
+	testkit.Value(c.Root.Queue("emails").Enqueue(ctx, nil))(t)
+	job := testkit.Value(holder.Worker("emails").Claim(ctx, 1))(t)[0]
+	testkit.Value(c.Root.Schedule("later").Create(ctx, conclave.Schedule{Cron: "@every 1d", Queue: "emails"}))(t)
+	testkit.Value(c.Root.GrantLease(ctx, conclave.WithTTL(time.Minute)))(t)
+	testkit.Value(c.Root.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(1 << 30))}))(t)
 	reportOutbox(t, c.Root, "healthy", relays.Report{Backlog: 3}, relays.Report{Error: "one of two fails"})
 	p := startPrometheus(t, c)
 	p.await(`conclave_queue_workers{name="emails"} == 1 and on () conclave_service_instances{name="web"} == 1`)
 	p.wantNoAlerts()
 
-	must(t, job.Bury(ctx, "bad address"))
+	testkit.Must(t, job.Bury(ctx, "bad address"))
 	reportOutbox(t, c.Root, "gone")
 	reportOutbox(t, c.Root, "slow", relays.Report{Backlog: 9, Rejected: 1, OldestSeconds: 90})
-	result(c.Root.Queue("exports").Enqueue(ctx, nil))(t)
+	testkit.Value(c.Root.Queue("exports").Enqueue(ctx, nil))(t)
 	for _, queue := range []string{"thumbnails", "thumbnails", "paused"} {
-		result(c.Root.Queue(queue).Enqueue(ctx, nil))(t)
+		testkit.Value(c.Root.Queue(queue).Enqueue(ctx, nil))(t)
 	}
-	result(holder.Worker("thumbnails").Claim(ctx, 1))(t)
-	must(t, c.Root.Queue("paused").Pause(ctx, "", 0))
+	testkit.Value(holder.Worker("thumbnails").Claim(ctx, 1))(t)
+	testkit.Must(t, c.Root.Queue("paused").Pause(ctx, "", 0))
 	waiter := session().Mutex("ledger")
 	inBackground(t, func(ctx context.Context) { _, _ = waiter.Lock(ctx) })
-	must(t, leaving.Close(ctx))
+	testkit.Must(t, leaving.Close(ctx))
 	for range 11 {
-		crashing := result(c.Root.NewSession(ctx, conclave.WithTTL(3*time.Second)))(t)
-		result(crashing.Semaphore("slots", 11).Lock(ctx))(t)
+		crashing := testkit.Value(c.Root.NewSession(ctx, conclave.WithTTL(3*time.Second)))(t)
+		testkit.Value(crashing.Semaphore("slots", 11).Lock(ctx))(t)
 		crashing.Detach()
 	}
-	must(t, c.Root.ConfirmBackup(ctx, conclave.StoredBackup{All: true, Made: time.Now().Add(-27 * time.Hour)}))
-	result(c.Root.Schedule("later").Run(ctx))(t)
+	testkit.Must(t, c.Root.ConfirmBackup(ctx, conclave.StoredBackup{All: true, Made: time.Now().Add(-27 * time.Hour)}))
+	testkit.Value(c.Root.Schedule("later").Run(ctx))(t)
 	etcd := etcdClient(t, c, c.Nodes[0], profile.EtcdPort)
-	result(etcd.Put(ctx, "k", "v"))(t)
+	testkit.Value(etcd.Put(ctx, "k", "v"))(t)
 
 	p.fires("ConclaveDeadJobs", `ns="default"`, `name="emails"`)
 	p.fires("ConclaveQueueUnattended", `name="exports"`)
@@ -90,7 +84,7 @@ func TestRecipeAlerts(t *testing.T) {
 	p.fires("ConclaveOutboxBehind", `name="slow"`)
 	p.fires("ConclaveOutboxRejectedRows", `name="slow"`)
 	p.await(`conclave_outbox_backlog_rows{name="slow"} == 9`)
-	if found := result(c.Root.Overview(ctx))(t).Findings; !slices.ContainsFunc(found, func(f conclave.Finding) bool { return f.Kind == "relay_behind" }) {
+	if found := testkit.Value(c.Root.Overview(ctx))(t).Findings; !slices.ContainsFunc(found, func(f conclave.Finding) bool { return f.Kind == "relay_behind" }) {
 		t.Errorf("no relay is behind: %+v", found)
 	}
 	p.await(`count(ALERTS{name="paused"}) == 1`)
@@ -102,7 +96,7 @@ func TestRecipeAlerts(t *testing.T) {
 	p.fires("ConclaveBackupOverdue")
 	p.await(`count(conclave_sessions_expired_total == 11) == 3 and on () count(conclave_holds_lost_total == 11) == 3`)
 
-	result(etcd.Put(ctx, "k", "v"))(t) // a rate needs two samples
+	testkit.Value(etcd.Put(ctx, "k", "v"))(t) // a rate needs two samples
 	for _, query := range dashboardQueries(t) {
 		p.await(query)
 	}
@@ -116,7 +110,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 		}
 		Panels []struct{ Targets []struct{ Expr string } }
 	}
-	must(t, json.Unmarshal([]byte(readFile(t, "../../../deploy/monitoring/dashboard.json")), &dashboard))
+	testkit.Must(t, json.Unmarshal([]byte(readFile(t, "../../../deploy/monitoring/dashboard.json")), &dashboard))
 	variables := strings.NewReplacer("$job", "conclave", "$ns", "default", "$__rate_interval", "1m")
 	for _, variable := range dashboard.Templating.List {
 		for _, selector := range submatches(`^label_values\((.*), \w+\)$`, variable.Query) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/oidc/oidctest"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -35,7 +36,7 @@ func TestAlertReference(t *testing.T) {
 			}
 		}
 	}
-	must(t, yaml.Unmarshal([]byte(readFile(t, alertsFile)), &file))
+	testkit.Must(t, yaml.Unmarshal([]byte(readFile(t, alertsFile)), &file))
 	var page strings.Builder
 	page.WriteString("[Monitoring](monitoring.md#alerts-and-dashboard) shows how to install these rules.\n\n")
 	page.WriteString("| Alert | Severity | After | What to do |\n|---|---|---|---|\n")
@@ -60,16 +61,16 @@ func TestMetricReference(t *testing.T) {
 	withDNS := func(int) []string { return []string{"--listen-dns-urls", "udp://" + launch.Addresses(1)[0]} }
 	c, ctx := profile.ForTest(t, profile.Config{NodeFlags: withDNS, Flags: []string{"--auth-issuers", oidctest.Start(t).Setting()}}), t.Context()
 	n := c.Nodes[0]
-	first := result(conclave.Dial(ctx, []string{n.URL(profile.ClientPort)}, c.DialOptions(profile.Root())...))(t)
+	first := testkit.Value(conclave.Dial(ctx, []string{n.URL(profile.ClientPort)}, c.DialOptions(profile.Root())...))(t)
 	defer first.Close()
-	must(t, first.Backup(ctx, io.Discard, nil))
+	testkit.Must(t, first.Backup(ctx, io.Discard, nil))
 	reportOutbox(t, first, "o")
-	session := result(first.NewSession(ctx))(t)
-	result(session.Election("e").Campaign(ctx, ""))(t)
-	result(session.Register(ctx, conclave.Instance{Service: "s", ID: "1", Address: "127.0.0.1:1"}))(t)
-	result(first.Schedule("s").Create(ctx, conclave.Schedule{Cron: "@every 1d", Queue: "q"}))(t)
-	result(first.Schedule("s").Run(ctx))(t)
-	result(first.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(1 << 30)), MaxWrites: new(int64(10_000))}))(t)
+	session := testkit.Value(first.NewSession(ctx))(t)
+	testkit.Value(session.Election("e").Campaign(ctx, ""))(t)
+	testkit.Value(session.Register(ctx, conclave.Instance{Service: "s", ID: "1", Address: "127.0.0.1:1"}))(t)
+	testkit.Value(first.Schedule("s").Create(ctx, conclave.Schedule{Cron: "@every 1d", Queue: "q"}))(t)
+	testkit.Value(first.Schedule("s").Run(ctx))(t)
+	testkit.Value(first.SetQuota(ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(1 << 30)), MaxWrites: new(int64(10_000))}))(t)
 	// Some metrics exist only after a call or with a stream of each API.
 	if _, err := etcdClient(t, c, n, profile.EtcdPort).Put(t.Context(), "k", "v"); err != nil {
 		t.Fatal(err)

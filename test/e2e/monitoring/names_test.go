@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -16,23 +17,23 @@ func TestNamesNeedPermission(t *testing.T) {
 	t.Parallel()
 	const secret, markup = "secret", "secret \"<b>\\ \u202e{}"
 	c, ctx := profile.ForTest(t, profile.Config{}), t.Context()
-	result(c.Root.CreateNamespace(ctx, secret))(t)
-	in := result(c.Dial(ctx, profile.ClientPort, profile.Root(), conclave.WithNamespace(secret)))(t)
+	testkit.Value(c.Root.CreateNamespace(ctx, secret))(t)
+	in := testkit.Value(c.Dial(ctx, profile.ClientPort, profile.Root(), conclave.WithNamespace(secret)))(t)
 	defer in.Close()
-	session := result(in.NewSession(ctx, conclave.WithIdentity(secret), conclave.WithTTL(launch.Patience)))(t)
-	result(session.Mutex(secret).Lock(ctx))(t)
-	result(session.Election(secret).Campaign(ctx, secret))(t)
-	result(session.Register(ctx, conclave.Instance{Service: secret, ID: secret, Address: "127.0.0.1:1"}))(t)
-	result(in.Schedule(secret).Create(ctx, conclave.Schedule{Cron: "@every 1d", Queue: secret}))(t)
-	result(in.Queue(markup).Enqueue(ctx, nil))(t)
-	result(c.Root.Queue("public").Enqueue(ctx, nil))(t)
-	must(t, c.Root.GrantPermission(ctx, "default-only", conclave.Permission{Namespace: "default", Rights: []string{"read"}}))
-	must(t, c.Root.AddUser(ctx, "default-only", "password", "default-only"))
-	monitor, queues := result(c.User(ctx, monitorTasks...))(t), result(c.User(ctx, profile.ReadQueues))(t)
+	session := testkit.Value(in.NewSession(ctx, conclave.WithIdentity(secret), conclave.WithTTL(launch.Patience)))(t)
+	testkit.Value(session.Mutex(secret).Lock(ctx))(t)
+	testkit.Value(session.Election(secret).Campaign(ctx, secret))(t)
+	testkit.Value(session.Register(ctx, conclave.Instance{Service: secret, ID: secret, Address: "127.0.0.1:1"}))(t)
+	testkit.Value(in.Schedule(secret).Create(ctx, conclave.Schedule{Cron: "@every 1d", Queue: secret}))(t)
+	testkit.Value(in.Queue(markup).Enqueue(ctx, nil))(t)
+	testkit.Value(c.Root.Queue("public").Enqueue(ctx, nil))(t)
+	testkit.Must(t, c.Root.GrantPermission(ctx, "default-only", conclave.Permission{Namespace: "default", Rights: []string{"read"}}))
+	testkit.Must(t, c.Root.AddUser(ctx, "default-only", "password", "default-only"))
+	monitor, queues := testkit.Value(c.User(ctx, monitorTasks...))(t), testkit.Value(c.User(ctx, profile.ReadQueues))(t)
 
 	n, own := c.Nodes[0], "http://"+launch.Addresses(1)[0]
 	n.Flags = []string{"--listen-metrics-urls", own}
-	must(t, n.Restart())
+	testkit.Must(t, n.Restart())
 	await(t, c, n, 2, "conclave_queue_jobs")
 	for name, test := range map[string]struct {
 		url, user, password string
@@ -46,7 +47,7 @@ func TestNamesNeedPermission(t *testing.T) {
 		"all namespaces":       {n.URL(profile.EtcdPort), monitor.Name, monitor.Password, true, true},
 		"metrics port":         {url: own, secret: true, public: true},
 	} {
-		req := result(http.NewRequestWithContext(ctx, http.MethodGet, test.url+"/metrics", nil))(t)
+		req := testkit.Value(http.NewRequestWithContext(ctx, http.MethodGet, test.url+"/metrics", nil))(t)
 		if test.user != "" {
 			req.SetBasicAuth(test.user, test.password)
 		}

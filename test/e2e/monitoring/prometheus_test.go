@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -39,15 +39,8 @@ func hastened(t *testing.T) string {
 func readFile(t *testing.T, path string) string {
 	t.Helper()
 	data, err := os.ReadFile(path)
-	must(t, err)
+	testkit.Must(t, err)
 	return string(data)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // startPrometheus returns once the server has scraped all nodes, as a user with monitorTasks.
@@ -56,13 +49,13 @@ func startPrometheus(t *testing.T, c *profile.Cluster) *prometheus {
 	if err != nil && os.Getenv("CI") == "" {
 		t.Skip("needs prometheus, such as Debian's")
 	}
-	must(t, err)
+	testkit.Must(t, err)
 	user, err := c.User(t.Context(), monitorTasks...)
-	must(t, err)
+	testkit.Must(t, err)
 	dir, address := t.TempDir(), launch.Addresses(1)[0]
 	ca, cert, key := c.ClientFiles()
-	must(t, os.WriteFile(filepath.Join(dir, "alerts.yaml"), []byte(hastened(t)), 0o600))
-	must(t, os.WriteFile(filepath.Join(dir, "prometheus.yaml"), fmt.Appendf(nil, `
+	testkit.Must(t, os.WriteFile(filepath.Join(dir, "alerts.yaml"), []byte(hastened(t)), 0o600))
+	testkit.Must(t, os.WriteFile(filepath.Join(dir, "prometheus.yaml"), fmt.Appendf(nil, `
 global: {scrape_interval: 1s, evaluation_interval: 1s}
 rule_files: [alerts.yaml]
 scrape_configs:
@@ -74,7 +67,7 @@ scrape_configs:
 `, ca, cert, key, user.Name, user.Password, strings.ReplaceAll(strings.Join(c.Endpoints(profile.ClientPort), ", "), "https://", "")), 0o600))
 	process, err := launch.Start(exec.Command(program, "--config.file", filepath.Join(dir, "prometheus.yaml"),
 		"--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", address))
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() {
 		if process.Kill(); t.Failed() {
 			t.Logf("prometheus:\n%s", process.Tail())
@@ -111,15 +104,14 @@ func (p *prometheus) query(expr string) (series []map[string]string, err error) 
 // await waits until a query returns data.
 func (p *prometheus) await(expr string) {
 	p.t.Helper()
-	for began := time.Now(); ; pause.For(p.t.Context(), 200*time.Millisecond) {
+	var last error
+	if !testkit.Poll(launch.Patience, func() bool {
 		series, err := p.query(expr)
-		if len(series) > 0 {
-			return
-		}
-		if time.Since(began) > launch.Patience {
-			alerts, _ := p.query("ALERTS")
-			p.t.Fatalf("%s returns no data (%v); the alerts are %v", expr, err, alerts)
-		}
+		last = err
+		return len(series) > 0
+	}) {
+		alerts, _ := p.query("ALERTS")
+		p.t.Fatalf("%s returns no data (%v); the alerts are %v", expr, last, alerts)
 	}
 }
 

@@ -8,9 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -25,7 +24,7 @@ func scrape(t *testing.T, c *profile.Cluster, n *profile.Node) page {
 }
 
 func metricsRequest(t *testing.T, n *profile.Node) *http.Request {
-	return result(http.NewRequest(http.MethodGet, n.URL(profile.ClientPort)+"/metrics", nil))(t)
+	return testkit.Value(http.NewRequest(http.MethodGet, n.URL(profile.ClientPort)+"/metrics", nil))(t)
 }
 
 func scrapeWith(t *testing.T, c *profile.Cluster, req *http.Request) page {
@@ -57,7 +56,7 @@ func parse(t *testing.T, body string) page {
 			continue
 		}
 		i := strings.LastIndexByte(line, ' ')
-		samples[line[:i]] = result(strconv.ParseFloat(strings.TrimSpace(line[i:]), 64))(t)
+		samples[line[:i]] = testkit.Value(strconv.ParseFloat(strings.TrimSpace(line[i:]), 64))(t)
 	}
 	return samples
 }
@@ -82,13 +81,9 @@ func (p page) value(metric string, labels ...string) float64 {
 // await scrapes a node until a metric has reached a value, and returns that scrape.
 func await(t *testing.T, c *profile.Cluster, n *profile.Node, least float64, metric string, labels ...string) page {
 	t.Helper()
-	for began := time.Now(); ; pause.For(t.Context(), 50*time.Millisecond) {
-		p := scrape(t, c, n)
-		if p.value(metric, labels...) >= least {
-			return p
-		}
-		if time.Since(began) > launch.Patience {
-			t.Fatalf("%s: %s%v is %v, want at least %v", n.Name, metric, labels, p.value(metric, labels...), least)
-		}
+	var p page
+	if !testkit.Poll(launch.Patience, func() bool { p = scrape(t, c, n); return p.value(metric, labels...) >= least }) {
+		t.Fatalf("%s: %s%v is %v, want at least %v", n.Name, metric, labels, p.value(metric, labels...), least)
 	}
+	return p
 }

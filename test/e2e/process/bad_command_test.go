@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -129,7 +130,7 @@ func runWith(t *testing.T, n *node, stdin string, args ...string) ended {
 	ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, launch.Conclave.Path(t), args...)
-	cmd.Env = append(launch.Environment(), "CONCLAVE_ENDPOINTS="+n.clientURL)
+	cmd.Env = append(launch.Environment(), "CONCLAVE_ENDPOINTS="+n.ClientURL)
 	cmd.Stdin = strings.NewReader(stdin)
 	ended, err := finish(ctx, cmd)
 	if err != nil {
@@ -142,29 +143,23 @@ func runWith(t *testing.T, n *node, stdin string, args ...string) ended {
 // mutex that is held and a job that is claimed.
 func stage(t *testing.T, c *cluster) {
 	t.Helper()
-	ctx := within(t, patience)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	ctx := testkit.Within(t, patience)
 	session, err := c.client.NewSession(ctx, conclave.WithIdentity("the stage"))
-	must(err)
+	testkit.Must(t, err)
 	_, err = session.Mutex("held").Lock(ctx)
-	must(err)
+	testkit.Must(t, err)
 	_, err = c.client.Queue("jobs").Enqueue(ctx, []byte("work"))
-	must(err)
+	testkit.Must(t, err)
 	_, err = session.Worker("jobs").Claim(ctx, 1, conclave.WithClaimFor(time.Hour))
-	must(err)
+	testkit.Must(t, err)
 	revision, err := c.client.Put(ctx, "kept", "as it was")
-	must(err)
-	must(c.client.Compact(ctx, revision))
+	testkit.Must(t, err)
+	testkit.Must(t, c.client.Compact(ctx, revision))
 }
 
 func revisionOf(t *testing.T, c *cluster) conclave.Revision {
 	t.Helper()
-	res, err := c.client.Range(within(t, patience), "kept")
+	res, err := c.client.Range(testkit.Within(t, patience), "kept")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +170,7 @@ func revisionOf(t *testing.T, c *cluster) conclave.Revision {
 func TestWrongRequests(t *testing.T) {
 	t.Parallel()
 	one := startCluster(t, 1)
-	put := one.nodes[0].clientURL + "/conclave.v1.KVService/Put"
+	put := one.nodes[0].ClientURL + "/conclave.v1.KVService/Put"
 	for _, c := range []struct {
 		name, kind, body string
 		want             string

@@ -16,7 +16,7 @@ func (n *node) cannotStart(t *testing.T, want string) {
 	t.Helper()
 	n.start()
 	if code := n.waitExit(); code == 0 {
-		t.Errorf("the node ended with exit code 0:\n%s", n.tail())
+		t.Errorf("the node ended with exit code 0:\n%s", n.Tail())
 	}
 	n.saidWhy(t, want)
 }
@@ -26,7 +26,7 @@ func (n *node) cannotStart(t *testing.T, want string) {
 func (n *node) saidWhy(t *testing.T, want string) (sentence string) {
 	t.Helper()
 	var sentences []string
-	for line := range strings.Lines(n.output()) {
+	for line := range strings.Lines(n.Output()) {
 		line = strings.TrimSuffix(line, "\n")
 		var logged struct{ Level, Message string }
 		if json.Unmarshal([]byte(line), &logged) != nil {
@@ -36,7 +36,7 @@ func (n *node) saidWhy(t *testing.T, want string) (sentence string) {
 		}
 	}
 	if len(sentences) != 1 || !strings.HasPrefix(sentences[0], "conclave: ") || !strings.Contains(sentences[0], want) {
-		t.Errorf("want one sentence with %q, got %q in:\n%s", want, sentences, n.tail())
+		t.Errorf("want one sentence with %q, got %q in:\n%s", want, sentences, n.Tail())
 		return ""
 	}
 	return sentences[0]
@@ -69,10 +69,10 @@ func TestWrongStarts(t *testing.T) {
 			n.set("frobnicate", "1")
 			return `unknown setting "frobnicate"`
 		}},
-		{"client port in use", func(t *testing.T, n *node) string { return occupy(t, n.clientURL) }},
-		{"peer port in use", func(t *testing.T, n *node) string { return occupy(t, n.peerURL) }},
+		{"client port in use", func(t *testing.T, n *node) string { return occupy(t, n.ClientURL) }},
+		{"peer port in use", func(t *testing.T, n *node) string { return occupy(t, n.PeerURL) }},
 		{"a file as data directory", func(t *testing.T, n *node) string {
-			overwrite(t, n.dir, "not a directory")
+			overwrite(t, n.Dir, "not a directory")
 			return "data directory"
 		}},
 		{"unwritable data directory", func(t *testing.T, n *node) string {
@@ -141,13 +141,13 @@ func TestWrongDirectory(t *testing.T) {
 	first := c.nodes[0]
 	first.on(t, "put", "kept", "as it was").ok(t)
 
-	second := *prepareCluster(t, 1).nodes[0]
-	second.dir, second.cluster = first.dir, first.name+"="+second.peerURL
+	second := prepareCluster(t, 1).nodes[0]
+	second.Dir, second.InitialCluster = first.Dir, first.Name+"="+second.PeerURL
 	second.cannotStart(t, "is in use by another process")
 
 	first.on(t, "get", "kept").ok(t)
 	first.stop()
-	other := *first
+	other := first.clone()
 	other.set("name", "other")
 	other.cannotStart(t, `belongs to node "n1"`)
 	first.set("initial-cluster-token", "other")

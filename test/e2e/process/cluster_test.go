@@ -3,14 +3,13 @@ package process
 import (
 	"context"
 	"fmt"
-	"path/filepath"
-	"strings"
-	"syscall"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // dataShard is the shard of the default namespace.
@@ -36,27 +35,10 @@ func startCluster(t testing.TB, n int, more ...setting) *cluster {
 // test, and what they logged last is shown when it has failed.
 func prepareCluster(t testing.TB, n int, more ...setting) *cluster {
 	t.Helper()
-	dir := t.TempDir()
-	urls := launch.URLs(2 * n)
 	c := &cluster{t: t}
-	var members []string
-	for i := range n {
-		name := fmt.Sprintf("n%d", i+1)
-		member := &node{
-			name:      name,
-			dir:       filepath.Join(dir, name),
-			clientURL: urls[2*i],
-			peerURL:   urls[2*i+1],
-			more:      more,
-			t:         t,
-		}
-		members = append(members, member.name+"="+member.peerURL)
-		c.nodes = append(c.nodes, member)
+	for _, member := range profile.Prepare(t, profile.Config{Open: true, Size: n}).Nodes {
+		c.nodes = append(c.nodes, &node{Node: member, more: slices.Clone(more), t: t})
 	}
-	for _, member := range c.nodes {
-		member.cluster = strings.Join(members, ",")
-	}
-	t.Cleanup(c.end)
 	c.client = dial(t, c.endpoints()...)
 	return c
 }
@@ -65,7 +47,7 @@ func prepareCluster(t testing.TB, n int, more ...setting) *cluster {
 func (c *cluster) start() {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		if n.life == nil {
+		if !n.Runs() {
 			n.start()
 		}
 	}
@@ -74,23 +56,11 @@ func (c *cluster) start() {
 	}
 }
 
-func (c *cluster) end() {
-	for _, n := range c.nodes {
-		if n.life != nil {
-			_ = n.life.Signal(syscall.SIGCONT)
-			n.kill()
-		}
-		if c.t.Failed() {
-			c.t.Logf("what %s logged last:\n%s", n.name, n.tail())
-		}
-	}
-}
-
 // endpoints are the client URLs of all nodes.
 func (c *cluster) endpoints() []string {
 	var urls []string
 	for _, n := range c.nodes {
-		urls = append(urls, n.clientURL)
+		urls = append(urls, n.ClientURL)
 	}
 	return urls
 }
@@ -110,9 +80,9 @@ func dial(t testing.TB, endpoints ...string) *conclave.Client {
 func (c *cluster) leader(shard uint64) *node {
 	c.t.Helper()
 	var leader *node
-	eventually(c.t, patience, func(ctx context.Context) error {
+	testkit.Eventually(c.t, patience, func(ctx context.Context) error {
 		for _, n := range c.nodes {
-			if n.life == nil {
+			if !n.Runs() {
 				continue
 			}
 			if c.leads(ctx, n, shard) {
@@ -128,7 +98,7 @@ func (c *cluster) leader(shard uint64) *node {
 func (c *cluster) leads(ctx context.Context, n *node, shard uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	status, err := c.client.Status(ctx, n.clientURL)
+	status, err := c.client.Status(ctx, n.ClientURL)
 	if err != nil {
 		return false // it does not answer now
 	}
@@ -145,7 +115,7 @@ func (c *cluster) follower(shard uint64) *node {
 	c.t.Helper()
 	leader := c.leader(shard)
 	for _, n := range c.nodes {
-		if n != leader && n.life != nil {
+		if n != leader && n.Runs() {
 			return n
 		}
 	}
@@ -159,7 +129,7 @@ func (c *cluster) follower(shard uint64) *node {
 func (c *cluster) checkHashes() {
 	c.t.Helper()
 	var shards []conclave.ShardHashes
-	eventually(c.t, patience, func(ctx context.Context) (err error) {
+	testkit.Eventually(c.t, patience, func(ctx context.Context) (err error) {
 		if shards, err = c.client.CompareHashes(ctx); err != nil {
 			return err
 		}

@@ -75,7 +75,7 @@ func finish(ctx context.Context, cmd *exec.Cmd) (ended, error) {
 // on is run with --endpoints of the node.
 func (n *node) on(t testing.TB, args ...string) ended {
 	t.Helper()
-	return run(t, append([]string{"--endpoints", n.clientURL}, args...)...)
+	return run(t, append([]string{"--endpoints", n.ClientURL}, args...)...)
 }
 
 // ok fails the test unless the command succeeded, and returns what it printed.

@@ -9,13 +9,13 @@ import (
 // happened.
 func TestCrowdedNode(t *testing.T) {
 	n := limited(t)
-	silent := connect(t, strings.TrimPrefix(n.clientURL, "http://"), fewDescriptors)
+	silent := connect(t, strings.TrimPrefix(n.ClientURL, "http://"), fewDescriptors)
 	for want, args := range map[string][]string{
 		`put "k": the request had no effect, because this node has too many connections`: {"put", "k", "v"},
 		"too many connections; try again later":                                          {"endpoint", "status"},
 		"are unhealthy":                                                                  {"endpoint", "health"},
 	} {
-		args = append(args, "--endpoints", n.clientURL, "--timeout", "500ms")
+		args = append(args, "--endpoints", n.ClientURL, "--timeout", "500ms")
 		if e := run(t, args...); e.code != noReach || !strings.Contains(e.stderr, want) || strings.Count(e.stderr, "\n") != 1 {
 			t.Errorf("%q: %d, %q, want %q", args, e.code, e.stderr, want)
 		}

@@ -10,11 +10,11 @@ func TestRegressionDragonboatTornLog(t *testing.T) {
 	one := startCluster(t, 1)
 	n := one.nodes[0]
 	fill(t, one)
-	n.kill()
+	n.Kill()
 	for _, how := range []injury{flipMiddle, remove} {
 		t.Run(how.name, func(t *testing.T) {
 			killed := copyOf(t, n)
-			damage(t, killed.dir+"/raft/*/*/logdb-0/*.log", how.do)
+			damage(t, killed.Dir+"/raft/*/*/logdb-0/*.log", how.do)
 			killed.cannotStart(t, "the data of node \"n1\" was lost")
 		})
 	}

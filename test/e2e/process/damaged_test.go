@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -61,7 +62,7 @@ func TestDamagedFiles(t *testing.T) {
 	} {
 		t.Run(c.how.name+" "+c.file, func(t *testing.T) {
 			damaged := copyOf(t, n)
-			damage(t, filepath.Join(damaged.dir, c.file), c.how.do)
+			damage(t, filepath.Join(damaged.Dir, c.file), c.how.do)
 			damaged.start()
 			if !damaged.getsReady() || !answersAsBefore(t, damaged, values) {
 				if code := damaged.waitExit(); code == 0 {
@@ -84,7 +85,7 @@ func TestDamagedFiles(t *testing.T) {
 func fill(t *testing.T, c *cluster) map[string]string {
 	t.Helper()
 	values := make(map[string]string)
-	ctx := within(t, 2*patience)
+	ctx := testkit.Within(t, 2*patience)
 	for i := range 300 {
 		key := fmt.Sprintf("k/%03d", i)
 		value := strings.Repeat(fmt.Sprint(i, " "), 1<<17/8)
@@ -100,12 +101,12 @@ func fill(t *testing.T, c *cluster) map[string]string {
 func (n *node) getsReady() bool {
 	n.t.Helper()
 	select {
-	case <-n.life.Ready():
+	case <-n.Ready():
 		return true
-	case <-n.life.Ended():
+	case <-n.Ended():
 		return false
 	case <-time.After(patience):
-		n.t.Fatalf("node %s neither serves nor ends:\n%s", n.name, n.tail())
+		n.t.Fatalf("node %s neither serves nor ends:\n%s", n.Name, n.Tail())
 		return false
 	}
 }
@@ -114,7 +115,7 @@ func (n *node) getsReady() bool {
 // meanwhile, and fails the test when it answers with anything else.
 func answersAsBefore(t *testing.T, n *node, values map[string]string) bool {
 	t.Helper()
-	client := dial(t, n.clientURL)
+	client := dial(t, n.ClientURL)
 	ctx, cancel := n.whileItRuns(t)
 	defer cancel()
 	return readsAsBefore(ctx, t, client, values) && goesOn(ctx, t, client)
@@ -123,14 +124,14 @@ func answersAsBefore(t *testing.T, n *node, values map[string]string) bool {
 // whileItRuns is a context that ends with the node's process.
 func (n *node) whileItRuns(t *testing.T) (context.Context, context.CancelFunc) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(within(t, patience))
+	ctx, cancel := context.WithCancel(testkit.Within(t, patience))
 	go func(l *launch.Process) {
 		select {
 		case <-l.Ended():
 			cancel()
 		case <-ctx.Done():
 		}
-	}(n.life)
+	}(n.Process)
 	return ctx, cancel
 }
 

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // fewDescriptors is how many files and connections a node may have open in these
@@ -23,27 +25,27 @@ const fewDescriptors = 256
 // soon as those are gone.
 func TestManyConnections(t *testing.T) {
 	n := limited(t, setting{"snapshot-count", "50"})
-	client := dial(t, n.clientURL)
-	if _, err := client.Put(within(t, patience), "k", "v"); err != nil {
+	client := dial(t, n.ClientURL)
+	if _, err := client.Put(testkit.Within(t, patience), "k", "v"); err != nil {
 		t.Fatal(err)
 	}
-	for _, url := range []string{n.clientURL, n.peerURL} {
+	for _, url := range []string{n.ClientURL, n.PeerURL} {
 		address := strings.TrimPrefix(url, "http://")
 		silent := connect(t, address, 3*fewDescriptors)
 		for i := range 300 { // snapshots, tables and logs among them
-			if _, err := client.Put(within(t, patience), fmt.Sprintf("k/%d", i), strings.Repeat("v", 2000)); err != nil {
+			if _, err := client.Put(testkit.Within(t, patience), fmt.Sprintf("k/%d", i), strings.Repeat("v", 2000)); err != nil {
 				t.Fatalf("while %s is flooded: %v", url, err)
 			}
 		}
 		for _, conn := range silent {
 			_ = conn.Close()
 		}
-		eventually(t, patience, func(ctx context.Context) error {
-			return second(dial(t, n.clientURL).Get(ctx, "k"))
+		testkit.Eventually(t, patience, func(ctx context.Context) error {
+			return second(dial(t, n.ClientURL).Get(ctx, "k"))
 		})
 	}
 	if !n.runs() {
-		t.Fatalf("the node ended:\n%s", n.tail())
+		t.Fatalf("the node ended:\n%s", n.Tail())
 	}
 }
 
@@ -52,33 +54,33 @@ func TestManyConnections(t *testing.T) {
 func TestNoDescriptors(t *testing.T) {
 	one := startCluster(t, 1)
 	n := one.nodes[0]
-	client := dial(t, n.clientURL)
-	if _, err := client.Put(within(t, patience), "k", "v"); err != nil {
+	client := dial(t, n.ClientURL)
+	if _, err := client.Put(testkit.Within(t, patience), "k", "v"); err != nil {
 		t.Fatal(err)
 	}
 	before := n.mayOpen(t, openFiles(t, n)+4)
-	silent := connect(t, strings.TrimPrefix(n.clientURL, "http://"), 64)
-	silent = append(silent, connect(t, strings.TrimPrefix(n.peerURL, "http://"), 64)...)
-	eventually(t, patience, func(context.Context) error {
-		if !strings.Contains(n.output(), "too many open files") {
+	silent := connect(t, strings.TrimPrefix(n.ClientURL, "http://"), 64)
+	silent = append(silent, connect(t, strings.TrimPrefix(n.PeerURL, "http://"), 64)...)
+	testkit.Eventually(t, patience, func(context.Context) error {
+		if !strings.Contains(n.Output(), "too many open files") {
 			return errors.New("nobody complains")
 		}
 		return nil
 	})
 	for range 100 {
-		if _, err := client.Put(within(t, patience), "k", "v"); err != nil {
+		if _, err := client.Put(testkit.Within(t, patience), "k", "v"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if !n.runs() {
-		t.Fatalf("the node ended:\n%s", n.tail())
+		t.Fatalf("the node ended:\n%s", n.Tail())
 	}
 	for _, conn := range silent {
 		_ = conn.Close()
 	}
 	n.mayOpen(t, before)
-	eventually(t, patience, func(ctx context.Context) error {
-		return second(dial(t, n.clientURL).Get(ctx, "k"))
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
+		return second(dial(t, n.ClientURL).Get(ctx, "k"))
 	})
 }
 
@@ -103,7 +105,7 @@ func (n *node) mayOpen(t *testing.T, files int) (before int) {
 	if err != nil {
 		t.Skip("prlimit is not here")
 	}
-	pid := strconv.Itoa(n.life.PID())
+	pid := strconv.Itoa(n.PID())
 	out, err := exec.Command(path, "--pid", pid, "--nofile", "--output", "SOFT", "--noheadings", "--raw").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +122,7 @@ func (n *node) mayOpen(t *testing.T, files int) (before int) {
 // openFiles is the number of the next file that the process opens, about.
 func openFiles(t *testing.T, n *node) int {
 	t.Helper()
-	entries, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(n.life.PID()), "fd"))
+	entries, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(n.PID()), "fd"))
 	if err != nil {
 		t.Skip("there is no /proc here")
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -29,11 +30,11 @@ func TestDiscoveryByDNS(t *testing.T) {
 			three := prepareCluster(t, 3)
 			var records []string
 			for _, n := range three.nodes {
-				at, err := url.Parse(n.peerURL)
+				at, err := url.Parse(n.PeerURL)
 				if err != nil {
 					t.Fatal(err)
 				}
-				host := n.name + ".example.com"
+				host := n.Name + ".example.com"
 				records = append(records, "--address=/"+host+"/"+at.Hostname(),
 					fmt.Sprintf("--srv-host=%s.example.com,%s,%s", service, host, at.Port()))
 				n.by = byVariables
@@ -52,8 +53,8 @@ func TestDiscoveryByDNS(t *testing.T) {
 			if members := three.nodes[2].on(t, "member", "list").ok(t); strings.Count(members, scheme+"://n") != 3 || !strings.Contains(members, "n2.example.com") {
 				t.Errorf("the members are\n%s", members)
 			}
-			if !strings.Contains(three.nodes[1].output(), `"node":"n2.example.com"`) {
-				t.Errorf("the log has another name:\n%s", three.nodes[1].tail())
+			if !strings.Contains(three.nodes[1].Output(), `"node":"n2.example.com"`) {
+				t.Errorf("the log has another name:\n%s", three.nodes[1].Tail())
 			}
 		})
 	}
@@ -68,7 +69,7 @@ func serveDNS(t *testing.T, service string, records ...string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(server.Kill)
-	eventually(t, patience, func(ctx context.Context) error {
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
 		_, _, err := net.DefaultResolver.LookupSRV(ctx, "", "", service+".example.com")
 		if err != nil {
 			return fmt.Errorf("%w: %s", err, server.Tail())
@@ -94,7 +95,7 @@ func inOwnNetwork(t *testing.T, variable string) {
 	if out, err := exec.Command("unshare", append(enter, "true")...).CombinedOutput(); err != nil {
 		t.Skipf("a process gets no network of its own here: %v: %s", err, out)
 	}
-	again := exec.CommandContext(within(t, 4*patience), "unshare", append(enter, os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")...)
+	again := exec.CommandContext(testkit.Within(t, 4*patience), "unshare", append(enter, os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")...)
 	again.Env = append(launch.Environment(), variable+"=1", "CONCLAVE_TEST_BINARY="+launch.Conclave.Path(t))
 	out, err := again.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -30,7 +31,7 @@ func TestExamples(t *testing.T) {
 	one := startCluster(t, 1)
 	start := func(t *testing.T, name string, args ...string) *example {
 		t.Helper()
-		args = append([]string{"-endpoints", one.nodes[0].clientURL}, args...)
+		args = append([]string{"-endpoints", one.nodes[0].ClientURL}, args...)
 		p, err := launch.Start(exec.Command(filepath.Join(dir, name), args...))
 		if err != nil {
 			t.Fatal(err)
@@ -56,7 +57,7 @@ func discovery(t *testing.T, start starter) {
 	endpoints := strings.Join(three.endpoints(), ",")
 	serve := []string{"-endpoints", endpoints, "-role", "service"}
 	killed, stopped := start(t, "discovery", append(serve, "-name", "a")...), start(t, "discovery", append(serve, "-name", "b")...)
-	eventually(t, patience, func(ctx context.Context) error {
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
 		if n := instances(ctx, three.client); n != 2 {
 			return fmt.Errorf("%d services are registered", n)
 		}
@@ -80,7 +81,7 @@ func discovery(t *testing.T, start starter) {
 
 	took := watchStalls(t).stopwatch()
 	killed.end(syscall.SIGKILL)
-	eventually(t, patience, func(ctx context.Context) error {
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
 		if n := instances(ctx, three.client); n != 0 {
 			return fmt.Errorf("%d services are registered", n)
 		}
@@ -143,7 +144,7 @@ func scheduler(t *testing.T, start starter) {
 	three.loseEach()
 	last := time.Now().UTC().Add(time.Second).Format(time.RFC3339)
 	var reports []conclave.KV
-	eventually(t, patience, func(ctx context.Context) error {
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
 		found, err := three.client.Range(ctx, "reports/", conclave.WithPrefix())
 		if err == nil && (len(found.KVs) == 0 || found.KVs[len(found.KVs)-1].Key < "reports/"+last) {
 			err = fmt.Errorf("there are %d reports, but not yet that of %s", len(found.KVs), last)
@@ -187,7 +188,7 @@ func workers(t *testing.T, start starter) {
 	stays.says(`^b sent a mail to customer-`)
 	killed.end(syscall.SIGKILL)
 	three.loseEach()
-	eventually(t, patience, func(ctx context.Context) error {
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
 		sent, err := three.client.Range(ctx, "sent/", conclave.WithPrefix(), conclave.CountOnly())
 		if err == nil && sent.Count != mails {
 			err = fmt.Errorf("%d of %d mails were sent", sent.Count, mails)
@@ -206,7 +207,7 @@ func (c *cluster) loseEach() {
 	c.t.Helper()
 	for i, n := range c.nodes {
 		if i == 0 {
-			n.kill()
+			n.Kill()
 		} else {
 			n.stop()
 		}
@@ -230,7 +231,7 @@ func (e *example) mentions(pattern string) bool {
 func (e *example) says(pattern string) (found []string) {
 	e.t.Helper()
 	line := regexp.MustCompile("(?m)" + pattern)
-	eventually(e.t, patience, func(context.Context) error {
+	testkit.Eventually(e.t, patience, func(context.Context) error {
 		if found = line.FindStringSubmatch(e.Output()); found == nil {
 			return fmt.Errorf("%s has no line like %s:\n%s", e.name, pattern, e.Output())
 		}

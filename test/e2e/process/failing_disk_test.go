@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // endsWithin is how long a process may go on after a write or an fsync of it failed.
@@ -47,10 +49,10 @@ func failOne(t *testing.T, files, calls string) {
 	// With few entries to a snapshot the state is written all the time.
 	one := startCluster(t, 1, setting{"snapshot-count", "50"})
 	n := one.nodes[0]
-	paths := future(t, filepath.Join(n.dir, files))
+	paths := future(t, filepath.Join(n.Dir, files))
 	var acknowledged atomic.Int64
-	client := dial(t, n.clientURL)
-	writing, stop := context.WithCancel(within(t, patience))
+	client := dial(t, n.ClientURL)
+	writing, stop := context.WithCancel(testkit.Within(t, patience))
 	defer stop()
 	wrote := make(chan struct{})
 	go func() {
@@ -62,7 +64,7 @@ func failOne(t *testing.T, files, calls string) {
 			acknowledged.Store(i)
 		}
 	}()
-	eventually(t, patience, func(context.Context) error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if acknowledged.Load() < 100 {
 			return errors.New("the writer is slow")
 		}
@@ -71,7 +73,7 @@ func failOne(t *testing.T, files, calls string) {
 
 	tracer := inject(t, n, paths, calls)
 	select {
-	case <-n.life.Ended():
+	case <-n.Ended():
 	case <-time.After(patience):
 		stop()
 		t.Fatalf("the process goes on; strace saw:\n%s", tracer.report(t))
@@ -87,9 +89,9 @@ func failOne(t *testing.T, files, calls string) {
 	t.Log(n.saidWhy(t, "input/output error"))
 	n.start()
 	n.waitReady()
-	again := dial(t, n.clientURL)
+	again := dial(t, n.ClientURL)
 	for i := range acknowledged.Load() {
-		if _, err := again.Get(within(t, patience), fmt.Sprintf("k/%08d", i+1)); err != nil {
+		if _, err := again.Get(testkit.Within(t, patience), fmt.Sprintf("k/%08d", i+1)); err != nil {
 			t.Fatalf("write %d of %d is lost: %v", i+1, acknowledged.Load(), err)
 		}
 	}
@@ -145,7 +147,7 @@ func needStrace(t *testing.T) {
 func inject(t *testing.T, n *node, paths []string, calls string) *tracer {
 	t.Helper()
 	tr := &tracer{output: filepath.Join(t.TempDir(), "strace")}
-	args := []string{"-f", "-ttt", "-o", tr.output, "-p", strconv.Itoa(n.life.PID()), "-e", "signal=none",
+	args := []string{"-f", "-ttt", "-o", tr.output, "-p", strconv.Itoa(n.PID()), "-e", "signal=none",
 		"-e", "trace=" + calls, "-e", "inject=" + calls + ":error=EIO"}
 	for _, path := range paths {
 		args = append(args, "-P", path)

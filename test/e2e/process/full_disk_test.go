@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -26,7 +27,7 @@ func TestFullDisk(t *testing.T) {
 	disk := smallDisk(t, diskBytes)
 	one := prepareCluster(t, 1, setting{"min-free-space", "0"})
 	n := one.nodes[0]
-	n.dir = filepath.Join(disk, "n1")
+	n.Dir = filepath.Join(disk, "n1")
 	one.start()
 
 	// Some room is kept aside, to be given back later.
@@ -44,7 +45,7 @@ func TestFullDisk(t *testing.T) {
 	// Without room it may start on what it cleans up, or not, and says why.
 	n.start()
 	if n.getsReady() {
-		n.kill()
+		n.Kill()
 	} else {
 		n.waitExit()
 		t.Log(n.saidWhy(t, "no space left"))
@@ -55,9 +56,9 @@ func TestFullDisk(t *testing.T) {
 	n.start()
 	n.waitReady()
 	// A write without a response may have been committed. If so, its value is complete.
-	client := dial(t, n.clientURL)
+	client := dial(t, n.ClientURL)
 	for key, value := range unconfirmed {
-		if _, err := client.Get(within(t, patience), key); err == nil {
+		if _, err := client.Get(testkit.Within(t, patience), key); err == nil {
 			kept[key] = value
 		} else if !errors.Is(err, conclave.ErrKeyNotFound) {
 			t.Fatal(err)
@@ -72,7 +73,7 @@ func TestFullDisk(t *testing.T) {
 // acknowledged, and those whose outcome the client does not know.
 func putUntilRefused(t *testing.T, n *node) (kept, unconfirmed map[string]string) {
 	t.Helper()
-	client := dial(t, n.clientURL)
+	client := dial(t, n.ClientURL)
 	ctx, cancel := n.whileItRuns(t)
 	defer cancel()
 	kept, unconfirmed = make(map[string]string), make(map[string]string)
@@ -117,7 +118,7 @@ func smallDisk(t *testing.T, bytes int64) string {
 // resize makes a small disk larger or smaller, under what is on it.
 func resize(t *testing.T, disk string, bytes int64) {
 	t.Helper()
-	remount := exec.CommandContext(within(t, patience), "mount", "-o", fmt.Sprintf("remount,size=%d", bytes), disk)
+	remount := exec.CommandContext(testkit.Within(t, patience), "mount", "-o", fmt.Sprintf("remount,size=%d", bytes), disk)
 	if out, err := remount.CombinedOutput(); err != nil {
 		t.Fatalf("the disk is not made of another size: %v: %s", err, out)
 	}
@@ -134,11 +135,11 @@ func TestStartOnAFullDisk(t *testing.T) {
 	for i := range 20 {
 		key := fmt.Sprint("k/", i)
 		kept[key] = incompressible(uint64(i))
-		if _, err := dial(t, n.clientURL).Put(within(t, patience), key, kept[key]); err != nil {
+		if _, err := dial(t, n.ClientURL).Put(testkit.Within(t, patience), key, kept[key]); err != nil {
 			t.Fatal(err)
 		}
 	}
-	n.kill()
+	n.Kill()
 	ballast := filepath.Join(disk, "ballast")
 	refused := 0
 	for _, left := range []int64{4 << 10, 16 << 10, 24 << 10, 64 << 10} {
@@ -147,7 +148,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		}
 		n.start()
 		if n.getsReady() {
-			n.kill()
+			n.Kill()
 		} else {
 			n.waitExit()
 			refused++

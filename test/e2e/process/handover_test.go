@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -20,8 +21,8 @@ func TestCommandEndsBeforeTheNextOneStarts(t *testing.T) {
 	three := startCluster(t, 3)
 	cut := three.follower(dataShard)
 	pid := filepath.Join(t.TempDir(), "pid")
-	ctx := within(t, patience)
-	holder := exec.CommandContext(ctx, launch.Conclave.Path(t), "--endpoints", cut.clientURL,
+	ctx := testkit.Within(t, patience)
+	holder := exec.CommandContext(ctx, launch.Conclave.Path(t), "--endpoints", cut.ClientURL,
 		"lock", "handed-over", "--ttl", "5s", "--", "sh", "-c", `trap '' TERM; echo $$ > "$0.new" && mv "$0.new" "$0"; while :; do sleep 0.05; done`, pid)
 	holder.Env = launch.Environment()
 	type result struct {
@@ -33,7 +34,7 @@ func TestCommandEndsBeforeTheNextOneStarts(t *testing.T) {
 		e, err := finish(ctx, holder)
 		first <- result{e, err}
 	}()
-	eventually(t, patience, func(context.Context) error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		_, err := os.Stat(pid)
 		return err
 	})

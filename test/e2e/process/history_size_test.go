@@ -11,19 +11,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // large is in the warning of a node whose history is several times the size of its keys.
 const large = "key history uses several times the space of the current keys"
 
 // fillHistory writes one key again and again until the history is large.
-func fillHistory(t *testing.T, n *launch.Node, client *conclave.Client) (last conclave.Revision) {
+func fillHistory(t *testing.T, n *node, client *conclave.Client) (last conclave.Revision) {
 	t.Helper()
 	value := make([]byte, 1<<20)
 	random := rand.NewChaCha8([32]byte{1})
-	eventually(t, 2*patience, func(ctx context.Context) (err error) {
+	testkit.Eventually(t, 2*patience, func(ctx context.Context) (err error) {
 		_, _ = random.Read(value) // nothing that compresses
 		if last, err = client.Put(ctx, "k", string(value)); err != nil {
 			return err
@@ -48,17 +48,19 @@ func defragment(t *testing.T, url string) {
 // status and the metrics. Compacting and defragmenting gives its space back, while others write.
 func TestHistoryIsToldAndGivenBack(t *testing.T) {
 	dir := t.TempDir()
-	n := launch.Alone(t, dir)
-	n.Start()
-	client := dial(t, n.URL)
-	ctx := within(t, 5*patience)
+	n := prepareCluster(t, 1).nodes[0]
+	n.Dir = dir
+	n.start()
+	n.waitReady()
+	client := dial(t, n.ClientURL)
+	ctx := testkit.Within(t, 5*patience)
 	last := fillHistory(t, n, client)
 
-	status, err := client.Status(ctx, n.URL)
+	status, err := client.Status(ctx, n.ClientURL)
 	if err != nil || !strings.Contains(strings.Join(status.Problems, ";"), "--auto-compaction-retention") || status.HistorySizeBytes < 3*status.KeysSizeBytes {
 		t.Errorf("the status is %+v, %v", status, err)
 	}
-	if err := client.Health(ctx, n.URL); err != nil {
+	if err := client.Health(ctx, n.ClientURL); err != nil {
 		t.Errorf("a large history makes the node unready: %v", err)
 	}
 	if got := strings.Count(n.Output(), large); got != 1 {
@@ -81,20 +83,20 @@ func TestHistoryIsToldAndGivenBack(t *testing.T) {
 		}
 		wrote <- nil
 	}()
-	defragment(t, n.URL)
+	defragment(t, n.ClientURL)
 	stop()
 	if err := <-wrote; err != nil || writes == 0 {
 		t.Errorf("%d writes beside the defragmentation, then %v", writes, err)
 	}
-	eventually(t, patience, func(context.Context) error { // the store deletes its files one after the other
+	testkit.Eventually(t, patience, func(context.Context) error { // the store deletes its files one after the other
 		if after := used(t, filepath.Join(dir, "sm")); after > before/4 {
 			return fmt.Errorf("of %d MiB, %d are left", before>>20, after>>20)
 		}
 		return nil
 	})
-	eventually(t, patience, told(n, "disk space was reclaimed"))
-	eventually(t, patience, func(ctx context.Context) error {
-		defragment(t, n.URL)
+	testkit.Eventually(t, patience, told(n, "disk space was reclaimed"))
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
+		defragment(t, n.ClientURL)
 		return told(n, "no disk space to reclaim")(ctx)
 	})
 	if kv, err := client.Get(ctx, "k"); err != nil || len(kv.Value) != 1<<20 {
@@ -103,7 +105,7 @@ func TestHistoryIsToldAndGivenBack(t *testing.T) {
 }
 
 // told checks that the log of a node has a text.
-func told(n *launch.Node, text string) func(context.Context) error {
+func told(n *node, text string) func(context.Context) error {
 	return func(context.Context) error {
 		if !strings.Contains(n.Output(), text) {
 			return fmt.Errorf("the log does not say %q:\n%s", text, n.Tail())
@@ -115,17 +117,18 @@ func told(n *launch.Node, text string) func(context.Context) error {
 // etcd #14685: a member that crashed while it was defragmented came back without what had been
 // written meanwhile.
 func TestRegressionEtcd14685KilledWhileItDefragments(t *testing.T) {
-	n := launch.Alone(t, t.TempDir())
-	n.Start()
-	client := dial(t, n.URL)
-	ctx := within(t, 5*patience)
+	n := prepareCluster(t, 1).nodes[0]
+	n.start()
+	n.waitReady()
+	client := dial(t, n.ClientURL)
+	ctx := testkit.Within(t, 5*patience)
 	if err := client.Compact(ctx, fillHistory(t, n, client)); err != nil {
 		t.Fatal(err)
 	}
 	killed := make(chan error, 1)
 	go func() {
 		for { // one call ends before the kill
-			res, err := http.Post(n.URL+"/v3/maintenance/defragment", "application/json", strings.NewReader(`{}`))
+			res, err := http.Post(n.ClientURL+"/v3/maintenance/defragment", "application/json", strings.NewReader(`{}`))
 			if err == nil {
 				err = res.Body.Close()
 			}
@@ -143,7 +146,8 @@ func TestRegressionEtcd14685KilledWhileItDefragments(t *testing.T) {
 	}
 	n.Kill()
 	t.Logf("the last call: %v", <-killed)
-	n.Start()
+	n.start()
+	n.waitReady()
 	found, err := client.Range(ctx, "beside/", conclave.WithPrefix())
 	if err != nil || len(found.KVs) != writes {
 		t.Errorf("%d of %d writes are left: %v", len(found.KVs), writes, err)

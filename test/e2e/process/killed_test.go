@@ -3,6 +3,8 @@ package process
 import (
 	"fmt"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // A node that is killed over and over, each time somewhere between two writes of its
@@ -15,7 +17,7 @@ func TestKilledNodeHasEverything(t *testing.T) {
 	one := startCluster(t, 1, setting{"snapshot-count", "70"})
 	n := one.nodes[0]
 	values := fill(t, one)
-	ctx := within(t, 2*patience)
+	ctx := testkit.Within(t, 2*patience)
 	for round := range short(3, 8) {
 		for i := range 40 * (round + 1) {
 			key := fmt.Sprintf("k/%03d", i)
@@ -24,7 +26,7 @@ func TestKilledNodeHasEverything(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		n.kill()
+		n.Kill()
 		n.start()
 		n.waitReady()
 		if !answersAsBefore(t, n, values) {

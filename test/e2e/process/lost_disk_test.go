@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -17,7 +18,7 @@ import (
 func TestLostDiskIsReplaced(t *testing.T) {
 	t.Parallel()
 	three := startCluster(t, 3, setting{"snapshot-count", "100"})
-	ctx := within(t, 2*patience)
+	ctx := testkit.Within(t, 2*patience)
 	for i := range short(300, 1000) {
 		if _, err := three.client.Put(ctx, fmt.Sprintf("k/%d", i), "before"); err != nil {
 			t.Fatal(err)
@@ -25,24 +26,24 @@ func TestLostDiskIsReplaced(t *testing.T) {
 	}
 	lost := three.nodes[1]
 	lost.stop()
-	if err := os.RemoveAll(lost.dir); err != nil {
+	if err := os.RemoveAll(lost.Dir); err != nil {
 		t.Fatal(err)
 	}
 	lost.cannotStart(t, "conclave member replace n2")
 
 	// A part that is missing is a lost disk too.
-	if err := os.RemoveAll(lost.dir); err != nil {
+	if err := os.RemoveAll(lost.Dir); err != nil {
 		t.Fatal(err)
 	}
 	lost.set("initial-cluster-state", "existing")
 	lost.cannotStart(t, "conclave member replace n2")
 
-	others := dial(t, three.nodes[0].clientURL, three.nodes[2].clientURL)
+	others := dial(t, three.nodes[0].ClientURL, three.nodes[2].ClientURL)
 	if _, err := others.Put(ctx, "k/0", "meanwhile"); err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("%s", three.nodes[0].on(t, "member", "replace", "n2", "--timeout", "30s").ok(t))
-	if err := os.RemoveAll(lost.dir); err != nil {
+	if err := os.RemoveAll(lost.Dir); err != nil {
 		t.Fatal(err)
 	}
 	began := time.Now()
@@ -50,7 +51,7 @@ func TestLostDiskIsReplaced(t *testing.T) {
 	lost.waitReady()
 	t.Logf("the new node was ready after %v", time.Since(began).Round(time.Millisecond))
 	three.checkHashes()
-	kv, err := dial(t, lost.clientURL).Get(ctx, "k/0", conclave.Serializable(0))
+	kv, err := dial(t, lost.ClientURL).Get(ctx, "k/0", conclave.Serializable(0))
 	if err != nil || kv.String() != "meanwhile" {
 		t.Errorf("the new node has %q: %v", kv, err)
 	}
@@ -60,7 +61,7 @@ func TestLostDiskIsReplaced(t *testing.T) {
 	lost.stop()
 	lost.start()
 	lost.waitReady()
-	three.nodes[2].kill()
+	three.nodes[2].Kill()
 	if _, err := three.client.Put(ctx, "k/1", "after"); err != nil {
 		t.Errorf("a write with the new node and one of the old ones: %v", err)
 	}
@@ -80,7 +81,7 @@ func TestLostPartOfDisk(t *testing.T) {
 	for _, part := range []string{"raft", "sm", "sm/2-1", "sm/2-1/CURRENT", "sm/2-1/db-1", "identity"} {
 		t.Run(part, func(t *testing.T) {
 			copied := copyOf(t, n)
-			if err := os.RemoveAll(copied.dir + "/" + part); err != nil {
+			if err := os.RemoveAll(copied.Dir + "/" + part); err != nil {
 				t.Fatal(err)
 			}
 			copied.cannotStart(t, "lost")
@@ -91,14 +92,14 @@ func TestLostPartOfDisk(t *testing.T) {
 // copyOf is a node on a copy of another one's directory, which must not run.
 func copyOf(t *testing.T, n *node) *node {
 	t.Helper()
-	copied := *n
+	copied := n.clone()
 	copied.t = t
-	copied.dir = t.TempDir() + "/n1"
-	if err := os.CopyFS(copied.dir, os.DirFS(n.dir)); err != nil {
+	copied.Dir = t.TempDir() + "/n1"
+	if err := os.CopyFS(copied.Dir, os.DirFS(n.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(copied.kill)
-	return &copied
+	t.Cleanup(copied.Kill)
+	return copied
 }
 
 // A node that comes back with an old copy of its data has forgotten what it
@@ -108,11 +109,11 @@ func copyOf(t *testing.T, n *node) *node {
 func TestOldCopyOfDataIsRefused(t *testing.T) {
 	t.Parallel()
 	three := startCluster(t, 3)
-	ctx := within(t, 2*patience)
+	ctx := testkit.Within(t, 2*patience)
 	node := three.nodes[1]
 	node.stop()
 	old := t.TempDir() + "/old"
-	if err := os.CopyFS(old, os.DirFS(node.dir)); err != nil {
+	if err := os.CopyFS(old, os.DirFS(node.Dir)); err != nil {
 		t.Fatal(err)
 	}
 	node.start()
@@ -122,12 +123,12 @@ func TestOldCopyOfDataIsRefused(t *testing.T) {
 	}
 	node.stop()
 
-	own := node.dir
-	node.dir = old
+	own := node.Dir
+	node.Dir = old
 	node.cannotStart(t, "old copy of its data")
 	node.cannotStart(t, "conclave member replace n2")
 
-	node.dir = own
+	node.Dir = own
 	node.start()
 	node.waitReady()
 	three.checkHashes()

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // An intact state is saved without its log, and becomes a new cluster only with the operator's consent.
@@ -30,22 +32,22 @@ func TestStateSurvivesItsLog(t *testing.T) {
 			c := startCluster(t, 1)
 			n := c.nodes[0]
 			for i := range uint64(5) {
-				must(c.client.Put(within(t, patience), fmt.Sprint("cold/", i), incompressible(i)))(t)
+				testkit.Value(c.client.Put(testkit.Within(t, patience), fmt.Sprint("cold/", i), incompressible(i)))(t)
 			}
 			n.stop()
 			n.start() // moves the entries into a table
 			n.waitReady()
 			n.on(t, "put", "k", "last").ok(t)
 			n.stop()
-			spoil(t, n.dir)
+			spoil(t, n.Dir)
 			n.cannotStart(t, "conclave snapshot save --data-dir")
 
 			file, restored := filepath.Join(t.TempDir(), "backup"), prepareCluster(t, 1).nodes[0]
-			saved := run(t, "snapshot", "save", "--all", file, "--data-dir", n.dir)
+			saved := run(t, "snapshot", "save", "--all", file, "--data-dir", n.Dir)
 			if saved.ok(t); !strings.Contains(saved.stderr, "without its log") {
 				t.Errorf("the warnings are %q", saved.stderr)
 			}
-			run(t, "snapshot", "restore", file, "--data-dir", restored.dir, "--name", restored.name, "--initial-cluster", restored.cluster).ok(t)
+			run(t, "snapshot", "restore", file, "--data-dir", restored.Dir, "--name", restored.Name, "--initial-cluster", restored.InitialCluster).ok(t)
 
 			n.by = byVariables // a switch takes no value of its own
 			n.set("force-new-cluster", "true")
@@ -55,7 +57,7 @@ func TestStateSurvivesItsLog(t *testing.T) {
 				recovered.start()
 				recovered.waitReady()
 				if got := recovered.on(t, "get", "k").ok(t); !strings.Contains(got, "last") {
-					t.Errorf("%s has %q", recovered.dir, got)
+					t.Errorf("%s has %q", recovered.Dir, got)
 				}
 			}
 		})

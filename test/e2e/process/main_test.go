@@ -11,3 +11,11 @@ func TestMain(m *testing.M) {
 	}
 	m.Run()
 }
+
+// short chooses a smaller size for `go test -short`.
+func short(small, full int) int {
+	if testing.Short() {
+		return small
+	}
+	return full
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -19,11 +20,11 @@ func TestRemovedEtcdMemberExits(t *testing.T) {
 	gone := two.nodes[1]
 	gone.under = []string{"sh", "-c", `shift; exec "$0" etcd "$@"`}
 	gone.set("initial-cluster-token", "conclave-cluster")
-	gone.set("advertise-client-urls", gone.clientURL)
+	gone.set("advertise-client-urls", gone.ClientURL)
 	two.start()
-	two.nodes[0].on(t, "member", "remove", gone.name).ok(t)
-	if code := gone.waitExit(); code != 0 || !strings.Contains(gone.output(), "was removed from the cluster") {
-		t.Errorf("exit code %d:\n%s", code, gone.tail())
+	two.nodes[0].on(t, "member", "remove", gone.Name).ok(t)
+	if code := gone.waitExit(); code != 0 || !strings.Contains(gone.Output(), "was removed from the cluster") {
+		t.Errorf("exit code %d:\n%s", code, gone.Tail())
 	}
 }
 
@@ -33,11 +34,11 @@ func TestChangedAddress(t *testing.T) {
 	two := startCluster(t, 2)
 	moved := two.nodes[1]
 	moved.stop()
-	moved.peerURL = launch.URLs(1)[0]
+	moved.PeerURL = launch.URLs(1)[0]
 	moved.start()
 	moved.waitReady()
-	if list := two.nodes[0].on(t, "member", "list").ok(t); !strings.Contains(list, moved.peerURL) {
-		t.Errorf("the members lack %s:\n%s", moved.peerURL, list)
+	if list := two.nodes[0].on(t, "member", "list").ok(t); !strings.Contains(list, moved.PeerURL) {
+		t.Errorf("the members lack %s:\n%s", moved.PeerURL, list)
 	}
 }
 
@@ -45,10 +46,10 @@ func TestChangedAddress(t *testing.T) {
 func TestAutoTLSNeedsItsToken(t *testing.T) {
 	t.Parallel()
 	n := prepareCluster(t, 1).nodes[0]
-	n.peerURL = strings.Replace(n.peerURL, "http:", "https:", 1)
-	n.cluster, n.by = n.name+"="+n.peerURL, byVariables // a switch takes no value of its own
+	n.PeerURL = strings.Replace(n.PeerURL, "http:", "https:", 1)
+	n.InitialCluster, n.by = n.Name+"="+n.PeerURL, byVariables // a switch takes no value of its own
 	n.set("peer-auto-tls", "true")
-	without := *n
+	without := n.clone()
 	n.set("initial-cluster-token", "secret")
 	n.start()
 	n.waitReady()
@@ -64,10 +65,10 @@ func TestStrayIsReported(t *testing.T) {
 	// A node rejects only peers whose registration it knows. The read applies them, and the stop stores that.
 	stray.on(t, "namespace", "list").ok(t)
 	stray.stop()
-	first.kill()
-	second.kill()
+	first.Kill()
+	second.Kill()
 	for _, n := range []*node{first, second} {
-		if err := os.RemoveAll(n.dir); err != nil {
+		if err := os.RemoveAll(n.Dir); err != nil {
 			t.Fatal(err)
 		}
 		n.start()
@@ -75,10 +76,10 @@ func TestStrayIsReported(t *testing.T) {
 	first.waitReady()
 	second.waitReady()
 	stray.start()
-	ctx := within(t, patience)
+	ctx := testkit.Within(t, patience)
 	for !strings.Contains(metricsText(t, first), "\nconclave_peer_conflicts 1\n") {
 		if !pause.For(ctx, 50*time.Millisecond) {
-			t.Fatalf("no conflict is counted:\n%s", first.tail())
+			t.Fatalf("no conflict is counted:\n%s", first.Tail())
 		}
 	}
 	if status := first.on(t, "endpoint", "status", "-w", "json").ok(t); !strings.Contains(status, "conclave member replace n3") {
@@ -89,7 +90,7 @@ func TestStrayIsReported(t *testing.T) {
 
 func metricsText(t *testing.T, n *node) string {
 	t.Helper()
-	resp, err := http.Get(n.clientURL + "/metrics")
+	resp, err := http.Get(n.ClientURL + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}

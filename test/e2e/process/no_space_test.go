@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -34,8 +35,8 @@ const roomyBytes = 768 << 20
 // Promises D1, S5.
 func TestNoSpace(t *testing.T) {
 	n := onSmallDisk(t, smallDisk(t, roomyBytes))
-	client := dial(t, n.clientURL)
-	ctx := within(t, 5*patience)
+	client := dial(t, n.ClientURL)
+	ctx := testkit.Within(t, 5*patience)
 	session, err := client.NewSession(ctx, conclave.WithTTL(2*time.Second))
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +47,7 @@ func TestNoSpace(t *testing.T) {
 	}
 
 	kept := fillUntilRefused(t, n, client)
-	t.Logf("%d writes of 64 KiB were acknowledged; %d MiB are left", len(kept), room(t, n.dir)>>20)
+	t.Logf("%d writes of 64 KiB were acknowledged; %d MiB are left", len(kept), room(t, n.Dir)>>20)
 	n.wantRefusalOfEtcd(t)
 	worker, err := client.NewSession(ctx)
 	if err != nil {
@@ -73,32 +74,32 @@ func TestNoSpace(t *testing.T) {
 		t.Fatal("the node ended")
 	}
 
-	before := used(t, n.dir)
+	before := used(t, n.Dir)
 	if _, err := client.Delete(ctx, "k/", conclave.WithPrefix()); !errors.Is(err, conclave.ErrNoSpace) {
 		t.Errorf("to delete everything at once: %v", err)
 	}
 	n.deleteInParts(t, client, len(kept))
-	eventually(t, patience, func(ctx context.Context) error {
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
 		if _, err := client.Put(ctx, "after", strings.Repeat("v", 64<<10)); err != nil {
-			return fmt.Errorf("%d MiB are free, the log takes %d, the state %d: %w", room(t, n.dir)>>20,
-				used(t, filepath.Join(n.dir, "raft"))>>20, used(t, filepath.Join(n.dir, "sm"))>>20, err)
+			return fmt.Errorf("%d MiB are free, the log takes %d, the state %d: %w", room(t, n.Dir)>>20,
+				used(t, filepath.Join(n.Dir, "raft"))>>20, used(t, filepath.Join(n.Dir, "sm"))>>20, err)
 		}
 		return nil
 	})
-	eventually(t, patience/2, func(context.Context) error {
-		after := used(t, n.dir)
+	testkit.Eventually(t, patience/2, func(context.Context) error {
+		after := used(t, n.Dir)
 		line := fmt.Sprintf("deleting everything left %d of %d MiB, the log takes %d, the state %d", after>>20, before>>20,
-			used(t, filepath.Join(n.dir, "raft"))>>20, used(t, filepath.Join(n.dir, "sm"))>>20)
+			used(t, filepath.Join(n.Dir, "raft"))>>20, used(t, filepath.Join(n.Dir, "sm"))>>20)
 		if after > before*2/3 {
 			return errors.New(line)
 		}
 		t.Log(line)
 		return nil
 	})
-	n.kill()
+	n.Kill()
 	n.start()
 	n.waitReady()
-	if kv, err := dial(t, n.clientURL).Get(ctx, "after"); err != nil || len(kv.Value) != 64<<10 {
+	if kv, err := dial(t, n.ClientURL).Get(ctx, "after"); err != nil || len(kv.Value) != 64<<10 {
 		t.Errorf("the last write is lost: %v", err)
 	}
 }
@@ -112,44 +113,44 @@ func TestNoSpaceOfAFollower(t *testing.T) {
 	t.Parallel()
 	disk := smallDisk(t, roomyBytes)
 	three := prepareCluster(t, 3, setting{"min-free-space", "24MiB"})
-	three.nodes[2].dir = filepath.Join(disk, "n3")
+	three.nodes[2].Dir = filepath.Join(disk, "n3")
 	three.start()
 	if three.leader(2) == three.nodes[2] {
-		if err := dial(t, three.nodes[0].clientURL).MoveLeader(within(t, patience), "n1", 0); err != nil {
+		if err := dial(t, three.nodes[0].ClientURL).MoveLeader(testkit.Within(t, patience), "n1", 0); err != nil {
 			t.Fatal(err)
 		}
 	}
-	putLarge(t, dial(t, three.nodes[0].clientURL), "many/", 512)
+	putLarge(t, dial(t, three.nodes[0].ClientURL), "many/", 512)
 	// In two steps, so that what is in memory still has room.
 	awaitRest(t, disk)
 	leave(t, disk, 70<<20)
 	awaitRest(t, disk)
 	makeRoom := keepFull(t, disk, 16<<20)
 	for _, n := range three.nodes {
-		client := dial(t, n.clientURL)
-		eventually(t, patience, func(ctx context.Context) error {
+		client := dial(t, n.ClientURL)
+		testkit.Eventually(t, patience, func(ctx context.Context) error {
 			if _, err := client.Put(ctx, "k", "v"); !errors.Is(err, conclave.ErrNoSpace) {
-				return fmt.Errorf("%s answers %v", n.name, err)
+				return fmt.Errorf("%s answers %v", n.Name, err)
 			}
 			return nil
 		})
-		if _, err := client.Delete(within(t, patience), "k"); err != nil {
-			t.Errorf("%s does not delete: %v", n.name, err)
+		if _, err := client.Delete(testkit.Within(t, patience), "k"); err != nil {
+			t.Errorf("%s does not delete: %v", n.Name, err)
 		}
-		if _, err := client.Delete(within(t, patience), "many/", conclave.WithPrefix()); !errors.Is(err, conclave.ErrNoSpace) {
-			t.Errorf("%s: to delete what the full disk has no room to move: %v", n.name, err)
+		if _, err := client.Delete(testkit.Within(t, patience), "many/", conclave.WithPrefix()); !errors.Is(err, conclave.ErrNoSpace) {
+			t.Errorf("%s: to delete what the full disk has no room to move: %v", n.Name, err)
 		}
 		n.wantRefusalOfEtcd(t)
 	}
 	makeRoom()
 	resize(t, disk, roomyBytes)
 	for _, n := range three.nodes {
-		client := dial(t, n.clientURL)
-		eventually(t, patience, func(ctx context.Context) error {
-			return second(client.Put(ctx, "k", n.name))
+		client := dial(t, n.ClientURL)
+		testkit.Eventually(t, patience, func(ctx context.Context) error {
+			return second(client.Put(ctx, "k", n.Name))
 		})
 	}
-	deleted, err := dial(t, three.nodes[2].clientURL).Delete(within(t, patience), "many/", conclave.WithPrefix())
+	deleted, err := dial(t, three.nodes[2].ClientURL).Delete(testkit.Within(t, patience), "many/", conclave.WithPrefix())
 	if err != nil || deleted.Count != 512 {
 		t.Errorf("with room again, deleting everything gives %+v, %v", deleted, err)
 	}
@@ -198,7 +199,7 @@ func keepFull(t *testing.T, disk string, left int64) (end func()) {
 func awaitRest(t *testing.T, disk string) {
 	t.Helper()
 	last, since := room(t, disk), time.Now()
-	eventually(t, patience, func(context.Context) error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if now := room(t, disk); max(now-last, last-now) > 64<<10 {
 			last, since = now, time.Now()
 		}
@@ -212,7 +213,7 @@ func awaitRest(t *testing.T, disk string) {
 // putLarge puts so many values of 64 KiB.
 func putLarge(t *testing.T, client *conclave.Client, prefix string, count int) {
 	t.Helper()
-	ctx := within(t, 2*patience)
+	ctx := testkit.Within(t, 2*patience)
 	var writing errgroup.Group
 	writing.SetLimit(16)
 	for i := range count {
@@ -230,11 +231,11 @@ func putLarge(t *testing.T, client *conclave.Client, prefix string, count int) {
 func TestDiskFilledByOthers(t *testing.T) {
 	disk := smallDisk(t, diskBytes)
 	n := onSmallDisk(t, disk)
-	client := dial(t, n.clientURL)
+	client := dial(t, n.ClientURL)
 	kept := make(map[string]string)
 	for i := range 20 {
 		key := fmt.Sprintf("k/%d", i)
-		if _, err := client.Put(within(t, patience), key, "v"); err != nil {
+		if _, err := client.Put(testkit.Within(t, patience), key, "v"); err != nil {
 			t.Fatal(err)
 		}
 		kept[key] = "v"
@@ -243,7 +244,7 @@ func TestDiskFilledByOthers(t *testing.T) {
 	if err := os.WriteFile(ballast, make([]byte, diskBytes), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("the disk is not full: %v", err)
 	}
-	eventually(t, patience, func(ctx context.Context) error {
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		if _, err := client.Put(ctx, "k", "v"); !errors.Is(err, conclave.ErrNoSpace) && n.runs() {
@@ -260,7 +261,7 @@ func TestDiskFilledByOthers(t *testing.T) {
 		n.start()
 		n.waitReady()
 	}
-	eventually(t, patience, func(ctx context.Context) error { return second(client.Put(ctx, "k", "v")) })
+	testkit.Eventually(t, patience, func(ctx context.Context) error { return second(client.Put(ctx, "k", "v")) })
 	if !answersAsBefore(t, n, kept) {
 		t.Error("the node ended although there is room again")
 	}
@@ -270,7 +271,7 @@ func TestDiskFilledByOthers(t *testing.T) {
 func onSmallDisk(t *testing.T, disk string, more ...setting) *node {
 	t.Helper()
 	one := prepareCluster(t, 1, more...)
-	one.nodes[0].dir = filepath.Join(disk, "n1")
+	one.nodes[0].Dir = filepath.Join(disk, "n1")
 	one.start()
 	return one.nodes[0]
 }
@@ -278,7 +279,7 @@ func onSmallDisk(t *testing.T, disk string, more ...setting) *node {
 // runs says whether the process has not ended.
 func (n *node) runs() bool {
 	select {
-	case <-n.life.Ended():
+	case <-n.Ended():
 		return false
 	default:
 		return true
@@ -289,7 +290,7 @@ func (n *node) runs() bool {
 // returns what it acknowledged.
 func fillUntilRefused(t *testing.T, n *node, client *conclave.Client) map[string]string {
 	t.Helper()
-	ctx := within(t, 2*patience)
+	ctx := testkit.Within(t, 2*patience)
 	kept := make(map[string]string)
 	refusedSince, lowest := time.Now(), int64(math.MaxInt64)
 	for time.Since(refusedSince) < 8*time.Second {
@@ -300,11 +301,11 @@ func fillUntilRefused(t *testing.T, n *node, client *conclave.Client) map[string
 			kept[key] = value
 			refusedSince = time.Now()
 		case !n.runs():
-			t.Fatalf("the node ended:\n%s", n.tail())
+			t.Fatalf("the node ended:\n%s", n.Tail())
 		case !errors.Is(err, conclave.ErrNoSpace):
 			t.Fatal(err)
 		}
-		lowest = min(lowest, room(t, n.dir))
+		lowest = min(lowest, room(t, n.Dir))
 	}
 	t.Logf("there were at least %d MiB all the time", lowest>>20)
 	return kept
@@ -316,16 +317,16 @@ func (n *node) deleteInParts(t *testing.T, client *conclave.Client, keys int) {
 	t.Helper()
 	began, from, size, parts, refused := time.Now(), 0, keys, 0, 0
 	lowest := int64(math.MaxInt64)
-	eventually(t, patience, func(ctx context.Context) error {
-		lowest = min(lowest, room(t, n.dir))
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
+		lowest = min(lowest, room(t, n.Dir))
 		end := min(from+size, keys)
 		deleted, err := client.Delete(ctx, keyToFill(from), conclave.WithEnd(keyToFill(end)))
 		switch {
 		case !n.runs():
-			t.Fatalf("the node ended:\n%s", n.tail())
+			t.Fatalf("the node ended:\n%s", n.Tail())
 		case errors.Is(err, conclave.ErrNoSpace):
 			size, refused = max(1, size/2), refused+1
-			return fmt.Errorf("%d of %d keys are deleted, %d MiB are free: %w", from, keys, room(t, n.dir)>>20, err)
+			return fmt.Errorf("%d of %d keys are deleted, %d MiB are free: %w", from, keys, room(t, n.Dir)>>20, err)
 		case err != nil:
 			t.Fatal(err)
 		case deleted.Count != int64(end-from):
@@ -358,11 +359,11 @@ func incompressible(seed uint64) string {
 // wantRefusalOfEtcd wants what etcd's clients know: the error and the alarm.
 func (n *node) wantRefusalOfEtcd(t *testing.T) {
 	t.Helper()
-	if code, answer := post(t, n.clientURL+"/v3/kv/put", `{"key":"aw==","value":"dg=="}`); code == http.StatusOK || !strings.Contains(answer, "etcdserver: mvcc: database space exceeded") {
+	if code, answer := post(t, n.ClientURL+"/v3/kv/put", `{"key":"aw==","value":"dg=="}`); code == http.StatusOK || !strings.Contains(answer, "etcdserver: mvcc: database space exceeded") {
 		t.Errorf("etcd's API answers %d: %s", code, answer)
 	}
-	eventually(t, patience, func(context.Context) error { // nodes hear of each other twice a second
-		if _, answer := post(t, n.clientURL+"/v3/maintenance/alarm", `{}`); !strings.Contains(answer, "NOSPACE") {
+	testkit.Eventually(t, patience, func(context.Context) error { // nodes hear of each other twice a second
+		if _, answer := post(t, n.ClientURL+"/v3/maintenance/alarm", `{}`); !strings.Contains(answer, "NOSPACE") {
 			return fmt.Errorf("there is no alarm: %s", answer)
 		}
 		return nil
@@ -371,7 +372,7 @@ func (n *node) wantRefusalOfEtcd(t *testing.T) {
 
 func post(t *testing.T, url, body string) (code int, answer string) {
 	t.Helper()
-	request, err := http.NewRequestWithContext(within(t, patience), http.MethodPost, url, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(testkit.Within(t, patience), http.MethodPost, url, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,14 +10,13 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // patience bounds what a node of a loaded machine may take to start or end.
 const patience = launch.Patience
-
-// logsDir is a variable that names a directory for the logs of all nodes.
-const logsDir = "CONCLAVE_TEST_LOGS"
 
 // setting is one setting of `conclave server`, by the name of its flag.
 type setting struct{ name, value string }
@@ -31,37 +30,29 @@ const (
 	byFile
 )
 
-// node is one conclave process that can be killed, paused and started again on
-// the same directory and ports. Its methods are for one goroutine.
+// node adds the ways in which an operator can configure and start a node. Its methods fail the test.
 type node struct {
-	name      string
-	dir       string
-	clientURL string
-	peerURL   string
-	// cluster is the value of --initial-cluster.
-	cluster string
-	// more are further settings; they win over those that the fields above give.
+	*profile.Node
+	// more are further settings; they win over those of Node.
 	more []setting
 	by   way
 	// under is a command that runs the node's, if any.
 	under []string
 
-	t    testing.TB
-	life *launch.Process // nil when it does not run
-	last *launch.Process // the newest one, also when it has ended
+	t testing.TB
+}
+
+// clone returns a stopped node with the same settings.
+func (n *node) clone() *node {
+	return &node{n.Clone(), slices.Clone(n.more), n.by, n.under, n.t}
 }
 
 // settings are all settings of the node.
-func (n *node) settings() []setting {
-	all := []setting{
-		{"name", n.name},
-		{"data-dir", n.dir},
-		{"listen-client-urls", n.clientURL},
-		{"listen-peer-urls", n.peerURL},
-		{"initial-cluster", n.cluster},
-		{"log-format", "json"},
+func (n *node) settings() (all []setting) {
+	for flag := range slices.Chunk(n.Args()[1:], 2) {
+		all = append(all, setting{strings.TrimPrefix(flag[0], "--"), flag[1]})
 	}
-	if os.Getenv(logsDir) != "" {
+	if os.Getenv(profile.LogsVariable) != "" {
 		all = append(all, setting{"log-level", "debug"})
 	}
 	for _, s := range n.more {
@@ -77,7 +68,7 @@ func (n *node) set(name, value string) { n.more = append(n.more, setting{name, v
 // command is what a user would type to start the node.
 func (n *node) command() *exec.Cmd {
 	n.t.Helper()
-	run := append(slices.Clone(n.under), launch.Conclave.Path(n.t), "server")
+	run := append(slices.Clone(n.under), n.Binary, "server")
 	cmd := exec.Command(run[0], run[1:]...)
 	cmd.Env = launch.Environment()
 	var file strings.Builder
@@ -93,7 +84,7 @@ func (n *node) command() *exec.Cmd {
 		}
 	}
 	if n.by == byFile {
-		path := filepath.Join(filepath.Dir(n.dir), n.name+".yaml")
+		path := filepath.Join(filepath.Dir(n.Dir), n.Name+".yaml")
 		if err := os.WriteFile(path, []byte(file.String()), 0o600); err != nil {
 			n.t.Fatal(err)
 		}
@@ -105,71 +96,29 @@ func (n *node) command() *exec.Cmd {
 // start starts the process and returns without waiting for it to be ready.
 func (n *node) start() {
 	n.t.Helper()
-	if n.life != nil {
-		n.t.Fatalf("node %s runs already", n.name)
-	}
-	cmd, kept := n.command(), n.keptLog()
-	if kept != nil {
-		cmd.Stderr = kept
-	}
-	life, err := launch.Start(cmd)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	n.life, n.last = life, life
-	go func() {
-		<-life.Ended()
-		_ = kept.Close() // it may be nil
-	}()
-}
-
-// keptLog is where all lives of the node log to as well, or nil.
-func (n *node) keptLog() *os.File {
-	n.t.Helper()
-	dir := os.Getenv(logsDir)
-	if dir == "" {
-		return nil
-	}
-	name := strings.ReplaceAll(n.t.Name(), "/", "_") + "." + n.name + ".log"
-	file, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	return file
+	testkit.Must(n.t, n.StartCommand(n.command()))
 }
 
 // waitReady waits until the node serves, and fails the test if it ends first.
 func (n *node) waitReady() {
 	n.t.Helper()
-	if err := n.life.WaitReady(); err != nil {
-		n.t.Fatal(err)
-	}
+	testkit.Must(n.t, n.WaitReady())
 }
 
-// kill ends the process with SIGKILL and waits for its end.
-func (n *node) kill() { n.end(syscall.SIGKILL) }
-
-// stop ends the process with SIGTERM, waits for its end and returns its exit
-// code.
-func (n *node) stop() int { return n.end(syscall.SIGTERM) }
-
-func (n *node) end(signal syscall.Signal) int {
+// stop ends the process with SIGTERM, and returns its exit code.
+func (n *node) stop() int {
 	n.t.Helper()
-	if n.life == nil {
-		return 0
-	}
-	_ = n.life.Signal(signal) // it may have ended
+	_ = n.Signal(syscall.SIGTERM) // it may have ended
 	return n.waitExit()
 }
 
 // waitExit waits until the process has ended by itself and returns its exit code.
 func (n *node) waitExit() int {
 	n.t.Helper()
-	code, err := n.life.Wait()
+	code, err := n.Wait()
 	if err != nil {
 		n.t.Error(err)
 	}
-	n.life = nil
 	return code
 }
 
@@ -181,13 +130,7 @@ func (n *node) resume() { n.signal(syscall.SIGCONT) }
 
 func (n *node) signal(signal syscall.Signal) {
 	n.t.Helper()
-	if err := n.life.Signal(signal); err != nil {
+	if err := n.Signal(signal); err != nil {
 		n.t.Fatal(err)
 	}
 }
-
-// output is what the newest life of the node has logged.
-func (n *node) output() string { return n.last.Output() }
-
-// tail is the end of the output, for the message of a failure.
-func (n *node) tail() string { return n.last.Tail() }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -15,7 +16,7 @@ import (
 func TestSessionEndsWithItsCluster(t *testing.T) {
 	t.Parallel()
 	three := startCluster(t, 3)
-	ctx := within(t, 3*patience)
+	ctx := testkit.Within(t, 3*patience)
 	session, err := three.client.NewSession(ctx, conclave.WithTTL(patience/2))
 	if err != nil {
 		t.Fatal(err)

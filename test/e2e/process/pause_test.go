@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -32,7 +33,7 @@ func TestHolderIsPaused(t *testing.T) {
 			t.Parallel() // they mostly wait
 			stalls := watchStalls(t)
 			name := "paused/" + c.task
-			if _, err := three.client.Queue(name).Enqueue(within(t, patience), []byte("work")); err != nil {
+			if _, err := three.client.Queue(name).Enqueue(testkit.Within(t, patience), []byte("work")); err != nil {
 				t.Fatal(err)
 			}
 			holder := startChild(t, c.task, name, pauseTTL, three.endpoints())
@@ -49,7 +50,7 @@ func TestHolderIsPaused(t *testing.T) {
 			if second.token <= first.Token {
 				t.Errorf("the next one got token %d after %d", second.token, first.Token)
 			}
-			if _, err := three.client.Put(within(t, patience), "guarded/"+name, "the next one's", second.guard); err != nil {
+			if _, err := three.client.Put(testkit.Within(t, patience), "guarded/"+name, "the next one's", second.guard); err != nil {
 				t.Errorf("a write of who has it now: %v", err)
 			}
 
@@ -60,7 +61,7 @@ func TestHolderIsPaused(t *testing.T) {
 			if woken.Guarded != "GUARD_FAILED" || woken.Returned != c.returned {
 				t.Errorf("its guarded write: %q, its return: %q", woken.Guarded, woken.Returned)
 			}
-			kv, err := three.client.Get(within(t, patience), "guarded/"+name)
+			kv, err := three.client.Get(testkit.Within(t, patience), "guarded/"+name)
 			if err != nil || kv.String() != "the next one's" {
 				t.Errorf("the guarded key has %q (%v)", kv, err)
 			}
@@ -91,17 +92,17 @@ type grantOrError struct {
 func waitBehind(t *testing.T, c *cluster, task, name string) <-chan grantOrError {
 	t.Helper()
 	client := dial(t, c.endpoints()...)
-	session, err := client.NewSession(within(t, patience))
+	session, err := client.NewSession(testkit.Within(t, patience))
 	if err != nil {
 		t.Fatal(err)
 	}
 	next := make(chan grantOrError, 1)
-	ctx := within(t, patience)
+	ctx := testkit.Within(t, patience)
 	go func() {
 		got, err := obtain(ctx, task, name, client, session)
 		next <- grantOrError{got, err}
 	}()
-	eventually(t, patience, func(ctx context.Context) error {
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
 		n, err := waiting(ctx, client, task, name)
 		if err == nil && n == 0 {
 			err = errors.New("nobody stands in line")

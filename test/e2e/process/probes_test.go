@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // The probes have etcd's checks, and only the linearizable read needs a quorum.
@@ -15,8 +17,8 @@ func TestProbes(t *testing.T) {
 	c := startCluster(t, 3)
 	expect := func(path string, code int, text string) {
 		t.Helper()
-		eventually(t, patience, func(ctx context.Context) error {
-			res, err := http.DefaultClient.Do(must(http.NewRequestWithContext(ctx, http.MethodGet, c.nodes[0].clientURL+path, nil))(t))
+		testkit.Eventually(t, patience, func(ctx context.Context) error {
+			res, err := http.DefaultClient.Do(testkit.Value(http.NewRequestWithContext(ctx, http.MethodGet, c.nodes[0].ClientURL+path, nil))(t))
 			if err != nil {
 				return err
 			}
@@ -34,8 +36,8 @@ func TestProbes(t *testing.T) {
 	expect("/livez/linearizable_read", http.StatusNotFound, "")
 	expect("/metrics", http.StatusOK, "etcd_server_is_learner 0")
 
-	c.nodes[1].kill()
-	c.nodes[2].kill()
+	c.nodes[1].Kill()
+	c.nodes[2].Kill()
 	expect("/readyz", http.StatusServiceUnavailable, "[-]linearizable_read failed")
 	expect("/readyz?exclude=linearizable_read", http.StatusOK, "ok\n")
 	expect("/livez?verbose", http.StatusOK, "[+]serializable_read ok\nok\n")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -30,13 +31,13 @@ func TestNoMajority(t *testing.T) {
 			}
 			t.Parallel()
 			all := startCluster(t, c.nodes)
-			if _, err := all.client.Put(within(t, patience), "kept", "as it was"); err != nil {
+			if _, err := all.client.Put(testkit.Within(t, patience), "kept", "as it was"); err != nil {
 				t.Fatal(err)
 			}
 			all.checkHashes() // so all have it
 			left := all.nodes[0]
 			for _, n := range all.nodes[c.up:] {
-				n.kill()
+				n.Kill()
 			}
 			undecidedWithoutMajority(t, left)
 			awaitLeaderless(t, all, left)
@@ -46,7 +47,7 @@ func TestNoMajority(t *testing.T) {
 			goesOnWithoutMajority(t, left)
 
 			all.start()
-			res, err := all.client.Range(within(t, patience), "", conclave.WithPrefix())
+			res, err := all.client.Range(testkit.Within(t, patience), "", conclave.WithPrefix())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -55,10 +56,10 @@ func TestNoMajority(t *testing.T) {
 					t.Errorf("%s is %s", kv.Key, kv)
 				}
 			}
-			if spaces, err := all.client.Namespaces(within(t, patience)); err != nil || len(spaces) != 1 {
+			if spaces, err := all.client.Namespaces(testkit.Within(t, patience)); err != nil || len(spaces) != 1 {
 				t.Errorf("the namespaces are %v: %v", spaces, err)
 			}
-			if _, err := all.client.Queue("jobs").Stats(within(t, patience)); !errors.Is(err, conclave.ErrQueueNotFound) {
+			if _, err := all.client.Queue("jobs").Stats(testkit.Within(t, patience)); !errors.Is(err, conclave.ErrQueueNotFound) {
 				t.Errorf("a job of a queue that was refused: %v", err)
 			}
 			all.checkHashes()
@@ -69,8 +70,8 @@ func TestNoMajority(t *testing.T) {
 // awaitLeaderless waits until a node has noticed that it is alone.
 func awaitLeaderless(t *testing.T, c *cluster, left *node) {
 	t.Helper()
-	eventually(t, patience, func(ctx context.Context) error {
-		status, err := c.client.Status(ctx, left.clientURL)
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
+		status, err := c.client.Status(ctx, left.ClientURL)
 		if err != nil {
 			return err
 		}
@@ -103,7 +104,7 @@ func refusedWithoutMajority(t *testing.T, left *node, commands ...string) {
 	t.Helper()
 	var typed [][]string
 	for _, command := range commands {
-		typed = append(typed, append([]string{"--endpoints", left.clientURL, "--timeout", "3s"}, strings.Fields(command)...))
+		typed = append(typed, append([]string{"--endpoints", left.ClientURL, "--timeout", "3s"}, strings.Fields(command)...))
 	}
 	for i, ended := range allAtOnce(t, typed...) {
 		ended.refused(t, "quorum")
@@ -119,7 +120,7 @@ func refusedWithoutMajority(t *testing.T, left *node, commands ...string) {
 // goesOnWithoutMajority does what needs none.
 func goesOnWithoutMajority(t *testing.T, left *node) {
 	t.Helper()
-	client := dial(t, left.clientURL)
+	client := dial(t, left.ClientURL)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	kv, err := client.Get(ctx, "kept", conclave.Serializable(0))

@@ -11,27 +11,19 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
-)
 
-func must[T any](value T, err error) func(testing.TB) T {
-	return func(t testing.TB) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return value
-	}
-}
+	"github.com/conclavehq/conclave/internal/testkit"
+)
 
 // etcd's procedure ends NOSPACE on all nodes at once, although only one node is defragmented.
 func TestQuotaAlarmEnds(t *testing.T) {
 	t.Parallel()
 	const valueBytes, quota = 1 << 20, 8 << 20
 	c := startCluster(t, 3, setting{"quota-backend-bytes", fmt.Sprint(quota)})
-	ctx := within(t, 2*patience)
+	ctx := testkit.Within(t, 2*patience)
 	var conns []*grpc.ClientConn
 	for _, n := range c.nodes {
-		conn := must(grpc.NewClient(address(n.clientURL), grpc.WithTransportCredentials(insecure.NewCredentials())))(t)
+		conn := testkit.Value(grpc.NewClient(address(n.ClientURL), grpc.WithTransportCredentials(insecure.NewCredentials())))(t)
 		defer conn.Close()
 		conns = append(conns, conn)
 	}
@@ -43,18 +35,18 @@ func TestQuotaAlarmEnds(t *testing.T) {
 		return err
 	}
 	for range 3 {
-		must(0, put())(t)
+		testkit.Value(0, put())(t)
 	}
-	must(kv.Range(ctx, &pb.RangeRequest{Key: []byte("none")}))(t) // this node has applied them
-	if size := must(maintenance.Status(ctx, &pb.StatusRequest{}))(t).GetDbSize(); size < 3*valueBytes || size > quota {
+	testkit.Value(kv.Range(ctx, &pb.RangeRequest{Key: []byte("none")}))(t) // this node has applied them
+	if size := testkit.Value(maintenance.Status(ctx, &pb.StatusRequest{}))(t).GetDbSize(); size < 3*valueBytes || size > quota {
 		t.Errorf("the size after three puts is %d", size)
 	}
 
-	eventually(t, patience, func(context.Context) error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if err := put(); !errors.Is(rpctypes.Error(err), rpctypes.ErrNoSpace) {
 			return fmt.Errorf("a put returns %v", err)
 		}
-		if alarms := must(maintenance.Alarm(ctx, &pb.AlarmRequest{}))(t).GetAlarms(); len(alarms) != len(c.nodes) {
+		if alarms := testkit.Value(maintenance.Alarm(ctx, &pb.AlarmRequest{}))(t).GetAlarms(); len(alarms) != len(c.nodes) {
 			return fmt.Errorf("the alarms are %v", alarms)
 		}
 		return nil
@@ -62,13 +54,13 @@ func TestQuotaAlarmEnds(t *testing.T) {
 	c.nodes[1].on(t, "role", "grant", "reader", "read", "key").ok(t)
 	c.nodes[1].on(t, "user", "add", "app:secret", "--role", "reader").ok(t)
 
-	head := must(kv.Range(ctx, &pb.RangeRequest{Key: []byte("none")}))(t).GetHeader().GetRevision()
-	must(kv.Compact(ctx, &pb.CompactionRequest{Revision: head, Physical: true}))(t)
-	must(maintenance.Defragment(ctx, &pb.DefragmentRequest{}))(t)
-	for _, alarm := range must(maintenance.Alarm(ctx, &pb.AlarmRequest{}))(t).GetAlarms() {
-		must(maintenance.Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: alarm.GetMemberID(), Alarm: alarm.GetAlarm()}))(t)
+	head := testkit.Value(kv.Range(ctx, &pb.RangeRequest{Key: []byte("none")}))(t).GetHeader().GetRevision()
+	testkit.Value(kv.Compact(ctx, &pb.CompactionRequest{Revision: head, Physical: true}))(t)
+	testkit.Value(maintenance.Defragment(ctx, &pb.DefragmentRequest{}))(t)
+	for _, alarm := range testkit.Value(maintenance.Alarm(ctx, &pb.AlarmRequest{}))(t).GetAlarms() {
+		testkit.Value(maintenance.Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: alarm.GetMemberID(), Alarm: alarm.GetAlarm()}))(t)
 	}
 	for _, conn := range conns {
-		must(pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte("a")}))(t)
+		testkit.Value(pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte("a")}))(t)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	files "github.com/conclavehq/conclave/test/faults/disk/damage"
 )
 
@@ -24,12 +25,12 @@ func TestDivergedReplicaIsReported(t *testing.T) {
 	padding := make([]byte, 4000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(padding)
 	values := map[string]string{"k/price": "PRICE=100" + string(padding)}
-	if _, err := c.client.Put(within(t, patience), "k/price", values["k/price"]); err != nil {
+	if _, err := c.client.Put(testkit.Within(t, patience), "k/price", values["k/price"]); err != nil {
 		t.Fatal(err)
 	}
 	c.checkHashes()
 	odd.stop()
-	err, history := files.Forge(odd.dir, "PRICE=100", "PRICE=900"), filepath.Join(odd.dir, "damaged")
+	err, history := files.Forge(odd.Dir, "PRICE=100", "PRICE=900"), filepath.Join(odd.Dir, "damaged")
 	for i := range int64(3) { // earlier rebuilds prevent another
 		err = errors.Join(err, os.MkdirAll(filepath.Join(history, fmt.Sprint("2-", time.Now().UnixMilli()-1000*i)), 0o700))
 	}
@@ -40,7 +41,7 @@ func TestDivergedReplicaIsReported(t *testing.T) {
 	odd.waitReady()
 	shows := func(want string, output func() any) {
 		t.Helper()
-		eventually(t, patience, func(context.Context) error {
+		testkit.Eventually(t, patience, func(context.Context) error {
 			if got := fmt.Sprint(output()); !strings.Contains(got, want) {
 				return fmt.Errorf("want %q in %s", want, got)
 			}
@@ -48,14 +49,14 @@ func TestDivergedReplicaIsReported(t *testing.T) {
 		})
 	}
 	alarms := func() any {
-		_, body := post(t, good.clientURL+"/v3/maintenance/alarm", "{}")
+		_, body := post(t, good.ClientURL+"/v3/maintenance/alarm", "{}")
 		return strings.Contains(body, "CORRUPT")
 	}
 	shows("(n3 in shard 2)", func() any { return runWith(t, good, "", "endpoint", "hash") })
 	shows("conclave member replace n3", func() any { return runWith(t, good, "", "status") })
 	shows("true", alarms)
 	shows("503", func() any {
-		response, err := http.Get(odd.clientURL + "/readyz/data_corruption")
+		response, err := http.Get(odd.ClientURL + "/readyz/data_corruption")
 		if err != nil {
 			return nil
 		}
@@ -76,17 +77,17 @@ func TestRestartToRebuild(t *testing.T) {
 	c := startCluster(t, 3, setting{"corrupt-check-time", "1s"}, setting{"wal-dir", t.TempDir()})
 	values, n := fill(t, c), c.nodes[1]
 	for i, pattern := range []string{"sm/1-*/CURRENT", "raft/*/*/logdb-0/*.sst"} {
-		damage(t, filepath.Join(n.dir, pattern), flipMiddle.do)
-		eventually(t, 2*patience, func(context.Context) error {
-			if strings.Count(n.output(), "ready to serve") < i+2 {
-				return fmt.Errorf("no restart after damage to %s:\n%s", pattern, n.tail())
+		damage(t, filepath.Join(n.Dir, pattern), flipMiddle.do)
+		testkit.Eventually(t, 2*patience, func(context.Context) error {
+			if strings.Count(n.Output(), "ready to serve") < i+2 {
+				return fmt.Errorf("no restart after damage to %s:\n%s", pattern, n.Tail())
 			}
 			return nil
 		})
 		c.checkHashes()
 	}
 	if !answersAsBefore(t, n, values) {
-		t.Errorf("the node has ended:\n%s", n.tail())
+		t.Errorf("the node has ended:\n%s", n.Tail())
 	}
 }
 
@@ -94,11 +95,12 @@ func TestRestartToRebuild(t *testing.T) {
 func TestCrashEndsBySignal(t *testing.T) {
 	t.Parallel()
 	n := startCluster(t, 1).nodes[0]
-	limits, err := os.ReadFile(fmt.Sprintf("/proc/%d/limits", n.life.PID()))
+	limits, err := os.ReadFile(fmt.Sprintf("/proc/%d/limits", n.PID()))
 	if !strings.Contains(strings.Join(strings.Fields(string(limits)), " "), "core file size 0 0") {
 		t.Errorf("core files are enabled: %v\n%s", err, limits)
 	}
-	if code := n.end(syscall.SIGABRT); code != -1 && code != 128+int(syscall.SIGABRT) {
+	n.signal(syscall.SIGABRT)
+	if code := n.waitExit(); code != -1 && code != 128+int(syscall.SIGABRT) {
 		t.Errorf("the exit status is %d", code)
 	}
 }

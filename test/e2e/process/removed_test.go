@@ -11,7 +11,7 @@ func TestRemovedNodeEnds(t *testing.T) {
 	t.Parallel()
 	three := startCluster(t, 3)
 	gone := three.nodes[2]
-	three.nodes[0].on(t, "member", "remove", gone.name).ok(t)
+	three.nodes[0].on(t, "member", "remove", gone.Name).ok(t)
 	for range 2 {
 		if code := gone.waitExit(); code != removedCode {
 			t.Errorf("exit code %d", code)

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -53,7 +54,7 @@ rejected() { local text=$1 out; shift; if out=$("$@" 2>&1); then return 1; fi; g
 	if err := os.Symlink(launch.Conclave.Path(t), filepath.Join(bin, "conclave")); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(within(t, 4*patience), "bash", "-eux", "-o", "pipefail", "-c", script)
+	cmd := exec.CommandContext(testkit.Within(t, 4*patience), "bash", "-eux", "-o", "pipefail", "-c", script)
 	cmd.Dir, cmd.Env = dir, append(launch.Environment(), "PATH="+bin+":"+os.Getenv("PATH"))
 	numbers := strings.Fields("7410 7411 7412 7420 7421 7422 7430 7431 7432")
 	for i, address := range launch.Addresses(len(numbers)) {

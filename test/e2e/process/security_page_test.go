@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -61,7 +62,7 @@ func follow(t *testing.T, commands string, nodes int) {
 	env = append(env, "CONCLAVE_LISTEN_CLIENT_URLS=https://"+free[0], "CONCLAVE_LISTEN_PEER_URLS=http://"+free[1], "CONCLAVE_ENDPOINTS=https://"+free[0])
 
 	script := "port() { eval echo \\$port_$1; }\n" + port.ReplaceAllString(commands, "127.0.0.1:$$(port $1)")
-	cmd := exec.CommandContext(within(t, patience), "sh", "-eu", "-c", script)
+	cmd := exec.CommandContext(testkit.Within(t, patience), "sh", "-eu", "-c", script)
 	cmd.Dir, cmd.Env = dir, env
 	t.Cleanup(func() { endServers(t, logs) })
 	out, err := cmd.CombinedOutput()

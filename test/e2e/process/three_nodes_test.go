@@ -36,11 +36,11 @@ func TestThreeNodes(t *testing.T) {
 func everyNodeReads(t *testing.T, three *cluster) {
 	t.Helper()
 	for _, writer := range three.nodes {
-		writer.on(t, "put", "from/"+writer.name, "hello from "+writer.name).ok(t)
+		writer.on(t, "put", "from/"+writer.Name, "hello from "+writer.Name).ok(t)
 		for _, reader := range three.nodes {
-			got := reader.on(t, "get", "from/"+writer.name, "-w", "json").ok(t)
-			if !strings.Contains(got, `"hello from `+writer.name+`"`) {
-				t.Errorf("%s reads %s of what %s wrote", reader.name, got, writer.name)
+			got := reader.on(t, "get", "from/"+writer.Name, "-w", "json").ok(t)
+			if !strings.Contains(got, `"hello from `+writer.Name+`"`) {
+				t.Errorf("%s reads %s of what %s wrote", reader.Name, got, writer.Name)
 			}
 		}
 	}
@@ -69,8 +69,8 @@ func oneNodeLeads(t *testing.T, three *cluster) {
 
 	table := run(t, "--endpoints", all, "endpoint", "status", "-w", "table").ok(t)
 	for _, n := range three.nodes {
-		if !strings.Contains(table, n.clientURL) {
-			t.Errorf("the table has no line for %s:\n%s", n.clientURL, table)
+		if !strings.Contains(table, n.ClientURL) {
+			t.Errorf("the table has no line for %s:\n%s", n.ClientURL, table)
 		}
 	}
 	t.Logf("\n%s", table)

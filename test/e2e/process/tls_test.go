@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -41,7 +42,7 @@ func TestRollingRestartToTLS(t *testing.T) {
 		writes.end()
 	}
 
-	_, members, err := secured.Members(within(t, patience))
+	_, members, err := secured.Members(testkit.Within(t, patience))
 	if err != nil || len(members) != 3 {
 		t.Fatal(members, err)
 	}
@@ -79,12 +80,12 @@ func (c *cluster) fromPage(yaml string, n *node, file func(string) string) []set
 		switch {
 		case key == "initial-cluster":
 			for i, other := range c.nodes {
-				value = strings.ReplaceAll(value, fmt.Sprintf("10.0.0.%d:7401", i+1), address(other.peerURL))
+				value = strings.ReplaceAll(value, fmt.Sprintf("10.0.0.%d:7401", i+1), address(other.PeerURL))
 			}
 		case strings.HasSuffix(key, "-file"):
-			value = file(strings.Replace(value, "n1", n.name, 1))
+			value = file(strings.Replace(value, "n1", n.Name, 1))
 		default:
-			value = strings.NewReplacer("10.0.0.1:7400", address(n.clientURL), "10.0.0.1:7401", address(n.peerURL)).Replace(value)
+			value = strings.NewReplacer("10.0.0.1:7400", address(n.ClientURL), "10.0.0.1:7401", address(n.PeerURL)).Replace(value)
 		}
 		settings = append(settings, setting{key, value})
 	}
@@ -99,7 +100,7 @@ func https(urls string) string { return strings.ReplaceAll(urls, "http://", "htt
 func (n *node) restart() {
 	n.t.Helper()
 	if code := n.stop(); code != 0 {
-		n.t.Fatalf("%s ended with %d", n.name, code)
+		n.t.Fatalf("%s ended with %d", n.Name, code)
 	}
 	n.start()
 	n.waitReady()
@@ -125,8 +126,8 @@ func issueAll(t *testing.T, c *cluster) (file func(name string) string) {
 	app, err := ca.Issue(authority.Client("app", time.Hour))
 	save("app", app, err)
 	for _, n := range c.nodes {
-		pair, err := ca.Issue(authority.Node(n.name, []string{"127.0.0.1"}, time.Hour))
-		save(n.name, pair, err)
+		pair, err := ca.Issue(authority.Node(n.Name, []string{"127.0.0.1"}, time.Hour))
+		save(n.Name, pair, err)
 	}
 	return file
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -18,7 +19,7 @@ func TestWaiterIsKilled(t *testing.T) {
 	const name, ttl = "killed/waiter", 4 * time.Second
 	three := startCluster(t, 3)
 	stalls := watchStalls(t)
-	ctx := within(t, patience)
+	ctx := testkit.Within(t, patience)
 	session, err := three.client.NewSession(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +52,7 @@ func TestWaiterIsKilled(t *testing.T) {
 // inLine waits until so many stand in line for a mutex.
 func inLine(t *testing.T, client *conclave.Client, name string, n int64) {
 	t.Helper()
-	eventually(t, patience, func(ctx context.Context) error {
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
 		info, err := client.GetMutex(ctx, name)
 		if err == nil && info.Waiting != n {
 			err = fmt.Errorf("%d stand in line, want %d", info.Waiting, n)
@@ -63,12 +64,12 @@ func inLine(t *testing.T, client *conclave.Client, name string, n int64) {
 // lockLater has a session of its own wait for a mutex.
 func lockLater(t *testing.T, c *cluster, name string) <-chan grantOrError {
 	t.Helper()
-	session, err := c.client.NewSession(within(t, patience))
+	session, err := c.client.NewSession(testkit.Within(t, patience))
 	if err != nil {
 		t.Fatal(err)
 	}
 	next := make(chan grantOrError, 1)
-	ctx := within(t, patience)
+	ctx := testkit.Within(t, patience)
 	go func() {
 		got, err := obtain(ctx, "lock", name, c.client, session)
 		next <- grantOrError{got, err}
@@ -83,7 +84,7 @@ func lockLater(t *testing.T, c *cluster, name string) <-chan grantOrError {
 func TestHundredWaitersInOrder(t *testing.T) {
 	const name, waiters = "hundred", 100
 	three := startCluster(t, 3)
-	ctx := within(t, patience)
+	ctx := testkit.Within(t, patience)
 	session, err := three.client.NewSession(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -96,7 +97,7 @@ func TestHundredWaitersInOrder(t *testing.T) {
 	var line sync.WaitGroup
 	served := make(chan turn, waiters)
 	for i := range waiters {
-		session, err := dial(t, three.nodes[i%3].clientURL).NewSession(ctx, conclave.WithIdentity(fmt.Sprint(i)))
+		session, err := dial(t, three.nodes[i%3].ClientURL).NewSession(ctx, conclave.WithIdentity(fmt.Sprint(i)))
 		if err != nil {
 			t.Fatal(err)
 		}

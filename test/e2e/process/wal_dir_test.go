@@ -31,9 +31,9 @@ func TestWALDir(t *testing.T) {
 	n.start()
 	n.waitReady()
 	n.on(t, "put", "k", "v").ok(t)
-	n.kill()
-	if used(t, disk) < 1<<20 || used(t, filepath.Join(n.dir, "raft")) != 0 {
-		t.Errorf("the log takes %d bytes in --wal-dir and %d in the data directory", used(t, disk), used(t, filepath.Join(n.dir, "raft")))
+	n.Kill()
+	if used(t, disk) < 1<<20 || used(t, filepath.Join(n.Dir, "raft")) != 0 {
+		t.Errorf("the log takes %d bytes in --wal-dir and %d in the data directory", used(t, disk), used(t, filepath.Join(n.Dir, "raft")))
 	}
 	goesOn()
 
@@ -78,11 +78,11 @@ func TestWALDirLater(t *testing.T) {
 	n.start()
 	n.waitReady()
 	n.stop()
-	_, told, _ := strings.Cut(n.output(), "run `mv ")
+	_, told, _ := strings.Cut(n.Output(), "run `mv ")
 	told, _, _ = strings.Cut(told, "`")
 	from, to, found := strings.Cut(told, " ")
 	if !found || !strings.HasPrefix(to, disk) {
-		t.Fatalf("the log does not say how to move it:\n%s", n.tail())
+		t.Fatalf("the log does not say how to move it:\n%s", n.Tail())
 	}
 	if err := os.Rename(from, to); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testport"
 	"github.com/conclavehq/conclave/node"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -28,7 +29,7 @@ func (s *site) tokenKey() []byte {
 func restoredSite(t *testing.T, file []byte, change ...func(*config.Server)) *site {
 	peers := testport.Listen(t)
 	s := prepareSite(t, peers, change...)
-	noError(t, node.Restore(t.Context(), s.settings, zerolog.Nop(), bytes.NewReader(file)))
+	testkit.Must(t, node.Restore(t.Context(), s.settings, zerolog.Nop(), bytes.NewReader(file)))
 	s.launch(peers)
 	return s
 }
@@ -48,10 +49,10 @@ func TestBackupPermission(t *testing.T) {
 	s.expect(token, "LeaseService/GrantLease", `{"ttl":"10s"}`, "permission_denied")
 
 	var online, offline bytes.Buffer
-	noError(t, dialSDK(t, s.url, conclave.WithUser("saver", "secret")).Backup(ctx, &online, nil))
+	testkit.Must(t, dialSDK(t, s.url, conclave.WithUser("saver", "secret")).Backup(ctx, &online, nil))
 	key := s.tokenKey()
-	noError(t, s.node.Stop(ctx))
-	noError(t, node.Rescue(ctx, zerolog.Nop(), cluster.RescueRequest{Dirs: []string{s.settings.DataDir}}, &offline))
+	testkit.Must(t, s.node.Stop(ctx))
+	testkit.Must(t, node.Rescue(ctx, zerolog.Nop(), cluster.RescueRequest{Dirs: []string{s.settings.DataDir}}, &offline))
 	for name, file := range map[string][]byte{"online": online.Bytes(), "offline": offline.Bytes()} {
 		if !bytes.Contains(file, []byte("wildcard")) || bytes.Contains(file, key) {
 			t.Errorf("the %s backup lacks the users, or has the key of the running cluster", name)

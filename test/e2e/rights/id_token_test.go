@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/oidc/oidctest"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -52,15 +53,15 @@ func TestIDTokenLoginExpiresOnOpenStreams(t *testing.T) {
 	s.must("AuthService/EnableAuth", `{}`)
 	s.federated(issuer, "app", "root")
 	holder, err := s.app().NewSession(ctx)
-	noError(t, err)
+	testkit.Must(t, err)
 
 	for _, name := range []string{"renewed", "expired"} {
 		hold, err := holder.Mutex(name).Lock(ctx)
-		noError(t, err)
+		testkit.Must(t, err)
 		file := oidctest.Write(filepath.Join(t.TempDir(), "token"), issuer.Token("app", nil))
 		c := dialSDK(t, s.url, conclave.WithIDTokenFile(file))
 		session, err := c.NewSession(ctx, conclave.WithTTL(patience))
-		noError(t, err)
+		testkit.Must(t, err)
 		ended := make(chan error, 4)
 		go func() { _, err := session.Mutex(name).Lock(ctx); ended <- err }()
 		go func() { ended <- readUntil(c.Watch(ctx, name, conclave.FromRevision(1)), name) }()
@@ -73,7 +74,7 @@ func TestIDTokenLoginExpiresOnOpenStreams(t *testing.T) {
 		s.awaitExpiry(ctx)
 		s.must("KVService/Put", `{"key":"`+name+`"}`)
 		_, err = holder.Election(name).Campaign(ctx, "final")
-		noError(t, errors.Join(err, hold.Unlock(ctx)))
+		testkit.Must(t, errors.Join(err, hold.Unlock(ctx)))
 		_, err = c.GetMutex(ctx, name)
 		ended <- err
 		for range cap(ended) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -15,7 +16,7 @@ func TestInternalCommandsWithAuthentication(t *testing.T) {
 	s.must("AuthService/EnableAuth", `{}`)
 	c := s.app()
 	_, err := c.Schedule("tick").Create(ctx, conclave.Schedule{Cron: "@every 1s", Queue: "q"})
-	noError(t, err)
+	testkit.Must(t, err)
 	s.must("AuthService/RevokeTokens", `{"name":"app"}`) // raises the permission floor
 	lease := s.must("LeaseService/GrantLease", `{"ttl":"1s"}`).text("leaseId")
 

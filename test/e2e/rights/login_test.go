@@ -15,6 +15,7 @@ import (
 	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -69,14 +70,14 @@ func TestSessionsWaitsAndStreamsOutliveTokens(t *testing.T) {
 	s := newExpiring(t)
 	newSession := func() *conclave.Session {
 		session, err := s.app().NewSession(ctx, conclave.WithTTL(9*time.Second))
-		noError(t, err)
+		testkit.Must(t, err)
 		return session
 	}
 	early := newSession()
 	s.must("AuthService/EnableAuth", `{}`)
 	idle, holder, waiter := newSession(), newSession(), newSession()
 	hold, err := holder.Mutex("m").Lock(ctx)
-	noError(t, err)
+	testkit.Must(t, err)
 	activities := []func(*conclave.Client) error{
 		func(*conclave.Client) error { _, err := waiter.Mutex("m").Lock(ctx); return err },
 		func(c *conclave.Client) error {
@@ -92,20 +93,20 @@ func TestSessionsWaitsAndStreamsOutliveTokens(t *testing.T) {
 	}
 	for range 3 {
 		s.awaitExpiry(ctx)
-		noError(t, s.node.Stop(ctx))
+		testkit.Must(t, s.node.Stop(ctx))
 		s.start(listen(t, address(s.settings.InitialAdvertisePeerURLs)))
 		s.awaitExpiry(ctx)
 		s.must("AuthService/RevokeTokens", `{"name":"app"}`)
 	}
-	noError(t, errors.Join(context.Cause(early.Context()), context.Cause(idle.Context()), context.Cause(hold.Context())))
-	noError(t, hold.Unlock(ctx))
+	testkit.Must(t, errors.Join(context.Cause(early.Context()), context.Cause(idle.Context()), context.Cause(hold.Context())))
+	testkit.Must(t, hold.Unlock(ctx))
 	s.must("KVService/Put", `{"key":"final"}`)
 	_, err = holder.Election("e").Campaign(ctx, "final")
-	noError(t, err)
+	testkit.Must(t, err)
 	_, err = holder.Register(ctx, conclave.Instance{Service: "web", ID: "final", Address: "127.0.0.1:1"})
-	noError(t, err)
+	testkit.Must(t, err)
 	for range activities {
-		noError(t, <-done)
+		testkit.Must(t, <-done)
 	}
 }
 
@@ -113,7 +114,7 @@ func TestEveryKindOfRequestLogsIn(t *testing.T) {
 	ctx := slow(t)
 	s := newExpiring(t)
 	var backup bytes.Buffer
-	noError(t, s.app().BackupNamespace(ctx, &backup, 0, nil))
+	testkit.Must(t, s.app().BackupNamespace(ctx, &backup, 0, nil))
 	s.must("AuthService/EnableAuth", `{}`)
 	for name, request := range map[string]func(*conclave.Client) error{
 		"status": func(c *conclave.Client) error { _, err := c.Status(ctx, s.url); return err },
@@ -182,7 +183,7 @@ func TestLoginOutlastsARenewalAttempt(t *testing.T) {
 	s.must("AuthService/EnableAuth", `{}`)
 	c := s.app(conclave.WithoutPipeline(), conclave.WithHTTPClient(&http.Client{Transport: slowLogins{s.http.Transport, ttl / 4}}))
 	session, err := c.NewSession(ctx, conclave.WithTTL(ttl))
-	noError(t, err)
+	testkit.Must(t, err)
 	for s.logins() < 3 {
 		if !pause.Unless(ctx, session.Context().Done(), 100*time.Millisecond) {
 			t.Fatalf("after %d logins: %v", s.logins(), context.Cause(session.Context()))
@@ -199,7 +200,7 @@ func TestWrongPasswordFailsWithoutSpinning(t *testing.T) {
 	next, stop := iter.Pull2(c.Watch(ctx, "k", conclave.FromRevision(1)))
 	defer stop()
 	_, err, _ := next()
-	noError(t, err)
+	testkit.Must(t, err)
 	s.must("AuthService/ChangePassword", `{"name":"app","password":"another"}`)
 	s.must("KVService/Put", `{"key":"k"}`)
 	if _, err, _ := next(); !errors.Is(err, conclave.ErrUnauthenticated) || !strings.Contains(err.Error(), "password") {
@@ -221,10 +222,10 @@ func TestClientWithCertificateLogsInAfterAuthIsEnabled(t *testing.T) {
 	s := newSite(t, p.need, func(s *config.Server) { s.TLS.ClientCRLFile = "" }).by(new(p.issue(authority.Client("host", time.Hour))))
 	c := dialSDK(t, s.url, conclave.WithTLS(s.tls), conclave.WithUser("root", "secret"))
 	_, err := c.Put(ctx, "k", "v")
-	noError(t, errors.Join(err, c.AddUser(ctx, "host", ""), c.AddUser(ctx, "root", "secret")))
-	noError(t, firstError(c.Watch(ctx, "k", conclave.FromRevision(1))))
-	noError(t, c.EnableAuth(ctx))
-	noError(t, firstError(c.Watch(ctx, "k", conclave.FromRevision(1))))
+	testkit.Must(t, errors.Join(err, c.AddUser(ctx, "host", ""), c.AddUser(ctx, "root", "secret")))
+	testkit.Must(t, firstError(c.Watch(ctx, "k", conclave.FromRevision(1))))
+	testkit.Must(t, c.EnableAuth(ctx))
+	testkit.Must(t, firstError(c.Watch(ctx, "k", conclave.FromRevision(1))))
 	_, err = c.Put(ctx, "k", "v")
-	noError(t, err)
+	testkit.Must(t, err)
 }

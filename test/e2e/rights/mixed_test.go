@@ -1,36 +1,34 @@
 package rights
 
 import (
-	"fmt"
 	"io"
 	"net/http"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // mixed is three nodes that run this program or that of the last release.
 type mixed struct {
 	*testing.T
-	old, dir string
-	urls     []string // two a node: for clients and for peers
-	nodes    [3]*launch.Process
-	sites    [3]*site
+	old   string
+	nodes []*profile.Node
+	sites [3]*site
 }
 
 func newMixed(t *testing.T) *mixed {
 	t.Helper()
-	m := &mixed{T: t, old: launch.Release(t, "8621430"), dir: t.TempDir(), urls: launch.URLs(6)}
+	m := &mixed{T: t, old: launch.Release(t, "8621430"), nodes: profile.Prepare(t, profile.Config{Open: true}).Nodes}
 	for i := range m.sites {
-		m.sites[i] = &site{t: t, url: m.urls[2*i], http: &http.Client{}, pipes: map[string]*pipe{}}
+		m.sites[i] = &site{t: t, url: m.nodes[i].ClientURL, http: &http.Client{}, pipes: map[string]*pipe{}}
 		t.Cleanup(m.sites[i].http.CloseIdleConnections)
-		m.sites[i].dialEtcd(m.urls[2*i])
+		m.sites[i].dialEtcd(m.nodes[i].ClientURL)
 	}
 	return m
 }
@@ -39,31 +37,18 @@ func newMixed(t *testing.T) *mixed {
 func (m *mixed) run(node int, program string) *launch.Process {
 	m.Helper()
 	m.stop(node)
-	name := func(i int) string { return fmt.Sprint("n", i+1) }
-	p, err := launch.Start(exec.Command(program, "server", "--name", name(node), "--data-dir", filepath.Join(m.dir, name(node)),
-		"--listen-client-urls", m.urls[2*node], "--listen-peer-urls", m.urls[2*node+1], "--log-format", "json",
-		"--initial-cluster", fmt.Sprintf("n1=%s,n2=%s,n3=%s", m.urls[1], m.urls[3], m.urls[5])))
-	if err != nil {
-		m.Fatal(err)
-	}
-	m.Cleanup(p.Kill)
-	m.nodes[node] = p
-	return p
+	n := m.nodes[node]
+	n.Binary = program
+	testkit.Must(m, n.Start())
+	return n.Process
 }
 
 func (m *mixed) stop(node int) {
 	m.Helper()
-	if m.nodes[node] != nil {
+	if m.nodes[node].Runs() {
 		if _, err := m.nodes[node].End(syscall.SIGTERM); err != nil {
 			m.Fatal(err)
 		}
-	}
-}
-
-func (m *mixed) ready(node int) {
-	m.Helper()
-	if err := m.nodes[node].WaitReady(); err != nil {
-		m.Fatal(err)
 	}
 }
 
@@ -83,16 +68,16 @@ func TestMixedWithTheLastRelease(t *testing.T) {
 		m.run(i, m.old)
 	}
 	for i := range m.nodes {
-		m.ready(i)
+		testkit.Must(m, m.nodes[i].WaitReady())
 	}
 	for i := range 2 {
 		m.run(i, now)
-		m.ready(i)
+		testkit.Must(m, m.nodes[i].WaitReady())
 	}
 	m.withoutUsers()
 
 	m.run(2, now)
-	m.ready(2)
+	testkit.Must(m, m.nodes[2].WaitReady())
 	first, last := m.sites[0], m.sites[2]
 	first.must("AuthService/AddUser", `{"name":"root","password":"secret"}`)
 	m.stop(2) // so nothing there says yet that users are enabled
@@ -102,7 +87,7 @@ func TestMixedWithTheLastRelease(t *testing.T) {
 	m.turnedAway("must be upgraded", "start the program that the others run")
 
 	m.run(2, now)
-	m.ready(2)
+	testkit.Must(m, m.nodes[2].WaitReady())
 	last.expect(first.root, "KVService/Get", `{"key":"k"}`, "secret")
 	last.expect("", "KVService/Get", `{"key":"k","serializable":true}`, "unauthenticated")
 	m.turnedAway("the directory has format 2")
@@ -149,7 +134,7 @@ func (m *mixed) turnedAway(sentences ...string) {
 	m.Helper()
 	p := m.run(2, m.old)
 	for began := time.Now(); p.Runs() && time.Since(began) < patience; {
-		res, err := m.sites[2].http.Post(m.urls[4]+"/conclave.v1.KVService/Get", "application/json", strings.NewReader(`{"key":"k","serializable":true}`))
+		res, err := m.sites[2].http.Post(m.nodes[2].ClientURL+"/conclave.v1.KVService/Get", "application/json", strings.NewReader(`{"key":"k","serializable":true}`))
 		if err != nil {
 			continue // it does not listen yet, or any more
 		}

@@ -16,21 +16,12 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
-
-func soon(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for began := time.Now(); !done(); pause.For(t.Context(), 50*time.Millisecond) {
-		if time.Since(began) > patience {
-			t.Fatalf("timed out: %s", what)
-		}
-	}
-}
 
 // holds reports whether the node has a replica of a namespace.
 func (s *site) holds(namespace string) bool {
@@ -72,13 +63,13 @@ func newPlaced(t *testing.T) (near, far []*site, blue string) {
 	for _, s := range sites {
 		s.root = root
 	}
-	soon(t, "placement", func() bool {
+	testkit.Until(t, patience, "placement", func() bool {
 		_, err := s.node.Cluster().SetPlacement(t.Context(), cluster.PlacementChange{Replicas: 3})
 		return err == nil
 	})
 	blue = s.tenant("blue")
 	s.tenant("green")
-	soon(t, "the replicas", func() bool {
+	testkit.Until(t, patience, "the replicas", func() bool {
 		near, far = nil, nil
 		green := 0
 		for _, s := range sites {
@@ -115,7 +106,7 @@ func TestPlacedTenants(t *testing.T) {
 	register("green", "10.0.0.9")
 	for i, host := range []string{"10.0.0.1", "10.0.0.2"} {
 		register("blue", host)
-		soon(t, "DNS without a replica", func() bool { return s.resolves("blue") == fmt.Sprint("NOERROR ", i+1) })
+		testkit.Until(t, patience, "DNS without a replica", func() bool { return s.resolves("blue") == fmt.Sprint("NOERROR ", i+1) })
 	}
 	where, _ := s.node.Cluster().LocalNamespace("blue")
 	for path, want := range map[string]string{
@@ -136,21 +127,21 @@ func TestPlacedTenants(t *testing.T) {
 	}()
 	s.until("MutexService/GetMutex", mutex+"}", `"waiting"`)
 	for _, gone := range far {
-		noError(t, gone.node.Stop(context.Background()))
+		testkit.Must(t, gone.node.Stop(context.Background()))
 	}
 	// This skips the guard, like a node that fails after the change. It cannot reach green.
 	brief, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
 	revoke := &logv1.Command{Body: &logv1.Command_RevokeRole{RevokeRole: &logv1.RevokeRole{User: "user-blue", Role: "role-blue"}}}
 	status, err := s.node.Cluster().Rights(brief, cluster.ReadOptions{}, &queryv1.GetRights{Brief: true})
-	noError(t, err)
+	testkit.Must(t, err)
 	if err := s.node.Cluster().ChangeRights(cluster.Stamped(brief, status.GetRevision()), revoke); !errors.Is(err, cluster.ErrUnfinished) {
 		t.Fatalf("the revocation: %v", err)
 	}
 	shows(t, <-ended, "permission_denied")
-	soon(t, "the end of the wait", func() bool { return !strings.Contains(s.must("MutexService/GetMutex", mutex+"}").body, `"waiting"`) })
+	testkit.Until(t, patience, "the end of the wait", func() bool { return !strings.Contains(s.must("MutexService/GetMutex", mutex+"}").body, `"waiting"`) })
 	for _, s := range near {
-		soon(t, "DNS of the lost shard", func() bool { return s.resolves("green") == "SERVFAIL 0" })
+		testkit.Until(t, patience, "DNS of the lost shard", func() bool { return s.resolves("green") == "SERVFAIL 0" })
 		if got := s.resolves("blue"); got != "NOERROR 2" {
 			t.Errorf("DNS of the other shard: %s", got)
 		}

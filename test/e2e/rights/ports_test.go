@@ -20,11 +20,13 @@ import (
 
 	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // slow skips a test under -short, runs it in parallel otherwise, and returns its context.
@@ -37,17 +39,10 @@ func slow(t *testing.T) context.Context {
 	return ctx
 }
 
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func dialSDK(t *testing.T, url string, opts ...conclave.Option) *conclave.Client {
 	t.Helper()
 	c, err := conclave.Dial(t.Context(), strings.Split(url, ","), opts...)
-	noError(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -99,33 +94,33 @@ func TestNativeAPIOnEveryPort(t *testing.T) {
 func useStreams(ctx context.Context, t *testing.T, c, restored *conclave.Client) {
 	t.Helper()
 	revision, err := c.Put(ctx, "k", strings.Repeat("v", 300<<10)) // exceeds the initial flow-control window
-	noError(t, err)
-	noError(t, firstError(c.Watch(ctx, "k", conclave.FromRevision(revision))))
-	noError(t, firstError(c.WatchInstances(ctx, "web")))
+	testkit.Must(t, err)
+	testkit.Must(t, firstError(c.Watch(ctx, "k", conclave.FromRevision(revision))))
+	testkit.Must(t, firstError(c.WatchInstances(ctx, "web")))
 	session, err := c.NewSession(ctx, conclave.WithTTL(time.Hour)) // only the stream can report a loss
-	noError(t, err)
+	testkit.Must(t, err)
 	_, err = session.Election("e").Campaign(ctx, "me")
-	noError(t, err)
-	noError(t, firstError(c.Election("e").Observe(ctx)))
+	testkit.Must(t, err)
+	testkit.Must(t, firstError(c.Election("e").Observe(ctx)))
 	hold, err := session.Mutex("m").Lock(ctx)
-	noError(t, err)
+	testkit.Must(t, err)
 	_, err = c.Mutex("m").Break(ctx, "test", "")
-	noError(t, err)
+	testkit.Must(t, err)
 	select {
 	case <-hold.Context().Done():
 	case <-ctx.Done():
 		t.Fatal("the holder did not learn of the break")
 	}
-	noError(t, session.Close(ctx))
+	testkit.Must(t, session.Close(ctx))
 
 	var backup bytes.Buffer
-	noError(t, c.Backup(ctx, &backup, nil))
+	testkit.Must(t, c.Backup(ctx, &backup, nil))
 	backup.Reset()
-	noError(t, c.BackupNamespace(ctx, &backup, 0, nil))
+	testkit.Must(t, c.BackupNamespace(ctx, &backup, 0, nil))
 	_, err = restored.RestoreNamespace(ctx, &backup, 1)
-	noError(t, err)
+	testkit.Must(t, err)
 	_, err = restored.Get(ctx, "k")
-	noError(t, err)
+	testkit.Must(t, err)
 }
 
 // watchInEveryProtocol uses all protocols on one HTTP/2-only connection, each of them first once.
@@ -142,7 +137,7 @@ func watchInEveryProtocol(ctx context.Context, t *testing.T, url string, secured
 			call.RequestHeader().Set("Authorization", token)
 			client := conclavev1connect.NewWatchServiceClient(&http.Client{Transport: transport}, url, protocols[(first+i)%len(protocols)])
 			stream, err := client.Watch(ctx, &conclavev1.WatchRequest{Span: &conclavev1.Span{Key: "k"}})
-			noError(t, err)
+			testkit.Must(t, err)
 			if !stream.Receive() {
 				t.Errorf("%s: request %d after starting with protocol %d: %v", url, i, first, stream.Err())
 			}
@@ -182,13 +177,9 @@ func (s *site) mixAPIs(ctx context.Context, url, token string) {
 // The etcd port of the second release has no native streams.
 func TestStreamThatCannotOpenFails(t *testing.T) {
 	program := launch.Release(t, "f6274449")
-	ctx, urls := slow(t), launch.URLs(3)
-	p, err := launch.Start(exec.Command(program, "server", "--data-dir", t.TempDir(),
-		"--listen-client-urls", urls[0], "--listen-etcd-urls", urls[1], "--listen-peer-urls", urls[2]))
-	noError(t, err)
-	t.Cleanup(p.Kill)
-	noError(t, p.WaitReady())
-	c := dialSDK(t, urls[1])
+	ctx := slow(t)
+	n := profile.ForTest(t, profile.Config{Open: true, EtcdPort: true, Size: 1, Binary: program}).Nodes[0]
+	c := dialSDK(t, n.EtcdURL)
 	_, restoreErr := c.RestoreNamespace(ctx, strings.NewReader("backup"), 1)
 	for name, err := range map[string]error{
 		"watch":     firstError(c.Watch(ctx, "k")),
@@ -202,7 +193,7 @@ func TestStreamThatCannotOpenFails(t *testing.T) {
 		}
 	}
 	for range 8 { // a client starts at a random endpoint
-		noError(t, firstError(dialSDK(t, urls[0]+","+urls[1]).WatchInstances(ctx, "web")))
+		testkit.Must(t, firstError(dialSDK(t, n.ClientURL+","+n.EtcdURL).WatchInstances(ctx, "web")))
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // A tenant's administrator sees its own size and no other, and cannot lift its limits.
@@ -24,10 +26,10 @@ func TestTenantSeesItsUsage(t *testing.T) {
 
 	scrape := func(token string) string {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.url+"/metrics", nil)
-		noError(t, err)
+		testkit.Must(t, err)
 		req.Header.Set("Authorization", "Bearer "+token)
 		res, err := s.http.Do(req)
-		noError(t, err)
+		testkit.Must(t, err)
 		return read(t, res)
 	}
 	for began := time.Now(); !strings.Contains(scrape(s.root), `conclave_namespace_used_bytes{ns="red"}`); {

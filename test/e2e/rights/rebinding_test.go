@@ -3,6 +3,8 @@ package rights
 import (
 	"net/http"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // Under a host name that the node does not know, programs can read and browsers cannot.
@@ -30,10 +32,10 @@ func TestGetAfterDNSRebinding(t *testing.T) {
 		for _, url := range []string{s.url, s.node.EtcdURLs()[0]} {
 			for _, path := range []string{"/v2/keys/", "/v2/members", "/metrics", "/health", "/conclave.v1.LeaseService/ListLeases?encoding=json&message={}"} {
 				req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url+path, nil)
-				noError(t, err)
+				testkit.Must(t, err)
 				req.Host, req.Header = client.host, client.header
 				res, err := s.http.Do(req)
-				noError(t, err)
+				testkit.Must(t, err)
 				if body := read(t, res); res.StatusCode != client.want {
 					t.Errorf("%s as %s with %v: %d %.100s, want %d", url+path, client.host, client.header, res.StatusCode, body, client.want)
 				}

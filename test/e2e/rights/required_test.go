@@ -13,6 +13,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rights"
@@ -23,10 +24,10 @@ import (
 // served returns the APIs that give an anonymous client the data of TestAuthRequiredAfterARestore.
 func (s *site) served() (apis []string) {
 	v2, err := s.http.Get(s.node.EtcdURLs()[0] + "/v2/keys/k")
-	noError(s.t, err)
+	testkit.Must(s.t, err)
 	resolver := dns.Client{Timeout: patience}
 	records, _, err := resolver.Exchange(new(dns.Msg).SetQuestion("web.service."+dns.Fqdn(s.settings.DNS.Domain), dns.TypeA), address(s.settings.DNS.ListenURLs))
-	noError(s.t, err)
+	testkit.Must(s.t, err)
 	for api, serves := range map[string]bool{
 		"native read":  s.connect("", "conclave.v1.KVService/Get", `{"key":"/k","serializable":true}`).code == "",
 		"native write": s.connect("", "conclave.v1.KVService/Put", `{"key":"new"}`).code == "",
@@ -55,7 +56,7 @@ func TestAuthRequiredAfterARestore(t *testing.T) {
 		t.Fatalf("the open cluster serves only %v", open.served())
 	}
 	var file bytes.Buffer
-	noError(t, dialSDK(t, open.url).Backup(ctx, &file, nil))
+	testkit.Must(t, dialSDK(t, open.url).Backup(ctx, &file, nil))
 
 	s := restoredSite(t, file.Bytes(), withDNS, func(s *config.Server) { s.Auth.AuthRequired = true })
 	s.dialEtcd(s.node.EtcdURLs()[0])
@@ -76,8 +77,8 @@ func TestAuthRequiredAfterARestore(t *testing.T) {
 
 	// A node without the setting disables authentication.
 	disable := &logv1.Command{Body: &logv1.Command_DisableAuth{DisableAuth: &logv1.DisableAuth{}}}
-	noError(t, rights.NewGuard(s.node.Cluster(), rights.Config{}).Change(rights.Node(ctx), "disable", disable))
-	for check("after that"); s.must("AuthService/GetAuth", `{}`).text("enabled") != "true"; noError(t, ctx.Err()) {
+	testkit.Must(t, rights.NewGuard(s.node.Cluster(), rights.Config{}).Change(rights.Node(ctx), "disable", disable))
+	for check("after that"); s.must("AuthService/GetAuth", `{}`).text("enabled") != "true"; testkit.Must(t, ctx.Err()) {
 		check("until it has enabled authentication again")
 	}
 }
@@ -87,13 +88,13 @@ func TestClosedUntilEnabled(t *testing.T) {
 	ctx, c := slow(t), newSite(t).node.Cluster()
 	g := rights.NewGuard(c, rights.Config{Required: true})
 	where, err := c.Namespace(ctx, "default")
-	noError(t, err)
+	testkit.Must(t, err)
 	for token, want := range map[string]logv1.Reason{"": logv1.Reason_REASON_NOT_LOGGED_IN, basicRoot: logv1.Reason_REASON_STALE_RIGHTS} {
 		ctx := g.Caller(ctx, token, nil, "")
 		result, failed := g.Propose(ctx, where.Shard, &logv1.Command{NamespaceId: where.ID, Body: &logv1.Command_Put{Put: &logv1.Put{Key: []byte("k")}}})
 		answer, err := g.Query(ctx, where.Shard, cluster.ReadOptions{Serializable: true},
 			&queryv1.Query{NamespaceId: where.ID, Body: &queryv1.Query_Range{Range: &logv1.Range{Key: []byte("k")}}})
-		if noError(t, errors.Join(failed, err)); result.GetRefusal().GetReason() != want || answer.GetRefusal().GetReason() != want {
+		if testkit.Must(t, errors.Join(failed, err)); result.GetRefusal().GetReason() != want || answer.GetRefusal().GetReason() != want {
 			t.Errorf("got %v and %v, want %v", result, answer, want)
 		}
 		_, watch := g.Watch(ctx, where.Shard, feed.WatchRequest{Namespace: where.ID, Key: []byte("k")})
@@ -109,7 +110,7 @@ func TestOptionalCertificates(t *testing.T) {
 	p := newPapers(t)
 	revoked := p.issue(authority.Client("root", time.Hour))
 	p.save("revoked one", revoked)
-	noError(t, p.ca.Revoke(p.file("revoked.pem"), p.file("revoked one.pem")))
+	testkit.Must(t, p.ca.Revoke(p.file("revoked.pem"), p.file("revoked one.pem")))
 	s := newSite(t, p.need, func(s *config.Server) { s.Auth.AuthRequired, s.TLS.ClientCertOptional = true, true })
 	s.by(new(p.issue(authority.Client("root", time.Hour)))).must("AuthService/AddUser", `{"name":"app","password":"secret","roles":["root"]}`)
 	s.by(new(p.issue(authority.Client("unknown", time.Hour)))).expect("", "KVService/Get", `{"key":"k"}`, "unauthenticated")

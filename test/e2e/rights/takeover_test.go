@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -17,9 +18,9 @@ func TestTakeoverNeedsTheSameUser(t *testing.T) {
 	const write = `{"thing":"service","rights":["write"]}`
 	owner, other := s.user("owner", write), s.user("other", write)
 	session, err := dialSDK(t, s.url, conclave.WithUser("owner", "secret")).NewSession(t.Context())
-	noError(t, err)
+	testkit.Must(t, err)
 	registration, err := session.Register(t.Context(), conclave.Instance{Service: "web", ID: "1", Address: "10.0.0.1:80"})
-	noError(t, err)
+	testkit.Must(t, err)
 	takeOver := func(token, want string) {
 		t.Helper()
 		lease := s.expect(token, "LeaseService/GrantLease", `{"ttl":"600s"}`, "").text("leaseId")
@@ -28,7 +29,7 @@ func TestTakeoverNeedsTheSameUser(t *testing.T) {
 	}
 
 	takeOver(other, "already_exists")
-	noError(t, registration.Drain(t.Context()))
+	testkit.Must(t, registration.Drain(t.Context()))
 
 	takeOver(owner, "10.0.0.2:80")
 	select {

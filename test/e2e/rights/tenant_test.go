@@ -17,6 +17,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // tenant adds a namespace and a user who is mapped to it and administers only it.
@@ -113,7 +114,7 @@ func TestTenantByCertificate(t *testing.T) {
 	t.Parallel()
 	p := newPapers(t)
 	p.save("other", p.issue(authority.Client("other", time.Hour)))
-	noError(t, p.ca.Revoke(p.file("revoked.pem"), p.file("other.pem")))
+	testkit.Must(t, p.ca.Revoke(p.file("revoked.pem"), p.file("other.pem")))
 	s := newSite(t, p.need)
 	*s = *s.by(new(p.issue(authority.Client("root", time.Hour))))
 	s.must("AuthService/AddUser", `{"name":"root"}`)
@@ -137,29 +138,29 @@ func TestRemappingEndsStreams(t *testing.T) {
 	s.must("AuthService/GrantRole", `{"user":"user-blue","role":"role-green"}`)
 	watch := func(token string) pb.Watch_WatchClient {
 		stream, err := pb.NewWatchClient(s.etcd).Watch(withToken(t, token))
-		noError(t, err)
-		noError(t, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("k")}}}))
+		testkit.Must(t, err)
+		testkit.Must(t, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("k")}}}))
 		_, err = stream.Recv()
-		noError(t, err)
+		testkit.Must(t, err)
 		return stream
 	}
 	ended, stays := watch(blue), watch(green)
 	shows(t, s.grpc(blue, "etcdserverpb.Lease/LeaseGrant", `{"ID":"7","TTL":"600"}`))
 	renewals, err := pb.NewLeaseClient(s.etcd).LeaseKeepAlive(withToken(t, blue))
-	noError(t, err)
-	noError(t, renewals.Send(&pb.LeaseKeepAliveRequest{ID: 7}))
+	testkit.Must(t, err)
+	testkit.Must(t, renewals.Send(&pb.LeaseKeepAliveRequest{ID: 7}))
 	_, err = renewals.Recv()
-	noError(t, err)
+	testkit.Must(t, err)
 	const lock = "v3lockpb.Lock/Lock"
 	shows(t, s.grpc(blue, lock, `{"name":"`+encode("l")+`","lease":"7"}`))
 	locked := make(chan answer, 1)
 	go func() { locked <- s.grpc(blue, lock, `{"name":"`+encode("l")+`"}`) }()
 	s.until("KVService/Get", `{"namespace":"blue","key":"l/7"}`, `"revision":"3"`)
 	req, err := http.NewRequestWithContext(withToken(t, ""), http.MethodGet, s.url+"/v2/keys/k?wait=true", nil)
-	noError(t, err)
+	testkit.Must(t, err)
 	req.Header.Set("Authorization", "Bearer "+blue)
 	waiting, err := s.http.Do(req)
-	noError(t, err)
+	testkit.Must(t, err)
 	defer func() { _ = waiting.Body.Close() }()
 
 	s.remap("user-blue", "green")
@@ -217,10 +218,10 @@ func TestTenantSnapshots(t *testing.T) {
 	check := func(token string, has []string, lacks ...string) {
 		t.Helper()
 		stream, err := pb.NewMaintenanceClient(s.etcd).Snapshot(withToken(t, token), &pb.SnapshotRequest{})
-		noError(t, err)
+		testkit.Must(t, err)
 		var file []byte
 		for res, err := stream.Recv(); err != io.EOF; res, err = stream.Recv() {
-			noError(t, err)
+			testkit.Must(t, err)
 			file = append(file, res.GetBlob()...)
 		}
 		for i, text := range append(has, lacks...) {
@@ -241,14 +242,14 @@ func TestTenantSizeAndAlarm(t *testing.T) {
 	s := newGuarded(t)
 	green := s.tenant("green")
 	_, err := s.node.Cluster().CreateNamespaceWith(t.Context(), "blue", cluster.NamespaceOptions{MaxBytes: quota})
-	noError(t, err)
+	testkit.Must(t, err)
 	blue := s.tenantOf("blue")
 	kv, upkeep := pb.NewKVClient(s.etcd), pb.NewMaintenanceClient(s.etcd)
 	look := func(token string) (*pb.StatusResponse, []*pb.AlarmMember) {
 		status, err := upkeep.Status(withToken(t, token), &pb.StatusRequest{})
-		noError(t, err)
+		testkit.Must(t, err)
 		alarms, err := upkeep.Alarm(withToken(t, token), &pb.AlarmRequest{})
-		noError(t, err)
+		testkit.Must(t, err)
 		return status, alarms.GetAlarms()
 	}
 	if status, alarms := look(blue); status.GetDbSizeQuota() != quota || len(alarms) > 0 {
@@ -258,7 +259,7 @@ func TestTenantSizeAndAlarm(t *testing.T) {
 		value := make([]byte, quota/4)
 		rand.Read(value)
 		if _, err := kv.Put(withToken(t, blue), &pb.PutRequest{Key: []byte{byte(i)}, Value: value}); !errors.Is(err, rpctypes.ErrGRPCNoSpace) {
-			noError(t, err)
+			testkit.Must(t, err)
 		}
 	}
 	status, alarms := look(blue)

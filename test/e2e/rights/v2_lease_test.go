@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 const readWriteKeys = `{"thing":"key","rights":["read","write"]}`
@@ -26,7 +28,7 @@ func (s *site) v2Keys(token, method, path, form string) (e v2Event) {
 	if status/100 != 2 {
 		s.t.Fatalf("%s %s %s: %d %s", method, path, form, status, body)
 	}
-	noError(s.t, json.Unmarshal([]byte(body), &e))
+	testkit.Must(s.t, json.Unmarshal([]byte(body), &e))
 	return e
 }
 

@@ -59,7 +59,7 @@ func newSide(b *testing.B, program string, size int, flags ...string) *side {
 	var endpoints []string
 	nodes := startProgram(b, program, size, func(int) []string { return flags })
 	for _, n := range nodes {
-		endpoints = append(endpoints, n.url)
+		endpoints = append(endpoints, n.ClientURL)
 	}
 	c, err := conclave.Dial(b.Context(), endpoints)
 	if err != nil {

@@ -195,7 +195,7 @@ func (n openNode) openPipeline(ctx context.Context, b *testing.B) *pipelineStrea
 	transport := &http.Transport{Protocols: new(http.Protocols)}
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	b.Cleanup(transport.CloseIdleConnections)
-	stream, err := conclavev1connect.NewPipelineServiceClient(&http.Client{Transport: transport}, n.url).Pipeline(ctx)
+	stream, err := conclavev1connect.NewPipelineServiceClient(&http.Client{Transport: transport}, n.ClientURL).Pipeline(ctx)
 	if err == nil {
 		_, err = stream.Receive() // the greeting
 	}
@@ -235,7 +235,7 @@ func (n openNode) pipelinedPut(ctx context.Context, b *testing.B) func() error {
 }
 
 func (n openNode) nativePut(b *testing.B) func() error {
-	kv := conclavev1connect.NewKVServiceClient(http.DefaultClient, n.url)
+	kv := conclavev1connect.NewKVServiceClient(http.DefaultClient, n.ClientURL)
 	return func() error {
 		_, err := kv.Put(b.Context(), smallPut("default", "native"))
 		return err
@@ -243,7 +243,7 @@ func (n openNode) nativePut(b *testing.B) func() error {
 }
 
 func (n openNode) etcdPut(b *testing.B) func() error {
-	conn, err := grpc.NewClient(strings.TrimPrefix(n.url, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
+	conn, err := grpc.NewClient(strings.TrimPrefix(n.ClientURL, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
 	if err != nil {
 		b.Fatal(err)
 	}

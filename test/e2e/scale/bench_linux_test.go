@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,10 +17,12 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // The load of BenchmarkScaleOut is the same for every size, because the size of a batch decides the
@@ -39,8 +40,8 @@ func BenchmarkScaleOut(b *testing.B) {
 	for _, size := range []int{3, 6, 9} {
 		b.Run(fmt.Sprint("nodes=", size), func(b *testing.B) {
 			nodes := startOpen(b, size, "--data-shards", "16", "--heartbeat-interval", "1000", "--election-timeout", "10000")
-			api := conclavev1connect.NewPlacementServiceClient(http.DefaultClient, nodes[0].url)
-			eventually(b, func() error {
+			api := conclavev1connect.NewPlacementServiceClient(http.DefaultClient, nodes[0].ClientURL)
+			testkit.Eventually(b, patience, func(context.Context) error {
 				_, err := api.SetPlacement(b.Context(), &conclavev1.SetPlacementRequest{Replicas: 3})
 				return err
 			})
@@ -99,37 +100,15 @@ func fullestShare(p *conclavev1.GetPlacementResponse) float64 {
 }
 
 // openNode is a node without TLS and authentication.
-type openNode struct {
-	*launch.Process
-	url, dir string
-}
+type openNode struct{ *profile.Node }
 
 func startOpen(b *testing.B, size int, flags ...string) []openNode {
 	return startProgram(b, launch.Conclave.Path(b), size, func(node int) []string { return append(zoneFlags(node), flags...) })
 }
 
 func startProgram(b *testing.B, program string, size int, flags func(node int) []string) (nodes []openNode) {
-	peers, clients, dir := launch.URLs(size), launch.URLs(size), b.TempDir()
-	var members []string
-	for i, url := range peers {
-		members = append(members, fmt.Sprintf("n%d=%s", i, url))
-	}
-	for i := range size {
-		name := fmt.Sprint("n", i)
-		process, err := launch.Start(exec.Command(program, slices.Concat([]string{
-			"server", "--name", name, "--data-dir", filepath.Join(dir, name), "--listen-client-urls", clients[i], "--listen-etcd-urls", "",
-			"--listen-peer-urls", peers[i], "--initial-cluster", strings.Join(members, ","),
-		}, flags(i))...))
-		if err != nil {
-			b.Fatal(err)
-		}
-		b.Cleanup(process.Kill)
-		nodes = append(nodes, openNode{process, clients[i], filepath.Join(dir, name)})
-	}
-	for _, n := range nodes {
-		if err := n.WaitReady(); err != nil {
-			b.Fatal(err)
-		}
+	for _, n := range profile.ForTest(b, profile.Config{Open: true, Binary: program, Size: size, NodeFlags: flags}).Nodes {
+		nodes = append(nodes, openNode{n})
 	}
 	return nodes
 }
@@ -138,7 +117,7 @@ func startProgram(b *testing.B, program string, size int, flags func(node int) [
 func dialShards(b *testing.B, nodes []openNode) (clients []*conclave.Client) {
 	var endpoints []string
 	for _, n := range nodes {
-		endpoints = append(endpoints, n.url)
+		endpoints = append(endpoints, n.ClientURL)
 	}
 	api := conclavev1connect.NewNamespaceServiceClient(http.DefaultClient, endpoints[0])
 	for i, name := 0, "default"; i < benchShards; i, name = i+1, fmt.Sprint("ns", i+1) {

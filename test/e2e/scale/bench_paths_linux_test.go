@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -22,8 +23,8 @@ import (
 // placeOpen starts nodes with placement.
 func placeOpen(b *testing.B, size int, policy *conclavev1.SetPlacementRequest, flags ...string) ([]openNode, conclavev1connect.PlacementServiceClient) {
 	nodes := startOpen(b, size, flags...)
-	api := conclavev1connect.NewPlacementServiceClient(http.DefaultClient, nodes[0].url)
-	eventually(b, func() error {
+	api := conclavev1connect.NewPlacementServiceClient(http.DefaultClient, nodes[0].ClientURL)
+	testkit.Eventually(b, patience, func(context.Context) error {
 		_, err := api.SetPlacement(b.Context(), policy)
 		return err
 	})
@@ -33,7 +34,7 @@ func placeOpen(b *testing.B, size int, policy *conclavev1.SetPlacementRequest, f
 
 // dial returns a client that only uses this node.
 func (n openNode) dial(b *testing.B, namespace string) *conclave.Client {
-	c, err := conclave.Dial(b.Context(), []string{n.url}, conclave.WithNamespace(namespace), conclave.WithFixedEndpoints(), conclave.WithRequestTimeout(time.Minute))
+	c, err := conclave.Dial(b.Context(), []string{n.ClientURL}, conclave.WithNamespace(namespace), conclave.WithFixedEndpoints(), conclave.WithRequestTimeout(time.Minute))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -44,8 +45,8 @@ func (n openNode) dial(b *testing.B, namespace string) *conclave.Client {
 // leaderAndOutsider returns the leader of the first data shard, and a node without a replica of it.
 func leaderAndOutsider(b *testing.B, nodes []openNode, api conclavev1connect.PlacementServiceClient) (leader, outside openNode) {
 	shard := awaitPlacement(b, api, settled).GetShards()[0]
-	for i, n := range nodes {
-		name := fmt.Sprint("n", i)
+	for _, n := range nodes {
+		name := n.Name
 		if name == shard.GetLeader() {
 			leader = n
 		} else if !slices.ContainsFunc(shard.GetReplicas(), func(r *conclavev1.PlacedReplica) bool { return r.GetNode() == name }) {

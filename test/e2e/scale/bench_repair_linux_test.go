@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -40,13 +41,13 @@ func (s *side) fill(b *testing.B, total, size int) {
 
 // useLeader makes the first node lead, and the client call only that one. Forwarding would cost more than a scrub.
 func (s *side) useLeader(b *testing.B) {
-	c, err := conclave.Dial(b.Context(), []string{s.nodes[0].url}, conclave.WithFixedEndpoints())
+	c, err := conclave.Dial(b.Context(), []string{s.nodes[0].ClientURL}, conclave.WithFixedEndpoints())
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = c.Close() })
 	s.client = c
-	eventually(b, func() error { return c.MoveLeader(b.Context(), "n0", 0) })
+	testkit.Eventually(b, patience, func(context.Context) error { return c.MoveLeader(b.Context(), "n1", 0) })
 }
 
 func (s *side) signal(b *testing.B, signal syscall.Signal) {
@@ -92,15 +93,10 @@ func compareScrubs(b *testing.B, intervals ...string) float64 {
 // BenchmarkRebuild measures the slowest put and get, in the same shard and in another, of clients of a follower
 // while it rebuilds 1 GiB.
 func BenchmarkRebuild(b *testing.B) {
-	must := func(err error) {
-		if b.Helper(); err != nil {
-			b.Fatal(err)
-		}
-	}
 	s := newSide(b, launch.Conclave.Path(b), 3, "--memory-limit", "1GiB")
 	n := s.nodes[2]
 	_, err := s.client.CreateNamespace(b.Context(), "other")
-	must(errors.Join(err, s.client.MoveLeader(b.Context(), "n0", 0)))
+	testkit.Must(b, errors.Join(err, s.client.MoveLeader(b.Context(), "n1", 0)))
 	s.fill(b, 1<<30, 16<<10)
 	pause.For(b.Context(), 30*time.Second) // for compactions
 	loading, stop := context.WithCancel(b.Context())
@@ -108,18 +104,18 @@ func BenchmarkRebuild(b *testing.B) {
 	defer load.Wait()
 	defer stop()
 	for _, namespace := range []string{"default", "other"} {
-		c, err := conclave.Dial(loading, []string{n.url}, conclave.WithNamespace(namespace), conclave.WithFixedEndpoints())
-		must(err)
+		c, err := conclave.Dial(loading, []string{n.ClientURL}, conclave.WithNamespace(namespace), conclave.WithFixedEndpoints())
+		testkit.Must(b, err)
 		b.Cleanup(func() { _ = c.Close() })
 		load.Go(func() { b.ReportMetric(slowest(loading, b, c).Seconds()*1000, namespace+"-max-ms") })
 	}
-	blobs, err := filepath.Glob(filepath.Join(n.dir, "sm/2-*/db-*/*.blob"))
-	must(err)
-	must(os.Truncate(blobs[0], 100))
+	blobs, err := filepath.Glob(filepath.Join(n.Dir, "sm/2-*/db-*/*.blob"))
+	testkit.Must(b, err)
+	testkit.Must(b, os.Truncate(blobs[0], 100))
 	began := time.Now()
 	_, err = s.client.CompareHashes(b.Context())
-	must(err)
-	eventually(b, func() error {
+	testkit.Must(b, err)
+	testkit.Eventually(b, patience, func(context.Context) error {
 		if !strings.Contains(n.Output(), "was rebuilt") {
 			return errors.New(n.Tail())
 		}

@@ -57,7 +57,7 @@ func createNamespaces(b *testing.B, n openNode, count int) {
 	const callers = 8
 	transport := &http.Transport{MaxIdleConnsPerHost: callers}
 	defer transport.CloseIdleConnections()
-	api := conclavev1connect.NewNamespaceServiceClient(&http.Client{Transport: transport}, n.url)
+	api := conclavev1connect.NewNamespaceServiceClient(&http.Client{Transport: transport}, n.ClientURL)
 	var creating sync.WaitGroup
 	for caller := range callers {
 		creating.Go(func() {

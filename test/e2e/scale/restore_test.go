@@ -1,6 +1,7 @@
 package scale
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -14,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -69,7 +71,7 @@ func TestRestoreTenants(t *testing.T) {
 	}
 	// The hold in the backup stays taken for one TTL, because its holder may still be running.
 	mutex := r.client("blue", profile.ReadMutexes).Mutex("held")
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		info, err := mutex.Info(t.Context())
 		if err == nil && info.Hold != nil {
 			return errors.New("the restored hold has not ended")
@@ -86,7 +88,7 @@ func TestRestoreTenants(t *testing.T) {
 	}
 	r.run("namespace", "set", "blue", "--max-size", "1KiB")
 	blue := r.etcd("blue", r.Nodes[0])
-	eventually(t, func() error {
+	testkit.Eventually(t, patience, func(context.Context) error {
 		if _, err := blue.Put(t.Context(), "big", strings.Repeat("x", 4096)); !errors.Is(err, rpctypes.ErrNoSpace) {
 			return fmt.Errorf("a put above the quota: %v", err)
 		}

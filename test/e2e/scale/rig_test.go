@@ -8,15 +8,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
+
+// patience bounds the wait for a change of the placement.
+const patience = 3 * launch.Patience
 
 // rig is a cluster in the production profile whose nodes are spread over three zones in turn.
 type rig struct {
@@ -86,7 +88,7 @@ func (r *rig) run(args ...string) string {
 func (r *rig) join() {
 	r.t.Helper()
 	add := func(name, url string) {
-		eventually(r.t, func() error { // the previous node may still be getting its vote
+		testkit.Eventually(r.t, patience, func(context.Context) error { // the previous node may still be getting its vote
 			_, err := r.try("member", "add", name, "--peer-urls", url)
 			return err
 		})
@@ -108,7 +110,7 @@ func (r *rig) await(check func(*conclavev1.GetPlacementResponse) error) *conclav
 
 func awaitPlacement(t testing.TB, api conclavev1connect.PlacementServiceClient, check func(*conclavev1.GetPlacementResponse) error) (p *conclavev1.GetPlacementResponse) {
 	t.Helper()
-	eventually(t, func() (err error) {
+	testkit.Eventually(t, patience, func(context.Context) (err error) {
 		if p, err = api.GetPlacement(t.Context(), &conclavev1.GetPlacementRequest{}); err == nil {
 			err = check(p)
 		}
@@ -173,15 +175,4 @@ func (r *rig) namespaces(count int) []string {
 		r.run("namespace", "create", names[len(names)-1])
 	}
 	return names
-}
-
-func eventually(t testing.TB, check func() error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*launch.Patience)
-	defer cancel()
-	for err := check(); err != nil; err = check() {
-		if !pause.For(ctx, 200*time.Millisecond) {
-			t.Fatal(err)
-		}
-	}
 }

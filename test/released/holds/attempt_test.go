@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -17,7 +18,7 @@ import (
 func TestCloseReturnsAClaimInTransit(t *testing.T) {
 	r := newRig(t, false)
 	id, err := r.Root.Queue(r.name).Enqueue(r.ctx, nil)
-	r.must(err)
+	testkit.Must(r.t, err)
 	held := r.stall("ClaimJobs")
 	s := r.session(r.streamless(profile.Work, held.intercept), time.Hour)
 	claimed := async(func() error {
@@ -25,13 +26,13 @@ func TestCloseReturnsAClaimInTransit(t *testing.T) {
 		return err
 	})
 	await(r, "the claim", held.arrived)
-	r.must(s.Close(r.ctx))
+	testkit.Must(r.t, s.Close(r.ctx))
 	held.outcome <- nil
 	if err := await(r, "TryClaim", claimed); !errors.Is(err, conclave.ErrSessionClosed) {
 		t.Errorf("TryClaim returned %v", err)
 	}
 	job, err := r.Root.Queue(r.name).Get(r.ctx, id)
-	r.must(err)
+	testkit.Must(r.t, err)
 	if job.State != conclave.JobReady || job.Attempt != 0 {
 		t.Errorf("%+v", job)
 	}
@@ -53,7 +54,7 @@ func TestBulkOperationsHarmNoJobOnOldNodes(t *testing.T) {
 	r := newRig(t, true)
 	q := r.Root.Queue(r.name)
 	_, err := q.Enqueue(r.ctx, nil, conclave.WithDelay(time.Hour))
-	r.must(err)
+	testkit.Must(r.t, err)
 	if kicked, err := q.Kick(r.ctx, 10); err != nil || kicked != 0 {
 		t.Errorf("kicked %d: %v", kicked, err)
 	}
@@ -73,7 +74,7 @@ func TestBulkOperationsHarmNoJobOnOldNodes(t *testing.T) {
 		t.Errorf("CancelByState returned %v", err)
 	}
 	stats, err := q.Stats(r.ctx)
-	r.must(err)
+	testkit.Must(r.t, err)
 	if stats.Delayed != 1 {
 		t.Errorf("%+v", stats)
 	}

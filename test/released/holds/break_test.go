@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -18,12 +20,12 @@ import (
 func (r *rig) lostByNextRenewal(s *conclave.Session, held context.Context, seize func() error) {
 	r.t.Helper()
 	r.renewed(s)
-	r.must(context.Cause(held))
-	r.must(seize())
+	testkit.Must(r.t, context.Cause(held))
+	testkit.Must(r.t, seize())
 	// A hold-until beyond this one comes from a renewal that was sent after the break.
 	limit := time.Now().Add(ttl - ttl/10)
-	r.until("a renewal after the break", func() bool {
-		r.must(context.Cause(s.Context()))
+	testkit.Until(r.t, launch.Patience, "a renewal after the break", func() bool {
+		testkit.Must(r.t, context.Cause(s.Context()))
 		return time.Now().Add(s.Remaining()).After(limit)
 	})
 	if held.Err() == nil || !errors.Is(context.Cause(held), conclave.ErrLost) {
@@ -36,7 +38,7 @@ func TestRenewalReportsABreak(t *testing.T) {
 	eachKind(t, func(r *rig, k kind) {
 		s := r.session(r.streamless(k.task, nil), ttl)
 		held, err := k.take(r, s)
-		r.must(err)
+		testkit.Must(r.t, err)
 		r.lostByNextRenewal(s, held, func() error { return k.seize(r, s) })
 	})
 }
@@ -46,7 +48,7 @@ func TestRenewalReportsAReleaseByAnotherClient(t *testing.T) {
 	r := newRig(t, false)
 	s := r.session(r.client(profile.Lock), ttl)
 	hold, err := s.Mutex(r.name).Lock(r.ctx)
-	r.must(err)
+	testkit.Must(r.t, err)
 	r.lostByNextRenewal(s, hold.Context(), func() error { return r.Root.ReleaseMutex(r.ctx, r.name, hold.Token()) })
 }
 
@@ -61,7 +63,7 @@ func TestRenewalChecksAllGrants(t *testing.T) {
 			mutexes = append(mutexes, s.Mutex(fmt.Sprint(r.name, i, "/", j)))
 		}
 		holds, err := s.All(mutexes...).TryLock(r.ctx)
-		r.must(err)
+		testkit.Must(r.t, err)
 		all = append(all, holds)
 	}
 	r.lostByNextRenewal(s, all[0][0].Context(), func() (err error) {
@@ -87,8 +89,8 @@ func TestStreamReportsABreak(t *testing.T) {
 			r.port = port
 			s := r.session(r.client(profile.Lock), time.Hour)
 			hold, err := s.Mutex(r.name).Lock(r.ctx)
-			r.must(err)
-			r.must(breakMutex(r, s))
+			testkit.Must(r.t, err)
+			testkit.Must(r.t, breakMutex(r, s))
 			await(r, "the loss", hold.Context().Done())
 			if cause := context.Cause(hold.Context()); !errors.Is(cause, conclave.ErrBroken) {
 				t.Errorf("the cause is %v", cause)
@@ -107,12 +109,12 @@ func brokenInTransit(r *rig, k kind, ttl time.Duration, meanwhile func(*conclave
 		return err
 	})
 	await(r, "the grant", response.arrived)
-	r.must(k.seize(r, s))
+	testkit.Must(r.t, k.seize(r, s))
 	response.outcome <- meanwhile(s)
 	if err := await(r, "the call", taken); !errors.Is(err, conclave.ErrLost) {
 		r.t.Errorf("the call for a broken grant returned %v", err)
 	}
-	r.must(context.Cause(s.Context()))
+	testkit.Must(r.t, context.Cause(s.Context()))
 }
 
 // Promise R7: a retry gets the first response, although the grant has been broken since.
@@ -138,7 +140,7 @@ func TestDisconnectedWaiterDoesNotJoinTheNextHolder(t *testing.T) {
 	r := newRig(t, false)
 	other := r.session(r.client(profile.Lock), time.Hour).Mutex(r.name)
 	first, err := other.Lock(r.ctx)
-	r.must(err)
+	testkit.Must(r.t, err)
 	response := r.stall("AcquireMutex")
 	s := r.session(r.streamless(profile.Lock, response.intercept), time.Hour)
 	locked := async(func() error {
@@ -146,11 +148,11 @@ func TestDisconnectedWaiterDoesNotJoinTheNextHolder(t *testing.T) {
 		return err
 	})
 	r.waiting(1)
-	r.must(first.Unlock(r.ctx))
+	testkit.Must(r.t, first.Unlock(r.ctx))
 	await(r, "the grant", response.arrived)
-	r.must(breakMutex(r, s))
+	testkit.Must(r.t, breakMutex(r, s))
 	next, err := other.TryLock(r.ctx)
-	r.must(err)
+	testkit.Must(r.t, err)
 	response.outcome <- io.ErrUnexpectedEOF
 	if err := await(r, "Lock", locked); !errors.Is(err, conclave.ErrBroken) || !next.Held() {
 		t.Errorf("the waiter's Lock returned %v; the next holder's Held is %t", err, next.Held())
@@ -168,7 +170,7 @@ func TestUnconfirmedHoldIsLost(t *testing.T) {
 		return pass()
 	}), ttl)
 	hold, err := s.Mutex(r.name).Lock(r.ctx)
-	r.must(err)
+	testkit.Must(r.t, err)
 	blocked.Store(true)
 	await(r, "the TTL", time.After(ttl))
 	if hold.Held() {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -21,7 +22,7 @@ func TestClosingAClientGrantsNothing(t *testing.T) {
 		for range rounds {
 			r.name += "x"
 			_, err := r.session(r.Root, time.Hour).Mutex(r.name).Lock(r.ctx)
-			r.must(err)
+			testkit.Must(r.t, err)
 			c := r.client(profile.Lock)
 			ctx, cancel := context.WithCancel(r.ctx)
 			var results []<-chan error
@@ -36,7 +37,7 @@ func TestClosingAClientGrantsNothing(t *testing.T) {
 			}
 			r.waiting(waiters)
 			cancel()
-			r.must(c.Close())
+			testkit.Must(r.t, c.Close())
 			for _, result := range results {
 				if await(r, "Lock", result) == nil {
 					t.Fatal("Lock succeeded while another session holds the mutex")
@@ -76,10 +77,10 @@ func TestBlockedLoggerDoesNotDelayALoss(t *testing.T) {
 		return pass()
 	}, conclave.WithLogger(slog.New(slog.NewTextHandler(blocked, nil)))), ttl)
 	hold, err := s.Mutex(r.name).Lock(r.ctx)
-	r.must(err)
+	testkit.Must(r.t, err)
 	cut.Store(true)
 	_, err = r.session(r.Root, time.Hour).Mutex(r.name).Lock(r.ctx)
-	r.must(err)
+	testkit.Must(r.t, err)
 	select {
 	case <-hold.Context().Done():
 	default:
@@ -100,7 +101,7 @@ func TestUncontendedLockIsOneRequest(t *testing.T) {
 	await(r, "the token's expiry", time.After(profile.TokenTTL))
 	requests.Store(0)
 	for range 10 {
-		r.must(s.Mutex(r.name).Do(r.ctx, func(context.Context, *conclave.Hold) error { return nil }))
+		testkit.Must(r.t, s.Mutex(r.name).Do(r.ctx, func(context.Context, *conclave.Hold) error { return nil }))
 	}
 	if n := requests.Load(); n != 20 {
 		t.Errorf("10 locks and unlocks took %d requests", n)
@@ -139,7 +140,7 @@ func TestOwnRequestIsNotALoss(t *testing.T) {
 				}
 				return response.intercept(method, pass)
 			}), ttl)
-			r.must(request(r, s))
+			testkit.Must(r.t, request(r, s))
 		})
 	}
 }
@@ -157,7 +158,7 @@ func TestCanceledLockKeepsTheSessionsHold(t *testing.T) {
 	r := newRig(t, false)
 	other := r.session(r.Root, time.Hour).Mutex(r.name)
 	first, err := other.Lock(r.ctx)
-	r.must(err)
+	testkit.Must(r.t, err)
 	second, cancel := context.WithCancel(r.ctx)
 	defer cancel()
 	var lose atomic.Bool
@@ -181,8 +182,8 @@ func TestCanceledLockKeepsTheSessionsHold(t *testing.T) {
 	lose.Store(true)
 	canceled := lock(second)
 	await(r, "the second request", sent)
-	r.must(first.Unlock(r.ctx))
-	r.must(await(r, "the grant", waiter))
+	testkit.Must(r.t, first.Unlock(r.ctx))
+	testkit.Must(r.t, await(r, "the grant", waiter))
 	cancel()
 	if err := await(r, "the canceled Lock", canceled); !errors.Is(err, context.Canceled) {
 		t.Errorf("the canceled Lock returned %v", err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -15,7 +16,7 @@ func TestSessionReadsItsGrants(t *testing.T) {
 	eachKind(t, func(r *rig, k kind) {
 		s := r.session(r.client(k.task), ttl)
 		_, err := k.take(r, s)
-		r.must(err)
+		testkit.Must(r.t, err)
 		grants, err := s.Grants(r.ctx)
 		if r.legacy {
 			if !errors.Is(err, conclave.ErrNotUpgraded) {
@@ -27,7 +28,7 @@ func TestSessionReadsItsGrants(t *testing.T) {
 		if err != nil || !slices.ContainsFunc(grants, listed) {
 			r.t.Errorf("got %v, %v", grants, err)
 		}
-		r.must(k.seize(r, s))
+		testkit.Must(r.t, k.seize(r, s))
 		if grants, err = s.Grants(r.ctx); err != nil || slices.ContainsFunc(grants, listed) {
 			r.t.Errorf("after the break: %v, %v", grants, err)
 		}
@@ -44,8 +45,8 @@ func TestBreakRecordsTheUser(t *testing.T) {
 			for range 2 { // the first break may precede the stream, which alone has all details
 				r.name += "x"
 				held, err := k.take(r, s)
-				r.must(err)
-				r.must(k.seize(r, s))
+				testkit.Must(r.t, err)
+				testkit.Must(r.t, k.seize(r, s))
 				await(r, "the loss", held.Done())
 				cause, _ = errors.AsType[*conclave.Error](context.Cause(held))
 			}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -45,11 +46,11 @@ func (r *rig) startProxy(name, address string) *launch.Process {
 	cert, certErr := os.ReadFile(certFile)
 	key, keyErr := os.ReadFile(keyFile)
 	file := filepath.Join(dir, "config")
-	r.must(errors.Join(certErr, keyErr, os.WriteFile(filepath.Join(dir, "client.pem"), append(cert, key...), 0o600), os.WriteFile(file, []byte(config), 0o600)))
+	testkit.Must(r.t, errors.Join(certErr, keyErr, os.WriteFile(filepath.Join(dir, "client.pem"), append(cert, key...), 0o600), os.WriteFile(file, []byte(config), 0o600)))
 	process, err := launch.Start(exec.Command(name, append(strings.Fields(proxy.flags), file)...))
-	r.must(err)
+	testkit.Must(r.t, err)
 	r.t.Cleanup(process.Kill)
-	r.until(name, func() bool {
+	testkit.Until(r.t, launch.Patience, name, func() bool {
 		if !process.Runs() {
 			r.t.Fatal(process.Tail())
 		}
@@ -68,7 +69,7 @@ func TestCrashBehindAProxy(t *testing.T) {
 			p.proxy = "http://" + address
 			one, err1 := p.tryAttach(0, 0, "")
 			two, err2 := p.tryAttach(1, 0, "")
-			p.must(errors.Join(err1, err2))
+			testkit.Must(p.t, errors.Join(err1, err2))
 			began := time.Now()
 			p.crash(one, two)
 			if p.awaitExpiry(); time.Since(began) > 7*time.Second {
@@ -85,16 +86,16 @@ func TestProxyRestart(t *testing.T) {
 	proxy, next := r.startProxy("haproxy", address), r.session(r.client(profile.Lock), time.Minute)
 	user := profile.UserFor(profile.Lock)
 	c, err := conclave.Dial(r.ctx, []string{"http://" + address}, conclave.WithUser(user.Name, user.Password))
-	r.must(err)
+	testkit.Must(r.t, err)
 	defer c.Close()
 	s, err := c.NewSession(r.ctx, conclave.WithTTL(time.Hour), conclave.WithReleaseOnDisconnect(8*time.Second))
-	r.must(err)
+	testkit.Must(r.t, err)
 	hold, err := s.Mutex(r.name).Lock(r.ctx)
-	r.must(err)
+	testkit.Must(r.t, err)
 	awaitDisconnected := func(want bool) {
-		r.until(fmt.Sprint("disconnected=", want), func() bool {
+		testkit.Until(r.t, launch.Patience, fmt.Sprint("disconnected=", want), func() bool {
 			lease, err := r.Root.GetLease(r.ctx, s.ID())
-			r.must(err)
+			testkit.Must(r.t, err)
 			return lease.Disconnected == want && (want || s.Remaining() > time.Minute)
 		})
 	}
@@ -104,7 +105,7 @@ func TestProxyRestart(t *testing.T) {
 	awaitDisconnected(false)
 	proxy.Kill()
 	_, err = next.Mutex(r.name).Lock(r.ctx)
-	if r.must(err); hold.Held() {
+	if testkit.Must(r.t, err); hold.Held() {
 		t.Error("two sessions hold the mutex")
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -58,7 +59,7 @@ func (r *rig) present(grace time.Duration) *present {
 	r.t.Helper()
 	s := r.session(r.client(profile.Lock), time.Hour)
 	_, err := s.Mutex(r.name).Lock(r.ctx)
-	r.must(err)
+	testkit.Must(r.t, err)
 	return &present{rig: r, Session: s, user: profile.UserFor(profile.Lock), grace: grace}
 }
 
@@ -112,7 +113,7 @@ func (p *present) tryAttach(index uint32, node int, avoid string) (*presenceStre
 func (p *present) attach(index uint32, node int) *presenceStream {
 	p.t.Helper()
 	s, err := p.tryAttach(index, node, "")
-	if p.must(err); s.first.GetAttached().GetNode() != p.Nodes[node].Name {
+	if testkit.Must(p.t, err); s.first.GetAttached().GetNode() != p.Nodes[node].Name {
 		p.t.Fatalf("the first message is %v", s.first)
 	}
 	return s
@@ -120,13 +121,13 @@ func (p *present) attach(index uint32, node int) *presenceStream {
 
 func (p *present) crash(streams ...*presenceStream) {
 	for _, s := range streams {
-		p.must(s.Close())
+		testkit.Must(p.t, s.Close())
 	}
 }
 
 func (p *present) awaitExpiry() {
 	p.t.Helper()
-	p.until("the session's expiry", func() bool {
+	testkit.Until(p.t, launch.Patience, "the session's expiry", func() bool {
 		_, err := p.Root.GetLease(p.ctx, p.ID())
 		return strings.Contains(fmt.Sprint(err), "because its client disconnected")
 	})
@@ -159,7 +160,7 @@ func TestSessionEndsWithItsSecondStream(t *testing.T) {
 				two.cancel()
 				p.awaitExpiry()
 				_, err := p.session(p.client(profile.Lock), time.Minute).Mutex(p.name).TryLock(p.ctx)
-				p.must(err)
+				testkit.Must(p.t, err)
 			})
 		}
 	}
@@ -190,7 +191,7 @@ func TestRejectedPresenceChangesNothing(t *testing.T) {
 		t.Fatalf("a stream at the node to avoid: %v", err)
 	}
 	stranger, err := p.User(p.ctx, profile.Campaign)
-	p.must(err)
+	testkit.Must(p.t, err)
 	for want, change := range map[string]func(*present){
 		"presence.release_on_disconnect": func(p *present) { p.grace = 49 * time.Millisecond },
 		"half the TTL":                   func(p *present) { p.grace = 31 * time.Minute },
@@ -211,22 +212,22 @@ func TestPresenceThroughFailures(t *testing.T) {
 	p := ownRig(t, profile.Config{}).present(shortGrace)
 	p.attach(0, 0)
 	p.attach(1, 1)
-	p.must(errors.Join(p.Nodes[0].Restart(), p.Nodes[1].Restart()))
+	testkit.Must(p.t, errors.Join(p.Nodes[0].Restart(), p.Nodes[1].Restart()))
 	p.wantConnected()
 
 	// The reports pass a quota, need no credentials, and wait for a quorum.
 	_, err := p.Root.SetQuota(p.ctx, "default", conclave.QuotaChange{MaxBytes: new(int64(1 << 20))})
-	p.must(err)
-	p.until("the quota", func() bool {
+	testkit.Must(p.t, err)
+	testkit.Until(p.t, launch.Patience, "the quota", func() bool {
 		_, err := p.Root.Put(p.ctx, time.Now().String(), strings.Repeat("v", 256<<10))
 		return errors.Is(err, conclave.ErrQuotaExceeded)
 	})
 	one, two := p.attach(0, 0), p.attach(1, 0)
-	p.must(p.Root.DeleteUser(p.ctx, p.user.Name))
+	testkit.Must(p.t, p.Root.DeleteUser(p.ctx, p.user.Name))
 	p.Nodes[1].Kill()
 	p.Nodes[2].Kill()
 	p.crash(one, two)
-	p.must(errors.Join(p.Nodes[1].Restart(), p.Nodes[2].Restart()))
+	testkit.Must(p.t, errors.Join(p.Nodes[1].Restart(), p.Nodes[2].Restart()))
 	p.awaitExpiry()
 }
 
@@ -234,9 +235,9 @@ func TestPresenceThroughFailures(t *testing.T) {
 func TestPresenceWithPlacement(t *testing.T) {
 	r := ownRig(t, profile.Config{Size: 4})
 	r.cli("placement", "set", "--replicas", "3")
-	r.until("the removal of the fourth replicas", func() bool {
+	testkit.Until(r.t, launch.Patience, "the removal of the fourth replicas", func() bool {
 		placement, err := r.Root.Placement(r.ctx)
-		r.must(err)
+		testkit.Must(r.t, err)
 		for _, shard := range placement.Shards {
 			if len(shard.Replicas) != 3 {
 				return false
@@ -262,15 +263,15 @@ func (r *rig) cli(args ...string) string {
 
 func (r *rig) awaitMetric(line string) {
 	r.t.Helper()
-	r.until(line, func() bool {
+	testkit.Until(r.t, launch.Patience, line, func() bool {
 		req, err := http.NewRequestWithContext(r.ctx, http.MethodGet, r.Nodes[0].URL(r.port)+"/metrics", nil)
-		r.must(err)
+		testkit.Must(r.t, err)
 		req.SetBasicAuth(profile.Root().Name, profile.Root().Password)
 		res, err := (&http.Transport{TLSClientConfig: r.TLS(), DisableKeepAlives: true}).RoundTrip(req)
-		r.must(err)
+		testkit.Must(r.t, err)
 		defer res.Body.Close()
 		body, err := io.ReadAll(res.Body)
-		r.must(err)
+		testkit.Must(r.t, err)
 		return strings.Contains(string(body), line+"\n")
 	})
 }

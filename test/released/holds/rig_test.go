@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -68,19 +68,12 @@ func newRig(t *testing.T, legacy bool) *rig {
 	start, _ := clusters.LoadOrStore(cfg.Binary, sync.OnceValues(func() (*profile.Cluster, error) { return profile.Start(cfg) }))
 	var err error
 	r.Cluster, err = start.(func() (*profile.Cluster, error))()
-	r.must(err)
+	testkit.Must(r.t, err)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), launch.Patience)
 	t.Cleanup(cancel)
 	r.ctx = ctx
 	return r
-}
-
-func (r *rig) must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
 }
 
 // client returns a client with the smallest role for a task.
@@ -91,9 +84,9 @@ func (r *rig) client(task profile.Task, opts ...conclave.Option) *conclave.Clien
 		tasks = append(tasks, profile.ReadPartitions) // those nodes need it to join
 	}
 	user, err := r.User(r.ctx, tasks...)
-	r.must(err)
+	testkit.Must(r.t, err)
 	c, err := r.Dial(r.ctx, r.port, user, opts...)
-	r.must(err)
+	testkit.Must(r.t, err)
 	r.t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -101,7 +94,7 @@ func (r *rig) client(task profile.Task, opts ...conclave.Option) *conclave.Clien
 func (r *rig) session(c *conclave.Client, ttl time.Duration) *conclave.Session {
 	r.t.Helper()
 	s, err := c.NewSession(r.ctx, conclave.WithTTL(ttl))
-	r.must(err)
+	testkit.Must(r.t, err)
 	return s
 }
 
@@ -116,22 +109,12 @@ func await[T any](r *rig, what string, c <-chan T) (value T) {
 	return value
 }
 
-// until polls a condition.
-func (r *rig) until(what string, done func() bool) {
-	r.t.Helper()
-	for !done() {
-		if !pause.For(r.ctx, 20*time.Millisecond) {
-			r.t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
-
 // renewed waits until a session's hold-until has been extended.
 func (r *rig) renewed(s *conclave.Session) {
 	r.t.Helper()
 	before := time.Now().Add(s.Remaining())
-	r.until("a renewal", func() bool {
-		r.must(context.Cause(s.Context()))
+	testkit.Until(r.t, launch.Patience, "a renewal", func() bool {
+		testkit.Must(r.t, context.Cause(s.Context()))
 		return time.Now().Add(s.Remaining()).Sub(before) > s.TTL()/10
 	})
 }
@@ -139,7 +122,7 @@ func (r *rig) renewed(s *conclave.Session) {
 // waiting waits until the rig's mutex has n waiters.
 func (r *rig) waiting(n int) {
 	r.t.Helper()
-	r.until("the waiters", func() bool {
+	testkit.Until(r.t, launch.Patience, "the waiters", func() bool {
 		info, err := r.Root.GetMutex(r.ctx, r.name)
 		return err == nil && info.Waiting == int64(n)
 	})

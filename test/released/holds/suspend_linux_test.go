@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -24,35 +25,35 @@ func TestSuspendedLockStopsItsCommand(t *testing.T) {
 		t.Run(signal.String(), func(t *testing.T) {
 			r := newRig(t, false)
 			user, err := r.User(r.ctx, profile.Lock)
-			r.must(err)
+			testkit.Must(r.t, err)
 			cmd := exec.Command(launch.Conclave.Path(t), "lock", r.name, "--ttl", ttl.String(), "--", "sh", "-c",
 				`trap "" TSTP; trap "echo ran after the loss" TERM; sleep 60 & echo $$ $!; wait`)
 			cmd.Env = append(launch.Environment(), r.CLIEnv(r.port, user)...)
 			cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 			wrapper, err := launch.Start(cmd)
-			r.must(err)
+			testkit.Must(r.t, err)
 			defer func() {
 				_ = wrapper.Signal(syscall.SIGCONT) // it may have exited
 				_, _ = wrapper.End(syscall.SIGTERM)
 			}()
 			var command, grandchild int
-			r.until("the command", func() bool {
+			testkit.Until(r.t, launch.Patience, "the command", func() bool {
 				_, err := fmt.Sscanln(wrapper.Output(), &command, &grandchild)
 				return err == nil
 			})
 
-			r.must(wrapper.Signal(signal))
-			r.until("the stop", func() bool { return stopped(wrapper.PID()) })
-			r.must(wrapper.Signal(syscall.SIGCONT))
-			r.until("the command to continue", func() bool { return !stopped(command) && !stopped(grandchild) })
+			testkit.Must(r.t, wrapper.Signal(signal))
+			testkit.Until(r.t, launch.Patience, "the stop", func() bool { return stopped(wrapper.PID()) })
+			testkit.Must(r.t, wrapper.Signal(syscall.SIGCONT))
+			testkit.Until(r.t, launch.Patience, "the command to continue", func() bool { return !stopped(command) && !stopped(grandchild) })
 
-			r.must(wrapper.Signal(signal))
+			testkit.Must(r.t, wrapper.Signal(signal))
 			_, err = r.session(r.Root, time.Hour).Mutex(r.name).Lock(r.ctx)
-			r.must(err)
+			testkit.Must(r.t, err)
 			if !stopped(command) || !stopped(grandchild) {
 				t.Error("the command is not stopped, and another session has the mutex")
 			}
-			r.must(wrapper.Signal(syscall.SIGCONT))
+			testkit.Must(r.t, wrapper.Signal(syscall.SIGCONT))
 			if code, err := wrapper.Wait(); err != nil || code != 4 || strings.Contains(wrapper.Output(), "ran after") {
 				t.Errorf("exit code %d, %v:\n%s", code, err, wrapper.Output())
 			}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -50,7 +51,7 @@ func TestLateCancelKeepsAMultiLock(t *testing.T) {
 	r := newRig(t, false)
 	other := r.session(r.Root, time.Hour)
 	first, err := other.Mutex(r.name).Lock(r.ctx)
-	r.must(err)
+	testkit.Must(r.t, err)
 	cancels := newOutage("CancelAcquire")
 	s := r.session(r.streamless(profile.Lock, cancels.intercept), time.Hour)
 	ctx, cancel := context.WithCancel(r.ctx)
@@ -70,9 +71,9 @@ func TestLateCancelKeepsAMultiLock(t *testing.T) {
 		return err
 	})
 	await(r, "the multi-lock's request", time.After(time.Second))
-	r.must(first.Unlock(r.ctx))
+	testkit.Must(r.t, first.Unlock(r.ctx))
 	cancels.end(r)
-	r.must(await(r, "the multi-lock", locked))
+	testkit.Must(r.t, await(r, "the multi-lock", locked))
 	if _, err := other.Mutex(r.name).TryLock(r.ctx); !errors.Is(err, conclave.ErrHeld) {
 		t.Errorf("another session's TryLock returned %v", err)
 	}
@@ -86,13 +87,13 @@ func TestLateLeaveKeepsTheNextMembership(t *testing.T) {
 	err := s.Partitions(r.name, 2).Do(r.ctx, func(context.Context, conclave.Partitions) error {
 		return r.Root.Group(r.name).Break(r.ctx, s.ID(), reason, actor)
 	})
-	r.must(err) // the function has completed, so the failure to leave is only logged
+	testkit.Must(r.t, err) // the function has completed, so the failure to leave is only logged
 	joined := async(func() error {
 		_, err := joinGroup(r, s)
 		return err
 	})
 	leaves.end(r)
-	r.must(await(r, "the partitions", joined))
+	testkit.Must(r.t, await(r, "the partitions", joined))
 	if grants, err := s.Grants(r.ctx); err != nil || len(grants) != 1 {
 		t.Errorf("the session works on partitions, and its grants are %v, %v", grants, err)
 	}
@@ -103,10 +104,10 @@ func TestAttachedSessionCancelsOnlyItsOwnRequest(t *testing.T) {
 	r := newRig(t, false)
 	s := r.session(r.client(profile.Lock), time.Hour)
 	_, err := s.Semaphore(r.name, 1).Lock(r.ctx)
-	r.must(err)
+	testkit.Must(r.t, err)
 	requests := newOutage("AcquireLocks")
 	attached, err := r.streamless(profile.Lock, requests.intercept).AttachSession(r.ctx, s.ID())
-	r.must(err)
+	testkit.Must(r.t, err)
 	ctx, cancel := context.WithTimeout(r.ctx, 500*time.Millisecond)
 	defer cancel()
 	if _, err := attached.Semaphore(r.name, 1).Lock(ctx); err == nil {
@@ -123,7 +124,7 @@ func TestSessionRejoinsOnlyAfterDoHasReturned(t *testing.T) {
 	s := r.session(r.client(profile.JoinPartitions), time.Hour)
 	var second error
 	first := s.Partitions(r.name, 2).Do(r.ctx, func(context.Context, conclave.Partitions) error {
-		r.must(r.Root.Group(r.name).Break(r.ctx, s.ID(), reason, actor))
+		testkit.Must(r.t, r.Root.Group(r.name).Break(r.ctx, s.ID(), reason, actor))
 		_, second = joinGroup(r, s)
 		return nil
 	})
@@ -136,18 +137,18 @@ func TestSessionRejoinsOnlyAfterDoHasReturned(t *testing.T) {
 func TestLeaveWithoutAPermission(t *testing.T) {
 	r := newRig(t, false)
 	user := profile.NamedUser("denied-leave", profile.JoinPartitions)
-	r.must(user.Create(r.ctx, r.Root))
-	defer func() { r.must(r.Root.DeleteUser(r.ctx, user.Name)) }()
+	testkit.Must(r.t, user.Create(r.ctx, r.Root))
+	defer func() { testkit.Must(r.t, r.Root.DeleteUser(r.ctx, user.Name)) }()
 	c, err := r.Dial(r.ctx, profile.ClientPort, user)
-	r.must(err)
-	defer func() { r.must(c.Close()) }()
+	testkit.Must(r.t, err)
+	defer func() { testkit.Must(r.t, c.Close()) }()
 	s := r.session(c, time.Hour)
 	err = s.Partitions(r.name, 1).Do(r.ctx, func(context.Context, conclave.Partitions) error {
-		r.must(r.Root.RevokeRole(r.ctx, user.Name, user.Name))
+		testkit.Must(r.t, r.Root.RevokeRole(r.ctx, user.Name, user.Name))
 		return io.EOF
 	})
 	group, failed := r.Root.Group(r.name).Info(r.ctx)
-	r.must(failed)
+	testkit.Must(r.t, failed)
 	if cause := context.Cause(s.Context()); !errors.Is(err, io.EOF) || cause != nil || group.Size != 0 {
 		t.Errorf("Do returned %v; the session ended with %v; the group has %d members", err, cause, group.Size)
 	}

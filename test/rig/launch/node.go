@@ -6,7 +6,8 @@ import (
 )
 
 // Node is a node of conclave alone, which can be killed and started again on the same
-// directory and ports. Its methods are for one goroutine.
+// directory and ports. Its methods are for one goroutine. It serves the tests of test/faults;
+// all others use profile.Cluster.
 type Node struct {
 	// URL is where clients find it.
 	URL string
@@ -21,13 +22,13 @@ type Node struct {
 func Alone(t testing.TB, dir string) *Node {
 	t.Helper()
 	urls := URLs(2)
-	n := &Node{URL: urls[0], t: t, args: AloneArgs(dir, urls[0], urls[1])}
+	n := &Node{URL: urls[0], t: t, args: aloneArgs(dir, urls[0], urls[1])}
 	t.Cleanup(n.Kill)
 	return n
 }
 
-// AloneArgs returns the arguments of a node that is a cluster by itself.
-func AloneArgs(dir, clientURL, peerURL string) []string {
+// aloneArgs returns the arguments of a node that is a cluster by itself.
+func aloneArgs(dir, clientURL, peerURL string) []string {
 	return []string{"server", "--name", "n1", "--data-dir", dir, "--log-format", "json",
 		"--listen-client-urls", clientURL, "--listen-peer-urls", peerURL, "--initial-cluster", "n1=" + peerURL}
 }

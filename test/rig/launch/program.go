@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/lockedfile"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // Program is a command that is built for the tests, by its package. The go.mod of the
@@ -37,12 +39,15 @@ func (p Program) Path(t testing.TB) string {
 // PathIn is Path for a program that another module has, whose directory is given.
 func (p Program) PathIn(t testing.TB, dir string) string {
 	t.Helper()
+	return testkit.Value(p.find(dir))(t)
+}
+
+// Find is Path for callers without a test, such as TestMain.
+func (p Program) Find() (string, error) { return p.find(".") }
+
+func (p Program) find(dir string) (string, error) {
 	find, _ := programs.LoadOrStore(p, sync.OnceValues(func() (string, error) { return p.build(dir) }))
-	path, err := find.(func() (string, error))()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return find.(func() (string, error))()
 }
 
 func (p Program) build(dir string) (string, error) {

@@ -12,12 +12,19 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
-// Config adjusts a [Cluster]. The zero value is the profile as defined.
+// Config adjusts a [Cluster]. The zero value is the production profile.
 type Config struct {
+	// Open leaves the server's defaults in place of the profile: no TLS, no users and no etcd port.
+	Open bool
+	// AsEtcd gives the nodes of an open cluster the command line of etcd.
+	AsEtcd bool
+	// EtcdPort gives the nodes of an open cluster an etcd port.
+	EtcdPort bool
 	// Binary is the program to run instead of [launch.Conclave].
 	Binary string
 	// Flags are appended to those of every node, and override them.
@@ -26,40 +33,29 @@ type Config struct {
 	NodeFlags func(node int) []string
 	// Size is the number of founding nodes instead of [Nodes].
 	Size int
+	// Names, if set, are those of the founding nodes, instead of n1 to nSize.
+	Names []string
 }
 
-// Cluster is the profile on loopback. Its methods are safe for concurrent use.
+// Cluster is a set of node processes on loopback. Its methods for clients are safe for concurrent use.
 type Cluster struct {
+	// Profile is nil in an open cluster.
 	*Profile
 	Nodes []*Node
-	// Root is a client of the root user on the client ports. Close closes it.
+	// Root is a client of the root user on the client ports. Start and ForTest set it, and Close closes it.
 	Root *conclave.Client
 
-	dir string
-	cfg Config
+	dir       string
+	temporary bool // Close removes dir
+	cfg       Config
 	// members has NAME=PEER-URL of each node.
 	members []string
 
 	mu    sync.Mutex
 	users map[string]bool // those that User has created
-}
 
-// Start starts a cluster in a temporary directory and enables authentication. The
-// caller must close it. Start suits TestMain; a test uses [ForTest].
-func Start(cfg Config) (_ *Cluster, err error) {
-	if cfg.Binary == "" {
-		if cfg.Binary, err = launch.Conclave.Find(); err != nil {
-			return nil, err
-		}
-	}
-	c := &Cluster{cfg: cfg, users: make(map[string]bool)}
-	if c.dir, err = os.MkdirTemp("", "conclave-profile-"); err != nil {
-		return nil, err
-	}
-	if err := c.start(cfg); err != nil {
-		return nil, errors.Join(err, c.Close())
-	}
-	return c, nil
+	processesMu sync.Mutex
+	processes   []*launch.Process
 }
 
 // ForTest starts a cluster that ends with the test, and logs the end of the nodes'
@@ -69,10 +65,17 @@ func ForTest(t testing.TB, cfg Config) *Cluster {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	c, err := Start(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	return testkit.Value(Start(cfg))(t).endWith(t)
+}
+
+// Prepare is ForTest for a test that adjusts the nodes first, or starts them one by one.
+// It starts nothing, and never skips the test.
+func Prepare(t testing.TB, cfg Config) *Cluster {
+	t.Helper()
+	return testkit.Value(PrepareIn(t.TempDir(), cfg))(t).endWith(t)
+}
+
+func (c *Cluster) endWith(t testing.TB) *Cluster {
 	t.Cleanup(func() {
 		if t.Failed() {
 			for _, n := range c.Nodes {
@@ -86,15 +89,69 @@ func ForTest(t testing.TB, cfg Config) *Cluster {
 	return c
 }
 
-func (c *Cluster) start(cfg Config) (err error) {
-	if c.Profile, err = New(filepath.Join(c.dir, "certs")); err != nil {
+// Start is ForTest for callers without a test, such as TestMain. The caller must close the cluster.
+func Start(cfg Config) (*Cluster, error) {
+	dir, err := os.MkdirTemp("", "conclave-profile-")
+	if err != nil {
+		return nil, err
+	}
+	c, err := PrepareIn(dir, cfg)
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	c.temporary = true
+	if err := c.start(); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+// PrepareIn is Prepare for callers without a test. The caller must close the cluster.
+func PrepareIn(dir string, cfg Config) (_ *Cluster, err error) {
+	if cfg.Binary == "" {
+		if cfg.Binary, err = launch.Conclave.Find(); err != nil {
+			return nil, err
+		}
+	}
+	c := &Cluster{dir: dir, cfg: cfg, users: make(map[string]bool)}
+	if !cfg.Open {
+		if c.Profile, err = New(filepath.Join(dir, "certs")); err != nil {
+			return nil, err
+		}
+	}
+	for range cmp.Or(len(cfg.Names), cfg.Size, Nodes) {
+		if _, err := c.Add(); err != nil {
+			return nil, err
+		}
+	}
+	for _, n := range c.Nodes {
+		n.InitialCluster = strings.Join(c.members, ",")
+	}
+	return c, nil
+}
+
+func (c *Cluster) start() (err error) {
+	if err := c.Serve(); err != nil {
 		return err
 	}
-	for i := range cmp.Or(cfg.Size, Nodes) {
-		c.members = append(c.members, fmt.Sprintf("n%d=%s", i+1, freeURL()))
+	ctx, cancel := context.WithTimeout(context.Background(), launch.Patience)
+	defer cancel()
+	if !c.cfg.Open {
+		if err := c.EnableAuth(ctx, c.Endpoints(ClientPort)); err != nil {
+			return err
+		}
 	}
-	for range c.members {
-		if err := c.startNext(); err != nil {
+	c.Root, err = c.Dial(ctx, ClientPort, Root())
+	return err
+}
+
+// Serve starts the nodes that are not running, and waits until all are ready.
+func (c *Cluster) Serve() error {
+	for _, n := range c.Nodes {
+		if n.Runs() {
+			continue
+		}
+		if err := n.Start(); err != nil {
 			return err
 		}
 	}
@@ -103,111 +160,86 @@ func (c *Cluster) start(cfg Config) (err error) {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), launch.Patience)
-	defer cancel()
-	if err := c.EnableAuth(ctx, c.Endpoints(ClientPort)); err != nil {
-		return err
-	}
-	c.Root, err = c.Dial(ctx, ClientPort, Root())
-	return err
-}
-
-// startNext starts the first of the members that has no node yet.
-func (c *Cluster) startNext(extra ...string) error {
-	i := len(c.Nodes)
-	name, peerURL, _ := strings.Cut(c.members[i], "=")
-	flags, err := c.ServerFlags(name, "127.0.0.1", "localhost")
-	if err != nil {
-		return err
-	}
-	n := &Node{Name: name, Dir: filepath.Join(c.dir, name), Binary: c.cfg.Binary, urls: map[Port]string{ClientPort: freeURL(), EtcdPort: freeURL()}}
-	n.args = slices.Concat([]string{
-		"server", "--name", name, "--data-dir", n.Dir, "--log-format", "json",
-		"--listen-client-urls", n.URL(ClientPort), "--listen-etcd-urls", n.URL(EtcdPort),
-		"--listen-peer-urls", peerURL, "--initial-cluster", strings.Join(c.members, ","),
-	}, flags, c.cfg.Flags, extra)
-	if c.cfg.NodeFlags != nil {
-		n.Flags = c.cfg.NodeFlags(i)
-	}
-	if err := n.Start(); err != nil {
-		return err
-	}
-	c.Nodes = append(c.Nodes, n)
 	return nil
 }
 
+// Add prepares a further node. It neither starts it nor makes it a member.
+func (c *Cluster) Add() (*Node, error) {
+	n, err := c.nextNode()
+	if err == nil {
+		c.Nodes = append(c.Nodes, n)
+	}
+	return n, err
+}
+
+func (c *Cluster) nextNode() (_ *Node, err error) {
+	i := len(c.members)
+	name := fmt.Sprint("n", i+1)
+	if i < len(c.cfg.Names) {
+		name = c.cfg.Names[i]
+	}
+	n := &Node{Name: name, Dir: filepath.Join(c.dir, name), Binary: c.cfg.Binary, ClientURL: c.freeURL(), PeerURL: c.freeURL(), cluster: c}
+	if !c.cfg.Open || c.cfg.EtcdPort {
+		n.EtcdURL = c.freeURL()
+	}
+	if !c.cfg.Open {
+		n.Env = []string{MemoryEnv()}
+		if n.baseFlags, err = c.ServerFlags(name, "127.0.0.1", "localhost"); err != nil {
+			return nil, err
+		}
+	}
+	n.baseFlags = append(n.baseFlags, c.cfg.Flags...)
+	if c.cfg.NodeFlags != nil {
+		n.Flags = c.cfg.NodeFlags(i)
+	}
+	c.members = append(c.members, name+"="+n.PeerURL)
+	n.InitialCluster = strings.Join(c.members, ",")
+	return n, nil
+}
+
 // Join starts a further node with a binary and flags, after add has made it a member, and waits until
-// it is ready. No other method may run meanwhile.
+// it is ready.
 func (c *Cluster) Join(binary string, add func(name, peerURL string), flags ...string) (*Node, error) {
-	name, peerURL := fmt.Sprintf("n%d", len(c.members)+1), freeURL()
-	add(name, peerURL)
-	c.members, c.cfg.Binary = append(c.members, name+"="+peerURL), binary
-	if err := c.startNext(append(flags, "--initial-cluster-state", "existing")...); err != nil {
+	n, err := c.nextNode()
+	if err != nil {
 		return nil, err
 	}
-	n := c.Nodes[len(c.Nodes)-1]
+	add(n.Name, n.PeerURL)
+	n.Binary, n.baseFlags = binary, slices.Concat(n.baseFlags, flags, []string{"--initial-cluster-state", "existing"})
+	if err := n.Start(); err != nil {
+		return nil, err
+	}
+	c.Nodes = append(c.Nodes, n)
 	return n, n.WaitReady()
 }
 
-func freeURL() string { return "https://" + launch.Addresses(1)[0] }
+// freeURL returns an unused loopback URL with the cluster's scheme.
+func (c *Cluster) freeURL() string {
+	if c.cfg.Open {
+		return launch.URLs(1)[0]
+	}
+	return "https://" + launch.Addresses(1)[0]
+}
 
-// Close kills the nodes and removes their data.
+// own makes Close kill a process.
+func (c *Cluster) own(process *launch.Process) {
+	c.processesMu.Lock()
+	defer c.processesMu.Unlock()
+	c.processes = append(slices.DeleteFunc(c.processes, func(p *launch.Process) bool { return !p.Runs() }), process)
+}
+
+// Close kills the nodes. After Start, it also removes their data.
 func (c *Cluster) Close() error {
 	if c.Root != nil {
 		_ = c.Root.Close() // its sessions end with the cluster
 	}
-	for _, n := range c.Nodes {
-		n.Kill()
+	c.processesMu.Lock()
+	defer c.processesMu.Unlock()
+	for _, p := range c.processes {
+		p.Kill()
+	}
+	if !c.temporary {
+		return nil
 	}
 	return os.RemoveAll(c.dir)
-}
-
-// Endpoints returns the URLs of all nodes on a port.
-func (c *Cluster) Endpoints(port Port) []string {
-	var urls []string
-	for _, n := range c.Nodes {
-		urls = append(urls, n.URL(port))
-	}
-	return urls
-}
-
-// User returns [UserFor] the tasks, and creates that user on first use.
-func (c *Cluster) User(ctx context.Context, tasks ...Task) (User, error) {
-	u := UserFor(tasks...)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.users[u.Name] {
-		if err := u.Create(ctx, c.Root); err != nil {
-			return User{}, err
-		}
-		c.users[u.Name] = true
-	}
-	return u, nil
-}
-
-// Dial returns a client of an existing user for all nodes on a port. The caller closes it.
-func (c *Cluster) Dial(ctx context.Context, port Port, u User, opts ...conclave.Option) (*conclave.Client, error) {
-	return conclave.Dial(ctx, c.Endpoints(port), append(c.DialOptions(u), opts...)...)
-}
-
-// Client returns a client with the smallest role for the tasks. It ends with the test.
-func (c *Cluster) Client(t testing.TB, port Port, tasks ...Task) *conclave.Client {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), launch.Patience)
-	defer cancel()
-	u, err := c.User(ctx, tasks...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	client, err := c.Dial(ctx, port, u)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = client.Close() }) // the test may have stopped the nodes
-	return client
-}
-
-// CLIEnv is [Profile.Env] with the endpoints of all nodes on a port.
-func (c *Cluster) CLIEnv(port Port, u User) []string {
-	return append(c.Env(u), "CONCLAVE_ENDPOINTS="+strings.Join(c.Endpoints(port), ","))
 }

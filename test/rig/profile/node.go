@@ -1,9 +1,13 @@
 package profile
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -21,36 +25,129 @@ const (
 // Ports returns both client ports.
 func Ports() []Port { return []Port{ClientPort, EtcdPort} }
 
-// Node is a member of a [Cluster]. It keeps its data and ports across restarts. Only
-// one goroutine at a time may start and stop it.
+// LogsVariable names a directory that receives the complete logs of all nodes.
+const LogsVariable = "CONCLAVE_TEST_LOGS"
+
+// Node is a member of a [Cluster]. It keeps its data and ports across restarts, and a change to a field
+// applies to the next start. Only one goroutine at a time may start and stop it.
 type Node struct {
+	// Name is empty if Env tells the node its name and its cluster.
 	Name string
 	// Dir is the data directory.
 	Dir string
-	// Binary is the program that the next start runs.
+	// ClientURL, EtcdURL and PeerURL are where it listens. EtcdURL may be empty.
+	ClientURL, EtcdURL, PeerURL string
+	// InitialCluster has NAME=PEER-URL of each member, with commas between them.
+	InitialCluster string
+	// Binary is the program.
 	Binary string
-	// Flags are added at the next start, and override the others.
+	// Flags override all other flags.
 	Flags []string
-	// Process is the most recent process.
+	// Env has further environment variables, as NAME=VALUE.
+	Env []string
+	// Process is the most recent process, or nil before the first start.
 	*launch.Process
 
-	urls map[Port]string
-	args []string
+	cluster *Cluster
+	// baseFlags are those of the profile and the Config.
+	baseFlags []string
 }
 
-// URL returns the node's endpoint on a port.
-func (n *Node) URL(port Port) string { return n.urls[port] }
+// URL returns the node's endpoint on a port. Without an etcd port, etcd's clients use the client port.
+func (n *Node) URL(port Port) string {
+	if port == EtcdPort && n.EtcdURL != "" {
+		return n.EtcdURL
+	}
+	return n.ClientURL
+}
+
+// Address is URL without the scheme.
+func (n *Node) Address(port Port) string {
+	_, address, _ := strings.Cut(n.URL(port), "://")
+	return address
+}
+
+// Identity returns the flags that both `server` and `snapshot restore` need.
+func (n *Node) Identity() []string {
+	if n.Name == "" {
+		return []string{"--data-dir", n.Dir}
+	}
+	flags := []string{"--name", n.Name, "--data-dir", n.Dir, "--initial-cluster", n.InitialCluster}
+	if n.cluster.cfg.AsEtcd {
+		flags = append(flags, "--initial-advertise-peer-urls", n.PeerURL)
+	}
+	return flags
+}
+
+// Args returns the arguments of the next start.
+func (n *Node) Args() []string {
+	args := []string{"server", "--log-format", "json"}
+	if n.cluster.cfg.AsEtcd {
+		args = []string{"--advertise-client-urls", n.ClientURL}
+	}
+	args = append(args, "--listen-client-urls", n.ClientURL, "--listen-peer-urls", n.PeerURL)
+	if n.EtcdURL != "" {
+		args = append(args, "--listen-etcd-urls", n.EtcdURL)
+	}
+	return slices.Concat(args, n.Identity(), n.baseFlags, n.Flags)
+}
+
+// Clone returns a stopped node with the same settings, as an operator might start by mistake.
+func (n *Node) Clone() *Node {
+	clone := *n
+	clone.Process = nil
+	return &clone
+}
 
 // Start starts a node that is not running. It does not wait; WaitReady does.
-func (n *Node) Start() error {
-	cmd := exec.Command(n.Binary, slices.Concat(n.args, n.Flags)...)
-	cmd.Env = append(launch.Environment(), MemoryEnv())
+func (n *Node) Start() error { return n.StartCommand(exec.Command(n.Binary, n.Args()...)) }
+
+// StartCommand is Start with another command line, such as one that sets a resource limit first.
+func (n *Node) StartCommand(cmd *exec.Cmd) error {
+	if n.Runs() {
+		return fmt.Errorf("%s is already running", n.Name)
+	}
+	if cmd.Env == nil {
+		cmd.Env = launch.Environment()
+	}
+	cmd.Env = append(cmd.Env, n.Env...)
+	if dir := os.Getenv(LogsVariable); dir != "" {
+		name := strings.ReplaceAll(strings.TrimPrefix(n.cluster.dir, os.TempDir()+"/"), "/", "_")
+		cmd.Stderr = logFile(filepath.Join(dir, name+"."+n.Name+".log"))
+		if _, err := cmd.Stderr.Write(nil); err != nil {
+			return fmt.Errorf("%s: %w", LogsVariable, err)
+		}
+	}
 	process, err := launch.Start(cmd)
 	if err != nil {
 		return fmt.Errorf("starting %s: %w", n.Name, err)
 	}
 	n.Process = process
+	n.cluster.own(process)
 	return nil
+}
+
+// logFile is the path of a file that all processes of a node append to.
+type logFile string
+
+// Write implements io.Writer.
+func (path logFile) Write(data []byte) (int, error) {
+	file, err := os.OpenFile(string(path), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return 0, err
+	}
+	n, err := file.Write(data)
+	return n, errors.Join(err, file.Close())
+}
+
+// Runs reports whether the node has a process that has not ended.
+func (n *Node) Runs() bool { return n.Process != nil && n.Process.Runs() }
+
+// Kill ends the node's process, if it has one, with SIGKILL.
+func (n *Node) Kill() {
+	if n.Process != nil {
+		n.Process.Kill()
+	}
 }
 
 // Stop stops a running node gracefully.

@@ -4,7 +4,7 @@
 // expire within seconds, auto-compaction, a memory limit, and clients on both ports.
 //
 // [Profile], [Task] and [User] are the definition, for nodes on any network. [Cluster]
-// runs it on loopback.
+// runs nodes on loopback, in the profile or open. It is the launcher of all tests outside test/faults.
 package profile
 
 import (
@@ -158,12 +158,18 @@ func (p *Profile) UserTLS(u User) (*tls.Config, error) {
 
 // DialOptions returns the options of an SDK client that logs in as the user.
 func (p *Profile) DialOptions(u User) []conclave.Option {
+	if p == nil {
+		return nil // an open cluster
+	}
 	return []conclave.Option{conclave.WithTLS(p.TLS()), conclave.WithUser(u.Name, u.Password)}
 }
 
 // Env returns the environment variables with which the CLI logs in as the user. The
 // caller adds the endpoints.
 func (p *Profile) Env(u User) []string {
+	if p == nil {
+		return nil // an open cluster
+	}
 	ca, cert, key := p.ClientFiles()
 	return []string{
 		"CONCLAVE_CACERT=" + ca, "CONCLAVE_CERT=" + cert, "CONCLAVE_KEY=" + key,

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -57,17 +57,12 @@ func (h *Host) Run(commands string) string {
 // Until repeats commands until they succeed.
 func (h *Host) Until(commands string) string {
 	h.site.t.Helper()
-	ctx, cancel := context.WithTimeout(h.site.t.Context(), launch.Patience)
-	defer cancel()
-	for {
-		out, err := h.Try(commands)
-		if err == nil {
-			return out
-		}
-		if !pause.For(ctx, 300*time.Millisecond) {
-			h.site.t.Fatalf("on %s: %s\n%v\n%s", h.Name, commands, err, out)
-		}
+	var out string
+	var err error
+	if !testkit.Poll(launch.Patience, func() bool { out, err = h.Try(commands); return err == nil }) {
+		h.site.t.Fatalf("on %s: %s\n%v\n%s", h.Name, commands, err, out)
 	}
+	return out
 }
 
 // Start runs a program on the workstation until the test ends. The commands must end with an exec.

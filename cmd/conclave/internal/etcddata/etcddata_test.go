@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -78,27 +79,21 @@ func add(id uint64, url string) *raftpb.Entry {
 // has entries beyond its commit index.
 func killed(t *testing.T, entries ...*raftpb.Entry) string {
 	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	dir := t.TempDir()
 	database, _ := boltfile.Database(dir)
-	must(os.MkdirAll(filepath.Dir(database), 0o700))
+	testkit.Must(t, os.MkdirAll(filepath.Dir(database), 0o700))
 	db, err := bolt.Open(database, 0o600, &bolt.Options{NoSync: true})
-	must(err)
-	must(db.Update(func(tx *bolt.Tx) error { _, err := tx.CreateBucket([]byte("key")); return err }))
-	must(db.Close())
+	testkit.Must(t, err)
+	testkit.Must(t, db.Update(func(tx *bolt.Tx) error { _, err := tx.CreateBucket([]byte("key")); return err }))
+	testkit.Must(t, db.Close())
 	log, err := wal.Create(zap.NewNop(), filepath.Join(dir, "member", "wal"), encoded(&pb.Metadata{NodeID: new(uint64(1)), ClusterID: new(uint64(9))}))
-	must(err)
+	testkit.Must(t, err)
 	entries = append([]*raftpb.Entry{add(1, "http://a")}, entries...)
 	for i, entry := range entries {
 		entry.Term, entry.Index = new(uint64(2)), new(uint64(i+1))
 	}
-	must(log.Save(&raftpb.HardState{Term: new(uint64(2)), Commit: new(uint64(1))}, entries))
-	must(log.Close())
+	testkit.Must(t, log.Save(&raftpb.HardState{Term: new(uint64(2)), Commit: new(uint64(1))}, entries))
+	testkit.Must(t, log.Close())
 	return dir
 }
 

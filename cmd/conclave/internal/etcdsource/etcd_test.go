@@ -4,89 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
 	"github.com/conclavehq/conclave/embed"
 	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 // patience bounds everything that a test waits for.
 const patience = time.Minute
 
-// proxy forwards connections, and breaks them on request.
-type proxy struct {
-	net.Listener
-	to    string
-	mu    sync.Mutex
-	conns []net.Conn
-}
-
-func newProxy(t *testing.T, to string) *proxy {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &proxy{Listener: l, to: to}
-	var running sync.WaitGroup
-	running.Go(func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			running.Go(func() { p.pass(conn) })
-		}
-	})
-	t.Cleanup(func() {
-		_ = l.Close()
-		p.cut()
-		running.Wait()
-	})
-	return p
-}
-
-// pass copies both ways until one ends.
-func (p *proxy) pass(conn net.Conn) {
-	back, err := net.Dial("tcp", p.to)
-	if err != nil {
-		_ = conn.Close()
-		return
-	}
-	p.mu.Lock()
-	p.conns = append(p.conns, conn, back)
-	p.mu.Unlock()
-	var both sync.WaitGroup
-	for _, pair := range [][2]net.Conn{{conn, back}, {back, conn}} {
-		both.Go(func() {
-			_, _ = io.Copy(pair[0], pair[1])
-			_ = pair[0].Close()
-		})
-	}
-	both.Wait()
-}
-
-// cut breaks all connections.
-func (p *proxy) cut() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, conn := range p.conns {
-		_ = conn.Close()
-	}
-	p.conns = nil
-}
-
 // site is a node with etcd's API behind a proxy, and a client of its own API.
 type site struct {
-	proxy  *proxy
+	proxy  *testkit.Proxy
 	client *conclave.Client
 }
 
@@ -104,13 +39,13 @@ func newSite(t *testing.T) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	return &site{proxy: newProxy(t, strings.TrimPrefix(node.EtcdEndpoints()[0], "http://")), client: c}
+	return &site{proxy: testkit.StartProxy(t, node.EtcdEndpoints()[0]), client: c}
 }
 
 func (s *site) open(t *testing.T, span migrate.Span) *Etcd {
 	t.Helper()
 	e, err := Open(within(t), Config{
-		Endpoints: []string{s.proxy.Addr().String()}, DialTimeout: time.Second, Patience: 10 * time.Second,
+		Endpoints: []string{s.proxy.Address().String()}, DialTimeout: time.Second, Patience: 10 * time.Second,
 		Span: span, Note: func(string) {},
 	})
 	if err != nil {
@@ -120,12 +55,7 @@ func (s *site) open(t *testing.T, span migrate.Span) *Etcd {
 	return e
 }
 
-func within(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	t.Cleanup(cancel)
-	return ctx
-}
+func within(t *testing.T) context.Context { return testkit.Within(t, patience) }
 
 func (s *site) put(t *testing.T, key, value string, options ...conclave.PutOption) int64 {
 	t.Helper()
@@ -165,7 +95,7 @@ func TestPages(t *testing.T) {
 		all = append(all, page...)
 		from = append(slices.Clone(page[len(page)-1].Key), 0)
 		s.put(t, "k150", "changed")
-		s.proxy.cut()
+		s.proxy.Disconnect()
 	}
 	if len(all) != 300 || string(all[150].Value) != strings.Repeat("v", 150) || all[150].Lease != int64(lease) || all[150].Version != 1 {
 		t.Errorf("%d keys, %+v", len(all), all[150])
@@ -203,7 +133,7 @@ func TestChanges(t *testing.T) {
 			written++
 			s.put(t, "k", "v")
 			if written%7 == 0 {
-				s.proxy.cut()
+				s.proxy.Disconnect()
 			}
 		}
 		return nil

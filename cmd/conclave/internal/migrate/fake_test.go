@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/embed"
 	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -58,12 +59,7 @@ func fresh(t *testing.T, name string) *conclave.Client {
 	return c
 }
 
-func within(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testPatience)
-	t.Cleanup(cancel)
-	return ctx
-}
+func within(t *testing.T) context.Context { return testkit.Within(t, testPatience) }
 
 // store is a simple origin that keeps all keys of all revisions.
 type store struct {

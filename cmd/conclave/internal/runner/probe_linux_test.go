@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 func TestProbeResult(t *testing.T) {
@@ -49,13 +51,9 @@ func TestProbeBesideReaper(t *testing.T) {
 // awaitExit waits until a process is gone or a zombie.
 func awaitExit(t *testing.T, id int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	for slices.ContainsFunc(processes(), func(p process) bool { return p.id == id && !p.ended }) {
-		if !pause.For(ctx, 5*time.Millisecond) {
-			t.Fatalf("process %d is still running", id)
-		}
-	}
+	testkit.Until(t, 30*time.Second, fmt.Sprint("the exit of process ", id), func() bool {
+		return !slices.ContainsFunc(processes(), func(p process) bool { return p.id == id && !p.ended })
+	})
 }
 
 // Background processes would otherwise accumulate with each check.

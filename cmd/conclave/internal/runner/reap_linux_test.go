@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // reaping runs a test in a process of its own that reaps orphans: as an ordinary one, as process 1, and as
@@ -44,13 +44,7 @@ func reaping(t *testing.T, test func(t *testing.T)) {
 
 func awaitNoChildren(t *testing.T, after string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
-	defer cancel()
-	for hasChildren() {
-		if !pause.For(ctx, 5*time.Millisecond) {
-			t.Fatalf("children are left after %q", after)
-		}
-	}
+	testkit.Until(t, waitTimeout, "no child is left after "+after, func() bool { return !hasChildren() })
 }
 
 // Orphans are reaped whenever they exit, also while no command runs, and no exit code is lost.

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // terminal is a pseudo terminal in which a shell runs.
@@ -71,18 +73,14 @@ func (x *terminal) Write(p []byte) (int, error) {
 // await waits until the terminal has shown a text.
 func (x *terminal) await(t *testing.T, want string) {
 	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	seen := ""
-	for end := time.Now().Add(waitTimeout); time.Now().Before(end); <-tick.C {
+	testkit.Eventually(t, waitTimeout, func(context.Context) error {
 		x.mu.Lock()
-		seen = x.seen.String()
-		x.mu.Unlock()
-		if strings.Contains(seen, want) {
-			return
+		defer x.mu.Unlock()
+		if seen := x.seen.String(); !strings.Contains(seen, want) {
+			return fmt.Errorf("the terminal never showed %q, but:\n%s", want, seen)
 		}
-	}
-	t.Fatalf("the terminal never showed %q, but:\n%s", want, seen)
+		return nil
+	})
 }
 
 func (x *terminal) press(t *testing.T, keys string) {

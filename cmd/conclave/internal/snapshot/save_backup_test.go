@@ -19,24 +19,18 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/internal/backup"
 	states "github.com/conclavehq/conclave/internal/snapshot"
+	"github.com/conclavehq/conclave/internal/testkit"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func sampleBackup(t *testing.T) []byte {
 	var file bytes.Buffer
-	must(t, backup.Write(&file, backup.Header{Shards: []uint64{1, 2}}, func(shard uint64, out io.Writer) error {
+	testkit.Must(t, backup.Write(&file, backup.Header{Shards: []uint64{1, 2}}, func(shard uint64, out io.Writer) error {
 		w, err := states.NewWriter(out, &storagev1.SnapshotHeader{ShardId: shard})
-		must(t, err)
+		testkit.Must(t, err)
 		return errors.Join(w.Add([]byte("a key"), make([]byte, 70_000)), w.Finish())
 	}))
 	return file.Bytes()
@@ -61,9 +55,9 @@ func twoNodes(t *testing.T, file []byte, stdout io.Writer, fail func(context.Con
 	}
 	a, root := cli.New(nil, stdout, io.Discard, nil), &cobra.Command{}
 	a.DefineFlags(root)
-	must(t, root.ParseFlags([]string{"--endpoints", start(1) + "," + start(2)}))
+	testkit.Must(t, root.ParseFlags([]string{"--endpoints", start(1) + "," + start(2)}))
 	client, err := a.Dial(t.Context())
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(a.Close)
 	return a, client
 }
@@ -81,9 +75,9 @@ func TestSaveStartsOverAtAnotherNode(t *testing.T) {
 			file, dir := sampleBackup(t), t.TempDir()
 			a, client := twoNodes(t, file, nil, fail)
 			_, err := fetchFromAnyNode(t.Context(), a, client, &saving{all: true}, filepath.Join(dir, "backup"))
-			must(t, err)
+			testkit.Must(t, err)
 			stored, err := os.ReadFile(filepath.Join(dir, "backup"))
-			must(t, err)
+			testkit.Must(t, err)
 			if entries, _ := os.ReadDir(dir); !bytes.Equal(stored, file) || len(entries) != 1 {
 				t.Errorf("stored %d of %d bytes, in %v", len(stored), len(file), entries)
 			}

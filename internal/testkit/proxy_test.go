@@ -1,4 +1,4 @@
-package relay
+package testkit
 
 import (
 	"bufio"
@@ -33,9 +33,9 @@ func echo(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func dial(t *testing.T, r *Relay) (net.Conn, *bufio.Reader) {
+func dial(t *testing.T, r *Proxy) (net.Conn, *bufio.Reader) {
 	t.Helper()
-	conn, err := net.Dial("tcp", r.Address())
+	conn, err := net.Dial("tcp", r.Address().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,14 +51,10 @@ func says(t *testing.T, in *bufio.Reader, want string) {
 	}
 }
 
-// Nothing passes a relay that is cut, on old connections or new ones, and all of it comes
+// Nothing passes a proxy that is cut, on old connections or new ones, and all of it comes
 // when it is healed.
 func TestCut(t *testing.T) {
-	r, err := Listen(echo(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
+	r := StartProxy(t, echo(t))
 	conn, in := dial(t, r)
 	_, _ = io.WriteString(conn, "before\n")
 	says(t, in, "before\n")
