@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 const module = "github.com/conclavehq/conclave"
@@ -39,6 +41,7 @@ var loadOnce = sync.OnceValues(load)
 
 func checkout(t *testing.T) *repo {
 	t.Helper()
+	testtier.Slow(t)
 	r, err := loadOnce()
 	if err != nil {
 		t.Fatal(err)

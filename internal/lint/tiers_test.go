@@ -2,6 +2,7 @@ package lint
 
 import (
 	"go/ast"
+	"go/types"
 	"os/exec"
 	"path"
 	"path/filepath"
@@ -10,22 +11,28 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // testCommand is one invocation of go test by the Makefile.
 type testCommand struct {
-	module    string   // its directory
-	packages  []string // patterns, relative to the root
-	run, skip *regexp.Regexp
+	module   string   // its directory
+	packages []string // patterns, relative to the root
+	tier     string   // the argument of .ci/tier, if any
 }
 
-var testFunction = regexp.MustCompile(`^(Test|Fuzz|Example)`)
+var (
+	testFunction = regexp.MustCompile(`^(Test|Fuzz|Example)`)
+	tierArgument = regexp.MustCompile(`/\.ci/tier" (\w+)`)
+	nameFilter   = regexp.MustCompile(` -(test\.)?(run|skip)\b`)
+)
 
 // `make ci-full` runs every test of every module exactly once in full, that is, without -short
 // and apart from the production profile and the runs without a local replica.
 func TestEveryTestRuns(t *testing.T) {
 	r := checkout(t)
-	commands := fullTestCommands(t, r)
+	commands, selects := fullTestCommands(t, r), tierSelector(t, r)
 	for _, s := range r.source {
 		module := s.dir
 		for !r.has(module + "/go.mod") {
@@ -33,19 +40,51 @@ func TestEveryTestRuns(t *testing.T) {
 		}
 		for _, decl := range s.ast.Decls {
 			f, ok := decl.(*ast.FuncDecl)
-			if !ok || !s.test || f.Recv != nil || !testFunction.MatchString(f.Name.Name) {
+			if !ok || !s.test {
+				continue
+			}
+			name := f.Name.Name
+			if tier := declaredTier(f); tier != "" && !selects(s.dir, tier, name) {
+				t.Errorf("%s: the tier must be declared in the first line of a test", r.at(f))
+			}
+			if f.Recv != nil || name == "TestMain" || !testFunction.MatchString(name) {
 				continue
 			}
 			runs := 0
 			for _, c := range commands {
-				if c.module == module && within(s.dir, c.packages) && c.run.MatchString(f.Name.Name) && !c.skip.MatchString(f.Name.Name) {
+				if c.module == module && within(s.dir, c.packages) && (c.tier == "" || selects(s.dir, c.tier, name)) {
 					runs++
 				}
 			}
 			if runs != 1 {
-				t.Errorf("%s: make ci-full runs %s %d times; see the tiers in the Makefile and .ci/run", r.at(f), f.Name, runs)
+				t.Errorf("%s: make ci-full runs %s %d times; see the paths in the Makefile and .ci/run", r.at(f), name, runs)
 			}
 		}
+	}
+}
+
+// declaredTier returns the tier that a function declares anywhere in its body.
+func declaredTier(f *ast.FuncDecl) (tier string) {
+	for n := range ast.Preorder(f) {
+		if s, ok := n.(*ast.SelectorExpr); ok && types.ExprString(s.X) == "testtier" && s.Sel.Name != "Slow" {
+			tier = strings.ToLower(s.Sel.Name)
+		}
+	}
+	return tier
+}
+
+// tierSelector returns a function that asks .ci/tier whether a tier has a test.
+func tierSelector(t *testing.T, r *repo) func(dir, tier, test string) bool {
+	selections := make(map[[2]string]string)
+	return func(dir, tier, test string) bool {
+		key := [2]string{dir, tier}
+		if selections[key] == "" {
+			cmd := exec.Command(filepath.Join(r.root, ".ci", "tier"), tier, "echo")
+			cmd.Dir = filepath.Join(r.root, dir)
+			selections[key] = strings.TrimSpace(string(testkit.Value(cmd.Output())(t)))
+		}
+		flag, pattern, _ := strings.Cut(selections[key], "=")
+		return regexp.MustCompile(pattern).MatchString(test) == (flag == "-test.run")
 	}
 }
 
@@ -55,31 +94,31 @@ func fullTestCommands(t *testing.T, r *repo) (commands []testCommand) {
 	if _, err := exec.LookPath("make"); err != nil || runtime.GOOS != "linux" {
 		t.Skip("CI runs on Linux, with make")
 	}
-	steps, err := output("bash", filepath.Join(r.root, ".ci", "run"), "--list")
-	if err != nil {
-		t.Fatal(err)
-	}
-	script, err := output("make", append([]string{"-C", r.root, "--dry-run", "GOTEST=GOTEST"}, strings.Fields(string(steps))...)...)
-	if err != nil {
-		t.Fatal(err)
+	t.Setenv("MAKEFLAGS", "") // it has the variables of the make that runs this test
+	var script []byte
+	steps := testkit.Value(output("bash", filepath.Join(r.root, ".ci", "run"), "--list"))(t)
+	for step := range strings.FieldsSeq(string(steps)) {
+		args := append([]string{"-C", r.root, "--dry-run", "GOTEST=GOTEST", "COMMIT="}, strings.Fields(strings.Replace(step, ":", " TIER=", 1))...)
+		script = append(script, testkit.Value(output("make", args...))(t)...)
 	}
 	for line := range strings.Lines(string(script)) {
-		words := strings.Fields(strings.ReplaceAll(line, "'", ""))
+		words := strings.Fields(line)
 		repeats := strings.Contains(line, "CONCLAVE_TEST_PROFILE") || strings.Contains(line, "CONCLAVE_TEST_REMOTE")
 		if !slices.Contains(words, "GOTEST") || slices.Contains(words, "-short") || repeats {
 			continue
 		}
-		c := testCommand{module: ".", run: regexp.MustCompile(""), skip: regexp.MustCompile("^$")}
+		if nameFilter.MatchString(line) {
+			t.Errorf("the Makefile selects tests by name; use a path or internal/testtier: %s", line)
+		}
+		c := testCommand{module: "."}
 		if words[0] == "cd" {
 			c.module = words[1]
 		}
+		if m := tierArgument.FindStringSubmatch(line); m != nil {
+			c.tier = m[1]
+		}
 		for _, word := range words {
-			switch flag, value, _ := strings.Cut(word, "="); {
-			case flag == "-run":
-				c.run = regexp.MustCompile(value)
-			case flag == "-skip":
-				c.skip = regexp.MustCompile(value)
-			case strings.HasPrefix(word, "./"):
+			if strings.HasPrefix(word, "./") {
 				c.packages = append(c.packages, path.Join(c.module, word))
 			}
 		}

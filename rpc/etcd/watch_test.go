@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 
@@ -179,6 +180,9 @@ func TestWatchCompacted(t *testing.T) {
 }
 
 func TestWatchProgressRequest(t *testing.T) {
+	if os.Getenv("CONCLAVE_TEST_REMOTE") != "" {
+		t.Skip("needs a node that has published a write when it acknowledges it, as only a leader has")
+	}
 	onPorts(t, func(t *testing.T, s *site, conn *grpc.ClientConn) {
 		w := openWatch(t, conn)
 		w.progress() // there is no watch

@@ -7,10 +7,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // The same requests are answered the same by Debian's etcd 3.4.
 func TestSameAsEtcd(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	p := newPair(t, needDebian(t))
 	t.Run("corners", func(t *testing.T) {

@@ -12,10 +12,13 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // etcdctl 3.4 in its v2 mode prints at a node what it prints at etcd.
 func TestEtcdctl(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	programs := needDebian(t)
 	t.Run("etcd", func(t *testing.T) { transcript(t, programs, programs.start(t)) })

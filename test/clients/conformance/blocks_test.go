@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
 )
@@ -32,8 +33,6 @@ var (
 type cell struct {
 	grant        *grantKind
 	form, ending string
-	// rank selects the sample.
-	rank int
 }
 
 func (c cell) String() string { return c.grant.name + "/" + c.form + "/" + c.ending }
@@ -42,10 +41,10 @@ func (c cell) endsWith(endings ...string) bool { return slices.Contains(endings,
 
 // cellsOf returns the cells that apply to a client.
 func cellsOf(client *client) (cells []cell) {
-	for g, grant := range grantKinds {
-		for f, form := range forms {
-			for e, ending := range endings {
-				c := cell{grant, form, ending, g + f + e}
+	for _, grant := range grantKinds {
+		for _, form := range forms {
+			for _, ending := range endings {
+				c := cell{grant, form, ending}
 				switch {
 				case grant == partitionsGrant && !client.partitions:
 				case client == wrapper && whyNotForWrapper(c) != "":
@@ -66,7 +65,7 @@ func blockClients(t *testing.T) []*client {
 	all, newest := append(slices.Clone(clients), wrapper), os.Getenv("CONCLAVE_TEST_NEWEST_PYTHON")
 	if newest == "" {
 		if os.Getenv("CI") != "" {
-			t.Fatal("CONCLAVE_TEST_NEWEST_PYTHON is not set; run make test-clients")
+			t.Fatal("CONCLAVE_TEST_NEWEST_PYTHON is not set; run make test/clients/conformance")
 		}
 		return all
 	}
@@ -79,21 +78,15 @@ func blockClients(t *testing.T) []*client {
 }
 
 // Promises T5 and R10.
-func TestBlocks(t *testing.T) { runCells(t, 1) }
-
-// TestSampleOfBlocks runs each ending of each grant with one form, which differs between the clients.
-func TestSampleOfBlocks(t *testing.T) { runCells(t, len(forms)) }
-
-func runCells(t *testing.T, every int) {
+func TestBlocks(t *testing.T) {
+	testtier.Full(t)
 	c, _ := productionCluster(t)
-	for i, client := range blockClients(t) {
+	for _, client := range blockClients(t) {
 		t.Run(client.name, func(t *testing.T) {
 			t.Parallel()
 			start := client.driver(t)
 			for _, cell := range cellsOf(client) {
-				if (cell.rank+i)%every == 0 {
-					t.Run(cell.String(), func(t *testing.T) { runCase(t, c, client, start, cell.play) })
-				}
+				t.Run(cell.String(), func(t *testing.T) { runCase(t, c, client, start, cell.play) })
 			}
 		})
 	}

@@ -79,7 +79,7 @@ func (c *client) driver(t *testing.T) command {
 		_, err = os.Stat(filepath.Join(c.dir, "node_modules"))
 	}
 	if err != nil && os.Getenv("CI") == "" {
-		t.Skipf("run make test-clients: %v", err)
+		t.Skipf("run make test/clients/conformance: %v", err)
 	}
 	if c.build != nil {
 		c.built.Do(func() { c.err = run(commandIn(c.dir, c.build...)()) })

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -217,6 +218,7 @@ var pythonFrameworks = map[string]func(site){
 
 // The examples of docs/frameworks.md run in the production profile. test/clients/database has Django's worker.
 func TestFrameworks(t *testing.T) {
+	testtier.Full(t)
 	c, _ := productionCluster(t)
 	python := installWheel(t, checkout, checkout)
 	for name, steps := range pythonFrameworks {

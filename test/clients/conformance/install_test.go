@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 )
@@ -56,6 +57,7 @@ func main() { fmt.Println(conclave.InstanceServing) }
 `
 
 func TestInstallGo(t *testing.T) {
+	testtier.Full(t)
 	blocks, dir, cache := manual.Blocks(t, "install.md", "Go", 3), t.TempDir(), t.TempDir()
 	settings, err := exec.Command("go", "env", "GOMODCACHE", "GOPROXY").Output()
 	testkit.Must(t, err)
@@ -82,6 +84,7 @@ func TestInstallGo(t *testing.T) {
 }
 
 func TestInstallPageHasCurrentVersions(t *testing.T) {
+	testtier.Full(t)
 	page, err := os.ReadFile(filepath.Join(checkout, "docs/install.md"))
 	testkit.Must(t, err)
 	module, err := os.ReadFile(filepath.Join(checkout, "go.mod"))
@@ -98,8 +101,9 @@ func TestInstallPageHasCurrentVersions(t *testing.T) {
 }
 
 func TestInstallPython(t *testing.T) {
+	testtier.Full(t)
 	if _, err := exec.LookPath("hatchling"); err != nil && os.Getenv("CI") == "" {
-		t.Skipf("run make test-clients-full: %v", err)
+		t.Skipf("run make test/clients/conformance: %v", err)
 	}
 	// Without an index, pip builds with the installed hatchling. Its variable for that is inverted.
 	followInstallPage(t, t.TempDir(), manual.Blocks(t, "install.md", "Python", 1)[0]+"PYTHONPATH=site python3 -c 'import conclave; conclave.Client'",
@@ -107,8 +111,9 @@ func TestInstallPython(t *testing.T) {
 }
 
 func TestInstallNode(t *testing.T) {
+	testtier.Full(t)
 	if _, err := exec.LookPath("npm"); err != nil && os.Getenv("CI") == "" {
-		t.Skipf("run make test-clients-full: %v", err)
+		t.Skipf("run make test/clients/conformance: %v", err)
 	}
 	followInstallPage(t, t.TempDir(), "npm init --yes\n"+manual.Blocks(t, "install.md", "Node.js", 1)[0]+
 		`rm -r conclave; node -e 'require("@conclavehq/client").Conclave.name'`,

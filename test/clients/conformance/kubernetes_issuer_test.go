@@ -35,7 +35,7 @@ const keysAuditPolicy = `{"apiVersion":"audit.k8s.io/v1","kind":"Policy","omitSt
 func newAPIServer(t *testing.T) *apiServer {
 	k := &apiServer{t: t, programs: os.Getenv("CONCLAVE_TEST_KUBERNETES"), dir: t.TempDir(), url: "https://" + launch.Addresses(1)[0]}
 	if k.programs == "" && os.Getenv("CI") == "" {
-		t.Skip("run make test-clients-full: CONCLAVE_TEST_KUBERNETES is not set")
+		t.Skip("run make test/clients/conformance: CONCLAVE_TEST_KUBERNETES is not set")
 	}
 	storage := profile.ForTest(t, profile.Config{Open: true, Size: 1}).Nodes[0]
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/oidc/oidctest"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -38,6 +39,7 @@ type federation struct {
 }
 
 func TestKubernetesIdentity(t *testing.T) {
+	testtier.Full(t)
 	f := newFederation(t)
 	f.checkRejections()
 	f.checkPermissions()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 )
@@ -42,9 +43,7 @@ func writeIn(t *testing.T, in installation, name, text string) {
 
 // TestPackages uses the package as an ES module.
 func TestModuleSystems(t *testing.T) {
-	if testing.Short() {
-		t.Skip("installs packages")
-	}
+	testtier.Full(t)
 	node := installNPM(t, checkout, checkout)
 	installMore(t, node, "typescript@5.9.3", "@types/node@20.19.43", "jest@30.5.2")
 	writeIn(t, node, "package.json", "{}")
@@ -59,6 +58,7 @@ func TestModuleSystems(t *testing.T) {
 }
 
 func TestPytestGuide(t *testing.T) {
+	testtier.Full(t)
 	python := installWheel(t, checkout, checkout)
 	blocks := manual.Blocks(t, "testing-applications.md", "pytest", 2)
 	writeIn(t, python, "conftest.py", blocks[0])
@@ -68,6 +68,7 @@ func TestPytestGuide(t *testing.T) {
 
 // Each name in the table of features exists in its client.
 func TestFeatureTable(t *testing.T) {
+	testtier.Full(t)
 	page, err := os.ReadFile(filepath.Join(checkout, "docs/clients.md"))
 	testkit.Must(t, err)
 	words := func(patterns ...string) map[string]bool {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -46,7 +47,7 @@ const checkout = "../../.."
 // examples is the root of the tree with the examples.
 func installPython(t *testing.T, examples string, source func(python, dir string) string) installation {
 	if _, err := exec.LookPath("hatchling"); err != nil && os.Getenv("CI") == "" {
-		t.Skipf("run make test-clients: %v", err)
+		t.Skipf("run make test/clients/conformance: %v", err)
 	}
 	dir, python := t.TempDir(), "python3"
 	testkit.Must(t, os.CopyFS(dir, os.DirFS(filepath.Join(examples, "clients/python/examples"))))
@@ -74,7 +75,7 @@ func installGit(t *testing.T, source, examples string) installation {
 func installNPM(t *testing.T, source, examples string) installation {
 	dir, source := t.TempDir(), absolute(t, filepath.Join(source, "clients/typescript"))
 	if _, err := os.Stat(filepath.Join(source, "node_modules")); err != nil && os.Getenv("CI") == "" {
-		t.Skipf("run make test-clients: %v", err)
+		t.Skipf("run make test/clients/conformance: %v", err)
 	}
 	testkit.Must(t, run(commandIn(source, "npm", "pack", "--pack-destination", dir)()))
 	testkit.Must(t, os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600))
@@ -120,6 +121,7 @@ var examples = map[string]func(*rig) bool{
 
 // The examples run from packages that were built here and installed elsewhere.
 func TestPackages(t *testing.T) {
+	testtier.Full(t)
 	c, _ := productionCluster(t)
 	for name, install := range installers {
 		t.Run(name, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
@@ -119,6 +120,7 @@ func buildGoSnippets(t *testing.T, all []snippet) installation {
 }
 
 func TestRecipePages(t *testing.T) {
+	testtier.Full(t)
 	c := openCluster(t)
 	users := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(users.Close)

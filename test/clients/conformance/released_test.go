@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -37,6 +38,7 @@ func releasedSource(t *testing.T, commit string) string {
 // The release's examples run against the current server with the released packages and with the
 // current ones, which have all of the released public names.
 func TestReleasedClients(t *testing.T) {
+	testtier.Full(t)
 	for commit := range clientsReleases {
 		t.Run(commit, func(t *testing.T) { testReleasedClients(t, commit) })
 	}

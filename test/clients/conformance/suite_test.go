@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 func TestMain(m *testing.M) {
@@ -35,6 +36,7 @@ var optionalCases = append([]string{"Fork", "Presence/Fork", "Presence/ForkedChi
 var securedCases = slices.AppendSeq([]string{"OneLogin", "ReplacedCertificates", "Presence/ExpiringToken"}, maps.Keys(identityCases))
 
 func TestOpen(t *testing.T) {
+	testtier.Full(t)
 	runCases(t, openCluster(t), func(name string) bool { return !slices.Contains(securedCases, name) })
 }
 
@@ -45,6 +47,7 @@ func TestProduction(t *testing.T) {
 
 // TestSlowInProduction runs the cases that TestProduction has no time for.
 func TestSlowInProduction(t *testing.T) {
+	testtier.Full(t)
 	c, _ := productionCluster(t)
 	runCases(t, c, isSlow)
 }
@@ -89,6 +92,7 @@ func caseNamed(name string, of *client) func(*rig) {
 }
 
 func TestMutants(t *testing.T) {
+	testtier.Full(t)
 	c, _ := productionCluster(t)
 	for _, client := range append(clients, wrapper) {
 		t.Run(client.name, func(t *testing.T) {

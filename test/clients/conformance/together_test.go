@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -87,6 +88,7 @@ func killLeader(r *rig, c *profile.Cluster) {
 }
 
 func TestLanguagesTogether(t *testing.T) {
+	testtier.Full(t)
 	c, nodes := productionCluster(t)
 	namespace, seen := newNamespace(t, c), &tally{started: map[conclave.JobID]bool{}, writes: map[string]int{}, jobs: map[string]int{}}
 	var rigs []*rig

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -117,6 +118,7 @@ func whyNotForWrapper(c cell) string {
 }
 
 func TestWrapperExemptionsAreCases(t *testing.T) {
+	testtier.Full(t)
 	for name := range notForWrapper {
 		if cases[name] == nil {
 			t.Errorf("there is no case %q", name)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -45,6 +46,7 @@ func TestNoUpdateIsLost(t *testing.T) {
 
 // The same test detects each weaker method, at every one of its faults.
 func TestWeakerMethodsLoseUpdates(t *testing.T) {
+	testtier.Full(t)
 	for _, s := range servers {
 		for _, m := range []method{noToken, tokenWithWrite, plainSelect} {
 			t.Run(s.name+"/"+string(m), func(t *testing.T) {

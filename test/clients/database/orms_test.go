@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -100,6 +101,7 @@ func (b *bank) startPayer(d driver) *worker {
 
 // Promise R8.
 func TestORMsUnderFaults(t *testing.T) {
+	testtier.Full(t)
 	drivers := []driver{{"python", "sqlalchemy-asyncio", postgres}, {"typescript", "prisma", postgres}}
 	for _, s := range allServers {
 		drivers = append(drivers, driver{"python", "sqlalchemy", s}, driver{"python", "django", s}, driver{"python", "django-atomic", s},
@@ -173,6 +175,7 @@ func (b *bank) payUnderFaults(d driver) {
 }
 
 func TestORMUsage(t *testing.T) {
+	testtier.Full(t)
 	add := func(name string, s *server, language string, args ...string) {
 		t.Run(name+" "+s.name, func(t *testing.T) {
 			t.Parallel()

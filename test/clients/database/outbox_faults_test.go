@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
@@ -91,6 +92,7 @@ func (p *postbox) produce(ctx context.Context, committed *tally) error {
 
 // Promise R9.
 func TestOutboxUnderFaults(t *testing.T) {
+	testtier.Full(t)
 	cluster := profile.ForTest(t, profile.Config{Binary: conclaveBinary(t)})
 	for _, s := range servers {
 		t.Run(s.name, func(t *testing.T) { outboxUnderFaults(t, newPostbox(t, newSchema(t, s), cluster)) })

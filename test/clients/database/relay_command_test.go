@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -174,6 +175,7 @@ try {
 }
 
 func TestGoSandboxDrainsAnOutbox(t *testing.T) {
+	testtier.Full(t)
 	p := newPostbox(t, newSchema(t, postgres), nil)
 	cmd := launch.Go(manual.Root(t), "test", "-vet=off", "-count=2", "./cmd/conclave/internal/outbox/testdata/sandbox")
 	cmd.Env = append(cmd.Environ(), "DATABASE_URL="+p.databaseURL())

@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // another returns a server of the same kind for one test.
@@ -54,6 +55,7 @@ func (s *server) withTLS(t testing.TB, files string) *server {
 }
 
 func TestRelayWithOwnServers(t *testing.T) {
+	testtier.Full(t)
 	for _, s := range []*server{postgres, mariadb, mysql84} {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -15,6 +16,7 @@ const tablesRelease = "0a7823b5"
 // Promise U1: the tables of the release's manual work with the current clients, as do the rows that its
 // Python client has written. That client then continues with their rows.
 func TestReleasedTables(t *testing.T) {
+	testtier.Full(t)
 	source := launch.Source(t, tablesRelease)
 	for _, d := range mainDrivers {
 		t.Run(d.String(), func(t *testing.T) {

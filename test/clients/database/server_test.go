@@ -44,7 +44,7 @@ var (
 	postgres = &server{name: "postgresql", dialect: "postgres", owner: "postgres", commands: postgresCommands, stop: syscall.SIGQUIT}
 	mariadb  = &server{name: "mariadb", dialect: "mysql", owner: "mysql", commands: mariadbCommands, stop: syscall.SIGKILL}
 	servers  = []*server{postgres, mariadb}
-	// mysql84 is only for test-database-full. It is installed in the user's cache, which other users cannot read.
+	// mysql84 is only for the full tier. It is installed in the user's cache, which other users cannot read.
 	mysql84    = &server{name: "mysql", dialect: "mysql", owner: "root", commands: mysqlCommands, stop: syscall.SIGKILL}
 	allServers = []*server{postgres, mariadb, mysql84}
 )
@@ -75,7 +75,7 @@ func mysqlCommands(dir, port string) (initialize, serve []string) {
 func unavailable(t testing.TB, err error) {
 	t.Helper()
 	if os.Getenv("CI") == "" {
-		t.Skipf("see make test-database in docs/contributing/testing.md: %v", err)
+		t.Skipf("see make test/clients/database in docs/contributing/testing.md: %v", err)
 	}
 	t.Fatal(err)
 }

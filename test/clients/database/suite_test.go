@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -82,9 +83,15 @@ func TestCases(t *testing.T) {
 	runCases(t, mainDrivers)
 }
 
-func TestCasesWithOtherDrivers(t *testing.T) { runCases(t, otherDrivers) }
+func TestCasesWithOtherDrivers(t *testing.T) {
+	testtier.Full(t)
+	runCases(t, otherDrivers)
+}
 
-func TestCasesWithMySQL(t *testing.T) { runCases(t, mysqlDrivers) }
+func TestCasesWithMySQL(t *testing.T) {
+	testtier.Full(t)
+	runCases(t, mysqlDrivers)
+}
 
 func runCases(t *testing.T, drivers []driver) {
 	for _, d := range drivers {

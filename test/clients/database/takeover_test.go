@@ -7,6 +7,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/sessions"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -16,6 +17,7 @@ const shortIdle = 3 * time.Second
 
 // A running statement is not idle, so only the successor can end it. Each client succeeds another one.
 func TestBusyHolder(t *testing.T) {
+	testtier.Full(t)
 	for _, drivers := range [][]driver{mainDrivers[:3], mainDrivers[3:], mysqlDrivers[:3]} {
 		for i, d := range drivers {
 			t.Run(d.String()+" "+d.server.name, func(t *testing.T) {
@@ -50,6 +52,7 @@ func TestBusyHolder(t *testing.T) {
 
 // The servers of conclavetest all have the origin "default", and each begins with low tokens.
 func TestRowOfAnEarlierTest(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	cluster, err := profile.Start(profile.Config{Binary: conclaveBinary(t)})
 	testkit.Must(t, err)

@@ -4,6 +4,6 @@
 // and Kubernetes' storage tests as tenants of a cluster with placement.
 //
 // CONCLAVE_TEST_KUBERNETES names the directory of Kubernetes' programs, and
-// CONCLAVE_TEST_DEPLOY_TOOLS that of Helm and rclone; `make test-chart` sets both.
+// CONCLAVE_TEST_DEPLOY_TOOLS that of Helm and rclone; `make test/compat/kubernetes` sets both.
 // The tests need root, because kubeadm writes each node's files in a chroot.
 package kubernetes

@@ -19,7 +19,7 @@ func require(t *testing.T, programs ...string) {
 	for _, program := range programs {
 		_, err := exec.LookPath(program)
 		if err != nil && os.Getenv("CI") == "" {
-			t.Skipf("see make compat in docs/contributing/testing.md: %v", err)
+			t.Skipf("see make test/compat in docs/contributing/testing.md: %v", err)
 		}
 		testkit.Must(t, err)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 )
@@ -52,6 +53,7 @@ conclave --cert pki/stranger.pem --key pki/stranger-key.pem get color`); err == 
 }
 
 func TestUpgradeAddRemoveAndReplace(t *testing.T) {
+	testtier.Full(t)
 	s := deployRelease(t)
 	n1, n2, n4 := s.Nodes[0], s.Nodes[1], s.NewNode(4, launch.Conclave.Path(t))
 	n1.Run("conclave put color blue")

@@ -48,7 +48,7 @@ func requireBrowser(t *testing.T) {
 		_, err = os.Stat("../../../console/node_modules/playwright-core")
 	}
 	if err != nil && os.Getenv("CI") == "" {
-		t.Skipf("install chromium and run make test-console: %v", err)
+		t.Skipf("install chromium and run make test/e2e/console: %v", err)
 	}
 }
 

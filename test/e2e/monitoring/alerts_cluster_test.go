@@ -21,6 +21,7 @@ import (
 	"github.com/conclavehq/conclave/internal/keys"
 	"github.com/conclavehq/conclave/internal/oidc/oidctest"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/statemachine/store"
 	"github.com/conclavehq/conclave/test/faults/wallclock"
@@ -145,6 +146,7 @@ func wantWarnings(t *testing.T, c *profile.Cluster, parts ...string) {
 
 // One node of the last release is upgraded.
 func TestUpgradeAlerts(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	releases := launch.Releases()
 	c := profile.ForTest(t, profile.Config{Binary: launch.Release(t, releases[len(releases)-1])})

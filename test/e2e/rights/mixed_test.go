@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -58,9 +59,7 @@ func (m *mixed) stop(node int) {
 //
 // Promise A1
 func TestMixedWithTheLastRelease(t *testing.T) {
-	if testing.Short() {
-		t.Skip("building a release takes a minute")
-	}
+	testtier.Full(t)
 	t.Parallel()
 	m := newMixed(t)
 	now := launch.Conclave.Path(t)

@@ -176,6 +176,7 @@ func (s *site) mixAPIs(ctx context.Context, url, token string) {
 
 // The etcd port of the second release has no native streams.
 func TestStreamThatCannotOpenFails(t *testing.T) {
+	testtier.Full(t)
 	program := launch.Release(t, "f6274449")
 	ctx := slow(t)
 	n := profile.ForTest(t, profile.Config{Open: true, EtcdPort: true, Size: 1, Binary: program}).Nodes[0]
@@ -199,6 +200,7 @@ func TestStreamThatCannotOpenFails(t *testing.T) {
 
 // The CLI of the second release contains that release's SDK.
 func TestReleasedClientStreamsOnTheEtcdPort(t *testing.T) {
+	testtier.Full(t)
 	program := launch.Release(t, "f6274449")
 	ctx := slow(t)
 	save := exec.CommandContext(ctx, program, "snapshot", "save", "--all", filepath.Join(t.TempDir(), "backup"),
