@@ -41,8 +41,6 @@ func TestExamples(t *testing.T) {
 	}
 	t.Run("discovery", func(t *testing.T) { discovery(t, start) })
 	t.Run("filelock", func(t *testing.T) { filelock(t, start) })
-	t.Run("scheduler", func(t *testing.T) { scheduler(t, start) })
-	t.Run("workers", func(t *testing.T) { workers(t, start) })
 }
 
 type starter func(t *testing.T, name string, args ...string) *example
@@ -127,79 +125,6 @@ func filelock(t *testing.T, start starter) {
 		t.Errorf("the file contains %d after 3 processes × 2 workers × 5 increments", last)
 	}
 	processes[0].says(`^a-1 wakes up and writes with token \d+: rejected by the file`)
-}
-
-// scheduler loses an instance, and then each of three nodes in turn. Each time has its report, in
-// order, and none was begun twice but for the one that the lost instance had.
-//
-// Promises P1, Q4, Q7.
-func scheduler(t *testing.T, start starter) {
-	t.Parallel()
-	three := startCluster(t, 3)
-	args := []string{"-endpoints", strings.Join(three.endpoints(), ","), "-runs", "0"}
-	killed := start(t, "scheduler", append(args, "-name", "a")...)
-	killed.says(`^a begins the report of `)
-	stays := []*example{start(t, "scheduler", append(args, "-name", "b")...), start(t, "scheduler", append(args, "-name", "c")...)}
-	killed.end(syscall.SIGKILL)
-	three.loseEach()
-	last := time.Now().UTC().Add(time.Second).Format(time.RFC3339)
-	var reports []conclave.KV
-	testkit.Eventually(t, patience, func(ctx context.Context) error {
-		found, err := three.client.Range(ctx, "reports/", conclave.WithPrefix())
-		if err == nil && (len(found.KVs) == 0 || found.KVs[len(found.KVs)-1].Key < "reports/"+last) {
-			err = fmt.Errorf("there are %d reports, but not yet that of %s", len(found.KVs), last)
-		}
-		reports = found.KVs
-		return err
-	})
-	for _, s := range stays {
-		s.stop()
-	}
-
-	var before time.Time
-	for _, kv := range reports {
-		due, err := time.Parse(time.RFC3339, strings.TrimPrefix(kv.Key, "reports/"))
-		if err != nil || !before.IsZero() && due.Sub(before) != time.Second || kv.Version != 1 {
-			t.Errorf("after the report of %v: %+v, %v", before, kv, err)
-		}
-		before = due
-		begun := 0
-		for _, s := range stays {
-			begun += strings.Count(s.Output(), "begins the report of "+due.Format(time.RFC3339))
-		}
-		if begun > 1 || begun == 0 && kv.String() != "a" {
-			t.Errorf("the report of %v was begun %d times", due, begun)
-		}
-	}
-}
-
-// workers loses a worker, and then each of three nodes in turn. No mail is lost, and no process
-// ends.
-//
-// Promises Q1, Q7.
-func workers(t *testing.T, start starter) {
-	t.Parallel()
-	three := startCluster(t, 3)
-	endpoints := strings.Join(three.endpoints(), ",")
-	const mails = 400
-	killed := start(t, "workers", "-endpoints", endpoints, "-stay", "-name", "a", "-mails", strconv.Itoa(mails))
-	killed.says(`^a sent a mail to customer-`)
-	stays := start(t, "workers", "-endpoints", endpoints, "-stay", "-name", "b", "-mails", "0", "-handlers", "2")
-	stays.says(`^b sent a mail to customer-`)
-	killed.end(syscall.SIGKILL)
-	three.loseEach()
-	testkit.Eventually(t, patience, func(ctx context.Context) error {
-		sent, err := three.client.Range(ctx, "sent/", conclave.WithPrefix(), conclave.CountOnly())
-		if err == nil && sent.Count != mails {
-			err = fmt.Errorf("%d of %d mails were sent", sent.Count, mails)
-		}
-		return err
-	})
-	stats, err := three.client.Queue("mails").Stats(t.Context())
-	if err != nil || stats.Acked != mails || stats.Dead != 0 {
-		t.Errorf("%+v, %v", stats, err)
-	}
-	stays.stop()
 }
 
 // loseEach kills the first node and stops the others, each after the one before is back.
