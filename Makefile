@@ -223,10 +223,10 @@ faults: build ## Inject every fault into real processes; needs root
 		--at-least-operations 125000 --at-least-injections 60
 
 sim: ## Simulate clusters under faults, with fixed seeds
-	go run ./test/faults sim --out $(FAULTS_OUT) --duration 30s $(ARGS)
+	go run ./test/faults sim --out $(FAULTS_OUT) $(ARGS)
 
 sim-short:
-	go run ./test/faults sim --out $(FAULTS_OUT) --duration 30s --seed 13 --seeds 8
+	go run ./test/faults sim --out $(FAULTS_OUT) --seed 1 --seeds 4 --twice-every 3
 
 # Test the simulator, and run the directed tests of simulated clusters.
 test/sim:

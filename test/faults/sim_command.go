@@ -38,12 +38,15 @@ type hunt struct {
 	first, seeds, twice uint64
 	jobs                int
 	duration, limit     time.Duration
+	// budget, if positive, is the CPU time after which no more runs start.
+	budget time.Duration
 
 	began time.Time
 	cover coverage
 
-	mu   sync.Mutex // protects done, and orders the output
-	done report.Hunt
+	mu    sync.Mutex // protects done and costs, and orders the output
+	done  report.Hunt
+	costs map[uint64]time.Duration // CPU time by seed
 }
 
 func simCommand() *cobra.Command {
@@ -85,8 +88,9 @@ func (h *hunt) all(ctx context.Context) (err error) {
 	var runs sync.WaitGroup
 	slots := make(chan struct{}, h.jobs)
 	h.began, h.done = time.Now(), report.Hunt{Commit: h.commit, FirstSeed: h.first, Duration: h.duration}
+	h.costs = make(map[uint64]time.Duration)
 	for i := range h.seeds {
-		if slots <- struct{}{}; ctx.Err() != nil || i > 0 && time.Since(h.began) > h.limit {
+		if slots <- struct{}{}; ctx.Err() != nil || i > 0 && h.exhausted() {
 			break
 		}
 		runs.Go(func() {
@@ -103,6 +107,12 @@ func (h *hunt) all(ctx context.Context) (err error) {
 		return errFound
 	}
 	return context.Cause(ctx)
+}
+
+func (h *hunt) exhausted() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return time.Since(h.began) > h.limit || h.budget > 0 && h.done.CPU >= h.budget
 }
 
 // one runs a seed, and keeps its directory only if it fails.
@@ -125,6 +135,7 @@ func (h *hunt) one(ctx context.Context, seed uint64) error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.costs[seed] = result.CPU
 	if h.done.Add(result); repeats {
 		h.done.Repeated++
 	}

@@ -22,7 +22,7 @@ type Search struct {
 	Bug     string `yaml:"name"`
 	Fault   string `yaml:"fault"`
 	Control bool   `yaml:"control,omitempty"`
-	// Simulated says that the runs were unmodified draws. Took is then their CPU time.
+	// Simulated says that the runs were unmodified draws. Took is then the CPU time of a hunt up to the end of Seed.
 	Simulated bool `yaml:"simulated,omitempty"`
 	// Commit is of the source that ran; "" = not known.
 	Commit string `yaml:"commit,omitempty"`
@@ -135,8 +135,7 @@ func searches(w *strings.Builder, all []*Search) {
 	if len(all) == 0 {
 		return
 	}
-	var took []time.Duration
-	bugs, rows := 0, ""
+	found, bugs, rows := 0, 0, ""
 	for _, s := range all {
 		verdict := "**not found**"
 		switch {
@@ -147,7 +146,7 @@ func searches(w *strings.Builder, all []*Search) {
 		}
 		if !s.Control {
 			if bugs++; s.Simulated && s.Took > 0 && s.Took <= MutantLimit {
-				took = append(took, s.Took)
+				found++
 			}
 		}
 		if !s.Simulated {
@@ -155,9 +154,9 @@ func searches(w *strings.Builder, all []*Search) {
 		}
 		rows += fmt.Sprintf("| %s | %s | %s | %d | %s | %s |\n", s.Commit, s.Plant, s.Bug, s.Runs, verdict, s.where())
 	}
-	slices.Sort(took)
-	_, _ = fmt.Fprintf(w, "\n## Mutants\n\nEach mutant gets the same draws as a hunt, which do not depend on the mutant. The time is the simulator's CPU time.\n"+
-		"**They found %d of %d within %.0f minutes each.** The median time of those was %v.\n\n"+
-		"| commit | name | bug | runs | found after | by |\n|---|---|---|---:|---:|---|\n%s",
-		len(took), bugs, MutantLimit.Minutes(), append(took, 0)[len(took)/2], rows)
+	_, _ = fmt.Fprintf(w, "\n## Mutants\n\nEach mutant gets the unmodified draws of one hunt ([method](../../docs/contributing/simulation.md#mutants)). The time is the CPU time\n"+
+		"of that hunt up to a draw that fails with the mutant. An earlier draw may fail too.\n\n"+
+		"**The draws of %.0f CPU minutes found %d of %d mutants.**\n\n"+
+		"| commit | name | bug | runs tried | found within | by |\n|---|---|---|---:|---:|---|\n%s",
+		MutantLimit.Minutes(), found, bugs, rows)
 }

@@ -36,7 +36,6 @@ func Draw(seed uint64, duration time.Duration) Spec {
 	if s.Nodes > Replicas {
 		s.Moves = min(1, r.IntN(4))
 	}
-	s.drawWorkloads(r)
 	var faults []string
 	for _, f := range deal(fault.Available(true), 3, seed) {
 		if s.Moves == 0 || !slices.Contains(withoutPlacement, f.ID) {
@@ -45,6 +44,7 @@ func Draw(seed uint64, duration time.Duration) Spec {
 	}
 	faults = append(faults, some(r, everyday, 1+r.IntN(2))...)
 	s.Fault = strings.Join(slices.Compact(slices.Sorted(slices.Values(faults))), ",")
+	s.drawWorkloads(r)
 	if strings.Contains(s.Fault, "F22") || strings.Contains(s.Fault, "F33") {
 		s.Flags = nil // they set the snapshot interval
 	}
@@ -68,6 +68,12 @@ var focused = []history.Workload{
 	history.Rates, history.Partitions, history.Meetings, history.Breaks, history.Namespaces, history.Permissions,
 }
 
+// sensitive has the workloads without which a fault would show little.
+var sensitive = map[string][]history.Workload{
+	"F13": {history.Rates, history.Schedules, history.Timers},
+	"F31": {history.Registers},
+}
+
 // drawWorkloads sets the workloads, and the rate or the idle phase that goes with them.
 func (s *Spec) drawWorkloads(r *rand.Rand) {
 	if turn := s.Seed / focusEvery; s.Seed%focusEvery == 0 && s.Seed%idleEvery != 0 {
@@ -83,6 +89,10 @@ func (s *Spec) drawWorkloads(r *rand.Rand) {
 	}
 	dealt := slices.DeleteFunc(history.Available(true, false), func(w history.Workload) bool { return w == history.Workers })
 	workloads := deal(dealt, 6, s.Seed-s.Seed/focusEvery)
+	for id := range strings.SplitSeq(s.Fault, ",") {
+		workloads = append(workloads, sensitive[id]...)
+	}
+	workloads = slices.Compact(slices.Sorted(slices.Values(workloads)))
 	if s.Profile == Production && r.IntN(3) > 0 {
 		workloads = append(workloads, history.Permissions)
 	}

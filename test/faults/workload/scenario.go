@@ -37,7 +37,7 @@ type Scenario struct {
 
 // Scenarios are all scenarios. They run only in a simulation.
 var Scenarios = slices.Concat(
-	queueScenarios, lockScenarios, denialScenarios,
+	queueScenarios, lockScenarios, denialScenarios, slowWatchScenarios,
 	counterScenarios,
 )
 

@@ -1,0 +1,49 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/faults/history"
+)
+
+var slowWatchScenarios = []Scenario{
+	{Name: "slow-watch", Workload: history.Watches, Every: 4 * time.Minute, Proves: []string{"D4"}, run: slowWatch},
+}
+
+// slowWatch stops reading a watch until the connection and the node's buffer are full, and then requires every event.
+func slowWatch(t *trial) {
+	const large, batches, perBatch = 24, 40, 128
+	first := must(t.sdk.Put(t.ctx, "large", strings.Repeat("x", 128<<10)))
+	// On a shared stream, the SDK would restart the watch before the node's buffer is full.
+	watch := t.dial(conclave.WithoutPipeline()).Watch(t.ctx, "", conclave.WithPrefix(), conclave.WithPrevious(), conclave.FromRevision(first))
+	want := []conclave.Revision{first}
+	write := func() {
+		for range large {
+			want = append(want, must(t.sdk.Put(t.ctx, "large", "", conclave.KeepValue())))
+		}
+		for range batches {
+			txn := t.sdk.Txn()
+			for i := range perBatch {
+				txn.Then(conclave.OpPut(fmt.Sprint(i), ""))
+			}
+			want = append(want, slices.Repeat([]conclave.Revision{must(txn.Commit(t.ctx)).Revision}, perBatch)...)
+		}
+	}
+	var got []conclave.Revision
+	for event, err := range watch {
+		switch got = append(got, must(event, err).Revision); len(got) {
+		case 1:
+			write()
+		case large + perBatch: // the watch has resumed, so it gets this one even if it has lost others
+			want = append(want, must(t.sdk.Put(t.ctx, "end", "")))
+		}
+		if event.KV.Key == "end" {
+			break
+		}
+	}
+	t.Require("D4", slices.Equal(got, want), "a slow watch got %d events, which are not the %d that were written", len(got), len(want))
+}
