@@ -60,6 +60,7 @@ type Round struct {
 // party is lost. ErrWaitCanceled means that the round was broken.
 func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 	s := b.session
+	s.awaitLossStream(ctx)
 	req := &conclavev1.EnterBarrierRequest{
 		Namespace: s.client.namespaceAddress(), Name: b.name, Parties: narrow(b.parties), OnLoss: conclavev1.OnLoss(b.onLoss),
 		LeaseId: int64(s.id), WaitForever: true, Card: s.describe(""),

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/conclavehq/conclave/internal/leases"
 	"github.com/conclavehq/conclave/internal/pause"
@@ -18,14 +20,27 @@ func (s *Session) listenForLosses() {
 	}
 }
 
+// lossStreamTimeout limits the wait for the first loss stream.
+const lossStreamTimeout = time.Second
+
+// awaitLossStream opens the loss stream before a grant that can be lost at once. The server does not store why
+// a barrier's round was broken, so only a stream that is already open reports the reason.
+func (s *Session) awaitLossStream(ctx context.Context) {
+	if s.listenForLosses(); !s.presence.reportsLosses() && s.ctx.Err() == nil {
+		pause.Unless(ctx, s.listened, lossStreamTimeout)
+	}
+}
+
 // watchLosses listens for what the service takes away: holds that are broken, handed over or
 // canceled, and finally the session itself. Without it, the session learns the same from its next
 // renewal. It starts with the first grant, because a stream costs the node a hundred times what a
 // lease does.
 func (s *Session) watchLosses() {
 	failures, nodes := backoff{}, len(s.client.endpoints.nodes)
+	tried := sync.OnceFunc(func() { close(s.listened) })
 	for s.ctx.Err() == nil {
-		at, err := s.listen(&failures)
+		at, err := s.listen(&failures, tried)
+		tried()
 		if s.ctx.Err() != nil {
 			return
 		}
@@ -52,7 +67,7 @@ func (s *Session) watchLosses() {
 const warnAfterStreams = 10
 
 // listen reads one stream until it ends.
-func (s *Session) listen(failures *backoff) (*node, error) {
+func (s *Session) listen(failures *backoff, opened func()) (*node, error) {
 	defer s.listening.Store(false)
 	at, _, err := receive(s.ctx, s.client, (*services).WatchLease, &conclavev1.WatchLeaseRequest{
 		Namespace: s.client.namespaceAddress(),
@@ -62,6 +77,7 @@ func (s *Session) listen(failures *backoff) (*node, error) {
 			// From here on every loss is reported. Earlier ones may have been
 			// missed.
 			failures.reset()
+			opened()
 			s.start(s.findMissedLosses)
 		}
 		for _, lost := range slices.Backward(res.GetLost()) { // the end of the session is the last one, and says most
