@@ -31,6 +31,7 @@ const quotaFormat = 13
 // an error, the namespace is unchanged. If this node fails meanwhile, the namespace is reset after
 // a minute, or when the restore is repeated.
 func (b *Backups) RestoreNamespace(ctx context.Context, name string, bump int64, in io.Reader) (revision int64, err error) {
+	defer func() { err = recovery.StagingError(ctx, err) }()
 	if _, err := b.opts.Catalog.LatestTable(ctx); err != nil { // the upgrade may just have been finalized
 		return 0, err
 	}

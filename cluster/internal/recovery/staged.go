@@ -8,7 +8,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
+	"runtime/debug"
+	"syscall"
 	"time"
+
+	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/internal/backup"
@@ -80,6 +85,19 @@ func Stage(ctx context.Context, opts *Options, target Target, in io.Reader) (*St
 	return s, nil
 }
 
+// StagingError translates the errors with which a staged state reports a full disk or the end of ctx. It returns
+// any other error, and that of a restore that may have taken effect, unchanged.
+func StagingError(ctx context.Context, err error) error {
+	switch {
+	case errors.Is(err, api.ErrOutcomeUnknown):
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return fmt.Errorf("%w: %w", api.ErrNoSpace, err)
+	case ctx.Err() != nil && (errors.Is(err, dbsm.ErrOpenStopped) || errors.Is(err, dbsm.ErrSnapshotStopped)):
+		return ctx.Err()
+	}
+	return err
+}
+
 // fill makes the state machine of the state of the shard that the namespace was in.
 func (s *Staged) fill(ctx context.Context, opts *Options, shard uint64, state io.Reader) error {
 	if _, err := s.log.open(opts, shard, 1, s.dir, false).Open(ctx.Done()); err != nil {
@@ -89,16 +107,28 @@ func (s *Staged) fill(ctx context.Context, opts *Options, shard uint64, state io
 }
 
 // Refound makes the namespace continue far above its revision, and releases all
-// holds. A record that makes no sense to the rules would panic.
+// holds.
 func (s *Staged) Refound(skip, floor int64) (err error) {
 	defer func() {
 		if odd := recover(); odd != nil {
-			err = fmt.Errorf("%w: %v", backup.ErrDamaged, odd)
+			err = panicError(odd)
 		}
 	}()
 	s.log.epoch, s.log.last = s.log.machine.Epoch()+1, s.log.machine.Applied()
 	f := &founding{skip: skip, floor: floor, endSessions: true}
 	return f.refound(&s.log, []uint32{s.id})
+}
+
+// badRecord matches the panics with which the rules and the decoders reject a record.
+var badRecord = regexp.MustCompile(`^(recipes|mvcc|statemachine): `)
+
+// panicError blames the backup only for its records. A failure of this node's disk, or a bug, must not make an
+// operator discard a good file.
+func panicError(value any) error {
+	if badRecord.MatchString(fmt.Sprint(value)) {
+		return fmt.Errorf("%w: %v", backup.ErrDamaged, value)
+	}
+	return fmt.Errorf("cannot prepare the restored namespace: panic: %v\n%s", value, debug.Stack())
 }
 
 // Unload frees the memory of the staged state, so that this node does not hold it twice while it is restored.
