@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/test/faults/drill"
 	"github.com/conclavehq/conclave/test/faults/rig"
 )
 
@@ -15,17 +16,26 @@ var Simulated = []Fault{
 		Flags: frequentSnapshots,
 		What:  "a node loses power at a random disk call of a start, flush, snapshot or move, up to three times in a row"},
 	{ID: "F34", Name: "state-limit", Family: "load", Every: 2 * time.Second, Hold: 2 * time.Second, Inject: stateLimit,
-		Flags: []string{"--memory-limit", "128MiB"},
-		What:  "the in-memory state reaches the nodes' limit while clients wait, and shrinks again"},
+		Proves: []string{"S6"},
+		Flags:  []string{"--memory-limit", "128MiB"},
+		What:   "the in-memory state reaches the nodes' limit while clients wait, and shrinks again"},
 	{ID: "F35", Name: "restore-crash", Family: "mixed", Disks: true, Every: time.Second, Inject: restoreCrash,
 		What: "a node loses power while a namespace is saved or restored"},
 	{ID: "F36", Name: "drain-at-limit", Family: "load", Disks: true, Every: time.Second, Hold: time.Second, Inject: drainAtLimit,
-		What: "a disk runs low, or a namespace reaches a quota: workers and waiters must still finish"},
+		Proves: []string{"S5", "S6"},
+		What:   "a disk runs low, or a namespace reaches a quota: workers and waiters must still finish"},
 	{ID: "F37", Name: "undo-crash", Family: "mixed", Disks: true, Every: time.Second, Inject: undoCrash,
 		What: "a node loses power while deleted keys are reverted beside a writer, in a protected namespace"},
 	{ID: "F38", Name: "damage-quorum", Family: "disk", Every: 2 * time.Second, Hold: time.Second, Inject: damageQuorum,
-		Flags: []string{"--corrupt-check-time", "3s", "--snapshot-catchup-entries", "1000"}, // the intact replica may lag
-		What:  "a shard's state is damaged on several nodes, or while others are down: it must recover from the remaining replica"},
+		Proves: []string{"S7"},
+		Flags:  []string{"--corrupt-check-time", "3s", "--snapshot-catchup-entries", "1000"}, // the intact replica may lag
+		What:   "a shard's state is damaged on several nodes, or while others are down: it must recover from the remaining replica"},
+	drilled("F39", "recovery-drills", "separate clusters are restored from a backup and from stopped nodes, and forced from a survivor", drill.Recovery...),
+	drilled("F40", "placement-drills", "separate clusters drain a node, repair the replicas of a lost one, and rescue a shard", drill.Placement...),
+	drilled("F41", "storage-drills", "separate clusters finalize an upgrade, delete a large range, and rebuild a replica that has diverged", drill.Storage...),
+	drilled("F42", "time-drills", "separate clusters have wrong clocks, stall, and stop for longer than a TTL", drill.Time...),
+	drilled("F43", "login-drills", "separate clusters revoke tokens and JWTs, require logins with ID tokens, and isolate tenants", drill.Logins...),
+	drilled("F44", "etcd-drills", "separate clusters serve etcd's v2 API, watches, maintenance calls and member calls", drill.Etcd...),
 }
 
 // crashPoint is F33. Half of the time the node is down first, so that it needs a snapshot.

@@ -10,11 +10,13 @@ import (
 
 // Fault is one kind of harm.
 type Fault struct {
-	// ID is F01 to F38, Name a word or two for people and for specs.
+	// ID is F01 to F44, Name a word or two for people and for specs.
 	ID, Name string
 	// What says in one sentence what happens and what must hold.
 	What string
-	// Family is process, network, disk, clock, load, mixed, members, learners or operator.
+	// Proves has the IDs of the guarantees that the fault checks by itself.
+	Proves []string
+	// Family is process, network, disk, clock, load, mixed, members, learners, operator or drills.
 	Family string
 	// Disks: each node needs a disk of its own.
 	Disks bool
@@ -68,17 +70,20 @@ var All = []Fault{
 	{ID: "F15", Name: "power-all", Family: "disk", Disks: true, Every: 3 * time.Second, Hold: 100 * time.Millisecond, Inject: powerAll,
 		What: "all nodes lose power at once"},
 	{ID: "F16", Name: "disk-errors", Family: "disk", MayEnd: true, Disks: true, Every: 2 * time.Second, Hold: 1500 * time.Millisecond, Inject: diskErrors,
-		Needs: []rig.Capability{rig.Tracing},
-		What:  "writes or fsyncs of one node's disk fail: its process stops, the others go on"},
+		Proves: []string{"S3"},
+		Needs:  []rig.Capability{rig.Tracing},
+		What:   "writes or fsyncs of one node's disk fail: its process stops, the others go on"},
 	{ID: "F17", Name: "disk-full", Family: "disk", MayEnd: true, Disks: true, Every: 2 * time.Second, Hold: 2 * time.Second, Inject: diskFull,
 		What: "a disk, or all, run full and get room again"},
 	{ID: "F18", Name: "slow-disk", Family: "disk", Disks: true, Every: time.Second, Hold: 3 * time.Second, Inject: slowDisk,
 		What: "the disk of the leader or of a follower does few writes a second"},
 	{ID: "F19", Name: "damage", Family: "disk", MayEnd: true, Every: 2 * time.Second, Hold: 300 * time.Millisecond, Inject: damageFiles,
-		Flags: []string{"--corrupt-check-time", "3s"},
-		What:  "a file of one node is flipped, zeroed, truncated or deleted: it must be rebuilt, unless it has lost its identity"},
+		Proves: []string{"S7"},
+		Flags:  []string{"--corrupt-check-time", "3s"},
+		What:   "a file of one node is flipped, zeroed, truncated or deleted: it must be rebuilt, unless it has lost its identity"},
 	{ID: "F20", Name: "lost-data", Family: "disk", MayEnd: true, Every: 2 * time.Second, Hold: 1500 * time.Millisecond, Inject: lostData,
-		What: "the data directory of one node is wiped, or an old copy of it comes back: it must refuse to take part"},
+		Proves: []string{"S2"},
+		What:   "the data directory of one node is wiped, or an old copy of it comes back: it must refuse to take part"},
 	{ID: "F21", Name: "replace", Family: "process", Every: 2 * time.Second, Hold: time.Second, Inject: replaceNode,
 		What: "a node loses its disk and is replaced by the documented procedure under load"},
 	{ID: "F22", Name: "snapshots", Family: "mixed", Every: time.Second, Hold: 2500 * time.Millisecond, Inject: snapshotStorm,
@@ -92,7 +97,8 @@ var All = []Fault{
 	{ID: "F25", Name: "backup", Family: "mixed", Real: true, Every: 2 * time.Second, Hold: 200 * time.Millisecond, Inject: backup,
 		What: "a snapshot is saved under load and restored into a namespace, which must be the state of one revision"},
 	{ID: "F26", Name: "upgrade", Family: "mixed", Real: true, Every: time.Second, Hold: 400 * time.Millisecond, Inject: upgrade,
-		What: "nodes change one by one between this program and the one before it, forth and back"},
+		Proves: []string{"U1", "U2"},
+		What:   "nodes change one by one between this program and the one before it, forth and back"},
 	{ID: "F27", Name: "overload", Family: "load", Real: true, Every: 1500 * time.Millisecond, Hold: 2500 * time.Millisecond, Inject: overload,
 		Needs: []rig.Capability{rig.Limits},
 		What:  "a node gets a tenth of a processor, far more calls come than the cluster can do, or a watch is not read while much is written"},
@@ -101,7 +107,8 @@ var All = []Fault{
 	{ID: "F29", Name: "members", Family: "members", MayEnd: true, Every: time.Second, Hold: time.Second, Inject: changeMembers,
 		What: "a node is removed and added again, at once with a vote or as a learner, while others are killed or cut off"},
 	{ID: "F30", Name: "mistakes", Family: "operator", Real: true, MayEnd: true, Every: time.Second, Hold: 500 * time.Millisecond, Inject: operatorMistake,
-		What: "an operator names the wrong member, starts a node with an empty, stale or foreign directory or with wrong flags, or restores only one node"},
+		Proves: []string{"S2"},
+		What:   "an operator names the wrong member, starts a node with an empty, stale or foreign directory or with wrong flags, or restores only one node"},
 	{ID: "F31", Name: "sole-voter", Family: "learners", MayEnd: true, Disks: true, Every: time.Second, Hold: 400 * time.Millisecond, Inject: soleVoter,
 		Needs: []rig.Capability{rig.Tracing},
 		What:  "all nodes but one become learners, and the voter fails during a write: the learners must not apply it"},

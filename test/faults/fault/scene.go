@@ -56,6 +56,7 @@ func IsNothing(err error) bool { return errors.Is(err, errNothing) }
 type Taken struct {
 	most   int
 	clocks clocks
+	drills sync.Map // the IDs of the faults whose drills have started
 
 	mu    sync.Mutex // protects what follows
 	nodes map[string]bool

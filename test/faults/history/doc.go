@@ -298,6 +298,7 @@
 //	               Token: the number of nodes
 //	AutoCompaction TTL: nodes compact history that is older
 //	Serving        the log clock of "default" ran from Call to Return
+//	TrialEnded     Key (a drill), as for a scenario
 //	Healthy        all nodes answer again
 //	Complaint      Key (fault), Reason: what the harness itself saw and must not be
 package history

@@ -13,7 +13,7 @@ var workloadNames = [...]string{
 	Timers: "timers",
 	Rates:  "rates", Locks: "locks", Numbers: "numbers", Schedules: "schedules", Meetings: "meetings",
 	Partitions: "partitions", Breaks: "breaks", Shutdowns: "shutdowns", Workers: "workers", Permissions: "permissions",
-	RecipeScenarios: "recipe-scenarios",
+	RecipeScenarios: "recipe-scenarios", DataScenarios: "data-scenarios",
 }
 
 // String is the workload's name.

@@ -32,6 +32,7 @@ const (
 	Permissions
 	Timers
 	RecipeScenarios
+	DataScenarios
 )
 
 // Parties is how many a round of a barrier has in [Meetings].
@@ -46,7 +47,7 @@ const MaxRunning, MaxRunningPerLane, MaxRate, MaxBurst = 4, 2, 8, 5
 // Workloads are all of them, in the order of the scorecard.
 var Workloads = []Workload{Registers, Lists, Watches, Leases, Mutexes, Guarded,
 	Elections, Queues, Counters, Registry, Namespaces, Compactions, Rates, Locks, Numbers, Schedules, Meetings, Partitions,
-	Breaks, Shutdowns, Workers, Permissions, Timers, RecipeScenarios}
+	Breaks, Shutdowns, Workers, Permissions, Timers, RecipeScenarios, DataScenarios}
 
 // Kind says what happened; doc.go lists the fields that each has.
 type Kind uint8

@@ -57,7 +57,7 @@ func (s *Search) Found(r *Result, dir string) {
 	s.Proof = strings.ReplaceAll(s.Proof, dir+"/", "")
 }
 
-var word = regexp.MustCompile(`\w+`)
+var word = regexp.MustCompile(`\w+(-scenarios)?`)
 
 // expected are the workloads that a sentence names, "harness" included; "all" says
 // that any will do, as does a sentence that names none.

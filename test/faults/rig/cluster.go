@@ -38,6 +38,8 @@ type Cluster struct {
 	profile *profile.Profile // nil without TLS and authentication
 	root    *tls.Config      // authenticates the harness; nil without a profile
 
+	beside sync.WaitGroup
+
 	log   sync.Mutex // orders lines
 	lines io.Writer
 
@@ -175,6 +177,7 @@ func (c *Cluster) Close() error {
 	for _, n := range c.nodes {
 		n.Kill()
 	}
+	c.beside.Wait()
 	errs := []error{c.network.Close()}
 	for _, n := range c.nodes {
 		errs = append(errs, n.group.remove())

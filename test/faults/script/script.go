@@ -9,8 +9,23 @@ import (
 	"fmt"
 	"path"
 	"runtime"
+	"slices"
 	"strings"
 )
+
+// Manual takes the place of a guarantee's ID for documented behavior that has none.
+const Manual = "the manual"
+
+// CheckDeclared returns an error unless a complete script has checked exactly the guarantees that it declares.
+func CheckDeclared(declared, checked []string) error {
+	distinct := func(ids []string) []string {
+		return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(ids))), func(id string) bool { return id == Manual })
+	}
+	if !slices.Equal(distinct(declared), distinct(checked)) {
+		return fmt.Errorf("the script declares %v, but has checked %v", distinct(declared), distinct(checked))
+	}
+	return nil
+}
 
 // Failure is why a script has ended early.
 type Failure struct {

@@ -38,15 +38,15 @@ type Scenario struct {
 // Scenarios are all scenarios. They run only in a simulation.
 var Scenarios = slices.Concat(
 	queueScenarios, lockScenarios, denialScenarios, slowWatchScenarios,
-	counterScenarios,
+	barrierScenarios, electionScenarios, partitionScenarios, scheduleScenarios, mutexLimitScenarios, registryScenarios,
+	sessionScenarios, keyScenarios, transferScenarios, inspectScenarios, counterScenarios,
 )
 
 const (
 	defaultEvery = 12 * time.Second
 	// stuckAfter is how long a trial may last in a healthy cluster.
 	stuckAfter = 40 * time.Second
-	// manual takes the place of an ID for documented behavior that has none.
-	manual = "the manual"
+	manual     = script.Manual
 )
 
 var errStuck = errors.New("the trial is stuck")
@@ -82,7 +82,7 @@ func (l *Load) startScenarios() {
 func (s Scenario) try(c *client) {
 	t := &trial{client: c, name: fmt.Sprintf("%s-%d", s.Name, c.load.unique())}
 	t.ctx, t.abandon = context.WithCancelCause(c.load.life)
-	checked := []string{manual}
+	var checked []string
 	if s.Random {
 		checked = append(checked, s.Proves...)
 	}
@@ -95,6 +95,7 @@ func (s Scenario) try(c *client) {
 	err := script.Run(func() {
 		t.sdk = t.newNamespace(t.name)
 		s.run(t)
+		t.OK(script.CheckDeclared(s.Proves, checked))
 	})
 	for _, session := range t.sessions {
 		t.checkSession(session)
@@ -105,9 +106,7 @@ func (s Scenario) try(c *client) {
 	if err != nil {
 		r.Outcome, r.Reason = history.Unknown, errors.Join(err, cause).Error()
 	}
-	switch declared := append([]string{manual}, s.Proves...); {
-	case err == nil && !slices.Equal(distinct(checked), distinct(declared)):
-		c.complain("the scenario %s declares %v, but checked %v", s.Name, distinct(declared), distinct(checked))
+	switch {
 	case err == nil:
 	case errors.Is(cause, errStuck):
 		c.complain("%s was stuck for %v in a healthy cluster: %v", t.name, stuckAfter, err)
@@ -116,8 +115,6 @@ func (s Scenario) try(c *client) {
 	}
 	c.load.history.Add(r)
 }
-
-func distinct(ids []string) []string { return slices.Compact(slices.Sorted(slices.Values(ids))) }
 
 // errAbandoned ends a trial whose precondition a fault has removed.
 var errAbandoned = errors.New("abandoned")

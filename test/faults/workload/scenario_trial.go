@@ -132,8 +132,8 @@ func (t *trial) checkSession(s *conclave.Session) {
 	}
 }
 
-// dial returns another client of the trial's namespace. It is root, unless the options name a user.
-func (t *trial) dial(opts ...conclave.Option) *conclave.Client {
+// dialOptions draws the options of a client of the trial's namespace.
+func (t *trial) dialOptions() []conclave.Option {
 	all := []conclave.Option{conclave.WithNamespace(t.name), conclave.WithLogger(slog.New(slog.DiscardHandler)), conclave.WithRequestTimeout(time.Second)}
 	if p := t.load.cfg.Profile; p != nil {
 		all = append(all, conclave.WithTLS(cheap(must(p.UserTLS(profile.Root())))))
@@ -144,8 +144,13 @@ func (t *trial) dial(opts ...conclave.Option) *conclave.Client {
 	if t.chance(2) { // with placement, a node without a replica then forwards the calls
 		all = append(all, conclave.WithFixedEndpoints())
 	}
+	return all
+}
+
+// dial returns another client of the trial's namespace. Its certificate is that of root.
+func (t *trial) dial(opts ...conclave.Option) *conclave.Client {
 	first := t.rand.IntN(len(t.load.cfg.Endpoints))
-	c := must(conclave.Dial(t.ctx, slices.Concat(t.load.cfg.Endpoints[first:], t.load.cfg.Endpoints[:first]), append(all, opts...)...))
+	c := must(conclave.Dial(t.ctx, slices.Concat(t.load.cfg.Endpoints[first:], t.load.cfg.Endpoints[:first]), append(t.dialOptions(), opts...)...))
 	t.cleanup(func(context.Context) { _ = c.Close() })
 	return c
 }

@@ -17,13 +17,17 @@ import (
 	"github.com/conclavehq/conclave/test/sim/world"
 )
 
-// Backend implements rig.Backend and workload.Machines.
+// Backend implements rig.Simulation and workload.Machines.
 type Backend struct {
 	settings spec.Sim
 	world    *world.World
 	network
 	nodes []*world.Host
 	disks []*nodeDisk
+
+	// diskPrefix distinguishes the mount points of a sibling.
+	diskPrefix string
+	siblings   []*Backend
 }
 
 // New returns the backend of one cluster.

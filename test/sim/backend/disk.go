@@ -28,7 +28,7 @@ type nodeDisk struct {
 
 // NewDisk implements rig.Backend.
 func (b *Backend) NewDisk(node, dir string, bytes int64) (rig.Disk, error) {
-	d := b.hosts[node].NewDisk(node, bytes)
+	d := b.hosts[node].NewDisk(b.diskPrefix+node, bytes)
 	d.SyncTime, d.Lies, d.Reorders = cmp.Or(b.settings.Fsync, d.SyncTime), b.settings.LyingDisks, b.settings.ReorderingDisks
 	b.disks = append(b.disks, &nodeDisk{Disk: d, host: b.hosts[node], dir: dir, healthy: d.SyncTime})
 	return b.disks[len(b.disks)-1], nil
@@ -38,6 +38,9 @@ func (b *Backend) NewDisk(node, dir string, bytes int64) (rig.Disk, error) {
 func (b *Backend) Export() (err error) {
 	for _, d := range b.disks {
 		err = errors.Join(err, os.CopyFS(d.dir, os.DirFS(d.Path())))
+	}
+	for _, sibling := range b.siblings {
+		err = errors.Join(err, sibling.Export())
 	}
 	return err
 }

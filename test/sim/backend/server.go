@@ -26,7 +26,7 @@ func server(ctx context.Context, args, env []string, stderr io.Writer) int {
 	return 0
 }
 
-func serve(ctx context.Context, args, env []string, stderr io.Writer) error {
+func loadSettings(args, env []string) (config.Server, error) {
 	for _, variable := range env {
 		if limit, ok := strings.CutPrefix(variable, "GOMEMLIMIT="); ok {
 			args = append([]string{"--memory-limit", limit}, args...)
@@ -35,9 +35,13 @@ func serve(ctx context.Context, args, env []string, stderr io.Writer) error {
 	flags := pflag.NewFlagSet("server", pflag.ContinueOnError)
 	config.Flags(flags, config.Default())
 	if err := flags.Parse(args); err != nil {
-		return err
+		return config.Server{}, err
 	}
-	settings, err := config.Load(flags, env, config.Default())
+	return config.Load(flags, env, config.Default())
+}
+
+func serve(ctx context.Context, args, env []string, stderr io.Writer) error {
+	settings, err := loadSettings(args, env)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,78 @@
+package drill
+
+import (
+	"archive/zip"
+	"bytes"
+	_ "embed"
+	"io/fs"
+	"path/filepath"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/fileutil"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// previousData is the data directory of a single node of release 0.4.0. testdata/previous.sh writes it.
+//
+//go:embed testdata/previous.zip
+var previousData []byte
+
+// finalizeUpgrade runs this version on the data of the previous release, whose command format stays active.
+func finalizeUpgrade(s *site) {
+	ctx, first, others := s.ctx, s.Nodes()[0], s.Nodes()[1:]
+	first.SetFlag("--initial-cluster", first.Name()+"="+first.PeerURL())
+	s.start(first)
+	c := s.at(first)
+	newer := s.backup(c, conclave.BackupOptions{})
+	s.wipe(first)
+	s.unpack(first.Dir())
+	s.start(first)
+	s.join(first, others...)
+	c = s.root
+	s.Equal("U1", "a key of the previous release", must(c.Get(ctx, "previous")), "release")
+	job := must(must(c.NewSession(ctx, conclave.WithTTL(time.Minute))).Worker("previous").Claim(ctx, 1))[0]
+	s.Equal("U1", "a job of the previous release", string(job.Body), "job")
+	s.OK(job.Ack(ctx))
+
+	keys, hold := s.write(c, ledger{}), s.hold(c, 2*time.Minute)
+	newCommand := func() error { return c.Queue("previous").PauseLane(ctx, "lane") }
+	s.Rejected("S4", "the restore of a newer backup", s.restoreNamespace("copy", newer), conclave.ErrNotUpgraded)
+	down := oneOf(s, s.Nodes()...)
+	s.crash(down)
+	s.Rejected(manual, "a finalization while a node is down", errOf(c.FinalizeUpgrade(ctx)), conclave.ErrWrongState)
+	s.start(down)
+	s.Rejected("S4", "a command of the new format", newCommand(), conclave.ErrNotUpgraded)
+	s.writing(c, keys, func() {
+		if s.rand.IntN(2) == 0 {
+			s.disturbed(s.Nodes(), func() { s.OK(s.retry(func() error { return errOf(c.FinalizeUpgrade(ctx)) })) })
+			return
+		}
+		for _, n := range s.Nodes() {
+			s.sleep(3 * time.Second)
+			s.Require(manual, !must(c.Upgrade(ctx)).Finalized, "the upgrade was finalized before the time of %s", n.Name())
+			n.SetFlag("--finalize-after", "1s")
+			s.crash(n)
+			s.start(n)
+		}
+	})
+	for _, n := range s.Nodes() {
+		at := s.at(n)
+		s.await(manual, "whether the upgrade is finalized", func() any { return must(at.Upgrade(ctx)).Finalized }, true)
+	}
+	s.Accepted("S4", "a command of the new format after the finalization", newCommand())
+	s.crash(s.Nodes()...) // they apply entries of both formats again
+	s.start(s.Nodes()...)
+	s.verify("U1", c, keys)
+	s.Accepted("U1", "the guard of a hold from before the finalization", s.tryGuard(c, hold))
+}
+
+// unpack writes previousData durably.
+func (s *site) unpack(dir string) {
+	archive := must(zip.NewReader(bytes.NewReader(previousData), int64(len(previousData))))
+	s.OK(fs.WalkDir(archive, ".", func(name string, entry fs.DirEntry, err error) error {
+		if s.OK(err); entry.IsDir() {
+			return fileutil.MkdirAll(filepath.Join(dir, name))
+		}
+		return fileutil.WriteFile(filepath.Join(dir, name), must(fs.ReadFile(archive, name)))
+	}))
+}
