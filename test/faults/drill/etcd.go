@@ -101,6 +101,7 @@ func etcdMaintenance(s *site) {
 	ctx, keys, c := s.ctx, s.write(s.root, ledger{}), s.etcd("", s.Nodes()[0])
 	hash := func(n *rig.Node, revision int64) uint32 { return must(c.HashKV(ctx, n.EtcdURL(), revision)).Hash }
 	first := must(c.Put(ctx, "k", "1")).Header.Revision
+	s.OK(s.Healthy(ctx)) // a node hashes only what it has applied
 	want := hash(s.Nodes()[0], first)
 	second := must(c.Put(ctx, "k", "2")).Header.Revision
 	s.OK(s.Healthy(ctx))

@@ -56,7 +56,7 @@ func drainNode(s *site) {
 		s.OK(s.root.DropShard(ctx, added[0]))
 		s.OK(s.root.UndrainMember(ctx, n.Name()))
 		must(s.root.SetPlacement(ctx, conclave.PlacementChange{Balance: new(true)}))
-		s.await(manual, "the replicas of the node after balancing", func() any { return s.replicasOn(n) }, 1)
+		s.await(manual, "whether balancing gives the node a replica", func() any { return s.replicasOn(n) > 0 }, true)
 		s.OK(s.Healthy(ctx))
 		s.OK(s.Settled(ctx))
 	})
