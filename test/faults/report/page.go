@@ -13,7 +13,7 @@ import (
 const preface = `# Scorecard
 
 Results of the [fault harness](../../docs/contributing/fault-testing.md). Each row names the commit that ran; those of
-older code are in the git history. ` + "`go run ./test/faults grid --record`" + ` writes this page and
+earlier releases are in the git history. ` + "`go run ./test/faults grid --record`" + ` writes this page and
 [scorecard.yaml](scorecard.yaml), which has the exact numbers.
 
 A release needs 24 simulated hours with 15,000 injections, and a real run of every fault.
@@ -24,7 +24,7 @@ A release needs 24 simulated hours with 15,000 injections, and a real run of eve
 
 const legend = `
 An operation is a call or an event. *Recovery* is the time from the end of an injection to the next acknowledged
-write, as the highest p99 of the runs. The faults of one row took turns; ` + "`go run ./test/faults list`" + ` describes each fault.
+write, as the highest p99 of the runs. The [faults](#faults) of one row took turns.
 
 `
 
@@ -41,6 +41,8 @@ func (c *Card) Page(w io.Writer) error {
 	c.byWorkload(&text)
 	hunts(&text, c.Hunts)
 	searches(&text, c.Planted)
+	guarantees(&text)
+	faults(&text)
 	_, err := io.WriteString(w, text.String())
 	return err
 }

@@ -23,7 +23,7 @@ func TestUnjudged(t *testing.T) {
 	damaged.Unreadable(errors.New("it is damaged"))
 	for _, r := range []*Result{&interrupted, &damaged} {
 		text := page(t, Sum([]*Result{r}, nil))
-		if want := "| 1 | 0 | 0.0 | 0 of 32 | 0 | 0 | 0 | 0 |"; !strings.Contains(text, want) || strings.Contains(text, "| F01") {
+		if want := "| 1 | 0 | 0.0 | 0 of 32 | 0 | 0 | 0 | 0 |"; !strings.Contains(text, want) || strings.Contains(text, "| open |") {
 			t.Errorf("%s: there is no %q, or a row, in\n%s", r.Verdict, want, text)
 		}
 		if r.Unjudged == "" || r.Wrong() || r.Operations() != 0 || len(r.Outages) > 0 || r.Recovery.Count > 0 {

@@ -34,12 +34,12 @@ func Draw(seed uint64, duration time.Duration) Spec {
 		},
 	}
 	if s.Nodes > Replicas {
-		s.Moves = min(1, r.IntN(4))
+		s.Moves = 1
 	}
 	var faults []string
 	for _, f := range deal(fault.Available(true), 3, seed) {
-		if s.Moves == 0 || !slices.Contains(withoutPlacement, f.ID) {
-			faults = append(faults, f.ID)
+		if faults = append(faults, f.ID); slices.Contains(withoutPlacement, f.ID) {
+			s.Moves = 0
 		}
 	}
 	faults = append(faults, some(r, everyday, 1+r.IntN(2))...)

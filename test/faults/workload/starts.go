@@ -29,3 +29,10 @@ var starts = map[history.Workload]func(l *Load) finish{
 	history.Workers:     workers,
 	history.Permissions: permissions,
 }
+
+// Proves has the IDs of the guarantees that the clients of a workload check by themselves, apart from its scenarios.
+var Proves = map[history.Workload][]string{
+	history.Queues:      {"Q20", "Q21", "Q22"},
+	history.Workers:     {"K6", "R3", "R4"},
+	history.Permissions: {"A2"},
+}
