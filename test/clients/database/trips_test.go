@@ -10,6 +10,7 @@ import (
 func roundTrips(s *scene) {
 	counter := testkit.StartProxy(s, fmt.Sprint("127.0.0.1:", s.db.port))
 	s.reopen(func(r *request) { r.Port = counter.Address().Port })
+	defer s.reopen(func(*request) {}) // the worker outlives the proxy
 	campaign := lock(s.name, longTTL)
 	campaign.Kind = "election"
 	s.do(campaign)
