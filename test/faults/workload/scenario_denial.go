@@ -89,6 +89,12 @@ func deniedWrites(t *trial) {
 	r := requester{ctx: ctx, Client: t.dial(conclave.WithTLS(cheap(must(t.load.cfg.Profile.UserTLS(user)))))}
 	r.session = must(r.NewSession(ctx, conclave.WithTTL(10*time.Minute)))
 	t.sessions = append(t.sessions, r.session)
+	defer func() {
+		// A denial says nothing about an earlier attempt whose response was lost, so the SDK gives up the session.
+		if cause := context.Cause(r.session.Context()); cause != nil && strings.Contains(cause.Error(), "could not be undone") {
+			t.abandon(cause)
+		}
+	}()
 	denied := func(guarantee string, g guardedCall, how string) {
 		before := t.revision()
 		t.Rejected(guarantee, g.what+" "+how, g.call(r), conclave.ErrPermissionDenied)
