@@ -1,3 +1,4 @@
+import asyncio
 import threading
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
@@ -5,6 +6,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 import conclave
+import conclave.aio
 import conclave.testing
 from conclave import api
 from conftest import leases, until
@@ -36,6 +38,40 @@ def test_outcomes_of_a_handler(client, background):
     assert sorted(runs) == [("bury", 1), ("fail", 1), ("fail", 2), ("later", 1), ("later", 1)]
     assert job_info(client, ids["bury"])["history"][0]["reason"] == "malformed"
     assert [(kv.key, kv.text) for kv in client.range("")] == [("fail", "v"), ("later", "v")]
+
+
+@pytest.mark.parametrize("store_result", [False, True])
+@pytest.mark.parametrize("asynchronous", [False, True])
+def test_returned_later_and_bury_count_as_raised(client, settings, background, asynchronous, store_result):
+    queue, stop = client.queue("q"), conclave.Stop()
+    values = [conclave.Later(3600, "busy"), conclave.Bury("malformed"), conclave.Bury]
+    returns = {queue.enqueue("", max_attempts=1): value for value in values}
+
+    def drained():
+        return (stats := queue.stats()).ready + stats.claimed == 0
+
+    async def handle(job):
+        return returns[job.id]
+
+    async def main():
+        async with conclave.aio.Client(**settings) as other, asyncio.TaskGroup() as tasks:
+            task = tasks.create_task(other.queue("q").work(handle, store_result=store_result))
+            await asyncio.to_thread(until, drained)
+            task.cancel()
+
+    if asynchronous:
+        asyncio.run(main())
+    else:
+        worker = background(queue.work, lambda job: returns[job.id], store_result=store_result, stop=stop)
+        until(drained)
+        stop.set()
+        worker.result()
+    jobs = [job_info(client, job_id) for job_id in returns]
+    assert [(job["state"], job["history"][0]["reason"]) for job in jobs] == [
+        ("JOB_STATE_DELAYED", "busy"),
+        ("JOB_STATE_DEAD", "malformed"),
+        ("JOB_STATE_DEAD", "buried by its handler"),
+    ]
 
 
 def test_generator_is_not_a_handler(client):

@@ -22,10 +22,10 @@ export interface JobClaim {
 }
 
 /**
- * Processes a job. Returning acknowledges it. Throwing fails the attempt, unless the error is a {@link Later}
- * or a {@link Bury}.
+ * Processes a job. Returning acknowledges it, and throwing fails the attempt. The exceptions are {@link Later}
+ * and {@link Bury}, which have the same effect whether they are thrown or returned.
  */
-export type JobHandler<T, R = unknown> = (job: Job<T>) => R | PromiseLike<R>;
+export type JobHandler<T, R = unknown> = (job: Job<T>) => R | Later | Bury | PromiseLike<R | Later | Bury>;
 
 /** Thrown by a handler to run its job again after a delay of at most 366 days. The attempt does not count. */
 export class Later extends Error {

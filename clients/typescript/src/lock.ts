@@ -23,7 +23,10 @@ export interface LockOptions {
   lockDelayMs?: number;
   /** Shown to operators with the hold. */
   purpose?: string;
-  /** The holds that the caller keeps while waiting, for deadlock detection. Default: those of enclosing blocks. */
+  /**
+   * The holds that the caller keeps while waiting, for deadlock detection. Default: those of the enclosing
+   * `withLock` calls. A hold from `lock` or `tryLock` counts only if it is listed here.
+   */
   keeps?: readonly Hold[];
 }
 

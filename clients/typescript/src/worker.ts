@@ -277,7 +277,9 @@ export class Worker<T> {
     if (ending.type === "lazy") this.#fail(ending.error);
     // A handler that returns after its signal may have ended early.
     if (ending.type === "lazy" || (claim.lifetime.aborted && claim.held)) return stopped;
-    return ending.type === "returned" ? this.#store(job, ending.value) : this.#outcomeOf(claim, ending.error);
+    if (ending.type !== "returned") return this.#outcomeOf(claim, ending.error);
+    const { value } = ending;
+    return value instanceof Later || value instanceof Bury ? this.#outcomeOf(claim, value) : this.#store(job, value);
   }
 
   #store(job: Job<T>, value: unknown): Outcome {

@@ -185,6 +185,28 @@ test("an outcome is recorded despite control characters or an excessive delay", 
   }
 });
 
+test("a returned Later or Bury counts as thrown", async () => {
+  await using c = node.connect();
+  const cases: [Later | Bury, JobState][] = [
+    [new Later(3_600_000, "busy"), JobState.DELAYED],
+    [new Bury("malformed"), JobState.DEAD],
+  ];
+  for (const storeResult of [false, true]) {
+    for (const [value, state] of cases) {
+      const queue = c.queue<number, string>("returned");
+      const { id } = await queue.enqueue(1, { maxAttempts: 1 });
+      const stop = new AbortController();
+      const handle = async () => {
+        stop.abort();
+        return value;
+      };
+      await queue.work(handle, { storeResult, signal: stop.signal });
+      const { job } = await c.api(QueueService).getJob({ queue: queue.name, jobId: id });
+      assert.deepEqual([job?.state, job?.history[0]?.reason], [state, value.message]);
+    }
+  }
+});
+
 test("a duplicate is not enqueued, and closing the client returns a running job", async () => {
   await using c = node.connect();
   const queue = c.queue("closing", { format: "bytes" });

@@ -44,7 +44,7 @@ _CLAIM_ENDED = ("STALE_RECEIPT", "JOB_NOT_FOUND", "WRONG_STATE", "QUEUE_NOT_FOUN
 
 
 class Later(Exception):
-    """Raised by a handler to run its job again after `delay` seconds. The attempt does not count."""
+    """Raised or returned by a handler to run its job again after `delay` seconds. It uses no attempt."""
 
     def __init__(self, delay: Seconds, reason: str = "postponed") -> None:
         super().__init__(delay, reason)
@@ -53,7 +53,7 @@ class Later(Exception):
 
 
 class Bury(Exception):
-    """Raised by a handler to dead-letter its job without further attempts. The argument is the reason."""
+    """Raised or returned by a handler to dead-letter its job at once. The argument is the reason."""
 
 
 class Job(Fenced, Payload):
@@ -86,14 +86,16 @@ class Job(Fenced, Payload):
             raise InvalidArgument(f"a job's result has at most {_MAX_RESULT} bytes", "TOO_LARGE")
         self._result = result
 
-    def _store(self, value: object) -> object:
-        """Makes a handler's return value the result, and returns it. A retry would fail in the same way."""
-        if value is not None and not has_code_left(value):
+    def _returned(self, value: object, store_result: bool) -> object:
+        """Acts on a handler's return value, and returns it. A Later or a Bury counts as raised."""
+        if isinstance(value, Later | Bury) or (isinstance(value, type) and issubclass(value, (Later, Bury))):
+            raise value
+        if store_result and value is not None and not has_code_left(value):
             try:
                 self.set_result(
                     value if isinstance(value, str | bytes) else json.dumps(value, allow_nan=False)
                 )
-            except (TypeError, ValueError, InvalidArgument) as error:
+            except (TypeError, ValueError, InvalidArgument) as error:  # a retry would fail in the same way
                 raise Bury(f"the handler succeeded, but its result cannot be stored: {error}") from error
         return value
 

@@ -250,7 +250,7 @@ class Queue:
         def handle(job: Job) -> object:
             with around(job) if around else nullcontext():
                 value = outcome(handler(job))
-                return job._store(value) if store_result else value
+                return job._returned(value, store_result)
 
         self._worker(handle, concurrency, claim_for, grace, ttl, release_on_disconnect).run(signal_of(stop))
 

@@ -87,7 +87,7 @@ class Queue(Bridge[_queue.Queue]):
         async def within(job: Job) -> object:
             async with around(job) if around else nullcontext():
                 value = await final_outcome(handler(job))
-                return job._sync._store(value) if store_result else value
+                return job._sync._returned(value, store_result)
 
         def handle(job: _job.Job) -> object:
             return tasks.run(lambda: within(Job(self._core, job)), job, lambda c: c.follow(job.lost._signal))
