@@ -30,7 +30,7 @@ type UpgradeNode struct {
 }
 
 // Upgrade returns the state of the upgrade as one node sees it. It needs no quorum, and fails with
-// ErrNotUpgraded if all endpoints are older than 0.4.0.
+// ErrNotUpgraded if no endpoint supports the call.
 func (c *Client) Upgrade(ctx context.Context) (Upgrade, error) {
 	res, err := retry(ctx, &attempts{client: c, effect: reads, optional: true}, procedures.GetUpgrade, &conclavev1.GetUpgradeRequest{})
 	return upgradeFrom(res.GetUpgrade()), withOp(err, "get the upgrade's status")

@@ -25,7 +25,7 @@ import (
 )
 
 // recipePages have blocks that run in their order, in a namespace for each page and language.
-var recipePages = strings.Fields("barrier counter election flow jobs kv lease locks mutex partition queue rate registry schedule")
+var recipePages = strings.Fields("barrier counter election flow jobs kv lease locks mutex partition queue rate registry schedule transfer")
 
 // endless marks a block that passes when it has printed a line. Any other must exit with code 0.
 const endless = "runs until it is stopped"
