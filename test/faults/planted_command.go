@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/conclavehq/conclave/test/faults/fault"
 	"github.com/conclavehq/conclave/test/faults/planted"
 	"github.com/conclavehq/conclave/test/faults/report"
 	"github.com/conclavehq/conclave/test/faults/rig"
@@ -58,6 +59,10 @@ func (s *search) all(ctx context.Context) error {
 	}
 	missed := false
 	for _, plant := range plants {
+		if len(fault.Named(plant.Fault, false)) == 0 && len(fault.Named(plant.Fault, true)) > 0 && len(s.only) == 0 {
+			fmt.Printf("skipped    %s: %s needs a simulation\n", plant.Name, plant.Fault)
+			continue
+		}
 		found, err := s.one(ctx, plant)
 		if err != nil {
 			return fmt.Errorf("%s: %w", plant.Name, err)

@@ -101,11 +101,11 @@ func forceCluster(s *site) {
 	s.crash(survivor)
 	must(s.root.Put(s.ctx, "ledger/lost", ""))
 	lost := s.issue(s.root)
-	for i, why := range []string{"forced beside a quorum", "forced beside a longer log"} {
+	for _, other := range others {
 		s.OK(survivor.StartWith(s.ctx, force))
 		survivor.Doom()
-		s.exits(survivor, why)
-		s.wipe(others[i])
+		s.exits(survivor, "which was forced although it has a quorum")
+		s.wipe(other)
 	}
 	cancel := survivor.Disk().(rig.SimulatedDisk).PowerLossAt(1+s.rand.IntN(600), func(string) { survivor.Doom() })
 	s.OK(survivor.StartWith(s.ctx, force))

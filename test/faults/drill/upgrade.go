@@ -39,7 +39,9 @@ func finalizeUpgrade(s *site) {
 	s.Rejected("S4", "the restore of a newer backup", s.restoreNamespace("copy", newer), conclave.ErrNotUpgraded)
 	down := oneOf(s, s.Nodes()...)
 	s.crash(down)
-	s.Rejected(manual, "a finalization while a node is down", errOf(c.FinalizeUpgrade(ctx)), conclave.ErrWrongState)
+	running := s.at(s.except(down)[0])
+	must(running.Namespaces(ctx)) // waits for a leader
+	s.Rejected(manual, "a finalization while a node is down", errOf(running.FinalizeUpgrade(ctx)), conclave.ErrWrongState)
 	s.start(down)
 	s.Rejected("S4", "a command of the new format", newCommand(), conclave.ErrNotUpgraded)
 	s.writing(c, keys, func() {

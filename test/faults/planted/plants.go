@@ -32,8 +32,8 @@ type Plant struct {
 	Control bool
 }
 
-// All are all plants, in the order of their names.
-var All = []Plant{
+// All are all plants.
+var All = append([]Plant{
 	{
 		Name: "mutant_01", Bug: "a write is acknowledged before the log is synced",
 		Fault: "F15", Workloads: "all", Checker: "acknowledged writes",
@@ -479,4 +479,4 @@ var All = []Plant{
 		Fault: "F15", Workloads: "all", Checker: "acknowledged writes",
 		Package: "./cluster/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced", Control: true,
 	},
-}
+}, scripted...)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/history"
@@ -64,9 +65,15 @@ func transactionRules(t *trial) {
 // followedCache keeps a map with Follow. A compaction overtakes it while it still reads the initial keys.
 func followedCache(t *trial) {
 	ctx, want, cache := t.ctx, map[string]string{}, map[string]string{}
+	batch := 0
 	change := func() (last conclave.Revision) {
-		for range 5 {
-			if key := fmt.Sprint("k/", t.rand.IntN(5)); want[key] != "" && t.chance(2) {
+		if old := slices.Sorted(maps.Keys(want)); len(old) > 0 {
+			must(t.sdk.Delete(ctx, old[0]))
+			delete(want, old[0])
+		}
+		batch++
+		for range 4 {
+			if key := fmt.Sprint("k/", batch, "/", t.rand.IntN(3)); want[key] != "" && t.chance(2) {
 				last = must(t.sdk.Delete(ctx, key)).Revision
 				delete(want, key)
 			} else {
