@@ -112,6 +112,9 @@ func fromCode(failure *connect.Error) *Error {
 			notConclave: true, unknownCall: true,
 		}
 	}
+	if !connect.IsWireError(failure) && strings.HasPrefix(strings.TrimPrefix(failure.Message(), "HTTP status "), "421 ") {
+		return &Error{Reason: reasonUnavailable, Message: misdirectedText, notConclave: true}
+	}
 	if status, ok := isNotConclave(failure); ok {
 		return &Error{Reason: reasonUnavailable, Message: notConclaveText + " (" + status + ")", notConclave: true}
 	}
@@ -143,6 +146,9 @@ func fromCode(failure *connect.Error) *Error {
 const nothingThere = "API calls are POSTs to paths like /conclave.v1.KVService/Put"
 
 const notConclaveText = "the endpoint is not a Conclave client port"
+
+// misdirectedText explains HTTP status 421.
+const misdirectedText = "the endpoint does not accept the host name; the node's --host-whitelist must list every host that clients use"
 
 // isNotConclave reports whether a response comes from something other than a
 // node, such as another program, a node's peer port or a proxy without a route.

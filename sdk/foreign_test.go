@@ -57,6 +57,20 @@ func TestWhatIsNoNodeIsLeft(t *testing.T) {
 	}
 }
 
+func TestRejectedHostNameIsExplained(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := dial(t, []string{"http://other"}, network{"other": answering(http.StatusMisdirectedRequest, "text/plain", "no")}.everywhere())
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		_, err := c.Put(ctx, "a", "b")
+		for _, err := range []error{err, c.Health(t.Context(), "http://other")} {
+			if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown) || !strings.Contains(err.Error(), "--host-whitelist") {
+				t.Errorf("got %v", err)
+			}
+		}
+	})
+}
+
 // A node of an earlier release does not have every call.
 func TestCallOfALaterRelease(t *testing.T) {
 	old := answering(http.StatusNotFound, "application/json",
