@@ -112,12 +112,14 @@ func RevokeRole(tx Tx, cmd *logv1.RevokeRole) (*logv1.RightsChange, *logv1.Refus
 	return changeRights(tx, rights, true, aboutUser(cmd.GetUser())), nil
 }
 
-// AddRole adds a role without permissions.
+// AddRole adds a role. Of several permissions for the same names, the first counts.
 func AddRole(tx Tx, cmd *logv1.AddRole) (*logv1.RightsChange, *logv1.Refusal) {
 	if tx.Get(roleKey(tx, cmd.GetName())) != nil {
 		return nil, refuse(logv1.Reason_REASON_ROLE_EXISTS, "role %q exists", cmd.GetName())
 	}
-	save(tx, roleKey(tx, cmd.GetName()), &storagev1.RoleRecord{})
+	permissions := slices.CompactFunc(slices.SortedStableFunc(slices.Values(cmd.GetPermissions()), comparePermissions),
+		func(a, b *logv1.Permission) bool { return comparePermissions(a, b) == 0 })
+	save(tx, roleKey(tx, cmd.GetName()), &storagev1.RoleRecord{Permissions: permissions})
 	return changeRights(tx, loadRights(tx), false, aboutRole(cmd.GetName())), nil
 }
 

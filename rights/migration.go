@@ -3,6 +3,7 @@ package rights
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -104,12 +105,28 @@ func (g *Guard) PlanImport(ctx context.Context, where cluster.Namespace, auth et
 // importBatch is the number of changes after which Import starts no further step.
 const importBatch = 100
 
+// From wholeRoleFormat on, one command adds a role with up to maxWholeRole permissions. If the import of any other
+// role is interrupted, the next plan treats it as an existing role with other permissions.
+const wholeRoleFormat, maxWholeRole = 15, 1000
+
+// wholeRole joins the commands that add a role and grant its permissions.
+func wholeRole(step []*logv1.Command) *logv1.Command {
+	role := &logv1.AddRole{Name: step[0].GetAddRole().GetName()}
+	for _, grant := range step[1:] {
+		role.Permissions = append(role.Permissions, grant.GetGrantPermission().GetPermission())
+	}
+	return &logv1.Command{Body: &logv1.Command_AddRole{AddRole: role}}
+}
+
 // Import carries out the first steps of a plan, and reports whether there are more.
 func (g *Guard) Import(ctx context.Context, plan etcdauth.Plan) (more bool, err error) {
 	changes := 0
 	for _, step := range plan.Steps {
 		if changes >= importBatch {
 			return true, nil
+		}
+		if step[0].GetAddRole() != nil && len(step) <= 1+maxWholeRole && g.cluster.CommandFormat() >= wholeRoleFormat {
+			step = []*logv1.Command{wholeRole(step)}
 		}
 		for _, cmd := range step {
 			if err := g.Change(ctx, "import from etcd: "+describeImport(cmd), cmd); err != nil {
@@ -125,12 +142,19 @@ func (g *Guard) Import(ctx context.Context, plan etcdauth.Plan) (more bool, err 
 func describeImport(cmd *logv1.Command) string {
 	switch body := cmd.GetBody().(type) {
 	case *logv1.Command_AddRole:
-		return "add role " + body.AddRole.GetName()
+		parts := []string{"add role " + body.AddRole.GetName()}
+		for _, p := range body.AddRole.GetPermissions() {
+			parts = append(parts, describeRange(p))
+		}
+		return strings.Join(parts, "; ")
 	case *logv1.Command_GrantPermission:
-		p := body.GrantPermission.GetPermission()
-		return fmt.Sprintf("grant a permission to role %s: %s from %q to %q", body.GrantPermission.GetRole(), p.GetRight(), p.GetKey(), p.GetRangeEnd())
+		return fmt.Sprintf("grant a permission to role %s: %s", body.GrantPermission.GetRole(), describeRange(body.GrantPermission.GetPermission()))
 	case *logv1.Command_AddUser:
 		return fmt.Sprintf("add user %s with the roles %q", body.AddUser.GetName(), body.AddUser.GetRoles())
 	}
 	return "enable users"
+}
+
+func describeRange(p *logv1.Permission) string {
+	return fmt.Sprintf("%s from %q to %q", p.GetRight(), p.GetKey(), p.GetRangeEnd())
 }

@@ -581,8 +581,10 @@ func (x *RevokeRole) GetRole() string {
 }
 
 type AddRole struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Its permissions, so that an interrupted import leaves no incomplete role.
+	Permissions   []*Permission `protobuf:"bytes,2,rep,name=permissions,proto3" json:"permissions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -622,6 +624,13 @@ func (x *AddRole) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *AddRole) GetPermissions() []*Permission {
+	if x != nil {
+		return x.Permissions
+	}
+	return nil
 }
 
 type DeleteRole struct {
@@ -1016,9 +1025,10 @@ const file_conclave_log_v1_auth_proto_rawDesc = "" +
 	"\n" +
 	"RevokeRole\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
-	"\x04role\x18\x02 \x01(\tR\x04role\"\x1d\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\"f\n" +
 	"\aAddRole\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\" \n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12G\n" +
+	"\vpermissions\x18\x02 \x03(\v2\x1b.conclave.log.v1.PermissionB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\vpermissions\" \n" +
 	"\n" +
 	"DeleteRole\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"z\n" +
@@ -1085,13 +1095,14 @@ var file_conclave_log_v1_auth_proto_goTypes = []any{
 var file_conclave_log_v1_auth_proto_depIdxs = []int32{
 	18, // 0: conclave.log.v1.Permission.thing:type_name -> conclave.log.v1.Thing
 	19, // 1: conclave.log.v1.Permission.right:type_name -> conclave.log.v1.Right
-	0,  // 2: conclave.log.v1.GrantPermission.permission:type_name -> conclave.log.v1.Permission
-	0,  // 3: conclave.log.v1.RevokePermission.permission:type_name -> conclave.log.v1.Permission
-	4,  // [4:4] is the sub-list for method output_type
-	4,  // [4:4] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	0,  // 2: conclave.log.v1.AddRole.permissions:type_name -> conclave.log.v1.Permission
+	0,  // 3: conclave.log.v1.GrantPermission.permission:type_name -> conclave.log.v1.Permission
+	0,  // 4: conclave.log.v1.RevokePermission.permission:type_name -> conclave.log.v1.Permission
+	5,  // [5:5] is the sub-list for method output_type
+	5,  // [5:5] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_auth_proto_init() }

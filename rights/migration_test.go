@@ -1,0 +1,35 @@
+package rights
+
+import (
+	"testing"
+
+	"github.com/rs/zerolog"
+	"go.etcd.io/etcd/api/v3/authpb"
+
+	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
+	"github.com/conclavehq/conclave/internal/testkit"
+)
+
+// An interruption between several changes would leave a role that the next attempt takes for another one.
+func TestImportAddsARoleInOneChange(t *testing.T) {
+	c, ctx := startAlone(t), t.Context()
+	g := NewGuard(c, Config{Log: zerolog.Nop()})
+	where, err := c.Namespace(ctx, "")
+	testkit.Must(t, err)
+	source := etcdauth.State{Roles: []*authpb.Role{{Name: []byte("app"), KeyPermission: []*authpb.Permission{{Key: []byte("b")}, {Key: []byte("a")}}}}}
+	plan := func() (etcdauth.Plan, uint64) {
+		p, err := g.PlanImport(ctx, where, source)
+		testkit.Must(t, err)
+		return p, g.table.Load().GetRevision()
+	}
+	first, before := plan()
+	_, err = g.Import(ctx, first)
+	testkit.Must(t, err)
+	again, after := plan()
+	if changes := after - before; changes != 1 {
+		t.Errorf("the role took %d changes", changes)
+	}
+	if len(again.Steps)+len(again.Warnings) > 0 {
+		t.Errorf("the role differs from its source: %+v", again)
+	}
+}
