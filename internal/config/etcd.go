@@ -139,7 +139,7 @@ var unusedFlags = []unused{
 	{"compaction-batch-limit", "1000", paced},
 	{"compaction-sleep-interval", "", paced},
 	{"bootstrap-defrag-threshold-megabytes", "0", "disk space is reclaimed automatically"},
-	{"max-learners", "1", "only one learner is allowed at a time"},
+	{"max-learners", "1", "only one learner is allowed at a time through etcd's API"},
 	{"downgrade-check-time", "5s", "a downgrade needs no preparation"},
 	{"unsafe-no-fsync", "false", "writes are always fsynced"},
 
