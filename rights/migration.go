@@ -105,9 +105,9 @@ func (g *Guard) PlanImport(ctx context.Context, where cluster.Namespace, auth et
 // importBatch is the number of changes after which Import starts no further step.
 const importBatch = 100
 
-// From wholeRoleFormat on, one command adds a role with up to maxWholeRole permissions. If the import of any other
+// From wholeRoleFormat on, one command adds a role whose permissions are within these limits. If the import of any other
 // role is interrupted, the next plan treats it as an existing role with other permissions.
-const wholeRoleFormat, maxWholeRole = 15, 1000
+const wholeRoleFormat, maxWholeRole, maxWholeRoleBytes = 15, 1000, 1 << 20
 
 // wholeRole joins the commands that add a role and grant its permissions.
 func wholeRole(step []*logv1.Command) *logv1.Command {
@@ -126,7 +126,9 @@ func (g *Guard) Import(ctx context.Context, plan etcdauth.Plan) (more bool, err 
 			return true, nil
 		}
 		if step[0].GetAddRole() != nil && len(step) <= 1+maxWholeRole && g.cluster.CommandFormat() >= wholeRoleFormat {
-			step = []*logv1.Command{wholeRole(step)}
+			if whole := wholeRole(step); whole.SizeVT() <= maxWholeRoleBytes {
+				step = []*logv1.Command{whole}
+			}
 		}
 		for _, cmd := range step {
 			if err := g.Change(ctx, "import from etcd: "+describeImport(cmd), cmd); err != nil {
