@@ -128,6 +128,9 @@ func panicError(value any) error {
 	if badRecord.MatchString(fmt.Sprint(value)) {
 		return fmt.Errorf("%w: %v", backup.ErrDamaged, value)
 	}
+	if err, ok := value.(error); ok && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) {
+		return err
+	}
 	return fmt.Errorf("cannot prepare the restored namespace: panic: %v\n%s", value, debug.Stack())
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"syscall"
 	"testing"
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
@@ -27,6 +28,9 @@ func TestCanceledStagingIsNoInternalError(t *testing.T) {
 func TestOnlyBadRecordsAreDamage(t *testing.T) {
 	if err := panicError("recipes: record 01 does not decode"); !errors.Is(err, backup.ErrDamaged) {
 		t.Errorf("a bad record gave %v", err)
+	}
+	if err := panicError(fmt.Errorf("write: %w", syscall.ENOSPC)); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("a full disk gave %v", err)
 	}
 	withoutMachine := new(Staged).Refound(1, 0)
 	for _, err := range []error{panicError("store: background write: input/output error"), withoutMachine} {
