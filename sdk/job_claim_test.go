@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"connectrpc.com/connect"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
@@ -55,4 +58,27 @@ func TestExtensionOvertakesTheAckInATransaction(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Promise T5: the server starts the new time before its response arrives.
+func TestSlowExtensionCountsFromItsRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const claimFor, delay = 8 * time.Second, time.Second
+		node := &fakeNode{
+			claim: func() (*conclavev1.ClaimJobsResponse, error) {
+				return &conclavev1.ClaimJobsResponse{Jobs: []*conclavev1.ClaimedJob{{JobId: 1, Receipt: 5, Attempt: 1, MaxAttempts: 3}}}, nil
+			},
+			extend: func() error {
+				<-time.After(delay)
+				return nil
+			},
+		}
+		c := dial(t, []string{"http://node"}, network{"node": node.handler()}.everywhere(), WithoutPipeline())
+		s := testkit.Value(c.NewSession(t.Context()))(t)
+		job := testkit.Value(s.Worker("q", WithClaimFor(claimFor)).TryClaim(t.Context(), 1))(t)[0]
+		testkit.Must(t, job.Progress(t.Context(), "slow"))
+		if left := job.deadline.left(); left > claimFor-delay {
+			t.Errorf("the client counts on %v, but the server may end the claim in %v", left, claimFor-delay)
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package logfile
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,31 +13,24 @@ import (
 	"github.com/cockroachdb/pebble"
 	"github.com/cockroachdb/pebble/sstable"
 	"github.com/cockroachdb/pebble/vfs"
-)
 
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	for _, err := range errs {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-}
+	"github.com/conclavehq/conclave/internal/testkit"
+)
 
 // overlappingTables writes a log of two tables that a compaction must read, and returns the first.
 func overlappingTables(t *testing.T) (path string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), logDir+"0")
 	db, err := pebble.Open(dir, &pebble.Options{DisableAutomaticCompactions: true})
-	must(t, err)
+	testkit.Must(t, err)
 	for range 2 {
 		for i := range 1000 {
-			must(t, db.Set(fmt.Appendf(nil, "k%04d", i), []byte("an entry"), pebble.NoSync))
+			testkit.Must(t, db.Set(fmt.Appendf(nil, "k%04d", i), []byte("an entry"), pebble.NoSync))
 		}
-		must(t, db.DeleteRange([]byte("a"), []byte("b"), pebble.NoSync), db.Flush())
+		testkit.Must(t, errors.Join(db.DeleteRange([]byte("a"), []byte("b"), pebble.NoSync), db.Flush()))
 	}
 	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
-	must(t, err, db.Close())
+	testkit.Must(t, errors.Join(err, db.Close()))
 	return tables[0]
 }
 
@@ -44,11 +38,11 @@ func overlappingTables(t *testing.T) (path string) {
 func readTable(t *testing.T, path string) *sstable.Layout {
 	t.Helper()
 	file, err := vfs.Default.Open(path)
-	must(t, err)
+	testkit.Must(t, err)
 	table, err := sstable.NewReader(file, sstable.ReaderOptions{})
-	must(t, err)
+	testkit.Must(t, err)
 	layout, err := table.Layout()
-	must(t, err, table.ValidateBlockChecksums(), table.Close())
+	testkit.Must(t, errors.Join(err, table.ValidateBlockChecksums(), table.Close()))
 	return layout
 }
 
@@ -78,9 +72,9 @@ func TestDamagedTablesAreRetriedAfterAPause(t *testing.T) {
 			t.Parallel()
 			path := overlappingTables(t)
 			content, err := os.ReadFile(path)
-			must(t, err)
+			testkit.Must(t, err)
 			content[damage.at(readTable(t, path))] ^= 1
-			must(t, os.WriteFile(path, content, 0o600))
+			testkit.Must(t, os.WriteFile(path, content, 0o600))
 
 			var failures atomic.Int64
 			repeated, began := make(chan struct{}), time.Now()
@@ -92,14 +86,14 @@ func TestDamagedTablesAreRetriedAfterAPause(t *testing.T) {
 					}
 				}},
 			})
-			must(t, err)
+			testkit.Must(t, err)
 			select {
 			case <-repeated:
 			case <-time.After(time.Minute):
 				t.Error("Pebble no longer repeats the job, so retry.go can be removed")
 			}
 			took := time.Since(began)
-			must(t, db.Set([]byte("k"), nil, pebble.Sync), db.Close())
+			testkit.Must(t, errors.Join(db.Set([]byte("k"), nil, pebble.Sync), db.Close()))
 			if took < retryPause {
 				t.Errorf("the job failed three times in %v", took)
 			}

@@ -103,7 +103,11 @@ func (h *hunt) all(ctx context.Context) (err error) {
 	runs.Wait()
 	fmt.Println("in all:", &h.done)
 	h.cover.print()
-	if ctx.Err() == nil && len(h.done.Failed) > 0 {
+	unfinished := h.done.Unfinished()
+	if len(unfinished) > 0 {
+		fmt.Println("these drills never completed:", unfinished)
+	}
+	if ctx.Err() == nil && len(h.done.Failed)+len(unfinished) > 0 {
 		return errFound
 	}
 	return context.Cause(ctx)

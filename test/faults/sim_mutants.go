@@ -98,7 +98,7 @@ func (m *mutantHunt) detect(ctx context.Context, plant planted.Plant) (_ *report
 	if m.directed {
 		draws = directedDraws(plant, m.first)
 	}
-	found := &report.Search{Plant: plant.Name, Bug: plant.Bug, Control: plant.Control, Simulated: true, Commit: m.commit}
+	found := &report.Search{Plant: plant.Name, Bug: plant.Bug, Control: plant.Control, Expected: plant.Workloads, Simulated: true, Commit: m.commit}
 	for _, d := range draws {
 		out := filepath.Join(dir, fmt.Sprint(d.Seed))
 		result, err := sim.Run(ctx, d.Spec, sim.Options{Binary: binary, Out: out})

@@ -11,16 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/faults/report"
 	"github.com/conclavehq/conclave/test/faults/spec"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // simulator is the path of the binary.
 type simulator string
@@ -28,16 +22,16 @@ type simulator string
 func (binary simulator) run(t *testing.T, s spec.Spec) (result *report.Result, dir string) {
 	t.Helper()
 	s, err := s.Complete()
-	must(t, err)
+	testkit.Must(t, err)
 	dir = t.TempDir()
 	result, err = Run(t.Context(), s, Options{Binary: string(binary), Out: dir})
-	must(t, err)
+	testkit.Must(t, err)
 	return result, dir
 }
 
 func TestSimulator(t *testing.T) {
 	path, err := Build(t.Context(), t.TempDir(), nil)
-	must(t, err)
+	testkit.Must(t, err)
 	binary := simulator(path)
 	t.Run("replay", binary.replay)
 	t.Run("lying disks", func(t *testing.T) { binary.control(t, 1, "F15", "registers", spec.Sim{}, spec.Sim{LyingDisks: true}) })
@@ -57,7 +51,7 @@ func (binary simulator) replay(t *testing.T) {
 		t.Fatalf("%+v", first)
 	}
 	_, _, err := Replay(t.Context(), dir, 0)
-	must(t, err)
+	testkit.Must(t, err)
 	s.Seed = 2
 	if other, _ := binary.run(t, s); other.Trace == first.Trace {
 		t.Errorf("two seeds have the trace %s", first.Trace)
@@ -69,7 +63,7 @@ func (binary simulator) replay(t *testing.T) {
 	}
 	read := func(path ...string) string {
 		text, err := os.ReadFile(filepath.Join(path...))
-		must(t, err)
+		testkit.Must(t, err)
 		return string(text)
 	}
 	if log := read(stopped, "nodes/logs/n1.log"); log == "" || !strings.HasPrefix(read(dir, "nodes/logs/n1.log"), log) {
@@ -101,7 +95,7 @@ func (binary simulator) control(t *testing.T, seeds uint64, fault, workload stri
 func TestCrashIsAResult(t *testing.T) {
 	for said, byNodes := range map[string]bool{"panic: oops": true, "simulator: goroutines spin": false} {
 		script := filepath.Join(t.TempDir(), "script")
-		must(t, os.WriteFile(script, fmt.Appendf(nil, "#!/bin/sh\necho started\necho %s\nexit 2\n", said), 0o700))
+		testkit.Must(t, os.WriteFile(script, fmt.Appendf(nil, "#!/bin/sh\necho started\necho %s\nexit 2\n", said), 0o700))
 		result, _ := simulator(script).run(t, spec.Draw(1, time.Minute))
 		if result.Verdict != report.Broken || result.Wrong() != byNodes || !strings.HasSuffix(result.Failures[0], said) {
 			t.Errorf("%s: %+v", said, result)
@@ -112,7 +106,7 @@ func TestCrashIsAResult(t *testing.T) {
 // If a variable is renamed, go:linkname silently creates a new one.
 func TestLocalVariablesExist(t *testing.T) {
 	source, err := os.ReadFile("backend/locals.go")
-	must(t, err)
+	testkit.Must(t, err)
 	links := regexp.MustCompile(`go:linkname \w+ (\S+)\.(\w+)\n`).FindAllStringSubmatch(string(source), -1)
 	if len(links) == 0 {
 		t.Fatal("no variable was found")

@@ -4,6 +4,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,7 +92,7 @@ func (d Drill) Run(ctx context.Context, beside *rig.Cluster, dir string, r *rand
 		s.OK(script.CheckDeclared(d.Proves, checked))
 	})
 	if unanswered(err) && ctx.Err() == nil && !errors.Is(err, errNoSuccess) {
-		err = errors.Join(ErrAbandoned, err)
+		err = errors.Join(cmp.Or(script.Run(s.checkProcesses), ErrAbandoned), err)
 	}
 	for _, c := range s.clients {
 		_ = c.Close() // its sessions end with the cluster
@@ -108,6 +109,10 @@ func (s *site) checkNodes() {
 	for _, h := range must(s.Hashes(s.ctx)) {
 		s.Require(manual, h.Equal, "the replicas differ: %+v", h)
 	}
+	s.checkProcesses()
+}
+
+func (s *site) checkProcesses() {
 	s.Equal(manual, "the processes that ended by themselves", s.Ends(), "[]")
 	for _, n := range s.Nodes() {
 		s.Equal(manual, "the panics and quarantines of "+n.Name(), append(must(n.Panics(1)), n.Quarantines()...), "[]")

@@ -36,4 +36,4 @@ type Plant struct {
 }
 
 // All are all plants.
-var All = slices.Concat(core, ofRecipes, ofSystem, scripted)
+var All = slices.Concat(core, ofRecipes, ofSystem, scripted, blind)

@@ -30,10 +30,22 @@ type Hunt struct {
 	ByFault    map[string]int `yaml:"by_fault,flow"`
 	Moves      int            `yaml:"moves"`
 	Operations int64          `yaml:"operations"`
+	// Drills counts the outcomes of each drill.
+	Drills map[string]Outcomes `yaml:"drills,flow,omitempty"`
 	// Waits has the maxima of Result.Waits in the runs that passed.
 	Waits map[string]time.Duration `yaml:"waits,flow"`
 	// Coverage has the percentage of statements that the runs reached, by tree and as "total", if it was measured.
 	Coverage map[string]float64 `yaml:"coverage,flow,omitempty"`
+}
+
+// Outcomes says how often a drill has reached its end.
+type Outcomes struct{ Started, Completed int }
+
+// Unfinished returns the drills that were started several times and never completed, and so check little.
+func (h *Hunt) Unfinished() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(h.Drills)), func(name string) bool {
+		return h.Drills[name].Completed > 0 || h.Drills[name].Started < 3
+	})
 }
 
 // Failure is a run that did not pass.
@@ -59,6 +71,14 @@ func failureOf(r *Result) Failure {
 func (h *Hunt) Add(r *Result) {
 	if h.Runs++; h.ByFault == nil {
 		h.ByFault, h.Waits = make(map[string]int), make(map[string]time.Duration)
+		h.Drills = make(map[string]Outcomes)
+	}
+	for name, completed := range r.Drills {
+		o := h.Drills[name]
+		if o.Started++; completed {
+			o.Completed++
+		}
+		h.Drills[name] = o
 	}
 	h.Simulated, h.CPU, h.Moves, h.Operations = h.Simulated+r.Took, h.CPU+r.CPU, h.Moves+r.Moves, h.Operations+r.Operations()
 	if s := r.Spec.Sim; s != nil && r.Took > s.Idle {
@@ -148,7 +168,8 @@ func coverage(w *strings.Builder, all []*Hunt) {
 		if len(h.Coverage) == 0 {
 			continue
 		}
-		_, _ = fmt.Fprintf(w, "\n### Coverage\n\nThe %d runs from seed %d at %s reached these shares of the statements, including subpackages.\n\n"+
+		_, _ = fmt.Fprintf(w, "\n### Coverage\n\nThe %d runs from seed %d at %s reached these shares of the statements. Subpackages count if the simulator links them, so\n"+
+			"the SDK's outbox, SQL fence and gRPC resolver do not.\n\n"+
 			"| code | reached |\n|---|---:|\n", h.Runs, h.FirstSeed, h.Commit)
 		for _, tree := range slices.Sorted(maps.Keys(h.Coverage)) {
 			_, _ = fmt.Fprintf(w, "| %s | %.1f%% |\n", tree, h.Coverage[tree])

@@ -16,7 +16,7 @@ Results of the [fault harness](../../docs/contributing/fault-testing.md). Each r
 earlier releases are in the git history. ` + "`go run ./test/faults grid --record`" + ` writes this page and
 [scorecard.yaml](scorecard.yaml), which has the exact numbers.
 
-A release needs 24 simulated hours with 15,000 injections, and a real run of every fault.
+A release needs a hunt of two wall-clock hours, and a real run of every fault.
 
 ## Real runs
 

@@ -43,6 +43,8 @@ type Result struct {
 	Injections int `yaml:"injections"`
 	// Moves is the number of replica moves that completed during the faults.
 	Moves int `yaml:"moves,omitempty"`
+	// Drills says of each drill whether it has completed.
+	Drills map[string]bool `yaml:"drills,flow,omitempty"`
 	// ByFault counts them by fault.
 	ByFault map[string]int `yaml:"by_fault,omitempty"`
 	// Vain counts, by fault, the turns in which there was nobody to do harm to.

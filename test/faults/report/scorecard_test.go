@@ -179,3 +179,14 @@ func TestSimulatedRunsAreCountedApart(t *testing.T) {
 		t.Error("a seed was counted twice")
 	}
 }
+
+func TestDrillThatNeverCompletes(t *testing.T) {
+	var h Hunt
+	h.Add(&Result{Drills: map[string]bool{"once": false}})
+	for i := range 3 {
+		h.Add(&Result{Drills: map[string]bool{"never": false, "sometimes": i == 1}})
+	}
+	if got := h.Unfinished(); !slices.Equal(got, []string{"never"}) {
+		t.Errorf("got %v", got)
+	}
+}

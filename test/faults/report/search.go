@@ -120,7 +120,7 @@ func ReadSearch(path string) (*Search, error) {
 	var s Search
 	err = yaml.Unmarshal(text, &s)
 	for _, plant := range planted.All {
-		if plant.Name == s.Plant && !s.Simulated {
+		if plant.Name == s.Plant {
 			s.Expected = cmp.Or(s.Expected, plant.Workloads)
 		}
 	}

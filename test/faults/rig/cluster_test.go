@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/rig/link"
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -22,7 +23,7 @@ import (
 func dial(t testing.TB, c *Cluster) *conclave.Client {
 	t.Helper()
 	client, err := conclave.Dial(t.Context(), c.Endpoints())
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() { _ = client.Close() })
 	return client
 }
@@ -31,7 +32,7 @@ func dial(t testing.TB, c *Cluster) *conclave.Client {
 func wantEqual(t testing.TB, c *Cluster) {
 	t.Helper()
 	all, err := c.Hashes(within(t, time.Minute))
-	must(t, err)
+	testkit.Must(t, err)
 	for _, h := range all {
 		if !h.Equal || len(h.Nodes) != len(c.Nodes()) {
 			t.Errorf("shard %d at index %d: %v", h.Shard, h.Index, h.Nodes)
@@ -44,11 +45,11 @@ func TestLeaderIsKilled(t *testing.T) {
 	c := start(t, Config{Log: &log})
 	client := dial(t, c)
 	ctx := within(t, time.Minute)
-	must(t, c.Healthy(ctx))
+	testkit.Must(t, c.Healthy(ctx))
 	leader, err := c.Leader(ctx)
-	must(t, err)
+	testkit.Must(t, err)
 	_, err = client.Put(ctx, "a", "before")
-	must(t, err)
+	testkit.Must(t, err)
 
 	pid := leader.PID()
 	leader.Kill()
@@ -64,18 +65,18 @@ func TestLeaderIsKilled(t *testing.T) {
 		t.Error("the process is still there")
 	}
 	next, err := c.Leader(ctx)
-	must(t, err)
+	testkit.Must(t, err)
 	if next == leader {
 		t.Error("a killed node leads")
 	}
 	_, err = client.Put(ctx, "a", "between")
-	must(t, err)
-	must(t, leader.Start(ctx))
+	testkit.Must(t, err)
+	testkit.Must(t, leader.Start(ctx))
 	if err = leader.Start(ctx); err == nil {
 		t.Error("a node can be started twice")
 	}
-	must(t, leader.WaitReady(ctx))
-	must(t, c.Healthy(ctx))
+	testkit.Must(t, leader.WaitReady(ctx))
+	testkit.Must(t, c.Healthy(ctx))
 	wantEqual(t, c)
 	kv, err := client.Get(ctx, "a")
 	if err != nil || kv.String() != "between" {
@@ -101,21 +102,21 @@ func TestLeaderIsCutOff(t *testing.T) {
 	client := dial(t, c)
 	ctx := within(t, time.Minute)
 	old, err := c.Leader(ctx)
-	must(t, err)
-	must(t, c.Network().SetAll(map[link.Way]link.Rule{
+	testkit.Must(t, err)
+	testkit.Must(t, c.Network().SetAll(map[link.Way]link.Rule{
 		{From: old.Name(), To: link.All}:     {Cut: true},
 		{From: link.All, To: old.Name()}:     {Cut: true},
 		{From: old.Name(), To: link.Clients}: {},
 		{From: link.Clients, To: old.Name()}: {},
 	}))
-	must(t, until(ctx, func(ctx context.Context) error { return ledByAnother(ctx, c, old) }))
+	testkit.Must(t, until(ctx, func(ctx context.Context) error { return ledByAnother(ctx, c, old) }))
 	_, err = client.Put(ctx, "a", "without the old leader")
-	must(t, err)
-	must(t, c.Network().Clear())
-	must(t, c.Healthy(ctx))
+	testkit.Must(t, err)
+	testkit.Must(t, c.Network().Clear())
+	testkit.Must(t, c.Healthy(ctx))
 	wantEqual(t, c)
 	counts, err := c.Network().(*link.Network).Counts()
-	must(t, err)
+	testkit.Must(t, err)
 	for _, n := range c.Nodes() {
 		if n != old && counts[link.Way{From: old.Name(), To: n.Name()}].Dropped == 0 {
 			t.Errorf("nothing was cut between %s and %s", old.Name(), n.Name())
@@ -127,22 +128,22 @@ func TestPause(t *testing.T) {
 	c := start(t, Config{})
 	ctx := within(t, time.Minute)
 	old, err := c.Leader(ctx)
-	must(t, err)
+	testkit.Must(t, err)
 	if old.Resume(); old.PausedWithin(time.Hour) {
 		t.Error("a node that was never paused reports a pause")
 	}
 	if old.Pause(); !old.PausedWithin(0) {
 		t.Error("a paused node reports no pause")
 	}
-	must(t, until(ctx, func(ctx context.Context) error { return ledByAnother(ctx, c, old) }))
+	testkit.Must(t, until(ctx, func(ctx context.Context) error { return ledByAnother(ctx, c, old) }))
 	if old.Resume(); old.PausedWithin(0) || !old.PausedWithin(time.Hour) {
 		t.Error("a resumed node does not report when its pause ended")
 	}
-	must(t, c.Healthy(ctx))
+	testkit.Must(t, c.Healthy(ctx))
 	old.Pause()
 	old.Kill()
-	must(t, old.Start(ctx))
-	must(t, old.WaitReady(ctx))
+	testkit.Must(t, old.Start(ctx))
+	testkit.Must(t, old.WaitReady(ctx))
 	wantEqual(t, c)
 }
 
@@ -158,7 +159,7 @@ func TestLimits(t *testing.T) {
 		t.Errorf("a node has %d files open: %v", open, err)
 	}
 	before, err := n.LimitFiles(3)
-	must(t, err)
+	testkit.Must(t, err)
 	if err := n.WaitReady(within(t, 200*time.Millisecond)); err == nil {
 		t.Error("a node that may open no more files answers a new connection")
 	}
@@ -166,17 +167,17 @@ func TestLimits(t *testing.T) {
 		if said := strings.Join(n.LastLog(1), ""); !strings.Contains(said, "too many open files") {
 			t.Fatal(said)
 		}
-		must(t, n.Start(t.Context()))
+		testkit.Must(t, n.Start(t.Context()))
 	} else {
 		_, err = n.LimitFiles(before)
-		must(t, err)
+		testkit.Must(t, err)
 	}
-	must(t, n.WaitReady(within(t, time.Minute)))
+	testkit.Must(t, n.WaitReady(within(t, time.Minute)))
 
 	if err := Capable(Limits); err != nil {
 		t.Skip(err)
 	}
-	must(t, n.LimitCPU(0.1))
+	testkit.Must(t, n.LimitCPU(0.1))
 	quota, err := os.ReadFile(filepath.Join(n.group.dirs["cpu"], "cpu.cfs_quota_us"))
 	if err != nil || strings.TrimSpace(string(quota)) != "2000" {
 		t.Errorf("the quota is %s: %v", quota, err)
@@ -185,10 +186,10 @@ func TestLimits(t *testing.T) {
 	if err != nil || !slices.Contains(strings.Fields(string(inside)), strconv.Itoa(n.PID())) {
 		t.Errorf("the control group has the processes %q, not %d: %v", inside, n.PID(), err)
 	}
-	must(t, n.LimitCPU(0))
-	must(t, n.LimitMemory(1))
-	must(t, n.LimitMemory(0))
-	must(t, n.LimitMemory(1<<30))
+	testkit.Must(t, n.LimitCPU(0))
+	testkit.Must(t, n.LimitMemory(1))
+	testkit.Must(t, n.LimitMemory(0))
+	testkit.Must(t, n.LimitMemory(1<<30))
 }
 
 func TestDisks(t *testing.T) {
@@ -199,14 +200,14 @@ func TestDisks(t *testing.T) {
 	client := dial(t, c)
 	ctx := within(t, time.Minute)
 	n, err := c.Leader(ctx)
-	must(t, err)
+	testkit.Must(t, err)
 	_, err = client.Put(ctx, "a", "b")
-	must(t, err)
-	must(t, n.Disk().PowerLoss(n.PID()))
+	testkit.Must(t, err)
+	testkit.Must(t, n.Disk().PowerLoss(n.PID()))
 	n.Kill()
-	must(t, n.Disk().Remount())
-	must(t, n.Start(ctx))
-	must(t, c.Healthy(ctx))
+	testkit.Must(t, n.Disk().Remount())
+	testkit.Must(t, n.Start(ctx))
+	testkit.Must(t, c.Healthy(ctx))
 	wantEqual(t, c)
 	kv, err := client.Get(ctx, "a")
 	if err != nil || kv.String() != "b" {

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // Ends that the harness has asked for are none of the cluster's; all others are told,
@@ -22,19 +24,19 @@ func TestEndsThatNobodyAskedFor(t *testing.T) {
 	ended.Terminate()
 	<-ended.Exited()
 	last.Doom()
-	must(t, syscall.Kill(last.PID(), syscall.SIGABRT))
+	testkit.Must(t, syscall.Kill(last.PID(), syscall.SIGABRT))
 	<-last.Exited()
 	if ends := c.Ends(); len(ends) != 0 {
 		t.Errorf("ends that were asked for: %+v", ends)
 	}
 	for _, n := range c.Nodes() {
-		must(t, n.Start(ctx))
+		testkit.Must(t, n.Start(ctx))
 	}
-	must(t, c.Healthy(ctx))
+	testkit.Must(t, c.Healthy(ctx))
 
-	must(t, syscall.Kill(killed.PID(), syscall.SIGKILL))
+	testkit.Must(t, syscall.Kill(killed.PID(), syscall.SIGKILL))
 	<-killed.Exited()
-	must(t, syscall.Kill(last.PID(), syscall.SIGABRT)) // Go dumps all goroutines
+	testkit.Must(t, syscall.Kill(last.PID(), syscall.SIGABRT)) // Go dumps all goroutines
 	<-last.Exited()
 	last.Kill() // too late
 	ends := c.Ends()
@@ -61,7 +63,7 @@ func TestPanicsInLogs(t *testing.T) {
 		`{"level":"error","error":"panic: nil map","message":"a request failed inside the server"}`,
 		"", "fatal error: all goroutines are asleep", "goroutine 1 [running]:", "main.main()", long, "the last line",
 	}, "\n")
-	must(t, os.WriteFile(n.logPath, []byte(text), 0o600))
+	testkit.Must(t, os.WriteFile(n.logPath, []byte(text), 0o600))
 	found, err := n.Panics(5)
 	if err != nil || len(found) != 2 || !strings.Contains(found[0], "nil map") || !strings.HasPrefix(found[1], "fatal error") {
 		t.Errorf("found %q: %v", found, err)
@@ -91,7 +93,7 @@ func TestLastWords(t *testing.T) {
 	} {
 		n := &Node{logPath: filepath.Join(t.TempDir(), "log")}
 		earlier := "panic: of another life\n"
-		must(t, os.WriteFile(n.logPath, []byte(earlier+text), 0o600))
+		testkit.Must(t, os.WriteFile(n.logPath, []byte(earlier+text), 0o600))
 		var end End
 		n.lastWords(int64(len(earlier)), &end)
 		want.Said = strings.TrimSpace(want.Said)
@@ -105,12 +107,12 @@ func TestLastWords(t *testing.T) {
 func TestLimitOfNobody(t *testing.T) {
 	dir := t.TempDir()
 	g := &group{dirs: map[string]string{"cpu": dir}, left: map[string]error{}}
-	must(t, os.Mkdir(filepath.Join(dir, "cgroup.procs"), 0o700)) // nothing can be written to it
+	testkit.Must(t, os.Mkdir(filepath.Join(dir, "cgroup.procs"), 0o700)) // nothing can be written to it
 	g.add(1)
 	if err := g.set("cpu", "limit", 1); err == nil || !strings.Contains(err.Error(), "not in its control group") {
 		t.Errorf("the limit of an empty group was set: %v", err)
 	}
-	must(t, os.Remove(filepath.Join(dir, "cgroup.procs")))
+	testkit.Must(t, os.Remove(filepath.Join(dir, "cgroup.procs")))
 	g.add(2) // the next life
-	must(t, g.set("cpu", "limit", 1))
+	testkit.Must(t, g.set("cpu", "limit", 1))
 }

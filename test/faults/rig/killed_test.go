@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -26,7 +27,7 @@ func TestHarness(t *testing.T) {
 	}
 	cfg := Config{Binary: launch.Conclave.Path(t), Dir: dir, Nodes: 2, Disks: Capable(Disks) == nil, DiskBytes: 128 << 20}
 	c, err := Start(t.Context(), cfg)
-	must(t, err)
+	testkit.Must(t, err)
 	c.Nodes()[1].Pause()
 	fmt.Println("processes", c.Nodes()[0].PID(), c.Nodes()[1].PID(), c.backend.(*realBackend).network.SwitchPID())
 	<-within(t, 2*time.Minute).Done()
@@ -41,8 +42,8 @@ func TestHarnessIsKilled(t *testing.T) {
 	harness := exec.Command(os.Args[0], "-test.run=^TestHarness$")
 	harness.Env = append(os.Environ(), harnessDir+"="+dir, "CONCLAVE_TEST_BINARY="+launch.Conclave.Path(t))
 	out, err := harness.StdoutPipe()
-	must(t, err)
-	must(t, harness.Start())
+	testkit.Must(t, err)
+	testkit.Must(t, harness.Start())
 	t.Cleanup(func() { _ = harness.Process.Kill() })
 	processes := ""
 	for lines := bufio.NewScanner(out); processes == "" && lines.Scan(); {
@@ -54,9 +55,9 @@ func TestHarnessIsKilled(t *testing.T) {
 	if processes == "" {
 		t.Fatalf("the harness said nothing: %v", harness.Wait())
 	}
-	must(t, harness.Process.Kill())
+	testkit.Must(t, harness.Process.Kill())
 	_ = harness.Wait() // it was killed
-	must(t, until(t.Context(), func(context.Context) error { return allGone(strings.Fields(processes), dir) }))
+	testkit.Must(t, until(t.Context(), func(context.Context) error { return allGone(strings.Fields(processes), dir) }))
 }
 
 // allGone is whether some processes have ended, and no image of a disk is in use.

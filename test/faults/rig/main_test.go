@@ -53,9 +53,3 @@ func within(t testing.TB, d time.Duration) context.Context {
 }
 
 // must fails the test if there is an error.
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}

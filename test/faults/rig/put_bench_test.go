@@ -10,7 +10,7 @@ func BenchmarkPut(b *testing.B) {
 	client := dial(b, c)
 	for b.Loop() {
 		_, err := client.Put(b.Context(), "a", "b")
-		must(b, err)
+		testkit.Must(b, err)
 	}
 }
 

@@ -53,6 +53,12 @@ func Judge(dir string, result *report.Result) error {
 	if len(result.Failures) > 0 {
 		failed = errors.New(result.Failures[0])
 	}
+	result.Drills = make(map[string]bool)
+	for i := range records {
+		if r := &records[i]; r.Kind == history.TrialEnded && r.Workload == history.Harness {
+			result.Drills[r.Key] = r.Outcome == history.OK
+		}
+	}
 	found := check.Run(records, check.Options{})
 	result.Judge(found, acknowledged(records), failed)
 	return result.Write(filepath.Join(dir, ResultFile))

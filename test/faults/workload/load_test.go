@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/embed"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/faults/history"
 )
 
@@ -163,25 +164,25 @@ func TestLoadOverFaults(t *testing.T) {
 		}
 		return node
 	}
-	native, etcd := newProxy(t), newProxy(t)
+	native, etcd := testkit.StartProxy(t), testkit.StartProxy(t)
 	lead := func(node *embed.Node) {
-		native.pass(t, node.Endpoints()[0])
-		etcd.pass(t, node.EtcdEndpoints()[0])
+		native.Route(node.Endpoints()[0])
+		etcd.Route(node.EtcdEndpoints()[0])
 	}
 	node := start()
 	lead(node)
-	records := record(t, Config{Endpoints: []string{native.url()}, EtcdEndpoints: []string{etcd.url()}, Seed: 2},
+	records := record(t, Config{Endpoints: []string{native.URL()}, EtcdEndpoints: []string{etcd.URL()}, Seed: 2},
 		func(l *Load) {
 			for range 8 {
 				grow(t, l, 500)
-				native.cut()
-				etcd.cut()
+				native.Disconnect()
+				etcd.Disconnect()
 			}
 			if err := node.Stop(); err != nil {
 				t.Error(err)
 			}
-			native.pass(t, "") // another server may get the port
-			etcd.pass(t, "")
+			native.Refuse() // another server may get the port
+			etcd.Refuse()
 			node = start()
 			lead(node)
 			grow(t, l, 4000)

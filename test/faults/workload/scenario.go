@@ -37,7 +37,7 @@ type Scenario struct {
 
 // Scenarios are all scenarios. They run only in a simulation.
 var Scenarios = slices.Concat(
-	queueScenarios, lockScenarios, denialScenarios, slowWatchScenarios,
+	queueScenarios, lockScenarios, denialScenarios, slowWatchScenarios, deadlineScenarios,
 	barrierScenarios, electionScenarios, partitionScenarios, scheduleScenarios, mutexLimitScenarios, registryScenarios,
 	sessionScenarios, keyScenarios, transferScenarios, inspectScenarios, counterScenarios,
 )
@@ -120,8 +120,8 @@ func (s Scenario) try(c *client) {
 var errAbandoned = errors.New("abandoned")
 
 // excused reports whether a fault or the profile explains an error.
-func (t *trial) excused(err error) bool {
-	return errors.Is(err, conclave.ErrCompacted) && t.load.cfg.Profile != nil || slices.ContainsFunc([]error{
+func (c *client) excused(err error) bool {
+	return errors.Is(err, conclave.ErrCompacted) && c.load.cfg.Profile != nil || slices.ContainsFunc([]error{
 		errAbandoned, conclave.ErrOutcomeUnknown, conclave.ErrUnavailable, conclave.ErrNoQuorum, conclave.ErrOverloaded, conclave.ErrNoSpace,
 	}, func(excuse error) bool { return errors.Is(err, excuse) })
 }

@@ -12,6 +12,7 @@ import (
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/history"
+	"github.com/conclavehq/conclave/test/faults/script"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -100,16 +101,22 @@ func deniedWrites(t *trial) {
 		t.Rejected(guarantee, g.what+" "+how, g.call(r), conclave.ErrPermissionDenied)
 		t.Equal(guarantee, "the revision after "+g.what+" was denied", t.revision(), before)
 	}
-	for _, g := range guardedCalls {
-		if err := g.call(r); !errors.Is(err, conclave.ErrPermissionDenied) {
-			t.Rejected("A1", g.what+" without a permission", err, conclave.ErrPermissionDenied)
+	for _, rights := range []string{"", "read", "write", "read,write"} {
+		if rights != "" { // it replaces the last one
+			role("session", conclave.Permission{Namespace: t.name, Rights: strings.Split(rights, ",")})
+		}
+		for _, g := range guardedCalls {
+			if rights == "" || g.tooFew == rights {
+				script.Checks{}.Rejected("A1", fmt.Sprintf("%s with the rights %q", g.what, rights), g.call(r), conclave.ErrPermissionDenied)
+			}
 		}
 	}
-	for _, i := range t.rand.Perm(len(guardedCalls))[:3] {
+	t.OK(t.sdk.RevokePermission(ctx, t.name+"-session", conclave.Permission{Namespace: t.name}))
+	for _, i := range t.rand.Perm(len(guardedCalls))[:2] {
 		g := guardedCalls[i]
 		enough := conclave.Permission{Namespace: t.name, Thing: g.thing, Name: "x", Rights: strings.Split(g.enough, ",")}
 		almost := enough
-		anyOf(t, func() { almost.Rights = strings.Split(g.tooFew, ",") }, func() { almost.Namespace = "default" },
+		anyOf(t, func() { almost.Namespace = "default" },
 			func() { almost.Name, almost.Prefix = "", "x/" }, func() { almost.Thing = "partition" })()
 		name := role(fmt.Sprint(i), almost)
 		t.OK(t.sdk.GrantRole(ctx, user.Name, name))

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -67,6 +68,22 @@ func electionOrder(t *trial) {
 	must(t.sdk.RevokeLease(ctx, sessions["e"].ID(), ""))
 	t.Equal("R4", "the order after two candidacies ended", line(), "f:b")
 	t.Equal(manual, "the listed elections", len(collect(t.sdk.Elections(ctx, ""))), 1)
+
+	// The win is committed before or after the cancellation.
+	raced := must(first.Election("raced").Campaign(ctx, "a"))
+	impatient, cancel := context.WithCancel(ctx)
+	defer cancel()
+	won := async(t, func(context.Context) (*conclave.Term, error) {
+		term, err := sessions["b"].Election("raced").Campaign(impatient, "b")
+		return term, cmp.Or(impatient.Err(), err)
+	})
+	state := func() *conclave.ElectionInfo { return must(t.sdk.Election("raced").Info(ctx)) }
+	t.until(func() bool { return len(state().Candidates) == 1 })
+	time.AfterFunc(t.between(0, 2*time.Millisecond), cancel)
+	t.OK(raced.Resign(ctx))
+	if term, _ := won(); term == nil {
+		t.eventually("E10", "the end of a canceled campaign's term", func() bool { return state().Leader == nil })
+	}
 }
 
 // leaderBlocks runs code under terms that end in different ways.

@@ -13,7 +13,7 @@ import (
 
 var lockScenarios = []Scenario{
 	{Name: "lock-order", Workload: history.Locks, Random: true, Every: 8 * time.Second, Proves: []string{"R4", "M2", "M4", "M5", "M18"}, run: walkLock},
-	{Name: "mutex", Workload: history.Mutexes, Proves: []string{"M2", "M6", "M7", "M8", "M9", "M10", "M13"}, run: mutexRules},
+	{Name: "mutex", Workload: history.Mutexes, Proves: []string{"M2", "M6", "M7", "M8", "M9", "M10", "M13", "R6"}, run: mutexRules},
 	{Name: "deadlock", Workload: history.Locks, Proves: []string{"M22"}, run: deadlockRules},
 }
 
@@ -66,6 +66,7 @@ func mutexRules(t *trial) {
 	t.Equal("M9", "the hold and the waiters during a lock-delay", []any{info.Hold == nil, info.Waiting}, []any{true, 1})
 	last := cmp.Or(info.LastBreak, &conclave.BreakInfo{})
 	t.Equal("M10", "the last break", []any{last.Token, last.Holder.Identity, last.Actor, last.Reason}, []any{next.Token(), "second", "operator", "stuck"})
+	t.Equal("R6", "whether the break names its user", last.User == "root", t.load.cfg.Profile != nil)
 	t.Equal("M10", "the holder after a break of the lock-delay", holder(), "third")
 }
 

@@ -65,6 +65,8 @@ func instanceChanges(t *trial) {
 	t.Equal("G6", "the status after another registration", again.Status, conclave.InstanceDraining)
 	t.Equal("G2", "the weight and the metadata after it", fmt.Sprint(again.Weight, again.Metadata), "1 map[a:1]")
 	t.Equal("G4", "the create revision after it", again.Created, created)
+	t.OK(r.Update(ctx, conclave.SetStatus(conclave.InstanceServing), conclave.SetWeight(7)))
+	t.Equal("G6", "the status after an update of that registration", change().Instance.Status, conclave.InstanceDraining)
 	t.Equal(manual, "the serving instances", must(admin.Info(ctx)).Serving, 0)
 
 	registered := r.Context()

@@ -92,10 +92,10 @@ func leaseExpiry(t *trial) {
 	post("BarrierService/EnterBarrier", &conclavev1.EnterBarrierRequest{Namespace: t.name, Name: "b", Parties: 2, LeaseId: int64(id), WaitForever: true})
 	began := time.Now()
 	t.sleep(time.Second)
-	if must(t.sdk.Mutex("delayed").Info(ctx)).Hold == nil {
+	if must(t.sdk.Mutex("delayed").Info(ctx)).Hold == nil || must(t.sdk.Mutex("m").Info(ctx)).Waiting == 0 || t.rounds("b") != "[waiting 1/0]" {
 		t.OK(errAbandoned)
 	}
-	for t.sleep(1800 * time.Millisecond); exists(); {
+	for t.sleep(2800*time.Millisecond - time.Since(began)); exists(); {
 		t.sleep(20 * time.Millisecond)
 	}
 	renewed := async(t, func(ctx context.Context) (time.Duration, error) { return t.sdk.RenewLease(ctx, id) })

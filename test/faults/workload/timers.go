@@ -71,6 +71,9 @@ func (c *client) measure(what timer, length time.Duration) error {
 		}
 		record(history.TimerFired, t.earliest, c.load.history.Now())
 	})
+	if failure, ok := errors.AsType[*script.Failure](err); ok && failure.Guarantee != "" && ctx.Err() == nil && !c.excused(err) {
+		c.complain("%s: %v", what.name, err)
+	}
 	if seen > 0 {
 		record(history.TimerPending, t.latest, seen)
 	}

@@ -20,7 +20,7 @@ var allTimers = []timer{
 			id, err = t.queue().Enqueue(t.ctx, nil, conclave.WithDelay(t.length))
 			return err
 		})
-		return t.jobIs(id, conclave.JobDelayed)
+		return t.jobIs(id, conclave.JobReady, conclave.JobDelayed)
 	}},
 	{name: "M9: the lock-delay after an expiry", longest: time.Minute, start: func(t *timing) func() bool {
 		return t.lockDelay((*conclave.Session).Mutex, true)
@@ -34,7 +34,7 @@ var allTimers = []timer{
 		})
 		pause.For(t.ctx, t.between(0, t.length))
 		t.OK(first.Ack(t.ctx))
-		return t.jobIs(id, conclave.JobDelayed)
+		return t.jobIs(id, conclave.JobReady, conclave.JobDelayed)
 	}},
 	{name: "Q7: a backoff", start: func(t *timing) func() bool {
 		// Either the doubling or the maximum gives the length.
@@ -49,7 +49,7 @@ var allTimers = []timer{
 			job = must(t.worker(t.sessions[0]).Claim(t.ctx, 1))[0]
 		}
 		t.during(func() error { return job.Nack(t.ctx) })
-		return t.jobIs(job.ID, conclave.JobDelayed)
+		return t.jobIs(job.ID, conclave.JobReady, conclave.JobDelayed)
 	}},
 	{name: "M9: the lock-delay after a break", longest: time.Minute, start: func(t *timing) func() bool {
 		return t.lockDelay((*conclave.Session).Mutex, false)
@@ -57,10 +57,10 @@ var allTimers = []timer{
 	{name: "Q7: the delay of a nack", start: func(t *timing) func() bool {
 		job := t.claim(conclave.WithBackoff(time.Millisecond, time.Millisecond))
 		t.during(func() error { return job.Nack(t.ctx, conclave.RetryIn(t.length)) })
-		return t.jobIs(job.ID, conclave.JobDelayed)
+		return t.jobIs(job.ID, conclave.JobReady, conclave.JobDelayed)
 	}},
 	{name: "Q20: a time limit", start: func(t *timing) func() bool {
-		var opts []conclave.EnqueueOption
+		opts := []conclave.EnqueueOption{conclave.WithBackoff(time.Hour, time.Hour)}
 		if t.chance(2) {
 			opts = append(opts, conclave.WithJobTimeout(t.length))
 		} else {
@@ -68,7 +68,7 @@ var allTimers = []timer{
 		}
 		job := t.claim(opts...)
 		t.OK(job.Progress(t.ctx, "an extension"))
-		return t.jobIs(job.ID, conclave.JobClaimed)
+		return t.jobIs(job.ID, conclave.JobDelayed, conclave.JobClaimed)
 	}},
 	{name: "M18: the lock-delay of a slot", longest: time.Minute, start: func(t *timing) func() bool {
 		return t.lockDelay(func(s *conclave.Session, name string, opts ...conclave.MutexOption) *conclave.Mutex {
@@ -77,7 +77,7 @@ var allTimers = []timer{
 	}},
 	{name: "Q7: the backoff after a time limit", start: func(t *timing) func() bool {
 		job := t.claim(conclave.WithJobTimeout(t.length/2), conclave.WithBackoff(t.length/2, t.length))
-		return t.jobIs(job.ID, conclave.JobClaimed, conclave.JobDelayed)
+		return t.jobIs(job.ID, conclave.JobReady, conclave.JobClaimed, conclave.JobDelayed)
 	}},
 	{name: "Q1: the retention of a done job", start: func(t *timing) func() bool {
 		var opts []conclave.EnqueueOption
@@ -88,7 +88,7 @@ var allTimers = []timer{
 		}
 		job := t.claim(opts...)
 		t.during(func() error { return job.Ack(t.ctx) })
-		return t.jobIs(job.ID, conclave.JobDone)
+		return t.jobIs(job.ID, removed, conclave.JobDone)
 	}},
 	{name: "M5: the timeout of a wait", longest: 10 * time.Minute, start: func(t *timing) func() bool {
 		must(t.session().Mutex(t.name).Lock(t.ctx))
@@ -100,9 +100,7 @@ var allTimers = []timer{
 			if must(t.sdk.GetMutex(t.ctx, t.name)).Waiting > 0 {
 				return true
 			}
-			if err := <-ended; !errors.Is(err, conclave.ErrWaitTimeout) {
-				t.OK(err)
-			}
+			t.Rejected("M5", "a wait beyond its timeout", <-ended, conclave.ErrWaitTimeout)
 			return false
 		}
 	}},
@@ -110,7 +108,7 @@ var allTimers = []timer{
 		t.OK(t.queue().Set(t.ctx, conclave.ExpireDead(t.length)))
 		job := t.claim()
 		t.during(func() error { return job.Bury(t.ctx, "measured") })
-		return t.jobIs(job.ID, conclave.JobDead)
+		return t.jobIs(job.ID, removed, conclave.JobDead)
 	}},
 	{name: "Q16: a pause", start: func(t *timing) func() bool {
 		must(t.queue().Enqueue(t.ctx, nil))
@@ -153,11 +151,18 @@ func (t *timing) claim(opts ...conclave.EnqueueOption) *conclave.Job {
 	return jobs[0]
 }
 
-// jobIs returns a read of whether a job is in one of some states.
-func (t *timing) jobIs(id conclave.JobID, states ...conclave.JobState) func() bool {
+// removed is the state of a job that does not exist.
+const removed = conclave.JobState(0)
+
+// jobIs returns a read of whether a job is in one of some states. If not, it must be in the state next.
+func (t *timing) jobIs(id conclave.JobID, next conclave.JobState, states ...conclave.JobState) func() bool {
 	return func() bool {
-		job, err := t.queue().Get(t.ctx, id)
-		return !errors.Is(err, conclave.ErrJobNotFound) && slices.Contains(states, must(job, err).State)
+		state := removed
+		if job, err := t.queue().Get(t.ctx, id); !errors.Is(err, conclave.ErrJobNotFound) {
+			state = must(job, err).State
+		}
+		t.Require("Q1", state == next || slices.Contains(states, state), "a job is %v instead of %v or %v", state, states, next)
+		return state != next
 	}
 }
 
@@ -179,7 +184,7 @@ func (t *timing) stillWaits(ended <-chan error) func() bool {
 		if must(t.sdk.GetMutex(t.ctx, t.name)).Waiting > 0 {
 			return true
 		}
-		t.OK(<-ended)
+		t.Accepted("M2", "the wait for a freed mutex", <-ended)
 		return false
 	}
 }
