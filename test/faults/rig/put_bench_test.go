@@ -2,7 +2,11 @@
 
 package rig
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/conclavehq/conclave/internal/testkit"
+)
 
 // BenchmarkPut is a write to three nodes, one after the other.
 func BenchmarkPut(b *testing.B) {

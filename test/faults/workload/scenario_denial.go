@@ -79,6 +79,7 @@ var guardedCalls = []guardedCall{
 // deniedWrites tries writes with a permission that almost suffices, with one that does, and after its revocation.
 func deniedWrites(t *trial) {
 	ctx, user := t.ctx, profile.NamedUser(t.name)
+	t.sdk = t.dial(conclave.WithRequestTimeout(5 * time.Second)) // a change of permissions waits for every shard, and is not retried
 	role := func(name string, p conclave.Permission) string {
 		name = t.name + "-" + name
 		t.cleanup(func(ctx context.Context) { _ = t.sdk.DeleteRole(ctx, name) }) // only to keep the state small
