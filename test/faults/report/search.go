@@ -51,7 +51,7 @@ func (s *Search) Found(r *Result, dir string) {
 			s.Proof = c.Proof[0]
 		}
 	}
-	if len(r.Failures) > 0 && s.Proof == "" {
+	if len(r.Failures) > 0 { // the checkers may only have noticed that the run ended early
 		s.By, s.Proof = append(s.By, "the run itself"), r.Failures[0]
 	}
 	s.Proof = strings.ReplaceAll(s.Proof, dir+"/", "")
@@ -156,7 +156,18 @@ func searches(w *strings.Builder, all []*Search) {
 	}
 	_, _ = fmt.Fprintf(w, "\n## Mutants\n\nEach mutant gets the unmodified draws of one hunt ([method](../../docs/contributing/simulation.md#mutants)). The time is the CPU time\n"+
 		"of that hunt up to a draw that fails with the mutant. An earlier draw may fail too.\n\n"+
-		"**The draws of %.0f CPU minutes found %d of %d mutants.**\n\n"+
+		"**The draws of %.0f CPU minutes found %d of %d mutants.**%s\n\n"+
 		"| commit | name | bug | runs tried | found within | by |\n|---|---|---|---:|---:|---|\n%s",
-		MutantLimit.Minutes(), found, bugs, rows)
+		MutantLimit.Minutes(), found, bugs, unmeasured(all), rows)
+}
+
+// unmeasured returns a sentence about the mutants without a search, if there are any.
+func unmeasured(all []*Search) string {
+	missing := slices.DeleteFunc(slices.Clone(planted.All), func(p planted.Plant) bool {
+		return p.Control || slices.ContainsFunc(all, func(s *Search) bool { return s.Plant == p.Name })
+	})
+	if len(missing) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" The other %d have not been measured with these draws.", len(missing))
 }

@@ -25,7 +25,7 @@ func TestSearches(t *testing.T) {
 		{Plant: "mutant_nosync", Bug: "control", Simulated: true, Fault: "F15", Control: true, Took: time.Minute},
 	}))
 	for _, want := range []string{
-		"10 CPU minutes found 1 of 5 mutants", "5m0s in real runs of F03",
+		"10 CPU minutes found 1 of 5 mutants", "5m0s in real runs of F03", "have not been measured",
 		"| 5 | **not found** |", "| 5 | **not found**; 4 of 5 runs were broken |", "| 3m0s | queues, lists |",
 		"| queues, watches (**elsewhere**; expected: Leases, Mutexes) |",
 	} {

@@ -62,6 +62,7 @@ func workLimited(m *member) {
 
 // runJob handles a job, and records until when its claim was certainly current.
 func (l *Load) runJob(ctx context.Context, job *conclave.Job, r history.Record) error {
+	r.Client = l.numbers.Add(1) // a worker's handlers overlap
 	r.Key, r.Value, r.Job, r.Token, r.Call = limitedName, job.Lane, uint64(job.ID), int64(job.Receipt), l.history.Now()
 	takes, err := time.ParseDuration(string(job.Body))
 	if err != nil {
