@@ -55,7 +55,7 @@ func SetCounter(tx Tx, cmd *logv1.SetCounter) (*logv1.SetCounterResult, *logv1.R
 	if cmd.IfValue != nil && cmd.GetIfValue() != before {
 		return nil, c.refuse(logv1.Reason_REASON_VALUE_CHANGED, "the counter is at %d, not %d", before, cmd.GetIfValue())
 	}
-	if value < c.GetGiven() {
+	if value < c.GetGiven() && (c.GetGiven() > 0 || !since(tx, format15)) {
 		return nil, c.refuse(logv1.Reason_REASON_OUT_OF_BOUNDS, "IDs up to %d were given, and would be given again", c.GetGiven())
 	}
 	if cmd.GetGiven() {

@@ -30,6 +30,16 @@ func TestTransactionCannotEndItsOwnClaims(t *testing.T) {
 	}
 }
 
+func TestCounterWithoutIDsCanBeSetBelowZero(t *testing.T) {
+	inFormats(t, 0, -3, func(s *tally) int {
+		s.run("take-ids name=ids count=1")
+		if s.try("set-counter name=ids value=-3").GetRefusal() == nil {
+			t.Error("a counter was set below its IDs")
+		}
+		return int(s.try("set-counter name=n value=-3").GetSetCounter().GetAfter())
+	})
+}
+
 func TestWaitsLeaveNoQueue(t *testing.T) {
 	inFormats(t, 5, 2, func(s *tally) int {
 		s.run("pause-queue queue=paused; enqueue queue=used; cancel-job queue=used job=1")
