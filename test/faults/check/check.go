@@ -100,7 +100,7 @@ var checkers = []checker{
 	{"election", checkElections, "E1 E6 E9"},
 	{"queue", checkQueues, "Q1 Q2 Q4 Q10"},
 	{"queue-limits", checkQueueLimits, "Q16 Q19 T5"},
-	{"timer", checkTimers, "T3 M5 M9 M18 Q1 Q7 Q10 Q16 Q20"},
+	{"timer", checkTimers, "T3 M5 M9 M18 M21 Q1 Q7 Q10 Q16 Q19 Q20"},
 	{"counter", checkCounters, "D5"},
 	{"registry", checkRegistry, "G1 G3"},
 	{"rate", checkRates, "B1 B2"},

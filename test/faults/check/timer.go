@@ -6,8 +6,8 @@ import (
 	"github.com/conclavehq/conclave/test/faults/history"
 )
 
-// checkTimers proves that no delay, backoff, time limit, pause, retention, wait or lock-delay ends early, and
-// that each ends within Options.Late, not counting outages.
+// checkTimers proves that no delay, backoff, claim, time limit, pause, refill, retention, wait, reservation or
+// lock-delay ends early, and that each ends within Options.Late, not counting outages.
 func checkTimers(b *book, t *tally) {
 	quiet := b.silences()
 	for i := range b.records {

@@ -61,7 +61,7 @@ func (s *site) requireNotLogged(tokens ...string) {
 
 // addUser adds a user who may read and write the resources that begin with /app.
 func (s *site) addUser(name, password string) {
-	for _, kind := range []string{"key", "mutex", "election", "barrier"} {
+	for _, kind := range []string{"key", "mutex", "election", "barrier", "queue"} {
 		s.OK(s.root.GrantPermission(s.ctx, "app", conclave.Permission{Namespace: "default", Thing: kind, Prefix: "/app", Rights: []string{"read", "write"}}))
 	}
 	s.OK(s.root.AddUser(s.ctx, name, password, "app"))

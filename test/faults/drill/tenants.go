@@ -51,6 +51,14 @@ func (s *site) restrictedUser() {
 	}
 	s.Require("A1", must(ada.Overview(ctx)).Restricted, "a user's overview is not restricted")
 	s.Rejected("A1", "a release of another user's hold", ada.ReleaseHold(ctx, theirs.Ref()), conclave.ErrPermissionDenied)
+	claim := func(by *conclave.Session) *conclave.Job {
+		must(s.root.Queue("/app/q").Enqueue(ctx, nil))
+		return must(by.Worker("/app/q", conclave.WithClaimFor(time.Hour)).Claim(ctx, 1))[0]
+	}
+	job, theirJob, theirTerm := claim(own), claim(foreign), must(foreign.Election("/app/theirs").Campaign(ctx, "")).Number()
+	s.Rejected("A1", "an ack of another user's job", ada.Queue("/app/q").Ack(ctx, theirJob.ID, theirJob.Receipt), conclave.ErrPermissionDenied)
+	s.Rejected("A1", "a resignation of another user's term", ada.Election("/app/theirs").Resign(ctx, theirTerm), conclave.ErrPermissionDenied)
+	s.Rejected("A1", "a proclamation in that term", ada.Election("/app/theirs").Proclaim(ctx, theirTerm, ""), conclave.ErrPermissionDenied)
 	s.Rejected("A1", "a revocation of another user's session", errOf(ada.RevokeLease(ctx, foreign.ID(), "")), conclave.ErrPermissionDenied)
 	s.Rejected("A1", "a user's backup", ada.Backup(ctx, io.Discard, nil), conclave.ErrPermissionDenied)
 	s.Rejected("A1", "a user's list of users", errOf(ada.Users(ctx)), conclave.ErrPermissionDenied)
@@ -64,7 +72,8 @@ func (s *site) restrictedUser() {
 
 	s.OK(s.root.RevokeRole(ctx, "ada", "app"))
 	s.Equal("A2", "the status of a v2 write without the role", v2(login, "/app/k"), http.StatusUnauthorized)
-	s.Accepted("A1", "giving up grants without a permission", errors.Join(hold.Unlock(ctx), term.Resign(ctx), round.LeaveNow(ctx)))
+	s.Rejected("A2", "an ack without the role", ada.Queue("/app/q").Ack(ctx, job.ID, job.Receipt), conclave.ErrPermissionDenied)
+	s.Accepted("A1", "giving up grants without a permission", errors.Join(hold.Unlock(ctx), term.Resign(ctx), round.LeaveNow(ctx), job.Nack(ctx, conclave.NotFailed())))
 	s.Equal("A1", "the grants after that", must(own.Grants(ctx)), "[]")
 	s.OK(s.root.GrantRole(ctx, "ada", "app"))
 }

@@ -14,6 +14,7 @@ import (
 var Time = []Drill{
 	{Name: "clocks", Proves: []string{"P2", "P3", "P5", "P6", "P7", "P10", "T1", "T7"}, nodes: 3, run: wrongClocks},
 	{Name: "outage", Proves: []string{"G10", "L2", "L6", "T1", "T6"}, nodes: 3, run: outage},
+	{Name: "old-schedule", Proves: []string{"P9"}, nodes: 3, run: restoreOldSchedule},
 }
 
 func (s *site) moveClocks(by time.Duration, nodes ...*rig.Node) {
@@ -78,7 +79,7 @@ func wrongClocks(s *site) {
 
 // outage stops all nodes for longer than a session's TTL.
 func outage(s *site) {
-	const ttl = time.Minute
+	const ttl, quiet = time.Minute, 8 * time.Second
 	s.launch()
 	s.renewDuringStall()
 	ctx, c := s.ctx, s.root
@@ -95,12 +96,13 @@ func outage(s *site) {
 	first := register()
 	must(c.UpdateInstance(ctx, "web", "1", conclave.SetStatus(conclave.InstanceDraining)))
 	before := used()
+	s.sleep(quiet) // without writes, the leader must advance the log clock
 	s.crash(s.Nodes()...)
 	s.sleep(ttl)
 	s.start(s.Nodes()...)
 	second := register()
 	after := used()
-	s.Require("L6", after >= before-time.Second, "a lease had used %v of its TTL before the restart, and %v after it", before, after)
+	s.Require("L6", after >= before+quiet-2*time.Second, "a lease had used %v of its TTL %v before the restart, and %v after it", before, quiet, after)
 	s.Require("T1", after < ttl, "a lease has used %v of its TTL, although the log clock was stopped", after)
 	s.Require("L2", after < time.Since(renewed)-ttl+time.Second, "a lease has used %v of its TTL since its renewal", after)
 	s.Equal("G10", "the instance in the next session", []any{second.Created, second.Status}, []any{first.Created, conclave.InstanceDraining})

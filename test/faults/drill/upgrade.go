@@ -6,16 +6,49 @@ import (
 	_ "embed"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/fileutil"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/faults/rig"
 )
 
 // previousData is the data directory of a single node of release 0.4.0. testdata/previous.sh writes it.
 //
 //go:embed testdata/previous.zip
 var previousData []byte
+
+// oldSchedule is a backup of release 0.2.0 from 2 January 2027, whose schedule fires at noon on each Friday the 13th.
+// testdata/schedule.sh writes it.
+//
+//go:embed testdata/schedule.backup
+var oldSchedule []byte
+
+// restoreOldSchedule restores a schedule whose expression now matches every Friday and every 13th.
+func restoreOldSchedule(s *site) {
+	s.launch()
+	friday := time.Date(2027, time.January, 22, 12, 0, 0, 0, time.UTC) // after three such days
+	s.moveClocks(time.Until(friday)-time.Hour, s.Nodes()...)
+	s.sleep(2 * time.Second) // until the nodes have compared their clocks
+	s.OK(s.restoreNamespace("old", oldSchedule))
+	s.await("P9", "whether a node has warned", func() any {
+		return slices.ContainsFunc(s.Nodes(), func(n *rig.Node) bool { return n.Logged("expression has changed") })
+	}, true)
+	schedule := s.dial(conclave.WithNamespace("old")).Schedule("report")
+	state := func() any {
+		info := must(schedule.Info(s.ctx))
+		return []any{info.Jobs, info.MissedTimes, slices.IndexFunc(info.Next, friday.Equal)}
+	}
+	s.sleep(11 * time.Second) // a leader checks the time at least this often
+	s.Equal("P9", "the jobs, the missed times and the position of the next Friday", state(), "[0 0 0]")
+	s.OK(s.retry(func() error { return s.root.MoveLeader(s.ctx, oneOf(s, s.Nodes()...).Name(), rig.DefaultShard) }))
+	s.moveClocks(time.Hour, s.Nodes()...)
+	s.await("P9", "the jobs, the missed times and the position of that Friday", state, "[1 0 -1]")
+}
 
 // finalizeUpgrade runs this version on the data of the previous release, whose command format stays active.
 func finalizeUpgrade(s *site) {
@@ -37,6 +70,11 @@ func finalizeUpgrade(s *site) {
 	keys, hold := s.write(c, ledger{}), s.hold(c, 2*time.Minute)
 	newCommand := func() error { return c.Queue("previous").PauseLane(ctx, "lane") }
 	s.Rejected("S4", "the restore of a newer backup", s.restoreNamespace("copy", newer), conclave.ErrNotUpgraded)
+	role := &authpb.Role{Name: []byte("app"), KeyPermission: []*authpb.Permission{{Key: []byte("a")}, {Key: []byte("b")}}}
+	s.OK(s.Healthy(ctx))
+	s.Accepted("S4", "an import of a role in the former format", errOf(c.ImportAuth(ctx, conclave.EtcdAuth{Roles: [][]byte{must(proto.Marshal(role))}})))
+	s.Require("S4", slices.ContainsFunc(must(c.Roles(ctx)), func(r conclave.RoleInfo) bool { return r.Name == "app" && len(r.Permissions) == 2 }),
+		"the imported role is incomplete")
 	down := oneOf(s, s.Nodes()...)
 	s.crash(down)
 	running := s.at(s.except(down)[0])

@@ -33,7 +33,7 @@ var Simulated = []Fault{
 	drilled("F39", "recovery-drills", "separate clusters are restored from a backup and from stopped nodes, and forced from a survivor", drill.Recovery...),
 	drilled("F40", "placement-drills", "separate clusters drain a node, repair the replicas of a lost one, and rescue a shard", drill.Placement...),
 	drilled("F41", "storage-drills", "separate clusters finalize an upgrade, delete a large range, and rebuild a replica that has diverged", drill.Storage...),
-	drilled("F42", "time-drills", "separate clusters have wrong clocks, stall, and stop for longer than a TTL", drill.Time...),
+	drilled("F42", "time-drills", "separate clusters have wrong clocks, stall, stop for longer than a TTL, and convert an old schedule", drill.Time...),
 	drilled("F43", "login-drills", "separate clusters revoke tokens and JWTs, require logins with ID tokens, and isolate tenants", drill.Logins...),
 	drilled("F44", "etcd-drills", "separate clusters serve etcd's v2 API, watches, maintenance calls and member calls", drill.Etcd...),
 }

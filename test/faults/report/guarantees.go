@@ -16,7 +16,6 @@ import (
 var unchecked = []struct{ ids, why string }{
 	{"E12 M12 Q9", "They bound the cost of an operation, and computation takes no simulated time."},
 	{"R8 R9", "They need an SQL server, which the simulator cannot host. `test/clients/database` checks them while it pauses and kills real processes."},
-	{"P9", "It needs schedules that a release before 0.3.0 has stored. The simulator could load such data, but has only that of 0.4.0."},
 }
 
 // checksByGuarantee returns the checkers, scenarios and faults that name each guarantee.

@@ -169,7 +169,7 @@ func coverage(w *strings.Builder, all []*Hunt) {
 			continue
 		}
 		_, _ = fmt.Fprintf(w, "\n### Coverage\n\nThe %d runs from seed %d at %s reached these shares of the statements. Subpackages count if the simulator links them, so\n"+
-			"the SDK's outbox, SQL fence and gRPC resolver do not.\n\n"+
+			"the SDK's outbox, SQL fence and gRPC resolver do not. The figures include drills, whose clusters do not get the run's other faults.\n\n"+
 			"| code | reached |\n|---|---:|\n", h.Runs, h.FirstSeed, h.Commit)
 		for _, tree := range slices.Sorted(maps.Keys(h.Coverage)) {
 			_, _ = fmt.Fprintf(w, "| %s | %.1f%% |\n", tree, h.Coverage[tree])

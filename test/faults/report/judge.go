@@ -86,11 +86,7 @@ func (r *Result) fill(found check.Report, acknowledged map[history.Workload]int6
 		cell.Operations = max(cell.Operations, result.Checked)
 		cell.Violations += len(result.Violations)
 		cell.Inconclusive += result.Inconclusive
-		for _, v := range append(slices.Clone(result.Violations), result.Undecided...) {
-			if len(cell.Proof) < proofs {
-				cell.Proof = append(cell.Proof, result.Checker+": "+v.What)
-			}
-		}
+		cell.prove(result.Checker, result.Violations)
 		for _, note := range result.Notes {
 			r.Notes = append(r.Notes, result.Checker+": "+note)
 		}
@@ -101,10 +97,20 @@ func (r *Result) fill(found check.Report, acknowledged map[history.Workload]int6
 			r.Verdict = Inconclusive
 		}
 	}
+	for _, result := range found.Results { // after all violations
+		byWorkload[result.Workload].prove(result.Checker, result.Undecided)
+	}
 	for _, w := range append([]history.Workload{history.Harness}, history.Workloads...) {
 		if cell := byWorkload[w]; slices.Contains(available, w) || cell.Violations+cell.Inconclusive > 0 {
 			r.Cells = append(r.Cells, *cell)
 		}
+	}
+}
+
+// prove adds findings to the proof, up to its limit.
+func (c *Cell) prove(checker string, findings []check.Violation) {
+	for _, v := range findings[:min(len(findings), proofs-len(c.Proof))] {
+		c.Proof = append(c.Proof, checker+": "+v.What)
 	}
 }
 

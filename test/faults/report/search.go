@@ -155,7 +155,8 @@ func searches(w *strings.Builder, all []*Search) {
 		rows += fmt.Sprintf("| %s | %s | %s | %d | %s | %s |\n", s.Commit, s.Plant, s.Bug, s.Runs, verdict, s.where())
 	}
 	_, _ = fmt.Fprintf(w, "\n## Mutants\n\nEach mutant gets the unmodified draws of one hunt ([method](../../docs/contributing/simulation.md#mutants)). The time is the CPU time\n"+
-		"of that hunt up to a draw that fails with the mutant. An earlier draw may fail too.\n\n"+
+		"of that hunt up to a draw that fails with the mutant. An earlier draw may fail too. Some checks were written or improved\n"+
+		"for these mutants, so expect a lower share of unknown bugs.\n\n"+
 		"**The draws of %.0f CPU minutes found %d of %d mutants.**%s\n\n"+
 		"| commit | name | bug | runs tried | found within | by |\n|---|---|---|---:|---:|---|\n%s",
 		MutantLimit.Minutes(), found, bugs, unmeasured(all), rows)

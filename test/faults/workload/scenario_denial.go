@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,85 +19,85 @@ import (
 
 var denialScenarios = []Scenario{
 	{Name: "denial", Workload: history.Permissions, Authenticated: true, Every: 5 * time.Second, Proves: []string{"A1", "A2"}, run: deniedWrites},
+	{Name: "denied-wait", Workload: history.Permissions, Authenticated: true, Proves: []string{"A2"}, run: deniedWaits},
 	{Name: "etcd-denial", Workload: history.Permissions, Authenticated: true, Proves: []string{"A1"}, run: deniedEtcdWrites},
 }
 
 // requester is a client and a session of the user whose permissions change.
 type requester struct {
-	ctx context.Context
+	ctx  context.Context
+	user string
 	*conclave.Client
 	session *conclave.Session
 }
 
-// guardedCall is a write to the resource "x" that needs one of the rights of a permission.
-type guardedCall struct {
-	what, thing string
-	// enough permits it, and tooFew does not.
-	enough, tooFew string
-	call           func(requester) error
+// role adds a permission to a role of the trial, and returns the role's full name.
+func (t *trial) role(name string, p conclave.Permission) string {
+	name = t.name + "-" + name
+	t.cleanup(func(ctx context.Context) { _ = t.sdk.DeleteRole(ctx, name) }) // only to keep the state small
+	t.OK(t.sdk.GrantPermission(t.ctx, name, p))
+	return name
 }
 
-var guardedCalls = []guardedCall{
-	{"a put", "key", "write", "read", func(r requester) error { return errOf(r.Put(r.ctx, "x", "")) }},
-	{"a delete", "key", "write", "read", func(r requester) error { return errOf(r.Delete(r.ctx, "x")) }},
-	{"a put in the other branch", "key", "write", "read", func(r requester) error { return errOf(r.Txn().Else(conclave.OpPut("x", "")).Commit(r.ctx)) }},
-	{"a nested put", "key", "write", "read", func(r requester) error {
-		return errOf(r.Txn().Then(conclave.OpTxn(r.Txn().Then(conclave.OpPut("x", "")))).Commit(r.ctx))
-	}},
-	{"a delete that returns the value", "key", "read,write", "write", func(r requester) error { return errOf(r.Delete(r.ctx, "x", conclave.WithPrevious())) }},
-	{"a compare", "key", "read,write", "write", func(r requester) error {
-		return errOf(r.Txn().If(conclave.Version("x").Equal(0)).Then(conclave.OpPut("x", "")).Commit(r.ctx))
-	}},
-	{"a lock", "mutex", "write", "read", func(r requester) error {
-		return r.session.Mutex("x").Do(r.ctx, func(context.Context, *conclave.Hold) error { return nil })
-	}},
-	{"a shared lock", "mutex", "write", "read", func(r requester) error {
-		return r.session.Mutex("x", conclave.Shared()).Do(r.ctx, func(context.Context, *conclave.Hold) error { return nil })
-	}},
-	{"a mutex limit", "mutex", "admin", "read,write", func(r requester) error { return r.Mutex("x").SetLimit(r.ctx, 9) }},
-	{"a campaign", "election", "write", "read", func(r requester) error {
-		return r.session.Election("x").Lead(r.ctx, "", func(context.Context, *conclave.Term) error { return nil })
-	}},
-	{"an enqueue", "queue", "write", "read", func(r requester) error { return errOf(r.Queue("x").Enqueue(r.ctx, nil)) }},
-	{"an enqueue in a transaction", "queue", "write", "read", func(r requester) error { return errOf(r.Txn().Then(conclave.OpEnqueue("x", nil)).Commit(r.ctx)) }},
-	{"a claim", "queue", "read,write", "write", func(r requester) error {
-		return errOf(r.session.Worker("x", conclave.WithClaimFor(time.Hour)).TryClaim(r.ctx, 1))
-	}},
-	{"a pause", "queue", "admin", "read,write", func(r requester) error { return r.Queue("x").Pause(r.ctx, "", 0) }},
-	{"a queue limit", "queue", "admin", "read,write", func(r requester) error { return r.Queue("x").Set(r.ctx, conclave.MaxRunning(9)) }},
-	{"an add", "counter", "write", "read", func(r requester) error { return errOf(r.Counter("x").Add(r.ctx, 1)) }},
-	{"a take of IDs", "counter", "write", "read", func(r requester) error { return errOf(r.Counter("x").Take(r.ctx, 1)) }},
-	{"a round", "barrier", "write", "read", func(r requester) error {
-		return r.session.Barrier("x", 1).Do(r.ctx, func(context.Context, *conclave.Round) error { return nil })
-	}},
-	{"a take of tokens", "rate", "write", "read", func(r requester) error { return r.Rate("x", conclave.PerSecond(100), conclave.Burst(9)).Take(r.ctx) }},
-	{"a rate", "rate", "admin", "read,write", func(r requester) error { return r.Rate("x").Set(r.ctx, conclave.PerSecond(100), conclave.Burst(9)) }},
-	{"a registration", "service", "write", "read", func(r requester) error {
-		return errOf(r.session.Register(r.ctx, conclave.Instance{Service: "x", ID: "1", Address: "127.0.0.1:1"}))
-	}},
+// newRequester adds a user whose role "session" permits little more than a session.
+func (t *trial) newRequester() requester {
+	user := profile.NamedUser(t.name)
+	t.sdk = t.dial(conclave.WithRequestTimeout(5 * time.Second)) // a change of permissions waits for every shard, and is not retried
+	t.cleanup(func(ctx context.Context) { _ = t.sdk.DeleteUser(ctx, user.Name) })
+	t.OK(t.sdk.AddUser(t.ctx, user.Name, "", t.role("session", conclave.Permission{Namespace: t.name, Thing: "key", Name: "other", Rights: []string{"write"}})))
+	r := requester{ctx: t.ctx, user: user.Name, Client: t.dial(conclave.WithTLS(cheap(must(t.load.cfg.Profile.UserTLS(user)))))}
+	r.session = must(r.NewSession(t.ctx, conclave.WithTTL(10*time.Minute)))
+	t.sessions = append(t.sessions, r.session)
+	return r
+}
+
+// checkRequester abandons the trial if the SDK has given up the session. It does so because a denial says nothing
+// about an earlier attempt whose response was lost.
+func (t *trial) checkRequester(r requester) {
+	if cause := context.Cause(r.session.Context()); cause != nil && strings.Contains(cause.Error(), "could not be undone") {
+		t.abandon(cause)
+	}
+}
+
+// deniedWaits revokes a permission while the mutexes that its user waits for are released one after another.
+func deniedWaits(t *trial) {
+	const mutexes = 8
+	ctx, r := t.ctx, t.newRequester()
+	defer t.checkRequester(r)
+	role, holder := t.role("locks", conclave.Permission{Namespace: t.name, Thing: "mutex", Rights: []string{"write"}}), t.session("holder")
+	began := time.Now()
+	t.OK(t.sdk.GrantRole(ctx, r.user, role))
+	step := time.Since(began) / mutexes // a revocation takes about as long
+	var holds []*conclave.Hold
+	var waits []func() (*conclave.Hold, error)
+	for i := range mutexes {
+		holds = append(holds, must(holder.Mutex(fmt.Sprint(i)).Lock(ctx)))
+		waits = append(waits, t.awaitLock(ctx, r.session, fmt.Sprint(i), 1))
+	}
+	calls := []func() (any, error){async(t, func(ctx context.Context) (any, error) { return nil, t.sdk.RevokeRole(ctx, r.user, role) })}
+	for _, h := range holds[1:] {
+		calls = append(calls, async(t, func(ctx context.Context) (any, error) { return nil, h.Unlock(ctx) }))
+		t.sleep(step)
+	}
+	for _, result := range calls {
+		must(result())
+	}
+	for i, result := range waits {
+		if _, err := result(); err != nil || i == 0 {
+			t.Rejected("A2", "a wait during the revocation", err, conclave.ErrPermissionDenied)
+			t.eventually("A2", "the removal of a denied wait and of its grant", func() bool {
+				t.checkRequester(r)
+				m := must(t.sdk.GetMutex(ctx, fmt.Sprint(i)))
+				return m.Waiting == 0 && (m.Hold == nil || m.Hold.Lease != r.session.ID())
+			})
+		}
+	}
 }
 
 // deniedWrites tries writes with a permission that almost suffices, with one that does, and after its revocation.
 func deniedWrites(t *trial) {
-	ctx, user := t.ctx, profile.NamedUser(t.name)
-	t.sdk = t.dial(conclave.WithRequestTimeout(5 * time.Second)) // a change of permissions waits for every shard, and is not retried
-	role := func(name string, p conclave.Permission) string {
-		name = t.name + "-" + name
-		t.cleanup(func(ctx context.Context) { _ = t.sdk.DeleteRole(ctx, name) }) // only to keep the state small
-		t.OK(t.sdk.GrantPermission(ctx, name, p))
-		return name
-	}
-	t.cleanup(func(ctx context.Context) { _ = t.sdk.DeleteUser(ctx, user.Name) })
-	t.OK(t.sdk.AddUser(ctx, user.Name, "", role("session", conclave.Permission{Namespace: t.name, Thing: "key", Name: "other", Rights: []string{"write"}})))
-	r := requester{ctx: ctx, Client: t.dial(conclave.WithTLS(cheap(must(t.load.cfg.Profile.UserTLS(user)))))}
-	r.session = must(r.NewSession(ctx, conclave.WithTTL(10*time.Minute)))
-	t.sessions = append(t.sessions, r.session)
-	defer func() {
-		// A denial says nothing about an earlier attempt whose response was lost, so the SDK gives up the session.
-		if cause := context.Cause(r.session.Context()); cause != nil && strings.Contains(cause.Error(), "could not be undone") {
-			t.abandon(cause)
-		}
-	}()
+	ctx, r := t.ctx, t.newRequester()
+	defer t.checkRequester(r)
 	denied := func(guarantee string, g guardedCall, how string) {
 		before := t.revision()
 		t.Rejected(guarantee, g.what+" "+how, g.call(r), conclave.ErrPermissionDenied)
@@ -104,9 +105,9 @@ func deniedWrites(t *trial) {
 	}
 	for _, rights := range []string{"", "read", "write", "read,write"} {
 		if rights != "" { // it replaces the last one
-			role("session", conclave.Permission{Namespace: t.name, Rights: strings.Split(rights, ",")})
+			t.role("session", conclave.Permission{Namespace: t.name, Rights: strings.Split(rights, ",")})
 		}
-		for _, g := range guardedCalls {
+		for _, g := range slices.Concat(guardedCalls, onlyDenied, beyondAKey) {
 			if rights == "" || g.tooFew == rights {
 				script.Checks{}.Rejected("A1", fmt.Sprintf("%s with the rights %q", g.what, rights), g.call(r), conclave.ErrPermissionDenied)
 			}
@@ -119,8 +120,8 @@ func deniedWrites(t *trial) {
 		almost := enough
 		anyOf(t, func() { almost.Namespace = "default" },
 			func() { almost.Name, almost.Prefix = "", "x/" }, func() { almost.Thing = "partition" })()
-		name := role(fmt.Sprint(i), almost)
-		t.OK(t.sdk.GrantRole(ctx, user.Name, name))
+		name := t.role(fmt.Sprint(i), almost)
+		t.OK(t.sdk.GrantRole(ctx, r.user, name))
 		denied("A1", g, fmt.Sprintf("with %+v", almost))
 		t.OK(t.sdk.GrantPermission(ctx, name, enough))
 		t.Accepted("A1", g.what+" with its permission", g.call(r))
@@ -128,7 +129,7 @@ func deniedWrites(t *trial) {
 		case 0:
 			t.OK(t.sdk.RevokePermission(ctx, name, enough))
 		case 1:
-			t.OK(t.sdk.RevokeRole(ctx, user.Name, name))
+			t.OK(t.sdk.RevokeRole(ctx, r.user, name))
 		default:
 			t.OK(t.sdk.DeleteRole(ctx, name))
 		}

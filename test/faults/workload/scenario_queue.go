@@ -3,6 +3,7 @@ package workload
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -15,6 +16,7 @@ var queueScenarios = []Scenario{
 	{Name: "queue", Workload: history.Queues, Random: true, Every: 5 * time.Second, run: walkQueue,
 		Proves: []string{"Q1", "Q2", "Q3", "Q4", "Q5", "Q6", "Q7", "Q10", "Q13", "Q14", "Q16", "Q18"}},
 	{Name: "queue-waits", Workload: history.Queues, Proves: []string{"Q8", "Q11", "Q12", "Q17", "Q18", "Q19"}, run: queueWaits},
+	{Name: "job-waits", Workload: history.Queues, Proves: []string{"Q21"}, run: jobWaits},
 	{Name: "queue-removal", Workload: history.Queues, Every: time.Minute, Proves: []string{"Q14", "Q15", "Q22"}, run: queueRemoval},
 }
 
@@ -81,6 +83,38 @@ func queueWaits(t *trial) {
 	}
 	t.Equal("Q19", "the number of claims, including retries", len(served), burst)
 	t.Equal("Q18", "the order of the lanes", served, []string{"b", "a", "c", "b", "a"})
+}
+
+// jobWaits ends jobs in each way while clients wait for them.
+func jobWaits(t *trial) {
+	ctx, q := t.ctx, t.sdk.Queue("q")
+	expected := async(t, func(ctx context.Context) (*conclave.JobEnd, error) {
+		return q.WaitByDedup(ctx, "last", conclave.ExpectJob())
+	})
+	var waits []func() (*conclave.JobEnd, error)
+	ids := t.enqueueTo("", "", "")
+	for _, id := range ids {
+		waits = append(waits, async(t, func(ctx context.Context) (*conclave.JobEnd, error) { return q.Wait(ctx, id) }))
+	}
+	ends := func(wait func() (*conclave.JobEnd, error), want ...any) {
+		end := must(wait())
+		t.Equal("Q21", "the end of a job", []any{end.ID, end.Outcome, string(end.Result) + end.Error}, want)
+	}
+	worker := t.session("worker").Worker("q", conclave.WithClaimFor(time.Hour))
+	jobs := must(worker.Claim(ctx, 2))
+	last := must(q.Enqueue(ctx, nil, conclave.WithDedup("last"), conclave.WithRetain(time.Hour)))
+	t.sleep(t.between(0, time.Second))
+	t.OK(jobs[0].Ack(ctx, conclave.WithResult([]byte("result"))))
+	if _, err := q.Get(ctx, ids[0]); errors.Is(err, conclave.ErrJobNotFound) {
+		t.OK(errAbandoned) // a storage limit has dropped the result
+	}
+	ends(waits[0], ids[0], conclave.OutcomeDone, "result")
+	t.OK(jobs[1].Bury(ctx, "buried"))
+	ends(waits[1], ids[1], conclave.OutcomeDead, "buried")
+	t.OK(q.Cancel(ctx, ids[2], "unwanted"))
+	ends(waits[2], ids[2], conclave.OutcomeCanceled, "unwanted")
+	t.OK(must(worker.Claim(ctx, 1))[0].Ack(ctx))
+	ends(expected, last, conclave.OutcomeDone, "")
 }
 
 // queueRemoval purges and deletes a queue. One of the two may take several steps.

@@ -17,7 +17,7 @@ import (
 type timer struct {
 	// name begins with the ID of its guarantee, if it has one.
 	name string
-	// start prepares a timer of the length t.length, starts it with t.during, and returns a linearizable read
+	// start prepares a timer of the length t.length, which it may change, starts it with t.during, and returns a linearizable read
 	// of whether it is still pending.
 	start func(t *timing) (pending func() bool)
 	// longest is its limit, if an idle phase can exceed that.
@@ -42,10 +42,10 @@ const timingOvertime = 12 * time.Second
 
 // timers measures delays, backoffs, time limits, retentions and lock-delays, for checkTimers.
 func timers(l *Load) finish {
-	const clients = 6
+	const clients = 8
 	next := atomic.Int64{}
 	next.Store(l.rng(history.Timers, -1).Int64N(int64(len(allTimers))))
-	l.spawn(history.Timers, mix{clients: clients, rate: 20}, func(c *client) {
+	l.spawn(history.Timers, mix{clients: clients, rate: 50}, func(c *client) {
 		length := c.between(700*time.Millisecond, 2500*time.Millisecond).Truncate(20 * time.Millisecond)
 		c.count(c.measure(allTimers[int(next.Add(1))%len(allTimers)], length))
 	})
@@ -59,7 +59,7 @@ func (c *client) measure(what timer, length time.Duration) error {
 	defer t.cleanUp(cancel)
 	record := func(kind history.Kind, from, to time.Duration) {
 		r := c.begin(kind)
-		r.Key, r.Value, r.TTL, r.Call, r.Return = what.name, t.name, length, from, to
+		r.Key, r.Value, r.TTL, r.Call, r.Return = what.name, t.name, t.length, from, to
 		c.load.history.Add(r)
 	}
 	var seen time.Duration
@@ -67,7 +67,7 @@ func (c *client) measure(what timer, length time.Duration) error {
 		pending := what.start(t)
 		for asked := c.load.history.Now(); pending(); asked = c.load.history.Now() {
 			seen = asked
-			pause.For(ctx, max((t.earliest+length-asked).Abs()/2, c.between(20*time.Millisecond, 200*time.Millisecond)))
+			pause.For(ctx, max((t.earliest+t.length-asked).Abs()/2, c.between(20*time.Millisecond, 200*time.Millisecond)))
 		}
 		record(history.TimerFired, t.earliest, c.load.history.Now())
 	})

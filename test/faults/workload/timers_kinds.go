@@ -1,10 +1,6 @@
 package workload
 
 import (
-	"cmp"
-	"context"
-	"errors"
-	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -56,7 +52,12 @@ var allTimers = []timer{
 	}},
 	{name: "Q7: the delay of a nack", start: func(t *timing) func() bool {
 		job := t.claim(conclave.WithBackoff(time.Millisecond, time.Millisecond))
-		t.during(func() error { return job.Nack(t.ctx, conclave.RetryIn(t.length)) })
+		opts := []conclave.NackOption{conclave.RetryIn(t.length), conclave.NotFailed()}[:1+t.rand.IntN(2)]
+		if t.chance(2) {
+			t.during(func() error { return job.Nack(t.ctx, opts...) })
+		} else {
+			t.during(func() error { return errOf(t.sdk.Txn().Then(job.OpNack(opts...)).Commit(t.ctx)) })
+		}
 		return t.jobIs(job.ID, conclave.JobReady, conclave.JobDelayed)
 	}},
 	{name: "Q20: a time limit", start: func(t *timing) func() bool {
@@ -128,99 +129,18 @@ var allTimers = []timer{
 		t.OK(toldBy(errOf(at.mutexes.AcquireMutex(t.ctx, &conclavev1.AcquireMutexRequest{Namespace: t.namespace, Name: t.name, LeaseId: lease}))))
 		return t.stillWaits(t.wait(waiter.Mutex(t.name)))
 	}},
-}
-
-func (t *timing) queue() *conclave.Queue { return t.sdk.Queue(t.name) }
-
-// worker returns one whose claims outlast the measurement.
-func (t *timing) worker(s *conclave.Session) *conclave.Worker {
-	return s.Worker(t.name, conclave.WithClaimFor(2*time.Minute))
-}
-
-// claim adds a job and claims it, which starts its time limit.
-func (t *timing) claim(opts ...conclave.EnqueueOption) *conclave.Job {
-	must(t.queue().Enqueue(t.ctx, nil, opts...))
-	worker := t.worker(t.session())
-	var jobs []*conclave.Job
-	t.during(func() (err error) {
-		if jobs, err = worker.TryClaim(t.ctx, 1); err == nil && len(jobs) == 0 {
-			return errAbandoned // the response came after the time limit
-		}
-		return err
-	})
-	return jobs[0]
-}
-
-// removed is the state of a job that does not exist.
-const removed = conclave.JobState(0)
-
-// jobIs returns a read of whether a job is in one of some states. If not, it must be in the state next.
-func (t *timing) jobIs(id conclave.JobID, next conclave.JobState, states ...conclave.JobState) func() bool {
-	return func() bool {
-		state := removed
-		if job, err := t.queue().Get(t.ctx, id); !errors.Is(err, conclave.ErrJobNotFound) {
-			state = must(job, err).State
-		}
-		t.Require("Q1", state == next || slices.Contains(states, state), "a job is %v instead of %v or %v", state, states, next)
-		return state != next
-	}
-}
-
-// wait requests a mutex in the background, and returns once the request waits.
-func (t *timing) wait(m *conclave.Mutex) <-chan error {
-	ended := make(chan error, 1)
-	t.waiters.Go(func() { ended <- errOf(m.Lock(t.ctx)) })
-	for pause.For(t.ctx, 50*time.Millisecond); must(t.sdk.GetMutex(t.ctx, t.name)).Waiting == 0; pause.For(t.ctx, 50*time.Millisecond) {
-		if len(ended) > 0 {
-			t.OK(cmp.Or(<-ended, errAbandoned))
-		}
-	}
-	return ended
-}
-
-// stillWaits returns a read of whether a wait has not been granted yet.
-func (t *timing) stillWaits(ended <-chan error) func() bool {
-	return func() bool {
-		if must(t.sdk.GetMutex(t.ctx, t.name)).Waiting > 0 {
-			return true
-		}
-		t.Accepted("M2", "the wait for a freed mutex", <-ended)
-		return false
-	}
-}
-
-// lockDelay lets a hold expire, or breaks it. The next holder either waits already or keeps trying.
-func (t *timing) lockDelay(lock func(*conclave.Session, string, ...conclave.MutexOption) *conclave.Mutex, expires bool) (pending func() bool) {
-	next := lock(t.session(), t.name)
-	ttl := time.Minute
-	if expires {
-		ttl = time.Second
-	}
-	t.earliest = t.load.history.Now()
-	holder := t.session(conclave.WithTTL(ttl))
-	must(lock(holder, t.name, conclave.WithLockDelay(t.length)).Lock(t.ctx))
-	pending = func() bool {
-		_, err := next.TryLock(t.ctx)
-		if !errors.Is(err, conclave.ErrHeld) && details(err).Reason != "LOCK_DELAY" {
-			t.OK(err)
-		}
-		return err != nil
-	}
-	if t.chance(2) {
-		pending = t.stillWaits(t.wait(next))
-	}
-	t.OK(context.Cause(holder.Context())) // the SDK revokes a lost session, which starts no delay
-	if !expires {
-		t.during(func() error { return errOf(t.sdk.BreakMutex(t.ctx, t.name, "measured", "timers")) })
-		return pending
-	}
-	for holder.Detach(); ; pause.For(t.ctx, 100*time.Millisecond) {
-		asked := t.load.history.Now()
-		_, alive, err := t.leaseLeft(t.ctx, int64(holder.ID()))
-		if t.OK(err); !alive {
-			t.latest = t.load.history.Now()
-			return pending
-		}
-		t.earliest = asked
-	}
+	{name: "a claim", longest: time.Hour, start: (*timing).rawClaim},
+	{name: "Q7: the delay of Later", start: (*timing).later},
+	{name: "M9: the lock-delay of a converted hold or a multi-lock", longest: time.Minute, start: (*timing).otherLockDelay},
+	{name: "Q16: a pause with a waiting worker", start: func(t *timing) func() bool {
+		id, worker := must(t.queue().Enqueue(t.ctx, nil)), t.worker(t.session())
+		t.during(func() error { return t.queue().Pause(t.ctx, "measured", t.length) })
+		return t.awaitClaim(worker, id)
+	}},
+	{name: "M21: a reservation", start: (*timing).reservation},
+	{name: "Q19: a refill with a waiting worker", longest: time.Hour, start: func(t *timing) func() bool {
+		t.OK(t.queue().Set(t.ctx, conclave.MaxRate(conclave.Per(t.length, 1), conclave.Burst(1))))
+		t.claim()
+		return t.awaitClaim(t.worker(t.sessions[0]), must(t.queue().Enqueue(t.ctx, nil)))
+	}},
 }

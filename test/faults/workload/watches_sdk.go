@@ -34,6 +34,9 @@ func (w *watching) followSDK() error {
 		return err
 	}
 	defer func() { _ = sdk.Close() }() // it has no sessions
-	confirm := func() { w.confirmed.CompareAndSwap(0, int64(w.client.load.history.Now())) }
+	confirm := func() error {
+		w.confirmed.CompareAndSwap(0, int64(w.client.load.history.Now()))
+		return nil
+	}
 	return w.follow(sdk.Watch(context.WithValue(w.ctx, confirmationKey{}, confirm), w.r.Key, opts...))
 }

@@ -1,17 +1,44 @@
 package workload
 
 import (
+	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/history"
 )
 
-var slowWatchScenarios = []Scenario{
+var watchScenarios = []Scenario{
 	{Name: "slow-watch", Workload: history.Watches, Every: 4 * time.Minute, Proves: []string{"D4"}, run: slowWatch},
+	{Name: "resumed-watch", Workload: history.Watches, Proves: []string{"D4"}, run: resumedWatch},
+}
+
+// resumedWatch breaks a watch without a start revision before its first event, and writes before it reconnects.
+func resumedWatch(t *trial) {
+	c := t.dial(conclave.WithHTTPClient(&http.Client{Transport: confirmingTransport{t.rawClient().Transport}}))
+	var confirmations atomic.Int32
+	gap, endGap := context.WithCancel(t.ctx)
+	defer endGap()
+	next := subscribe(t, c.Watch(context.WithValue(t.ctx, confirmationKey{}, func() error {
+		if confirmations.Add(1) > 1 {
+			return nil
+		}
+		<-gap.Done()
+		return io.ErrUnexpectedEOF
+	}), "key"))
+	t.until(func() bool { return confirmations.Load() > 0 })
+	missed := must(t.sdk.Put(t.ctx, "key", ""))
+	endGap()
+	t.until(func() bool { return confirmations.Load() > 1 })
+	later := must(t.sdk.Put(t.ctx, "key", ""))
+	t.Equal("D4", "the event from before the reconnection", next().Revision, missed)
+	t.Equal("D4", "the event after the reconnection", next().Revision, later)
 }
 
 // slowWatch stops reading a watch until the connection and the node's buffer are full, and then requires every event.
