@@ -40,6 +40,17 @@ func TestCounterWithoutIDsCanBeSetBelowZero(t *testing.T) {
 	})
 }
 
+// Guarantee M22: the multi-lock needs b, but is queued at a.
+func TestDeadlockThroughAMultiLock(t *testing.T) {
+	inFormats(t, 0, 2, func(s *tally) int {
+		s.must("acquire-mutex name=a lease=1")
+		b := s.must("acquire-mutex name=b lease=2").GetAcquireMutex().GetToken()
+		x := s.must("acquire-mutex name=x lease=3").GetAcquireMutex().GetToken()
+		s.must(`acquire-locks parts='name:"a"' parts='name:"b"' lease=3 ask=1 wait=forever keeps='name:"x" token:%d'`, x)
+		return len(s.try(`acquire-mutex name=x lease=2 wait=forever keeps='name:"b" token:%d'`, b).GetRefusal().GetCircle())
+	})
+}
+
 func TestWaitsLeaveNoQueue(t *testing.T) {
 	inFormats(t, 5, 2, func(s *tally) int {
 		s.run("pause-queue queue=paused; enqueue queue=used; cancel-job queue=used job=1")

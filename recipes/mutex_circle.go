@@ -89,9 +89,7 @@ func ownHolds(r Reader, holds []*logv1.HoldRef) (own []*logv1.HoldRef) {
 // it waits for waits for a hold that it keeps.
 func checkCircle(tx Tx, at string, w *storagev1.MutexWaiterRecord) *logv1.Refusal {
 	caller := &blocked{&place[*storagev1.MutexWaiterRecord]{ticket: newest, waiter: w}, at}
-	if !slices.ContainsFunc(w.GetKeeps(), func(hold *logv1.HoldRef) bool {
-		return slices.Contains(caller.wants(), hold.GetName()) || loadMutex(tx, hold.GetName()).Waiting > 0
-	}) {
+	if !mayCloseCycle(tx, caller) {
 		return nil
 	}
 	g := readWaitGraph(tx, caller)
@@ -99,7 +97,28 @@ func checkCircle(tx Tx, at string, w *storagev1.MutexWaiterRecord) *logv1.Refusa
 		return nil
 	}
 	circle := g.wayBack()
+	if circle == nil && since(tx, format15) { // for example, a waiter ahead exceeds the limit, and will be canceled
+		return nil
+	}
 	return &logv1.Refusal{Reason: logv1.Reason_REASON_DEADLOCK, Detail: describeCircle(circle), Circle: circle}
+}
+
+// mayCloseCycle rules out most requests without reading their wait-for graph.
+func mayCloseCycle(tx Tx, caller *blocked) bool {
+	keeps := caller.waiter.GetKeeps()
+	if slices.ContainsFunc(keeps, func(hold *logv1.HoldRef) bool {
+		return slices.Contains(caller.wants(), hold.GetName()) || loadMutex(tx, hold.GetName()).Waiting > 0
+	}) {
+		return true
+	}
+	// A multi-lock is queued at only one of its mutexes, so it may need a kept one that has no waiters.
+	return len(keeps) > 0 && since(tx, format15) && slices.ContainsFunc(caller.wants(), func(name string) (kept bool) {
+		scanKeptTickets(tx, name, func(int64, string) bool {
+			kept = true
+			return false
+		})
+		return kept
+	})
 }
 
 // wayBack returns the shortest circle of stuck waits through the caller's.

@@ -15,9 +15,10 @@ var CheckCircle, PlainCheckCircle = checkCircle, plainCheckCircle
 
 // plainCheckCircle refuses a request that would wait in the line of a mutex for ever, because whoever
 // it waits for waits for a hold that it keeps.
-func plainCheckCircle(r Reader, at string, w *storagev1.MutexWaiterRecord) *logv1.Refusal {
+func plainCheckCircle(r Tx, at string, w *storagev1.MutexWaiterRecord) *logv1.Refusal {
 	caller := &blocked{&place[*storagev1.MutexWaiterRecord]{ticket: newest, waiter: w}, at}
-	if !slices.ContainsFunc(w.GetKeeps(), func(hold *logv1.HoldRef) bool {
+	// From format 15 on, no shortcut may change the result for a request that keeps a hold.
+	if (len(w.GetKeeps()) == 0 || !since(r, format15)) && !slices.ContainsFunc(w.GetKeeps(), func(hold *logv1.HoldRef) bool {
 		return slices.Contains(caller.wants(), hold.GetName()) || loadMutex(r, hold.GetName()).Waiting > 0
 	}) {
 		return nil
@@ -35,6 +36,9 @@ func plainCheckCircle(r Reader, at string, w *storagev1.MutexWaiterRecord) *logv
 		return nil
 	}
 	circle := plainWayBack(r, caller, stuck)
+	if circle == nil && since(r, format15) {
+		return nil
+	}
 	return &logv1.Refusal{Reason: logv1.Reason_REASON_DEADLOCK, Detail: describeCircle(circle), Circle: circle}
 }
 

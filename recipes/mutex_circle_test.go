@@ -74,6 +74,7 @@ func TestDeadlockDetectionMatchesThePlainAlgorithm(t *testing.T) {
 	cycles := map[int]int{} // by length
 	for seed := range uint64(150) {
 		g := &tangle{tally: newTally(t), rand: rand.New(rand.NewPCG(seed, 29)), names: 3 + int(seed%8)}
+		g.state.Format = 14 + uint32(seed/8%2)
 		g.sessions(1, 2, "500ms")
 		g.sessions(3, tangleSessions, "1h")
 		for range 50 {

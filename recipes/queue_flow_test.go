@@ -199,3 +199,19 @@ func TestResumeServesWorkersInSteps(t *testing.T) {
 		t.Errorf("a timer is still due at %d", due)
 	}
 }
+
+// Guarantee Q18: a single worker alternates between lanes, which then all have no claimed job.
+func TestLanesTakeTurns(t *testing.T) {
+	s := newTally(t)
+	s.sessions(1, 1, "1h")
+	s.run("enqueue queue=q lane=a; enqueue queue=q lane=a; enqueue queue=q lane=b; enqueue queue=q lane=b")
+	var order string
+	for range 4 {
+		job := s.must("claim-jobs queue=q lease=1").GetClaimJobs().GetJobs()[0]
+		s.must("ack-job queue=q job=%d receipt=%d", job.GetJobId(), job.GetReceipt())
+		order += job.GetLane()
+	}
+	if order != "abab" {
+		t.Errorf("the lanes were served in the order %s", order)
+	}
+}

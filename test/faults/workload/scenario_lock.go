@@ -93,4 +93,14 @@ func deadlockRules(t *trial) {
 	t.Accepted("M22", "the last wait of the chain", errOf(granted()))
 	t.OK(sessions[0].Close(t.ctx))
 	t.Accepted("M22", "a wait that could succeed", errOf(other()))
+
+	// A multi-lock that needs b is queued at a.
+	multi, single := t.session("multi"), t.session("single")
+	must(t.session("third").Mutex("a").Lock(t.ctx))
+	x, b := must(multi.Mutex("x").Lock(t.ctx)), must(single.Mutex("b").Lock(t.ctx))
+	async(t, func(ctx context.Context) (conclave.Holds, error) {
+		return multi.All(multi.Mutex("a"), multi.Mutex("b")).Lock(multi.Keeping(ctx, x.Ref()))
+	})
+	t.until(func() bool { return must(t.sdk.GetMutex(t.ctx, "a")).Waiting == 1 })
+	t.Rejected("M22", "a cycle through a multi-lock", errOf(single.Mutex("x").Lock(single.Keeping(t.ctx, b.Ref()))), conclave.ErrDeadlock)
 }
