@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // root is the module.
@@ -56,8 +58,23 @@ func TestHasTest(t *testing.T) {
 	}
 }
 
+// requireCompiles builds the packages that a plant changes.
+func requireCompiles(t *testing.T, p Plant) {
+	overlay, err := p.Overlay(t.Context(), root, t.TempDir())
+	testkit.Must(t, err)
+	patched, err := p.Patched(t.Context(), root, t.TempDir())
+	testkit.Must(t, err)
+	cmd := exec.CommandContext(t.Context(), "go", "build", "-overlay", overlay)
+	for file := range patched {
+		cmd.Args = append(cmd.Args, filepath.Dir(file))
+	}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 // The test that each plant names fails because of it. Those of rules are always run, the
-// others with -alive.
+// others with -alive. Without it, they are only compiled.
 func TestPlantsAreAlive(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a package for each plant")
@@ -65,7 +82,8 @@ func TestPlantsAreAlive(t *testing.T) {
 	for _, p := range All {
 		t.Run(p.Name, func(t *testing.T) {
 			if !*alive && p.Package != "./recipes" {
-				t.Skip("takes minutes; run it with -alive")
+				requireCompiles(t, p)
+				return
 			}
 			overlay, err := p.Overlay(t.Context(), root, t.TempDir())
 			if err != nil {

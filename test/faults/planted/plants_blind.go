@@ -20,7 +20,7 @@ var blind = []Plant{
 	{
 		Name: "mutant_205", Bug: "a lane keeps its turn",
 		Fault: "F01", Workloads: "Queues", Checker: "Q18",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes", Test: "TestLanesTakeTurns",
 	},
 	{
 		Name: "mutant_208", Bug: "the SDK counts an extension from its response",
