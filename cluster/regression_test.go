@@ -76,7 +76,7 @@ func TestRegressionEtcd9395LeaseAcrossLeaders(t *testing.T) {
 	}
 	const step = 2 * time.Second
 	var more time.Duration
-	testkit.Eventually(t, patience, func(context.Context) error { // whoever leads: on a slow machine it may have changed again
+	testkit.Eventually(t, patience, func(context.Context) error { // on a slow machine, the leader may have changed again
 		if more += step; more > time.Hour {
 			t.Fatal("the second lease goes on for an hour more")
 		}

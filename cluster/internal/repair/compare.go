@@ -96,7 +96,11 @@ func (r *Repairer) compare(ctx context.Context, shard uint64, background bool, q
 		asking.Go(func() { h.Hash, h.Err = r.hashOf(hashing, h.Node, shard, c.Index, background) })
 	}
 	asking.Wait()
+	timedOut := hashing.Err() != nil && ctx.Err() == nil
 	r.enforce(ctx, shard, c)
+	if timedOut {
+		return c, fmt.Errorf("the replicas were not all hashed within %v", hashTimeout)
+	}
 	return c, nil
 }
 
