@@ -125,6 +125,22 @@ func TestCompactedWhileCopying(t *testing.T) {
 	}
 }
 
+// Guarantee I6: a slow last step does not use up the TTLs.
+func TestLeasesAreHeldDuringFinish(t *testing.T) {
+	s, to := newStore(), fresh(t, "finish")
+	s.grant(7, time.Minute)
+	s.put("k", "v", 7)
+	var lease *conclave.Lease
+	m := s.move(to)
+	m.Finish = func(ctx context.Context) (err error) {
+		lease, err = to.GetLease(ctx, 7)
+		return err
+	}
+	if must(t, m); lease == nil || lease.Remaining < 50*time.Minute {
+		t.Errorf("the lease is not held: %+v", lease)
+	}
+}
+
 // A namespace with other keys is refused before anything is read.
 func TestNotMine(t *testing.T) {
 	s := newStore()

@@ -47,6 +47,8 @@ type Move struct {
 	Stop   <-chan struct{}
 	// Admit may be nil.
 	Admit Admit
+	// Finish, if set, runs when both sides are equal, while the leases are still held.
+	Finish func(context.Context) error
 	// Report is called often, from several goroutines but not concurrently.
 	Report func(Report)
 }
@@ -85,6 +87,11 @@ func (m Move) Run(ctx context.Context) (Result, error) {
 	result := Result{Resumed: resumed}
 	if err := m.transfer(ctx, keeper, head, &result); err != nil {
 		return result, cause(ctx, err)
+	}
+	if m.Finish != nil {
+		if err := m.Finish(ctx); err != nil {
+			return result, cause(ctx, err)
+		}
 	}
 	keeper.end()
 	result.Leases, err = m.letGo(context.WithoutCancel(ctx))

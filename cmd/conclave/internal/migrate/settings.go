@@ -56,7 +56,10 @@ func restoreSettings(ctx context.Context, client *conclave.Client, s archive.Set
 			options = append(options, conclave.GivenElsewhere())
 			c.Value = max(c.Value, restored.LastID(revision))
 		}
-		_, err := client.Counter(c.Name).Set(ctx, c.Value, options...)
+		_, err := client.Counter(c.Name).Set(ctx, max(c.Value, 0), options...)
+		if err == nil && c.Value < 0 { // before command format 15, a set rejects it
+			_, err = client.Counter(c.Name).Add(ctx, c.Value)
+		}
 		if err != nil && !errors.Is(err, conclave.ErrOutOfBounds) { // IDs above were given here before
 			return err
 		}

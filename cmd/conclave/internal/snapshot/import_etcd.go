@@ -80,7 +80,7 @@ func newImportEtcdCommand(a *cli.App) *cobra.Command {
 	set.StringVar(&flags.prefix, "prefix", "", "copy only keys with this prefix")
 	set.BoolVar(&flags.follow, "follow", false, "keep copying changes until interrupted")
 	set.Int64Var(&flags.until, "until-revision", 0, "follow etcd up to this revision")
-	set.DurationVar(&flags.hold, "lease-hold", migrate.DefaultHold, "how long leases stay alive if the import is interrupted")
+	set.DurationVar(&flags.hold, "lease-hold", migrate.DefaultHold, "how long leases are held; at least two thirds of it remain after an interruption")
 	return cmd
 }
 
@@ -146,9 +146,12 @@ func importEtcd(ctx context.Context, a *cli.App, flags importEtcdFlags) error {
 		ctx, release = secondSignal(ctx, func() { note("catching up with etcd; interrupt again to abort") })
 		defer release()
 	}
+	if !flags.skipAuth && (flags.follow || flags.until > 0) {
+		move.Finish = users.readAgain // it may download a snapshot, which can outlast a short TTL
+	}
 	result, err := move.Run(ctx)
 	show.End()
-	if err == nil && (flags.follow || flags.until > 0) {
+	if err == nil && move.Finish != nil {
 		err = users.catchUp(ctx)
 	}
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 // liveAuthImport imports the users and roles of a running etcd.
 type liveAuthImport struct {
 	authImport
-	etcd  *etcdsource.Etcd
-	first etcdauth.State
+	etcd        *etcdsource.Etcd
+	first, last etcdauth.State
 }
 
 // begin imports them before the keys are copied.
@@ -27,20 +27,20 @@ func (l *liveAuthImport) begin(ctx context.Context) (client *conclave.Client, er
 	return l.run(ctx, l.first)
 }
 
-// catchUp imports the users and roles that were added during --follow, and warns about other
-// changes.
-func (l *liveAuthImport) catchUp(ctx context.Context) error {
-	if l.skipAuth {
-		return nil
-	}
-	last, err := l.etcd.Auth(ctx)
-	if err != nil {
+// readAgain reads them after --follow.
+func (l *liveAuthImport) readAgain(ctx context.Context) (err error) {
+	if l.last, err = l.etcd.Auth(ctx); err != nil {
 		return fmt.Errorf("the keys are imported, but etcd's users and roles cannot be read again: %w", err)
 	}
-	if last.Revision == l.first.Revision && last.Enabled == l.first.Enabled {
+	return nil
+}
+
+// catchUp imports the users and roles that readAgain has found to be new, and warns about other changes.
+func (l *liveAuthImport) catchUp(ctx context.Context) error {
+	if l.last.Revision == l.first.Revision && l.last.Enabled == l.first.Enabled {
 		return nil
 	}
 	l.app.Warnf("etcd's users or roles changed during the import: new ones are added; repeat other changes and deletions with conclave user and conclave role")
-	_, err = l.run(ctx, last)
+	_, err := l.run(ctx, l.last)
 	return err
 }

@@ -93,7 +93,7 @@ func newSnapshotRestoreCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().Int64Var(&r.bump, "bump-revision", migrate.DefaultBump, "minimum amount to add to the snapshot's revision")
-	cmd.Flags().DurationVar(&r.hold, "lease-hold", migrate.DefaultHold, "for a keys-only file, how long leases stay alive if the restore is interrupted")
+	cmd.Flags().DurationVar(&r.hold, "lease-hold", migrate.DefaultHold, "for a keys-only file, how long leases are held; at least two thirds of it remain after an interruption")
 	cmd.Flags().StringVar(&r.source, "from-namespace", "", "the namespace to take from a cluster backup (default: that of --namespace)")
 	identityFlag(cmd, &r.identities)
 	skipAuthFlag(cmd, &r.skipAuth)

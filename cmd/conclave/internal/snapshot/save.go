@@ -32,8 +32,8 @@ current keys and their leases, and requires only read permission. --format etcd 
 and leases for etcdutl, plus users and roles if you are a cluster administrator. A warning
 lists what the file omits.
 
-FILE is replaced only when the snapshot is complete and verified. If a node fails, the save
-starts over at the next endpoint. Use - for standard output, which cannot start over.
+FILE is replaced only when the snapshot is complete and verified. If a node fails, a save in the
+default format starts over at the next endpoint. Use - for standard output, which cannot start over.
 
 --encrypt-to encrypts the file with age. "age-keygen" creates a key pair.
 
