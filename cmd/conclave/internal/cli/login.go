@@ -23,9 +23,11 @@ type login struct {
 	user        string // NAME or NAME:PASSWORD
 	password    string
 	idTokenFile string
+	flags       *pflag.FlagSet
 }
 
 func (l *login) define(set *pflag.FlagSet) {
+	l.flags = set
 	set.StringVar(&l.user, "user", os.Getenv(userVariable), "NAME or NAME:PASSWORD to authenticate as; prompts for a missing password (CONCLAVE_USER)")
 	user := set.Lookup("user")
 	user.DefValue, _, _ = strings.Cut(user.DefValue, ":") // the help shows it
@@ -75,7 +77,8 @@ func (l *login) option(ctx context.Context) (conclave.Option, error) {
 
 // choose leaves either a user or an ID token file. A flag overrides the other one's environment variable.
 func (l *login) choose() error {
-	switch userFlag, fileFlag := l.user != os.Getenv(userVariable), l.idTokenFile != os.Getenv(idTokenVariable); {
+	userFlag := l.flags.Changed("user") || l.user != os.Getenv(userVariable) // --to-user sets it too
+	switch fileFlag := l.flags.Changed("id-token-file"); {
 	case l.user == "" || l.idTokenFile == "":
 	case userFlag == fileFlag:
 		return UsageErrorf("--user (%s) and --id-token-file (%s) cannot both be set", userVariable, idTokenVariable)
@@ -89,7 +92,7 @@ func (l *login) choose() error {
 
 // variables returns the environment variables that pass the credentials to a child process.
 func (l *login) variables() []string {
-	if l.user == "" && l.idTokenFile == "" {
+	if l.user == "" && l.idTokenFile == "" && !l.flags.Changed("user") && !l.flags.Changed("id-token-file") {
 		return nil
 	}
 	return []string{userVariable + "=" + l.user, passwordVariable + "=" + l.password, idTokenVariable + "=" + l.idTokenFile}
