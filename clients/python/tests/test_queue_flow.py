@@ -63,3 +63,12 @@ def test_release_in_a_transaction(client, applies):
         with client.lock("m", timeout=0):
             assert client.election("e").leader() is None
     assert (client.get("k") is not None) == applies
+
+
+def test_max_backoff_limits_the_first_backoff(client, background):
+    queue, stop = client.queue("q"), conclave.Stop()
+    queue.enqueue("x", backoff=3600, max_backoff=0.01, max_attempts=2)
+    worker = background(queue.work, lambda job: 1 / 0, stop=stop)
+    until(lambda: queue.stats().dead == 1)
+    stop.set()
+    worker.result()

@@ -22,7 +22,7 @@ class JobOptions(TypedDict, total=False):
     dedup_id: str
     max_attempts: int
     backoff: Seconds
-    max_backoff: Seconds
+    max_backoff: Seconds | None
     retain: Seconds
     headers: Mapping[str, str] | None
 
@@ -39,10 +39,12 @@ def job_request(
     dedup_id: str = "",
     max_attempts: int = 10,
     backoff: Seconds = 1,
-    max_backoff: Seconds = 60,
+    max_backoff: Seconds | None = None,
     retain: Seconds = 0,
     headers: Mapping[str, str] | None = None,
 ) -> api.EnqueueRequest:
+    first = check_seconds("backoff", backoff)
+    longest = max(first, 60) if max_backoff is None else check_seconds("max_backoff", max_backoff)
     request: api.EnqueueRequest = {
         "queue": queue,
         "body": to_value(body),
@@ -51,12 +53,7 @@ def job_request(
         "group": group,
         "dedupId": dedup_id,
         "maxAttempts": check_count("max_attempts", max_attempts),
-        "backoff": {
-            "initial": to_duration(backoff, "backoff"),
-            "max": to_duration(
-                max(check_seconds("backoff", backoff), check_seconds("max_backoff", max_backoff))
-            ),
-        },
+        "backoff": {"initial": to_duration(first, "backoff"), "max": to_duration(longest or first)},
         "retain": to_duration(retain, "retain"),
         "headers": dict(headers or {}),
     }

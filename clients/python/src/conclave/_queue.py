@@ -49,7 +49,7 @@ class Queue:
         dedup_id: str = "",
         max_attempts: int = 10,
         backoff: Seconds = 1,
-        max_backoff: Seconds = 60,
+        max_backoff: Seconds | None = None,
         retain: Seconds = 0,
         headers: Mapping[str, str] | None = None,
         guard: Guards = None,

@@ -176,7 +176,9 @@ func (f *enqueueFlags) options(cmd *cobra.Command) ([]conclave.EnqueueOption, er
 	if f.retain > 0 {
 		options = append(options, conclave.WithRetain(f.retain))
 	}
-	if cmd.Flags().Changed("backoff") || cmd.Flags().Changed("max-backoff") {
+	if cmd.Flags().Changed("max-backoff") {
+		options = append(options, conclave.WithBackoff(f.backoff, cmp.Or(f.maxBackoff, f.backoff)))
+	} else if cmd.Flags().Changed("backoff") {
 		options = append(options, conclave.WithBackoff(f.backoff, max(f.backoff, f.maxBackoff)))
 	}
 	headers, err := cli.ParsePairs("--header", f.headers)
