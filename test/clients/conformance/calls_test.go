@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -100,6 +101,13 @@ var callCases = map[string]func(*rig){
 			r.do("add", fields{"name": "c"})
 		}
 		r.counted(3)
+	},
+
+	"RejectedHost": func(r *rig) {
+		r.do("add", fields{"name": "c"})
+		r.Handle("AddCounter", (*proxy.Call).Misdirected)
+		m := r.start("add", fields{"name": "c", "timeout_ms": time.Second}).response()
+		r.require(m.Error != "" && strings.Contains(m.Message, "--host-whitelist"), "got %q (%s)", m.Error, m.Message)
 	},
 
 	"SilentNode": func(r *rig) {

@@ -262,6 +262,8 @@ def _rejection(endpoint: Endpoint, status: int, failure: dict[str, Any] | None, 
         return NotUpgraded(f"{endpoint.url} does not support this call; upgrade it", "UNIMPLEMENTED")
     if status == 400 and b"https" in data.lower():
         return no_response(f"{endpoint.url}: it requires TLS; use https://", misconfigured=True)
+    if status == 421:
+        message = "(it does not accept the host name; add that to the node's --host-whitelist)"
     if code is None and status in (200, 404, 405, 415, 501):
         message = "(not a Conclave client port)"
     return no_response(

@@ -50,6 +50,10 @@ export function toFailure(thrown: unknown, url: string): Failure {
     const message = `${url} is not a Conclave client port (${text}); check the endpoint, and whether it requires https://`;
     return new Failure(createError("UNAVAILABLE", message), { misconfigured: true });
   }
+  if (text === "HTTP 421") {
+    const message = `${url} does not accept the host name; add that to the node's --host-whitelist`;
+    return new Failure(createError("UNAVAILABLE", message));
+  }
   if (error.code === Code.NotFound || error.code === Code.Unimplemented) {
     return new Failure(createError("UNIMPLEMENTED", `${url} does not support this call; upgrade the node`));
   }

@@ -217,6 +217,11 @@ func (c *Call) Reject(code connect.Code, info *conclavev1.ErrorInfo) {
 	c.check(connect.NewErrorWriter().Write(c.w, c.r, rejection))
 }
 
+// Misdirected responds as a node does that does not accept the host name.
+func (c *Call) Misdirected() {
+	http.Error(c.w, "injected by the proxy", http.StatusMisdirectedRequest)
+}
+
 // BadGateway responds as a load balancer without a backend does.
 func (c *Call) BadGateway() {
 	c.w.Header().Set("Content-Type", "text/html")
