@@ -17,7 +17,7 @@ from ._client import Client
 from ._config import FilePath
 from ._grants import Expiring, Grant, Key
 from ._values import Data, Seconds, check_seconds, to_value
-from .errors import NotFound
+from .errors import SessionLost
 
 __all__ = ["AsyncJob", "Job", "Sandbox", "Server"]
 
@@ -111,7 +111,7 @@ class Sandbox:
                 break
             request["afterLeaseId"] = leases[-1]["leaseId"]
         for lease in leases:
-            with suppress(NotFound):  # it has ended meanwhile
+            with suppress(SessionLost):  # it has ended meanwhile
                 self._admin.call(api.REVOKE_LEASE, api.RevokeLeaseRequest(leaseId=lease["leaseId"]))
 
     def break_lock(self, name: str) -> None:
