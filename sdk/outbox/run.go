@@ -87,6 +87,11 @@ func (o *Outbox) start(ctx context.Context, client *conclave.Client, name string
 	return &relay{table: o.table, client: client, key: key, log: log, limit: maxRows, skipped: make(map[string]skip)}, nil
 }
 
+// permanent reports whether no retry with the same client can succeed.
+func permanent(err error) bool {
+	return errors.Is(err, conclave.ErrClosed) || errors.Is(err, conclave.ErrNamespaceNotFound)
+}
+
 func (r *relay) run(ctx context.Context, committed <-chan struct{}) error {
 	status := newReporter(r)
 	defer status.withdraw(ctx)
@@ -97,10 +102,12 @@ func (r *relay) run(ctx context.Context, committed <-chan struct{}) error {
 		if ctx.Err() != nil {
 			break
 		}
-		if errors.Is(err, conclave.ErrClosed) || errors.Is(err, conclave.ErrNamespaceNotFound) {
+		if permanent(err) {
 			return fmt.Errorf("outbox: %w", err)
 		}
-		status.report(ctx, err)
+		if err := status.report(ctx, err); err != nil {
+			return fmt.Errorf("outbox: %w", err)
+		}
 		if err != nil {
 			r.log.Warn("outbox: the relay has failed, and will retry", "in", backoff, "error", err)
 			pause.For(ctx, backoff)

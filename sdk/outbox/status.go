@@ -35,10 +35,10 @@ type reporter struct {
 
 func newReporter(r *relay) *reporter { return &reporter{relay: r, id: rand.Text()} }
 
-// report surveys the table if that is due. failure is the error of the last round.
-func (r *reporter) report(ctx context.Context, failure error) {
+// report surveys the table if that is due. failure is the error of the last round. It returns only a permanent error.
+func (r *reporter) report(ctx context.Context, failure error) error {
 	if time.Now().Before(r.due) {
-		return
+		return nil
 	}
 	var report relays.Report
 	err := r.table.connected(ctx, reportEvery, func(ctx context.Context, c connection) error {
@@ -51,10 +51,13 @@ func (r *reporter) report(ctx context.Context, failure error) {
 	if failure = cmp.Or(failure, err); failure != nil {
 		report.Error = fmt.Sprintf("%.*s", relays.MaxError, failure)
 	}
-	if err := r.publish(ctx, report); err != nil && ctx.Err() == nil {
+	if err := r.publish(ctx, report); permanent(err) && ctx.Err() == nil {
+		return err
+	} else if err != nil && ctx.Err() == nil {
 		r.log.Warn("outbox: cannot report the relay's status, so it will count as stopped", "error", err)
 	}
 	r.due = time.Now().Add(reportEvery)
+	return nil
 }
 
 // publish renews the lease only once the key is current.

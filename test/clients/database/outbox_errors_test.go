@@ -175,9 +175,15 @@ func TestOutboxWithWrongSetups(t *testing.T) {
 			}
 		}
 		testkit.Must(p, p.cluster.Root.DeleteNamespace(ctx, name))
-		p.add("second")
+		idle := pick(p.db.server, true, false) // each server covers one case
+		if !idle {
+			p.add("second")
+		}
 		if err := <-ended; !errors.Is(err, conclave.ErrNamespaceNotFound) {
 			p.Fatalf("the relay of a deleted namespace got %v", err)
+		}
+		if idle {
+			p.add("second")
 		}
 		client = p.inNamespace(name)
 		fails(box.Relay(ctx, client, "test"), "DELETE FROM conclave_outbox_relay")
