@@ -88,16 +88,12 @@ func start(t *testing.T, cmd *exec.Cmd, env ...string) *launch.Process {
 // startOpen starts a node without TLS and authentication.
 func startOpen(t *testing.T) (site, []string) {
 	t.Helper()
-	dir, urls := t.TempDir(), launch.URLs(3)
-	s := site{AuditLog: filepath.Join(dir, "audit.json"), EtcdURL: urls[2]}
-	server := start(t, exec.Command(launch.Conclave.Path(t), "server", "--data-dir", filepath.Join(dir, "data"), "--audit-log", s.AuditLog,
-		"--listen-client-urls", urls[0], "--listen-peer-urls", urls[1], "--listen-etcd-urls", urls[2],
-		"--host-whitelist", "127.0.0.1,console.test", "--log-format", "json"))
-	if err := server.WaitReady(); err != nil {
-		t.Fatal(err)
-	}
-	s.Nodes = []node{{"default", urls[0], server.PID()}}
-	return s, []string{"CONCLAVE_ENDPOINTS=" + urls[0]}
+	audit := filepath.Join(t.TempDir(), "audit.json")
+	n := profile.ForTest(t, profile.Config{
+		Open: true, EtcdPort: true, Names: []string{"default"},
+		Flags: []string{"--audit-log", audit, "--host-whitelist", "127.0.0.1,console.test"},
+	}).Nodes[0]
+	return site{AuditLog: audit, EtcdURL: n.EtcdURL, Nodes: []node{{n.Name, n.ClientURL, n.PID()}}}, []string{"CONCLAVE_ENDPOINTS=" + n.ClientURL}
 }
 
 func TestOpenNode(t *testing.T) {

@@ -138,7 +138,7 @@ func TestNoSpaceOfAFollower(t *testing.T) {
 			t.Errorf("%s does not delete: %v", n.Name, err)
 		}
 		if _, err := client.Delete(testkit.Within(t, patience), "many/", conclave.WithPrefix()); !errors.Is(err, conclave.ErrNoSpace) {
-			t.Errorf("%s: to delete what the full disk has no room to move: %v", n.Name, err)
+			t.Errorf("%s: a deletion that needs more disk space than is free: %v", n.Name, err)
 		}
 		n.wantRefusalOfEtcd(t)
 	}
