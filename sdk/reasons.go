@@ -210,6 +210,6 @@ var (
 	ErrOverloaded = newSentinel("overloaded", reasonOverloaded)
 	// ErrOutcomeUnknown means that the mutation may or may not have taken effect.
 	ErrOutcomeUnknown = newSentinel("the outcome is unknown", reasonOutcomeUnknown, "STALE_REQUEST")
-	// ErrClosed means that the client is closed.
+	// ErrClosed means that the client is closed. A write that Close interrupted may have taken effect.
 	ErrClosed = newSentinel("the client is closed", reasonClosed)
 )

@@ -37,8 +37,8 @@ immediately, with the same exit code as a --wait timeout.
 Signals: the command can use the terminal and job control as usual. Signals are
 forwarded to it, and the mutex is held until it exits.
 
-Lock loss: the lock is lost if the cluster does not respond for three quarters of the
-TTL. The command's process tree then receives SIGTERM, followed by SIGKILL, and has
+Lock loss: the lock is lost three quarters of the TTL after its last successful
+renewal. The command's process tree then receives SIGTERM, followed by SIGKILL, and has
 exited before another client can acquire the mutex. The grace period is a fifth of the
 TTL, at most 5 s; a --lock-delay of the TTL plus 5 s extends it to the full 5 s. If an
 administrator breaks the lock, the grace period is 5 s, but ends before a --lock-delay
