@@ -43,6 +43,7 @@ let client: Conclave | undefined;
 let database: Database;
 let hold: Hold | Term;
 let last: SqlDatabase;
+let prepared: mariadb.Prepare;
 
 /** Pools have one connection by default, so that a test sees the settings that the fence leaves behind. */
 async function connect({ style, port, database }: Request, size = 1): Promise<Database> {
@@ -185,6 +186,13 @@ async function handle(request: Request, connection: SqlDatabase | undefined): Pr
         format: "bytes",
       });
     }
+    case "prepare":
+      prepared = await (connection as mariadb.Connection).prepare(request.text);
+      return;
+    case "execute":
+      return prepared.execute([]);
+    case "close":
+      return prepared.close();
     case "late":
       return firstValue(last, request.text);
     case "sql":

@@ -71,6 +71,7 @@ var cases = []struct {
 	{"shared connection", sharedConnection},
 	{"commit inside the block", commitInside},
 	{"statement after the block", statementAfter},
+	{"prepared statement after the block", preparedStatementAfter},
 	{"ignored error", ignoredError},
 	{"canceled task", canceledTask},
 	{"idle block", idleBlock},

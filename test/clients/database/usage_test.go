@@ -176,6 +176,21 @@ func statementAfter(s *scene) {
 	s.wantCounter(0)
 }
 
+func preparedStatementAfter(s *scene) {
+	if s.w.language != "typescript" || s.db.server == postgres {
+		s.Skip("only mysql2 and mariadb return statements that the fence must end")
+	}
+	s.lock()
+	execute := request{Op: "execute"}
+	for _, end := range []request{commit, rollback} {
+		s.do(begin, request{Op: "prepare", Text: add.Text}, execute)
+		s.try(end)
+		s.try(execute).fails(s, "", "has ended")
+		s.do(request{Op: "close"})
+	}
+	s.wantCounter(1)
+}
+
 // PostgreSQL turns the COMMIT of an aborted transaction into a rollback without an error.
 func ignoredError(s *scene) {
 	s.lock()

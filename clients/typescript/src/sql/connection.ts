@@ -125,26 +125,34 @@ export async function borrow(database: Driver, dialect: Dialect): Promise<Borrow
 
 /**
  * Runs a callback with a view of the connection that ends with it. Work can outlive the callback, as the other
- * branches of a rejected Promise.all do, and its statements would be committed without a fence.
+ * branches of a rejected Promise.all do, and its statements would be committed without a fence. The statements
+ * that it has prepared end with it too.
  */
 export async function lend<Connection extends object, T>(
   connection: Connection,
   callback: (connection: Connection) => T | PromiseLike<T>,
 ): Promise<T> {
   let ended = false;
-  const view = new Proxy(connection, {
-    get(target, name) {
-      const member = Reflect.get(target, name);
-      if (typeof member !== "function" || name in Object.prototype) return member;
-      return (...args: unknown[]) => {
-        if (ended) throw transactionEnded();
-        return Reflect.apply(member, target, args);
-      };
-    },
-    set: (target, name, value) => Reflect.set(target, name, value),
-  });
+  const viewOf = <Lent extends object>(lent: Lent): Lent =>
+    new Proxy(lent, {
+      get(target, name) {
+        const member = Reflect.get(target, name);
+        if (typeof member !== "function" || name in Object.prototype) return member;
+        // A prepared statement can still be closed, or it would leak on the server.
+        const isAllowed = !Object.is(target, connection) && (name === "close" || name === "isClose");
+        return (...args: unknown[]) => {
+          if (ended && !isAllowed) throw transactionEnded();
+          const result = Reflect.apply(member, target, args);
+          if (name !== "prepare" || typeof result?.then !== "function") return result;
+          return result.then((statement: unknown) =>
+            statement && typeof statement === "object" ? viewOf(statement) : statement,
+          );
+        };
+      },
+      set: (target, name, value) => Reflect.set(target, name, value),
+    });
   try {
-    return await callback(view);
+    return await callback(viewOf(connection));
   } finally {
     ended = true;
   }
