@@ -47,9 +47,13 @@ export interface Dialect {
   advance(query: Query, idleMs: number, stamp: Stamp): Promise<void>;
   /** Locks and returns a row in a transaction that the fence did not begin. */
   lock(query: Query, idleMs: number, stamp: Stamp): Promise<Row | undefined>;
-  /** Prepares such a transaction for `probe`, which rejects if it has ended. */
+  /** Prepares such a transaction so that the fence notices an early end. */
   watch(query: Query, idleMs: number): Promise<unknown>;
-  probe(query: Query): Promise<unknown>;
+  /**
+   * Rejects if a watched transaction has ended. It is absent if `watch` changes the connection's settings: the fence
+   * must then end the transaction with `commit` or `rollback`, which restore them.
+   */
+  probe?(query: Query): Promise<unknown>;
   requireTransaction(query: Query): Promise<unknown>;
   /** Inserts into the outbox, unless the connection is in autocommit mode. */
   addJob(query: Query, columns: string[]): Promise<void>;

@@ -167,13 +167,13 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
   ): Promise<T> {
     const [dialect, orm] = [this.#dialect, asOrm(this.#database)];
     if (orm) {
-      return transact(orm, options, async (tx) => {
+      return transact(orm, dialect, options, async (tx) => {
         const query = queryOf(tx, dialect);
         await dialect.watch(query, idleMs);
         const rows = [];
         for (const stamp of stamps) rows.push(await dialect.lock(query, idleMs, stamp));
         const result = await body(query, tx, rows);
-        await dialect.probe(query);
+        await dialect.probe?.(query);
         return result;
       });
     }

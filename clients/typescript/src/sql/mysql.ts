@@ -156,8 +156,10 @@ export const mysql: Dialect = {
     return parseRow(await value(query, locking(stamp)));
   },
 
-  watch: (query) => query("SAVEPOINT conclave_fence"),
-  probe: (query) => query("RELEASE SAVEPOINT conclave_fence").catch(explainEnd),
+  async watch(query) {
+    await query("SET @conclave_autocommit = @@autocommit, autocommit = 0");
+    await query("SAVEPOINT conclave_fence");
+  },
 
   async requireTransaction(query) {
     const name = `conclave_${randomBytes(8).toString("hex")}`; // concurrent calls must not share it

@@ -13,7 +13,7 @@ interface Orm {
   select?: unknown;
   transaction: Transact;
   rollback?: unknown;
-  session?: { client?: SqlDatabase & Partial<NodeJS.EventEmitter> };
+  session?: { client?: SqlDatabase & Partial<NodeJS.EventEmitter> & { destroy?(): void } };
   $queryRawUnsafe?(text: string): PromiseLike<unknown>;
   $transaction: Transact;
   $connect?: unknown;
@@ -54,6 +54,8 @@ export function advanceOptions(orm: Orm, idleMs: number): object | undefined {
 
 /** The fenced callback that is running, with the session of Drizzle that it must not use. */
 const running = new AsyncLocalStorage<{ outer?: object }>();
+/** Takes the callback's place while the fence itself ends a transaction. */
+const ending = {};
 const guarded = new WeakSet<object>();
 
 /** Runs `check` before each statement of a session of Drizzle, which has no hook for that. */
@@ -89,14 +91,34 @@ export function surviveEviction(tx: unknown): void {
   if (isPg && !client.listeners?.("error").includes(survive)) client.on?.("error", survive);
 }
 
+/** Ends the transaction before Drizzle does, which would return the connection to its pool with the fence's settings. */
+async function endAfter<T>(work: Promise<T>, tx: Orm, dialect: Dialect): Promise<T> {
+  const query: Query = (text) => running.run(ending, queryOf(tx, dialect), text);
+  const link = { database: tx, query, discard: () => tx.session?.client?.destroy?.() };
+  try {
+    const value = await work;
+    await dialect.commit(link);
+    return value;
+  } catch (error) {
+    await dialect.rollback(link).catch(link.discard);
+    throw error;
+  }
+}
+
 /** Runs a transaction of the ORM. */
-export async function transact<T>(orm: Orm, options: object | undefined, body: (tx: Orm) => Promise<T>): Promise<T> {
+export async function transact<T>(
+  orm: Orm,
+  dialect: Dialect,
+  options: object | undefined,
+  body: (tx: Orm) => Promise<T>,
+): Promise<T> {
   if (orm.$queryRawUnsafe) return orm.$transaction(body, options);
   const outer = orm.session;
   if (typeof outer?.client === "object" && !isPool(outer.client)) {
     throw invalid("Drizzle needs a pool, because on one connection `db` and `tx` cannot be told apart");
   }
   let failure: { error: unknown } | undefined;
+  let committed: { value: T } | undefined;
   const scope: { outer?: object } = {};
   const callback = async (tx: Orm): Promise<T> => {
     surviveEviction(tx);
@@ -104,24 +126,29 @@ export async function transact<T>(orm: Orm, options: object | undefined, body: (
       scope.outer = outer;
       // Work can outlive the callback, and its statements would be committed without a fence.
       guard(tx.session, (sql) => {
-        if (!scope.outer && sql !== "commit" && sql !== "rollback") throw transactionEnded();
+        const isEnd = sql === "commit" || sql === "rollback" || running.getStore() === ending;
+        if (!scope.outer && !isEnd) throw transactionEnded();
       });
       guard(outer, () => {
         if (running.getStore()?.outer === outer) throw invalid("`db` is not fenced; use the callback's `tx`");
       });
     }
     try {
-      return await body(tx);
+      const work = body(tx).finally(() => {
+        scope.outer = undefined;
+      });
+      if (dialect.probe) return await work;
+      committed = { value: await endAfter(work, tx, dialect) };
+      return committed.value;
     } catch (error) {
       failure = { error };
       throw error;
-    } finally {
-      scope.outer = undefined;
     }
   };
   return await running
     .run(scope, () => orm.transaction(callback, options))
     .catch((error) => {
+      if (committed) return committed.value; // an error would invite a retry
       throw failure ? failure.error : error; // Drizzle would report the failed rollback on a closed connection instead
     });
 }

@@ -1,14 +1,14 @@
 """Django's transactions keep their meaning, and a use without a fence fails."""
 
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
 import pytest
 from bank.models import Account
 from django import test
 from django.db import connection, connections, transaction
 
-from conclave import Hold, InvalidArgument
+from conclave import Error, Hold, InvalidArgument
 from conclave.sql import Fence, Outbox
 from conclave.testing import Sandbox
 from conftest import DIALECT, booked, sql
@@ -50,6 +50,20 @@ def test_fence_after_a_savepoint_rollback(hold: Hold) -> None:
             pay()
     assert booked() == (10, 1)
     assert sql(f"SELECT token FROM conclave_fence WHERE origin = '{hold.namespace}'") == hold.token
+
+
+@pytest.mark.parametrize("nested", [False, True])
+def test_write_after_a_rollback(hold: Hold, nested: bool) -> None:
+    with (
+        transaction.atomic() if nested else nullcontext(),
+        pytest.raises(Error, match="inside"),
+        fence.transaction(hold) as cursor,
+    ):
+        cursor.execute("ROLLBACK")
+        pay()
+    assert booked() == (0, 0)
+    Account.objects.update(balance=1)  # autocommit is on again
+    assert booked() == (1, 0)
 
 
 def test_locks_inside_concurrent_requests(hold: Hold, conclave_sandbox: Sandbox) -> None:

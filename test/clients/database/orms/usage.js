@@ -85,6 +85,71 @@ if (style === "drizzle") {
   );
 }
 
+if (style === "drizzle" && dialect === "mysql") {
+  const { drizzle } = await import("drizzle-orm/mysql2");
+  const { createPool } = await import("mysql2/promise");
+  // With one connection, a test sees the settings that the fence leaves behind.
+  const pool = createPool({ uri: process.env.DATABASE_URL, connectionLimit: 1 });
+  after(() => pool.end());
+  const session = async () => (await pool.query("SELECT CONNECTION_ID() AS id, @@autocommit AS auto, @@wait_timeout"))[0][0];
+
+  // Promise R8.
+  scenario("a write after a deadlock", 0, async (hold) => {
+    await pool.query("CREATE TABLE contended (id int PRIMARY KEY)");
+    const insert = (...ids) => `INSERT INTO contended VALUES (${ids.join("), (")})`;
+    await pool.query("BEGIN");
+    await pool.query(insert(...Array(100).keys())); // the smaller transaction is the victim
+    const deadlock = async (tx) => {
+      await tx.execute(insert(-1));
+      await Promise.all([pool.query(insert(-1)), tx.execute(insert(0)), orm.write(tx, 1)]);
+    };
+    await assert.rejects(fenced(hold, deadlock), (error) => error.cause.code === "ER_LOCK_DEADLOCK");
+    await pool.query("ROLLBACK");
+  });
+
+  scenario("a write after a ROLLBACK", 0, (hold) =>
+    assert.rejects(
+      fenced(hold, (tx) => tx.execute("ROLLBACK").then(() => pay(tx))),
+      /inside its/,
+    ),
+  );
+
+  scenario("writes that outlive a failed callback", 0, async (hold) => {
+    let writing;
+    const fail = (tx) => {
+      const write = () => orm.write(tx, 1).then(write);
+      writing = assert.rejects(write, /has ended/);
+      tx.rollback();
+    };
+    await assert.rejects(fenced(hold, fail), /Rollback/);
+    await writing;
+  });
+
+  scenario("the connection gets its settings back", 20, async (hold) => {
+    const fence = new SqlFence(drizzle(pool), dialect);
+    for (const autocommit of [0, 1]) {
+      await pool.query(`SET autocommit = ${autocommit}`);
+      const before = await session();
+      for (const end of [() => {}, (tx) => tx.rollback(), (tx) => tx.execute("ROLLBACK")]) {
+        await Promise.allSettled([fence.transaction(hold, (tx) => pay(tx).then(() => end(tx)))]);
+        assert.deepEqual(await session(), before);
+      }
+    }
+  });
+
+  scenario("a connection that cannot be restored is closed, and its commit is reported", 10, async (hold) => {
+    const fence = new SqlFence(drizzle(pool), dialect);
+    const spoil = (tx) => pay(tx).then(() => tx.execute("SET @conclave_autocommit = 2"));
+    assert.equal(await fence.transaction(hold, (tx) => spoil(tx).then(() => "paid")), "paid");
+    assert.equal((await session()).auto, 1);
+    await assert.rejects(
+      fence.transaction(hold, (tx) => spoil(tx).then(() => tx.rollback())),
+      /Rollback/,
+    );
+    assert.equal((await session()).auto, 1);
+  });
+}
+
 scenario("the limits are those of the server", 0, (hold, sandbox) =>
   fenced(hold, async (tx) => {
     const [queue, day] = [sandbox.client.queue("receipts"), 86_400_000];
