@@ -167,11 +167,14 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
   ): Promise<T> {
     const [dialect, orm] = [this.#dialect, asOrm(this.#database)];
     if (orm) {
-      return transact(orm, dialect, options, async (tx) => {
+      // PostgreSQL cannot lock a row in a read-only transaction, so that mode begins after the check.
+      const readOnly = dialect.name === "postgres" && options && Reflect.get(options, "accessMode") === "read only";
+      return transact(orm, dialect, readOnly ? { ...options, accessMode: "read write" } : options, async (tx) => {
         const query = queryOf(tx, dialect);
         await dialect.watch(query, idleMs);
         const rows = [];
         for (const stamp of stamps) rows.push(await dialect.lock(query, idleMs, stamp));
+        if (readOnly) await query("SET TRANSACTION READ ONLY");
         const result = await body(query, tx, rows);
         await dialect.probe?.(query);
         return result;

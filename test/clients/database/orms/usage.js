@@ -71,6 +71,13 @@ if (style === "drizzle") {
     single.$client.release();
   });
 
+  scenario("read only", 10, async (hold) => {
+    const options = { accessMode: "read only", isolationLevel: "repeatable read" };
+    assert.equal(await fence.transaction(hold, orm.read, options), 0);
+    await assert.rejects(fence.transaction(hold, pay, options), (error) => /read.only/i.test(error.cause.message));
+    await fenced(hold, pay);
+  });
+
   scenario("savepoints, and db instead of tx", 10, (hold) =>
     fenced(hold, async (tx) => {
       await assert.rejects(pay(orm.db), /`db` is not fenced/);
