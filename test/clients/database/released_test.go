@@ -25,7 +25,7 @@ func TestReleasedTables(t *testing.T) {
 			p := newPostbox(t, db, cluster)
 			python := driver{"python", pick(d.server, "psycopg", "pymysql"), d.server}
 			cmd := command(t, python.language)
-			cmd.Dir = filepath.Join(source, "test/clients/database")
+			cmd.Dir = filepath.Join(source, "test/database") // its path in that release
 			old := startCommand(t, cluster, python, cmd, "PYTHONPATH="+filepath.Join(source, "clients/python/src"))
 
 			name := unique()
