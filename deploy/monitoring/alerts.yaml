@@ -135,7 +135,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has reached its connection limit."
-          description: "Find the client that opens too many, or raise the descriptor limit."
+          description: "Find the client that opens too many, or raise the descriptor limit if it is below 20,000."
           manual: docs/limits.md#overload-and-backpressure
       - alert: ConclaveReplicasDiffer
         expr: sum by (job) (increase(conclave_corruptions_total[6h])) > 0
@@ -270,7 +270,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Outbox {{ $labels.name }} has {{ $value }} rows that are not valid jobs."
-          description: "Correct or delete the rows of `conclave_outbox` that have an `error`."
+          description: "Delete the rows of `conclave_outbox` that have an `error`, or correct them and set it to `NULL`."
           manual: docs/outbox.md#failures
       - alert: ConclaveDeadJobs
         expr: max by (job, ns, name) (conclave_queue_jobs{state="dead"}) > 0

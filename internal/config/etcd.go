@@ -48,13 +48,13 @@ const (
 )
 
 func etcdFlags(flags *pflag.FlagSet, d *Etcd) {
-	flags.Int("max-txn-ops", d.MaxTxnOps, "maximum number of operations in an etcd API transaction")
-	flags.Int("max-request-bytes", d.MaxRequestBytes, "maximum size of an etcd API request in bytes")
-	flags.Uint32("max-concurrent-streams", d.MaxConcurrentStreams, "maximum number of concurrent streams per etcd client connection")
-	flags.Duration("grpc-keepalive-min-time", d.KeepaliveMinTime, "minimum interval between pings from an etcd client; clients that ping more often are disconnected")
-	flags.Duration("grpc-keepalive-interval", d.KeepaliveInterval, "idle time after which the server pings an etcd client")
-	flags.Duration("grpc-keepalive-timeout", d.KeepaliveTimeout, "time to wait for an etcd client's response to a ping")
-	flags.Bool("enable-grpc-gateway", d.EnableGateway, "also serve the etcd API as JSON over HTTP")
+	flags.Int("max-txn-ops", d.MaxTxnOps, "maximum number of operations in a branch of an etcd v3 transaction")
+	flags.Int("max-request-bytes", d.MaxRequestBytes, "maximum size of an etcd v3 write request in bytes")
+	flags.Uint32("max-concurrent-streams", d.MaxConcurrentStreams, "maximum number of concurrent streams per gRPC connection to the etcd port, up to 16384")
+	flags.Duration("grpc-keepalive-min-time", d.KeepaliveMinTime, "minimum interval between pings from a gRPC client of the etcd port; clients that ping more often are disconnected")
+	flags.Duration("grpc-keepalive-interval", d.KeepaliveInterval, "idle time after which the server pings a gRPC client of the etcd port")
+	flags.Duration("grpc-keepalive-timeout", d.KeepaliveTimeout, "time to wait for the response to a ping of --grpc-keepalive-interval")
+	flags.Bool("enable-grpc-gateway", d.EnableGateway, "also serve the etcd v3 API as JSON over HTTP")
 	flags.String("feature-gates", "", "etcd feature gates, as NAME=true,...")
 	hidden(flags)
 }

@@ -48,7 +48,7 @@ func Flags(flags *pflag.FlagSet, d Server) {
 	flags.Int("election-timeout", d.ElectionTimeout, "Raft election timeout in milliseconds; at least 10 times --heartbeat-interval")
 	flags.Uint64("snapshot-count", d.SnapshotCount, "number of log entries after which a shard's Raft log is compacted; it is also compacted after 256 MiB")
 	flags.Uint64("snapshot-catchup-entries", 0, "number of log entries kept after compaction for slow followers (default: a quarter of --snapshot-count)")
-	flags.String("min-free-space", d.MinFreeSpace, "minimum free disk space, such as 512MiB or 10%, below which writes are rejected; 0 disables the check")
+	flags.String("min-free-space", d.MinFreeSpace, "minimum free disk space, such as 512MiB or 10%, below which writes that add data are rejected; auto is 5%, from 256MiB to 1GiB, but at most 25%; 0 disables the check")
 	flags.String("memory-limit", d.MemoryLimit, "memory that the node may use, such as 512MiB; auto uses GOMEMLIMIT, else the limit of the cgroup, else modest buffers and no limit")
 	flags.Int64("quota-backend-bytes", 0, "maximum size of a node's state in bytes, above which writes that grow it are rejected; 0 for no quota")
 	flags.String("auto-compaction-retention", d.AutoCompactionRetention, "key history to retain: a duration such as 1h or, with --auto-compaction-mode revision, a number of revisions; 0 retains all")
