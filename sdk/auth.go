@@ -85,7 +85,8 @@ func (c *Client) DisableAuth(ctx context.Context) error {
 	return withOp(err, "disable authentication")
 }
 
-// AddUser adds a user. A user without a password can authenticate with a client certificate.
+// AddUser adds a user. A user without a password can authenticate with a client certificate
+// or an ID token.
 func (c *Client) AddUser(ctx context.Context, name, password string, roles ...string) error {
 	_, err := call(ctx, c, repeats, procedures.AddUser, &conclavev1.AddUserRequest{Name: name, Password: password, Roles: roles})
 	return withOp(err, "add user %q", name)

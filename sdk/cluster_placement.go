@@ -141,7 +141,8 @@ func (c *Client) DropShard(ctx context.Context, shard uint64) error {
 }
 
 // DropLostShard deletes a shard that has lost its quorum permanently, with all its namespaces. It
-// returns their names. It fails if a surviving replica is quarantined, because a rescue cannot read that one.
+// returns their names. It fails if a namespace is protected, or if a surviving replica is quarantined,
+// because a rescue cannot read that one.
 func (c *Client) DropLostShard(ctx context.Context, shard uint64) (namespaces []string, err error) {
 	res, err := call(ctx, c, repeats, procedures.DropShard, &conclavev1.DropShardRequest{ShardId: shard, Lost: true})
 	return res.GetNamespaces(), withOp(err, "drop shard %d", shard)

@@ -34,7 +34,8 @@
 //	               ├─ hold-until passes without an acknowledged ─▶ ErrSessionExpired
 //	               │  renewal
 //	               ├─ the service reports that the lease is gone ▶ ErrSessionLost
-//	               └─ Close, Detach, Client.Close ───────────────▶ ErrSessionClosed
+//	               ├─ Close, Detach ─────────────────────────────▶ ErrSessionClosed
+//	               └─ Client.Close ──────────────────────────────▶ ErrClosed
 //
 // Hold-until is
 //

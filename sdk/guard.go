@@ -11,7 +11,8 @@ type Guard struct {
 	guard *conclavev1.Guard
 }
 
-// MutexGuard requires that the mutex is held with the token; see Hold.Guard.
+// MutexGuard requires that the mutex is held with the token; see Hold.Guard. For a shared
+// hold, use HoldRef.Guard, which includes the slot.
 func MutexGuard(name string, token Token) Guard {
 	return Guard{&conclavev1.Guard{Hold: &conclavev1.Guard_Mutex{
 		Mutex: &conclavev1.MutexGuard{Name: name, Token: int64(token)},

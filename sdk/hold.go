@@ -29,8 +29,9 @@ func (m *Mutex) held(t tenure) *Hold {
 
 // Context is done when the hold is released, lost or broken, or its session ends;
 // context.Cause returns the reason. It ends before another session can get the
-// mutex, unless an administrator broke the hold: then within one renewal
-// interval if the service is reachable, and within the TTL in any case.
+// mutex, unless another client broke or released the hold, or revoked the session: then
+// within one renewal interval if the service is reachable, and within the TTL in any
+// case.
 //
 // Locking another mutex with this context declares that this one stays held during the wait, which
 // enables deadlock detection; see ErrDeadlock.

@@ -14,8 +14,8 @@ import (
 )
 
 // Shared locks the mutex for reading: shared holds can coexist, while a lock without this option is
-// exclusive. Readers and writers use one FIFO queue, so neither starves. A session can have several
-// shared holds of a mutex.
+// exclusive. Readers and writers use one FIFO queue, so neither starves; only a nested reader and
+// an upgrade go first. A session can have several shared holds of a mutex.
 func Shared() MutexOption {
 	return mutexOptionFunc(func(m *Mutex) { m.units = 1 })
 }
@@ -26,7 +26,7 @@ func Upgradable() MutexOption {
 	return mutexOptionFunc(func(m *Mutex) { m.units, m.upgradable = 1, true })
 }
 
-// Semaphore returns a mutex that is shared by at most slots sessions at a time. Each Hold has a Slot
+// Semaphore returns a mutex that is shared by at most slots holds at a time. Each Hold has a Slot
 // from 0 to slots-1, e.g. the number of a GPU. Callers can pass different limits for the same name,
 // and each waits until its request fits. MutexAdmin.SetLimit limits them all. If slots is below 1,
 // locking fails with ErrInvalid.

@@ -115,7 +115,8 @@ var (
 // These are the errors of mutexes and elections.
 var (
 	// ErrHeld means that another session holds the mutex or leads the election. Holder identifies it, and
-	// RetryAfter is the time until it expires unless it is renewed.
+	// RetryAfter is the time until it expires unless it is renewed. A lock delay, a limit or
+	// an earlier waiter can also block a mutex that has no holder.
 	ErrHeld = newSentinel("held by another session", "HELD", "LOCK_DELAY")
 	// ErrAlreadyHeld means that the caller's session has the mutex or election;
 	// Token is its token.
@@ -162,7 +163,7 @@ var (
 
 // These are the errors of queues and the registry.
 var (
-	// ErrQueueNotFound means that the queue has never had a job, or was deleted.
+	// ErrQueueNotFound means that the queue was never created, or was deleted.
 	ErrQueueNotFound = newSentinel("no such queue", "QUEUE_NOT_FOUND")
 	// ErrQueueFull means that the queue accepts no more jobs.
 	ErrQueueFull = newSentinel("the queue is full", "QUEUE_FULL")
@@ -186,22 +187,23 @@ var (
 // ErrNoSpace is returned when a node's disk is too full for a request that would grow the state or
 // delete much at once, or when a node is at its memory limit and the request would add jobs, locks,
 // sessions or leased keys. The message says which. Deleted data uses space until it is compacted, so
-// delete in parts and compact after each. The request had no effect. Calls are not retried, because
-// freeing space may require an operator; RetryAfter is how long to wait before trying again.
+// delete in parts and compact after each. The request had no effect. Freeing space may require an
+// operator, so a call is retried only if an earlier attempt may have taken effect; RetryAfter is
+// how long to wait before trying again.
 var ErrNoSpace = newSentinel("a node is low on disk space", reasonNoSpace)
 
 // ErrQuotaExceeded is returned for a request that would grow a namespace that is over its size
-// quota. The request had no effect, and is not retried. Sessions, claims, acks, releases and deletes
-// still work. A namespace over its write quota returns ErrOverloaded instead.
+// quota. The request had no effect, and is retried only as for ErrNoSpace. Sessions, claims, acks,
+// releases and deletes still work. A namespace over its write quota returns ErrOverloaded instead.
 var ErrQuotaExceeded = newSentinel("the namespace is over its size quota", reasonQuotaExceeded)
 
 // Cluster and connection errors. Calls that can be repeated safely retry all but
-// ErrClosed until their context is done.
+// ErrClosed and ErrNotUpgraded until their context is done.
 var (
 	// ErrUnavailable means that no endpoint responded.
 	ErrUnavailable = newSentinel("no endpoint responded", reasonUnavailable, reasonShuttingDown)
-	// ErrNotUpgraded means that a node is too old for the request. The client tries other nodes until its
-	// context is done.
+	// ErrNotUpgraded means that a node is too old for the request. If the node lacks the call, the client
+	// first tries other nodes.
 	ErrNotUpgraded = newSentinel("a node does not support the request", reasonNotUpgraded, reasonUnimplemented)
 	// ErrNoQuorum means that a majority of the nodes is unavailable.
 	ErrNoQuorum = newSentinel("no quorum", reasonNoQuorum)

@@ -20,14 +20,16 @@ type Schedule struct {
 	// either day field is enough unless one of them starts with "*".
 	Cron string
 	// TimeZone is a name such as "Europe/Berlin", or empty for UTC. When daylight saving time repeats a
-	// fixed time, the job runs once. When it skips one, the job runs right after the gap.
+	// fixed time, the job runs once. When it skips one, the job is shifted by the gap: 02:30
+	// becomes 03:30.
 	TimeZone string
 	// Queue and Body are those of the job, and Options are its options, but
 	// neither WithDelay nor WithDedup.
 	Queue   string
 	Body    []byte
 	Options []EnqueueOption
-	// Missed is the policy for occurrences that passed while the cluster had no quorum.
+	// Missed is the policy for occurrences that passed while the cluster had no quorum, or
+	// while a full queue or a limit delayed the schedule.
 	Missed Missed
 	// NoOverlap skips an occurrence while an earlier job is unfinished. With MissedAll, the jobs of missed
 	// occurrences run one after another.

@@ -19,9 +19,9 @@ const closeTimeout = 1500 * time.Millisecond
 // tries for up to 5 s. Closing an ended session does nothing. Worker.Claim describes which claimed jobs lose
 // an attempt.
 //
-// Close hands nothing over while a function of Do or Lead, or a handler, is running. It waits up to 1.5 s for
-// them. If one still runs, Close releases only the holds and terms from Lock and Campaign, and returns nil.
-// The rest is freed when the last function returns, or when the TTL expires.
+// Close releases no grant whose function of Do or Lead, or whose handler, is running. It waits up to 1.5 s
+// for them. If one still runs, Close releases only the holds and terms from Lock and Campaign, and returns
+// nil. The rest is freed when the last function returns, or when the TTL expires.
 func (s *Session) Close(ctx context.Context) error {
 	if !s.end("the session is closed") {
 		return nil

@@ -39,7 +39,7 @@ any of the nodes in --endpoints (or CONCLAVE_ENDPOINTS).
 Exit codes:
   0    success
   1    the operation failed or was rejected
-  2    invalid command line
+  2    invalid command line or file of jobs
   3    the cluster is unreachable, has no quorum, is overloaded, or is at a limit of disk space,
        memory or size
   4    a lock, leadership, registration, job or lease was lost while it was held

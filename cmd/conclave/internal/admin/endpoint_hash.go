@@ -37,7 +37,8 @@ func newEndpointHashCommand(a *cli.App) *cobra.Command {
 		Short: "Check the replicas for divergence",
 		Long: `Check for divergence by comparing the hashes of each shard's replicas at the same index.
 A replica that differs from the majority is quarantined and rebuilt.
-The exit code is 1 if they differ, and 3 if a replica is unreachable.`,
+The exit code is 1 if they differ, and 3 if a replica is unreachable.
+Hashing reads all data, so a large cluster needs a longer --timeout.`,
 		Args: cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {

@@ -15,7 +15,7 @@ import (
 
 const namespaceSetHelp = `Change the limits or the protection of a namespace. A limit of 0 removes it.
 
-Both limits apply to writes that add data, such as puts, jobs, sessions and lock acquisitions.
+Both limits apply to writes that add data, such as puts, jobs and lock acquisitions.
 Renewals, releases, deletes and compaction always work. The size includes the key history,
 so compact after deleting.
 

@@ -19,7 +19,8 @@ allows acting on the holds of other users.
 
 RESOURCE is key, mutex, election, queue, service, rate, counter, barrier, partition, lease,
 cluster, backup or all. A permission covers all names unless --name, --prefix, --from or
---to is set, and all namespaces unless --namespace is set.
+--to is set, which the last four resources do not allow. It covers all namespaces unless
+--namespace or CONCLAVE_NAMESPACE is set.
 
 "read backup" allows saving backups, which contain all data. "read all" does not include it.`
 

@@ -60,8 +60,8 @@ func newBarrierEnterCommand(a *cli.App) *cobra.Command {
 		Long: `Wait until N parties have entered the barrier. Later arrivals join the next round.
 
 With a command, all parties run it at the same time and then wait until it has exited
-everywhere. The exit code is the command's. The command receives CONCLAVE_BARRIER and
-CONCLAVE_ROUND.
+everywhere. The exit code is the command's, or 4 if the round is aborted, or 1 if that
+second wait times out. The command receives CONCLAVE_BARRIER and CONCLAVE_ROUND.
 
 A party is lost if it crashes or times out, or if its command fails. --on-loss selects
 what the other parties do:

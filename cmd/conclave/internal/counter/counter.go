@@ -90,8 +90,8 @@ func newCounterAddCommand(a *cli.App) *cobra.Command {
 			}
 			return printValueOf(a, name, value)
 		})
-	cmd.Flags().Int64Var(&least, "min", 0, "fail if the result would be below this value (default: no limit)")
-	cmd.Flags().Int64Var(&most, "max", 0, "fail if the result would be above this value (default: no limit)")
+	cmd.Flags().Int64Var(&least, "min", 0, "fail if the counter would fall below this value (default: no limit)")
+	cmd.Flags().Int64Var(&most, "max", 0, "fail if the counter would rise above this value (default: no limit)")
 	cmd.Flags().BoolVar(&clamp, "clamp", false, "stop at --min or --max instead of failing")
 	return cmd
 }

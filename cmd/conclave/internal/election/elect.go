@@ -24,7 +24,7 @@ command's. The command receives
 as well as the connection settings, so it can fence its writes with
 "conclave put --guard election:$CONCLAVE_ELECTION:$CONCLAVE_TERM".
 
-If the leadership is lost, the command is terminated before another candidate can lead.
+If the session expires, the command is terminated before another candidate can lead.
 After a forced handover, it receives SIGTERM, and SIGKILL 5 s later. In both cases the
 exit code is 4. See "conclave lock --help" for signals and termination.
 

@@ -16,6 +16,7 @@ const putHelp = `Write a key. Without VALUE, the value is read from standard inp
 
 --guard adds a fencing check. The write is rejected unless, at commit time:
   mutex:NAME:TOKEN               the mutex is held with this token
+  mutex:NAME:TOKEN/SLOT          this slot of a shared mutex is held with this token
   election:NAME:TERM             this term of the election is current
   claim:QUEUE:JOB:RECEIPT        the job is claimed with this receipt
   partition:GROUP:NUMBER:TOKEN   the partition is assigned with this token`

@@ -20,30 +20,31 @@ const lockHelp = `Acquire a mutex. If it is held, wait in a FIFO queue.
 With a command, the mutex is held while the command runs, and the exit code is the
 command's. The command receives
   CONCLAVE_LOCK    the name of the mutex; one per line if there are several
-  CONCLAVE_TOKEN   the fencing token, which increases with every grant
+  CONCLAVE_TOKEN   the fencing token, which is higher for later grants
   CONCLAVE_SLOT    with --shared or --slots, a number unique among the holders
   CONCLAVE_HOLDS   every hold in the syntax of --guard, one per line
 as well as the connection settings, so it can fence its writes with
-"conclave put --guard mutex:$CONCLAVE_LOCK:$CONCLAVE_TOKEN".
+"conclave put --guard mutex:$CONCLAVE_LOCK:$CONCLAVE_TOKEN". With --shared or --slots,
+append /$CONCLAVE_SLOT. With several names, use the lines of CONCLAVE_HOLDS.
 
 Without a command, this prints the token and holds the mutex until interrupted (Ctrl-C
 or SIGTERM). To list, show or break locks, use "conclave mutex".
 
-Sharing: --shared takes a read lock, which excludes only holders without that flag.
+Sharing: --shared takes a read lock, which excludes exclusive holders.
 --slots N makes the mutex a semaphore with N slots. Several names before -- are acquired
 atomically, in any order. A nested lock that would deadlock with the outer one fails
 immediately, with the same exit code as a --wait timeout.
 
-Signals: the command can use the terminal and job control as usual. Signals are
+Signals: the command can use the terminal and job control as usual. Stop signals are
 forwarded to it, and the mutex is held until it exits.
 
 Lock loss: the lock is lost three quarters of the TTL after its last successful
-renewal. The command's process tree then receives SIGTERM, followed by SIGKILL, and has
-exited before another client can acquire the mutex. The grace period is a fifth of the
-TTL, at most 5 s; a --lock-delay of the TTL plus 5 s extends it to the full 5 s. If an
-administrator breaks the lock, the grace period is 5 s, but ends before a --lock-delay
-does. Only a delay of at least the TTL also covers a holder that cannot be reached. In
-all cases the exit code is 4.
+renewal, or later with a long TTL or --lock-delay. The command's process tree then
+receives SIGTERM, followed by SIGKILL, and has exited before another client can acquire
+the mutex. The grace period is a fifth of the TTL, at most 5 s; for a TTL of 3 s or more,
+a --lock-delay of the TTL plus 5 s extends it to the full 5 s. If an administrator breaks
+the lock, the grace period is 5 s, but ends before a --lock-delay does. Only a delay of at
+least the TTL also covers a holder that cannot be reached. In all cases the exit code is 4.
 
 If conclave is killed with SIGKILL, Linux also kills the command, but not its child
 processes or programs that change user: write "sudo conclave lock", not "lock NAME --

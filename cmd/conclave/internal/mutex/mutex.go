@@ -30,7 +30,7 @@ func Commands(a *cli.App) []*cobra.Command {
 
 func newMutexCommand(a *cli.App) *cobra.Command {
 	group := cli.NewGroup("mutex", "Inspect, break and limit mutexes", mutexHelp,
-		mutexes.ListCommand(a, "List mutexes that have holders or waiters"),
+		mutexes.ListCommand(a, "List mutexes that have holders, waiters, a lock-delay or a limit"),
 		mutexes.ShowCommand(a, "show NAME", "Show the holders and waiters of a mutex", (*conclave.Client).GetMutex),
 		newMutexBreakCommand(a), newMutexLimitCommand(a))
 	group.Example = mutexExample
@@ -47,7 +47,7 @@ func newMutexBreakCommand(a *cli.App) *cobra.Command {
 		Use:   "break NAME --reason TEXT [--token TOKEN] [--slot SLOT]",
 		Short: "Force the release of a mutex",
 		Long: `Force the release of a mutex. The holder's command is terminated, the next waiter
-acquires the mutex, and the reason is recorded.
+acquires the mutex after any --lock-delay, and the reason is recorded.
 
 --token breaks only that hold, in case the holder has changed. A shared mutex is taken
 from all its holders unless --slot selects one.`,
@@ -95,8 +95,8 @@ func newMutexLimitCommand(a *cli.App) *cobra.Command {
 		Short: "Limit the number of slots in use",
 		Long: `Limit the number of slots of a mutex that can be in use, regardless of what clients
 request. Lowering the limit does not affect current holders; new ones wait until usage
-falls below it. A limit of 0 blocks all clients, including exclusive ones. "none" removes
-the limit.`,
+falls below it. A limit of 0 blocks all new holds, including exclusive ones. "none"
+removes the limit.`,
 		Args:              cli.Args("NAME", "COUNT"),
 		ValidArgsFunction: a.Complete(mutexes.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -76,7 +76,7 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of jobs (default: all)")
-	cmd.Flags().StringSliceVar(&names, "state", nil, "dead, delayed or both (default: dead); with JOB, claimed")
+	cmd.Flags().StringSliceVar(&names, "state", nil, "dead, delayed or all (default: dead); with JOB, claimed")
 	cli.CompleteFlag(cmd, "state", "dead", "delayed", "claimed")
 	defineError(cmd, &lastError)
 	return cmd

@@ -31,7 +31,7 @@ size quota of the target if your role can see its size.
 Jobs keep their order, settings and remaining delay, and get new IDs and all their attempts.
 Dead-lettered jobs are copied only with --state dead or all, and then run again.
 
-A job is skipped if the queue still has it, or has an unfinished copy of it. For that, a
+A job is skipped if the queue still has it, or has an unfinished job with its deduplication ID. A
 copy without a deduplication ID gets one. Repeating the command therefore repeats only the
 jobs that have finished meanwhile; --after avoids that. With --move or --from-endpoints, a copy
 gets the header "moved-from" instead; do not run two such commands at once.`

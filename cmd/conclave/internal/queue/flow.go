@@ -58,7 +58,7 @@ is created if necessary. Lowering a limit stops no running job.`,
 		},
 	}
 	cmd.Flags().IntVar(&flags.maxRunning, "max-running", 0, "maximum number of claimed jobs, for all workers together")
-	cmd.Flags().IntVar(&flags.perLane, "max-running-per-lane", 0, "maximum number of claimed jobs in each lane")
+	cmd.Flags().IntVar(&flags.perLane, "max-running-per-lane", 0, "maximum number of claimed jobs in each named lane")
 	flags.rate.Define(cmd, "average rate of claims, such as 100/s; after an idle time, --burst more can start at once")
 	cmd.Flags().DurationVar(&flags.timeout, "job-timeout", 0, "time limit of each attempt, for jobs without their own")
 	cmd.Flags().DurationVar(&flags.retainDone, "retain-done", 0, "how long to keep done jobs that have no --retain of their own")
@@ -186,7 +186,7 @@ enqueued. The queue is created if necessary. A pause replaces an earlier one, in
 	cmd.Flags().StringVar(&reason, "reason", "", "reason to show with the queue")
 	cmd.Flags().DurationVar(&length, "for", 0, "resume after this time")
 	cmd.Flags().BoolVar(&wait, "wait", false, "return only when no job is claimed")
-	cmd.Flags().StringVar(&lane, "lane", "", "pause only this lane of an existing queue")
+	cmd.Flags().StringVar(&lane, "lane", "", "pause only this lane of an existing queue; not with --for, --reason or --wait")
 	return cmd
 }
 

@@ -74,9 +74,10 @@ within a group, and a delayed or retried job blocks the jobs behind it. With --a
 jobs run by priority and then by age, and a delayed job blocks no other. If only some
 jobs of a group have --any-order, the others keep their relative order.
 
---file enqueues one job per line, or per value of a .json file. Each row of a table (.csv,
-.tsv) becomes a JSON object whose keys are the column names. A regular file is validated
-completely before any job is enqueued. Jobs from a pipe are enqueued as they arrive.
+--file enqueues one job per non-blank line, or per array element or top-level value of a
+.json file. Each row of a table (.csv, .tsv) becomes a JSON object whose keys are the column
+names. A regular file is validated completely before any job is enqueued. Jobs from a pipe
+are enqueued as they arrive.
 
 A W3C trace context in TRACEPARENT and TRACESTATE is added to the headers.`,
 		Args:              cli.Args("QUEUE", "[BODY]"),
@@ -111,7 +112,7 @@ A W3C trace context in TRACEPARENT and TRACESTATE is added to the headers.`,
 		},
 	}
 	cmd.Flags().DurationVar(&flags.delay, "delay", 0, "delay before the job becomes ready")
-	cmd.Flags().StringVar(&flags.dedup, "dedup", "", "deduplication ID; if an unfinished or dead job has it, print that job's ID instead")
+	cmd.Flags().StringVar(&flags.dedup, "dedup", "", "deduplication ID; if an unfinished or dead job still has it, print that job's ID instead")
 	file.define(cmd)
 	flags.define(cmd)
 	return cmd

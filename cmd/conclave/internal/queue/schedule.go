@@ -100,7 +100,7 @@ job body is read from standard input.`,
 	flags.StringVar(&schedule.Cron, "cron", "", "cron expression, such as '0 3 * * *' (required)")
 	flags.StringVar(&schedule.TimeZone, "tz", "", "time zone, such as Europe/Berlin (default: UTC)")
 	flags.StringVar(&schedule.Queue, "queue", "", "queue that receives the jobs (required)")
-	flags.StringVar(&missed, "missed", "once", "runs to catch up after an outage: once, all or none")
+	flags.StringVar(&missed, "missed", "once", "runs to catch up after an outage or a delay: once, all or none")
 	flags.BoolVar(&schedule.NoOverlap, "no-overlap", false, "skip a run while an earlier job is unfinished")
 	flags.BoolVar(&replace, "replace", false, "replace the schedule if it exists")
 	job.define(cmd)

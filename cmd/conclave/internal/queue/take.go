@@ -102,7 +102,7 @@ func newQueueTakeCommand(a *cli.App) *cobra.Command {
 	flags.session.Define(cmd)
 	flags.wait.Define(cmd)
 	busy := cmd.Flags().Lookup("busy-exit-code")
-	busy.Usage, busy.DefValue = "exit code if no job is ready within --wait (default: 0 with a command, otherwise 1)", "0"
+	busy.Usage, busy.DefValue = "exit code if --wait times out before the first job (default: 0 with a command, otherwise 1)", "0"
 	cmd.Flags().DurationVar(&flags.claimFor, "claim-for", 30*time.Second, "visibility timeout: how long a job stays claimed unless extended")
 	cmd.Flags().IntVar(&flags.count, "count", 0, "exit after this many jobs (default: no limit; 1 without a command)")
 	cmd.Flags().BoolVar(&flags.once, "once", false, "exit after one job")

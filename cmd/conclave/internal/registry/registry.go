@@ -68,11 +68,11 @@ func newServiceRegisterCommand(a *cli.App) *cobra.Command {
 The command receives CONCLAVE_SERVICE and CONCLAVE_INSTANCE, and the exit code is the
 command's.
 
-If the instance is deregistered, or the cluster does not respond within the TTL, the
-command receives SIGTERM, and SIGKILL 5 s later. The exit code is then 4. With
---reregister, the command keeps running instead, and the instance is registered again as
-soon as possible. --background also starts the command without waiting for the first
-registration, so that it starts while the cluster is down.
+If the instance is deregistered, or its session is lost, the command receives SIGTERM,
+and SIGKILL 5 s later. The exit code is then 4. An outage of more than half the TTL can
+cause that. With --reregister, the command keeps running instead, and the instance is
+registered again as soon as possible. --background also starts the command without waiting
+for the first registration, so that it starts while the cluster is down.
 
 With --check or --check-command, the instance has the status starting until its health
 checks pass, and down after two consecutive failures of one. Without a check, it is

@@ -37,7 +37,8 @@ Reading etcd's users and roles requires its root role.
 --endpoints, --user, the TLS flags and their ETCDCTL_* environment variables refer to
 etcd, as in etcdctl. --to (CONCLAVE_ENDPOINTS) and --namespace select the destination.
 
-If the import is interrupted, run it again. It resumes or starts over.`
+If the import is interrupted, run it again within two thirds of --lease-hold. It resumes
+or starts over.`
 
 const importEtcdExample = `  conclave import etcd --endpoints http://10.0.0.1:2379,http://10.0.0.2:2379
   conclave import etcd --endpoints https://etcd:2379 --cacert ca.pem --user root:secret --follow

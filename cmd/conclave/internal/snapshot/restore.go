@@ -28,7 +28,7 @@ time in microseconds, and at least --bump-revision above the snapshot's, so no f
 token is reused and watches from a skipped revision must restart. A bump below the default
 is applied exactly, so restoring the file twice then reuses tokens.
 
-A file from "save --format keys" or etcdctl requires an existing namespace without keys.
+A file in the format keys or etcd requires an existing namespace without keys.
 Its keys are visible at once, and stay if the restore fails; then repeat it.
 
 ` + importAuthHelp + `

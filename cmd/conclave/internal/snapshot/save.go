@@ -28,9 +28,9 @@ const snapshotSaveHelp = `Save all state of a namespace: keys with their history
 services. --all saves every namespace, as well as users and roles.
 
 --from-revision omits the key history before a revision. --format keys saves only the
-current keys and their leases, and requires only read permission. --format etcd saves keys
-and leases for etcdutl, plus users and roles if you are a cluster administrator. A warning
-lists what the file omits.
+current keys, leases, counters and rate limits, and requires read permission on those.
+--format etcd saves keys and leases for etcdutl, plus users and roles if you are a cluster
+administrator. A warning lists what the file omits.
 
 FILE is replaced only when the snapshot is complete and verified. If a node fails, a save in the
 default format starts over at the next endpoint. Use - for standard output, which cannot start over.
@@ -112,11 +112,11 @@ func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 	set := cmd.Flags()
 	set.BoolVar(&s.all, "all", false, "save all namespaces, users and roles")
 	set.Int64Var(&s.from, "from-revision", 0, "save the key history starting at this revision (default: all history)")
-	set.StringVar(&s.format, "format", formatAll, "file format: conclave (all state), keys (keys and leases) or etcd (for etcdutl)")
+	set.StringVar(&s.format, "format", formatAll, "file format: conclave (all state), keys (keys, leases, counters and rate limits) or etcd (for etcdutl)")
 	set.DurationVar(&s.every, "every", 0, "save a new file in the directory at this interval")
 	set.IntVar(&s.keep, "keep", 0, "save a new file in the directory and keep this many (default with --every: all)")
 	set.StringArrayVar(&s.dirs, "data-dir", nil, "read this data directory of a stopped node; may be repeated")
-	set.BoolVar(&s.dropLost, "drop-lost", false, "with --all and --data-dir: omit the shards that no directory has, and their namespaces")
+	set.BoolVar(&s.dropLost, "drop-lost", false, "with --all and --data-dir: omit the data shards that no directory has intact, and their namespaces")
 	set.BoolVar(&s.rescue, "rescue", false, "save a namespace without a quorum, from its most complete running replica")
 	set.StringArrayVar(&s.encryptTo, "encrypt-to", nil, "encrypt to this age public `key`; may be repeated")
 	cli.CompleteFlag(cmd, "format", formatAll, formatKeys, formatEtcd)

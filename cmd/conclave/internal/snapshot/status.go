@@ -17,7 +17,7 @@ const snapshotStatusHelp = `Verify a whole snapshot and summarize it. For a clus
 Use - for standard input. An encrypted file needs --identity.
 
 --confirm then reports the backup to its cluster as stored, for monitoring. "snapshot save"
-does that itself, unless it writes to a pipe.`
+does that itself, unless it writes to a pipe. The formats keys and etcd do not count.`
 
 func newSnapshotStatusCommand(a *cli.App) *cobra.Command {
 	var identities []string
