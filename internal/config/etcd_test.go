@@ -197,3 +197,19 @@ func TestEtcdImageScrubs(t *testing.T) {
 		t.Errorf("with a variable, the interval is %v: %v", s.CorruptCheckTime, err)
 	}
 }
+
+// The name of this flag ends like a variable that Kubernetes sets.
+func TestVariableThatEndsInPort(t *testing.T) {
+	for _, name := range []string{"CONCLAVE_SOCKET_REUSE_PORT", "ETCD_SOCKET_REUSE_PORT"} {
+		if _, err := load(t, []string{name + "=bad"}); err == nil {
+			t.Errorf("%s is ignored", name)
+		}
+	}
+}
+
+// A command under `conclave lock` or `queue take` may start a server.
+func TestVariablesOfAParentCommand(t *testing.T) {
+	if _, err := load(t, []string{"CONCLAVE_HOLDS=a", "CONCLAVE_HEADER_TRACE=b", "CONCLAVE_ROUND=1", "CONCLAVE_PARTITIONS=1"}); err != nil {
+		t.Error(err)
+	}
+}

@@ -24,7 +24,8 @@ var (
 	// clientVariables belong to the client commands and to the commands that these run,
 	// which may include a server.
 	clientVariables = regexp.MustCompile(`^CONCLAVE_(ENDPOINTS|NAMESPACE|TEST_BINARY|USER|PASSWORD|ID_TOKEN_FILE|TOKEN|TERM|LOCK|ELECTION|` +
-		`CACERT|CERT|KEY|INSECURE_SKIP_TLS_VERIFY|INSECURE_TRANSPORT|QUEUE|JOB_ID|RECEIPT|ATTEMPT|SERVICE|INSTANCE|WATCH_(EVENT|KEY|VALUE|REVISION))$`)
+		`CACERT|CERT|KEY|INSECURE_SKIP_TLS_VERIFY|INSECURE_TRANSPORT|QUEUE|JOB_ID|RECEIPT|ATTEMPT|SERVICE|INSTANCE|WATCH_(EVENT|KEY|KEY_BASE64|VALUE|REVISION)|` +
+		`HOLDS|SLOT|LANE|GROUP|HEADERS|HEADER_.*|BARRIER|ROUND|PARTITIONS|PARTITION_TOKENS)$`)
 	// serviceVariables are set by Kubernetes in each pod beside a service whose name begins
 	// with conclave or etcd.
 	serviceVariables = regexp.MustCompile(`^(CONCLAVE|ETCD)_([A-Z0-9_]+_)?(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$`)
@@ -41,7 +42,7 @@ func (g *given) readVariables(flags *pflag.FlagSet, environ []string) error {
 	var taken, hidden, unknown []string
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
-		if !strings.HasPrefix(name, etcdPrefix) || value == "" || serviceVariables.MatchString(name) {
+		if !strings.HasPrefix(name, etcdPrefix) || value == "" {
 			continue
 		}
 		flag := flagOf(name, imagePrefix)
@@ -50,7 +51,7 @@ func (g *given) readVariables(flags *pflag.FlagSet, environ []string) error {
 		}
 		f := flags.Lookup(flag)
 		switch {
-		case f == nil && !imageVariables.MatchString(name):
+		case f == nil && !imageVariables.MatchString(name) && !serviceVariables.MatchString(name):
 			unknown = append(unknown, name)
 		case f == nil || flag == "config-file":
 		case f.Changed || lookup(environ, variable(f.Name)) != "":
@@ -66,10 +67,13 @@ func (g *given) readVariables(flags *pflag.FlagSet, environ []string) error {
 
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
-		if !strings.HasPrefix(name, EnvPrefix) || clientVariables.MatchString(name) || serviceVariables.MatchString(name) {
+		if !strings.HasPrefix(name, EnvPrefix) || clientVariables.MatchString(name) {
 			continue
 		}
 		f := flags.Lookup(flagOf(name, EnvPrefix))
+		if f == nil && serviceVariables.MatchString(name) {
+			continue
+		}
 		if f == nil {
 			return fmt.Errorf("environment variable %s: unknown flag --%s", name, flagOf(name, EnvPrefix))
 		}
