@@ -142,8 +142,8 @@ func Job(j *queryv1.JobInfo) *conclavev1.Job {
 		Retain:       OptionalDuration(j.GetRetainMs()),
 		BlockedDelay: OptionalDuration(j.GetBlockedDelayMs()),
 	}
-	if j.GetBackoffMs() > 0 {
-		out.Backoff = &conclavev1.Backoff{Initial: OptionalDuration(j.GetBackoffMs()), Max: OptionalDuration(j.GetMaxBackoffMs())}
+	if j.GetBackoffMs() != 0 { // a negative value means no backoff
+		out.Backoff = &conclavev1.Backoff{Initial: Duration(max(j.GetBackoffMs(), 0)), Max: OptionalDuration(j.GetMaxBackoffMs())}
 	}
 	if len(j.GetResult()) > 0 {
 		out.Result = value(j.GetResult())

@@ -72,6 +72,9 @@ func TestFailingJob(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if job, err := q.Get(ctx, id); err != nil || job.Backoff != 0 || job.MaxBackoff != time.Second {
+		t.Fatalf("a job without a backoff is %+v, %v", job, err)
+	}
 	worker := open(t, c, conclave.WithIdentity("w")).Worker("failing")
 	for attempt := 1; attempt <= 2; attempt++ {
 		jobs, err := worker.Claim(ctx, 10)

@@ -307,7 +307,7 @@ func copyOptions(job *conclave.JobInfo) []conclave.EnqueueOption {
 	if job.AnyOrder {
 		options = append(options, conclave.WithAnyOrder())
 	}
-	if job.Backoff > 0 {
+	if job.MaxBackoff > 0 {
 		options = append(options, conclave.WithBackoff(job.Backoff, job.MaxBackoff))
 	}
 	if job.Retain > 0 {
