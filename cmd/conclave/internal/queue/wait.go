@@ -56,7 +56,12 @@ exit with code 1. With -w json, the field "outcome" tells these apart.`,
 			if err != nil {
 				return err
 			}
-			end, err := awaitJob(cmd.Context(), client.Queue(args[0]), id, dedup, expect, limit)
+			var end *conclave.JobEnd
+			if job := (awaitedJob{client.Queue(args[0]), id, dedup, expect}); cmd.Flags().Changed("wait") {
+				end, err = job.waitAtMost(cmd.Context(), a, limit)
+			} else {
+				end, err = job.wait(cmd.Context())
+			}
 			if err != nil {
 				return err
 			}
@@ -69,22 +74,49 @@ exit with code 1. With -w json, the field "outcome" tells these apart.`,
 	return cmd
 }
 
-func awaitJob(ctx context.Context, q *conclave.Queue, id conclave.JobID, dedup string, expect bool, limit time.Duration) (end *conclave.JobEnd, err error) {
-	if limit > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, limit)
-		defer cancel()
+// awaitedJob selects the job of a wait.
+type awaitedJob struct {
+	queue  *conclave.Queue
+	id     conclave.JobID
+	dedup  string
+	expect bool
+}
+
+func (j awaitedJob) wait(ctx context.Context) (*conclave.JobEnd, error) {
+	switch {
+	case j.expect:
+		return j.queue.WaitByDedup(ctx, j.dedup, conclave.ExpectJob())
+	case j.dedup != "":
+		return j.queue.WaitByDedup(ctx, j.dedup)
+	}
+	return j.queue.Wait(ctx, j.id)
+}
+
+// waitAtMost reads the job after the limit, because an unreachable cluster looks like a pending job.
+func (j awaitedJob) waitAtMost(ctx context.Context, a *cli.App, limit time.Duration) (*conclave.JobEnd, error) {
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	end, err := j.wait(limited)
+	if err == nil || !errors.Is(limited.Err(), context.DeadlineExceeded) {
+		return end, err
+	}
+	ctx, cancel = a.WithTimeout(ctx)
+	defer cancel()
+	var job *conclave.JobInfo
+	if j.dedup != "" {
+		job, err = j.queue.GetByDedup(ctx, j.dedup)
+	} else {
+		job, err = j.queue.Get(ctx, j.id)
 	}
 	switch {
-	case expect:
-		end, err = q.WaitByDedup(ctx, dedup, conclave.ExpectJob())
-	case dedup != "":
-		end, err = q.WaitByDedup(ctx, dedup)
-	default:
-		end, err = q.Wait(ctx, id)
+	case err == nil && job.State != conclave.JobDone && job.State != conclave.JobDead:
+		return &conclave.JobEnd{ID: j.id, Outcome: outcomePending}, nil
+	case err != nil && !errors.Is(err, conclave.ErrJobNotFound) && !errors.Is(err, conclave.ErrQueueNotFound):
+		return nil, err
 	}
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return &conclave.JobEnd{ID: id, Outcome: outcomePending}, nil
+	end, err = awaitedJob{queue: j.queue, id: j.id, dedup: j.dedup}.wait(ctx) // it returns at once
+	if err == nil && j.expect && end.Outcome == conclave.OutcomeUnknown {
+		end.Outcome = outcomePending
 	}
 	return end, err
 }
