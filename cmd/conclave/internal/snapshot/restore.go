@@ -140,6 +140,9 @@ func (r *restoring) restoreBackup(cmd *cobra.Command, a *cli.App, in *input) err
 	}
 	switch whole := start.Header().Namespace == nil; {
 	case whole && r.node.dir != "":
+		if cmd.Flags().Changed("bump-revision") {
+			a.Warnf("--bump-revision has no effect with --data-dir")
+		}
 		return restoreAll(cmd.Context(), a, in, r.node)
 	case r.node.dir != "":
 		return notWholeError(in)
