@@ -11,6 +11,13 @@ JobHeaders = Callable[[dict[str, str]], object]
 """Adds headers, such as a trace context, to an empty dictionary. It sees the caller's context variables."""
 
 
+class _Default(int):
+    """A default that can be told from an equal argument."""
+
+
+DEFAULT_MAX_BACKOFF = _Default(60)
+
+
 class JobOptions(TypedDict, total=False):
     """The keyword arguments of `Queue.enqueue`."""
 
@@ -22,7 +29,7 @@ class JobOptions(TypedDict, total=False):
     dedup_id: str
     max_attempts: int
     backoff: Seconds
-    max_backoff: Seconds | None
+    max_backoff: Seconds
     retain: Seconds
     headers: Mapping[str, str] | None
 
@@ -39,12 +46,14 @@ def job_request(
     dedup_id: str = "",
     max_attempts: int = 10,
     backoff: Seconds = 1,
-    max_backoff: Seconds | None = None,
+    max_backoff: Seconds = DEFAULT_MAX_BACKOFF,
     retain: Seconds = 0,
     headers: Mapping[str, str] | None = None,
 ) -> api.EnqueueRequest:
     first = check_seconds("backoff", backoff)
-    longest = max(first, 60) if max_backoff is None else check_seconds("max_backoff", max_backoff)
+    longest = check_seconds("max_backoff", max_backoff)
+    if max_backoff is DEFAULT_MAX_BACKOFF:
+        longest = max(first, longest)
     request: api.EnqueueRequest = {
         "queue": queue,
         "body": to_value(body),

@@ -7,7 +7,7 @@ from typing import Unpack
 
 from . import api
 from ._call import Caller
-from ._enqueue import JobHeaders, JobOptions, job_request, with_headers
+from ._enqueue import DEFAULT_MAX_BACKOFF, JobHeaders, JobOptions, job_request, with_headers
 from ._follow import JobEnd, JobInfo, job_info, selector, wait_for_job
 from ._job import Job
 from ._kv import Guards
@@ -49,7 +49,7 @@ class Queue:
         dedup_id: str = "",
         max_attempts: int = 10,
         backoff: Seconds = 1,
-        max_backoff: Seconds | None = None,
+        max_backoff: Seconds = DEFAULT_MAX_BACKOFF,
         retain: Seconds = 0,
         headers: Mapping[str, str] | None = None,
         guard: Guards = None,
