@@ -74,6 +74,9 @@ func (b *Backups) Backup(ctx context.Context, out io.Writer) error {
 		if shard != api.SystemShard {
 			return b.save(ctx, &peerv1.SaveRequest{ShardId: shard}, out)
 		}
+		if err := b.opts.Replicas.System().CatchUp(ctx); err != nil {
+			return err
+		}
 		if err := backup.Redact(out, func(out io.Writer) error { return b.opts.Replicas.System().Save(ctx, out) }); err != nil {
 			return err
 		}

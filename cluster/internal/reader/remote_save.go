@@ -44,11 +44,9 @@ func (s *Server) Save(ctx context.Context, req *peerv1.SaveRequest, stream *conn
 	return out.Flush()
 }
 
-// saveFrom writes the requested snapshot from a replica on this node.
+// saveFrom writes the requested snapshot from a replica on this node. It must not wait for a quorum, which
+// may return only when the replica that requests the snapshot is rebuilt.
 func saveFrom(ctx context.Context, r *replica.Replica, req *peerv1.SaveRequest, out io.Writer) error {
-	if req.GetStale() {
-		return r.SaveApplied(ctx, out)
-	}
 	if req.GetNamespaceId() == 0 {
 		return r.Save(ctx, out)
 	}

@@ -21,6 +21,9 @@ func (r *Reader) Save(ctx context.Context, req *peerv1.SaveRequest, out io.Write
 	for deadline := time.Now().Add(saveWait); ; {
 		if local := r.locator.Serving(req.GetShardId()); local != nil {
 			if !r.catalog.Placed() {
+				if err := local.CatchUp(ctx); err != nil {
+					return err
+				}
 				return saveFrom(ctx, local, req, out)
 			}
 			waiting, cancel := context.WithDeadline(ctx, deadline)

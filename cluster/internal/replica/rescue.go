@@ -20,14 +20,9 @@ func (r *Replica) LogEntries(from, to, maxBytes uint64) ([]raftpb.Entry, error) 
 	})
 }
 
-// SaveApplied writes a snapshot of what the replica has applied, which may be stale.
-func (r *Replica) SaveApplied(ctx context.Context, out io.Writer) error {
-	return r.saveApplied(ctx, out, func(token any, out io.Writer) error { return r.machine.Machine.SaveSnapshot(token, out, ctx.Done()) })
-}
-
-// SaveIsolated is SaveApplied with all namespaces but one dropped.
+// SaveIsolated is Save with all namespaces but one dropped.
 func (r *Replica) SaveIsolated(ctx context.Context, namespace uint32, out io.Writer) error {
-	return r.saveApplied(ctx, out, func(token any, out io.Writer) error {
+	return r.save(ctx, out, func(token any, out io.Writer) error {
 		return SaveIsolated(ctx, r.machine.Machine, token, namespace, out)
 	})
 }

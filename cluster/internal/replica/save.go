@@ -17,7 +17,7 @@ const saveBufferBytes = 1 << 20
 
 var errSaveEnded = fmt.Errorf("%w: the replica was stopped or quarantined", api.ErrUnavailable)
 
-// Save writes a snapshot that has everything that was acknowledged before the call.
+// Save writes a snapshot of what the replica has applied. It needs no quorum; for a current one, call CatchUp first.
 func (r *Replica) Save(ctx context.Context, out io.Writer) error {
 	return r.save(ctx, out, func(token any, out io.Writer) error { return r.machine.Machine.SaveSnapshot(token, out, ctx.Done()) })
 }
@@ -29,15 +29,8 @@ func (r *Replica) SaveNamespace(ctx context.Context, namespace uint32, from int6
 	})
 }
 
+// save writes through a pipe, so that the replica can close while out blocks.
 func (r *Replica) save(ctx context.Context, out io.Writer, write func(token any, out io.Writer) error) error {
-	if err := r.CatchUp(ctx); err != nil {
-		return err
-	}
-	return r.saveApplied(ctx, out, write)
-}
-
-// saveApplied writes through a pipe, so that the replica can close while out blocks.
-func (r *Replica) saveApplied(ctx context.Context, out io.Writer, write func(token any, out io.Writer) error) error {
 	from, to := io.Pipe()
 	var writing sync.WaitGroup
 	defer writing.Wait()

@@ -106,6 +106,25 @@ func TestLastCurrentStateIsKept(t *testing.T) {
 	})
 }
 
+// A rebuild that began with a quorum continues without it, whenever that is lost. Promise S7
+func TestQuorumEndsDuringARebuild(t *testing.T) {
+	const distance = 40 * time.Millisecond
+	for step := range 24 {
+		t.Run(fmt.Sprint(step), func(t *testing.T) {
+			withPrice(t, rig.Config{Nodes: 3, Flags: frequentScrubs}, func(c *cluster) {
+				damaged, down := c.Nodes()[0], c.Nodes()[2]
+				c.must(c.Network().SetDistance(distance))
+				c.flip(damaged, blobFiles)
+				c.awaitLog(damaged, "has been quarantined")
+				c.elapse(time.Duration(step) * distance)
+				down.Kill()
+				c.checkServes()
+				c.start(down)
+			})
+		})
+	}
+}
+
 // A replica that cannot run is rebuilt from the only other one. Promise S7
 func TestDamageWithANodeDown(t *testing.T) {
 	for name, pattern := range map[string]string{"block": blobFiles, "data": dataPointer, "system": systemPointer} {
