@@ -14,7 +14,7 @@ import (
 )
 
 var deadlineScenarios = []Scenario{
-	{Name: "slow-claim", Workload: history.Timers, Proves: []string{"T5"}, run: func(t *trial) { slowLastResponse(t, "ClaimJobs", time.Minute, 3*time.Second) }},
+	{Name: "slow-claim", Workload: history.Timers, Proves: []string{"T5"}, run: func(t *trial) { slowLastResponse(t, "ClaimJobs", time.Minute, 4*time.Second) }},
 	{Name: "slow-extension", Workload: history.Timers, Proves: []string{"T5"}, run: func(t *trial) { slowLastResponse(t, "ExtendClaim", time.Minute, 4*time.Second) }},
 	{Name: "slow-renewal", Workload: history.Timers, Proves: []string{"T5"}, run: func(t *trial) { slowLastResponse(t, "RenewLease", 5*time.Second, time.Minute) }},
 }
