@@ -2,6 +2,7 @@ package rights
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -118,6 +119,12 @@ func wholeRole(step []*logv1.Command) *logv1.Command {
 	return &logv1.Command{Body: &logv1.Command_AddRole{AddRole: role}}
 }
 
+// alreadyExists reports whether a user or role was added after the plan, for example by an attempt whose node has crashed.
+func alreadyExists(err error) bool {
+	rejected, ok := errors.AsType[*cluster.RefusedError](err)
+	return ok && (rejected.Refusal.GetReason() == logv1.Reason_REASON_ROLE_EXISTS || rejected.Refusal.GetReason() == logv1.Reason_REASON_USER_EXISTS)
+}
+
 // Import carries out the first steps of a plan, and reports whether there are more.
 func (g *Guard) Import(ctx context.Context, plan etcdauth.Plan) (more bool, err error) {
 	changes := 0
@@ -131,7 +138,10 @@ func (g *Guard) Import(ctx context.Context, plan etcdauth.Plan) (more bool, err 
 			}
 		}
 		for _, cmd := range step {
-			if err := g.Change(ctx, "import from etcd: "+describeImport(cmd), cmd); err != nil {
+			if err := g.Change(ctx, "import from etcd: "+describeImport(cmd), cmd); alreadyExists(err) {
+				g.log.Info().Err(err).Msg("the plan of an import is outdated, and must be made again")
+				return true, nil
+			} else if err != nil {
 				return false, err
 			}
 		}

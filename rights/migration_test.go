@@ -25,6 +25,9 @@ func TestImportAddsARoleInOneChange(t *testing.T) {
 	first, before := plan()
 	_, err = g.Import(ctx, first)
 	testkit.Must(t, err)
+	if more, err := g.Import(ctx, first); !more || err != nil {
+		t.Errorf("an outdated plan must ask for a new one: got %v, %v", more, err)
+	}
 	again, after := plan()
 	if changes := after - before; changes != 1 {
 		t.Errorf("the role took %d changes", changes)
