@@ -1,92 +1,82 @@
-runs: 8
-passed: 8
-hours: 0.2
+runs: 6
+passed: 6
+hours: 0.1
 faults: [F01, F02, F03, F04, F05, F06, F07, F08, F09, F10, F11, F12, F13, F14, F15, F16, F17, F18, F19, F20, F21, F22, F23, F24, F25, F26, F27, F28, F29, F30, F31, F32]
-kills_of_one: 6
-kills_of_all: 6
-power_losses_of_one: 3
-power_losses_of_all: 4
+kills_of_one: 1
+kills_of_all: 1
+power_losses_of_one: 1
+power_losses_of_all: 1
 outage:
     times: 0
     p50: 0
     p99: 0
     max: 0
 control:
-    lost: 137
-    updates: 8564
+    lost: 56
+    updates: 3947
     guarded_lost: 0
-    guarded_updates: 8439
+    guarded_updates: 3894
 rows:
-    - fault: F01,F02,F06,F15
-      profile: production
-      workloads: 21
-      runs: 1
-      passed: 1
-      injections: 11
-      recovery: 223ms
-      commits: [d3ee1bf54e]
-      again: go run ./test/faults run --fault F01,F02,F06,F15 --seed 52 --nodes 5 --duration 1m0s --moves 10
-      operations: {breaks: 499, compactions: 979, counters: 1619, elections: 2984, guarded: 2277, leases: 3232, lists: 1867, locks: 2125, meetings: 736, mutexes: 1397, namespaces: 4228, numbers: 1096, partitions: 1234, permissions: 51, queues: 2987, rates: 823, registers: 6635, registry: 2300, schedules: 406, shutdowns: 39, watches: 48853}
     - fault: F05
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 3
-      recovery: 151ms
-      commits: [b3ca33c12a]
+      recovery: 42ms
+      commits: [59dba78597]
       again: go run ./test/faults run --fault F05 --seed 8 --nodes 3 --duration 12s --every 500ms --hold 400ms
-      operations: {breaks: 296, compactions: 429, counters: 740, elections: 1883, guarded: 1121, leases: 2076, lists: 872, locks: 1126, meetings: 352, mutexes: 925, namespaces: 1701, numbers: 519, partitions: 682, permissions: 19, queues: 1287, rates: 361, registers: 2941, registry: 900, schedules: 176, shutdowns: 23, watches: 15205}
+      operations: {breaks: 333, compactions: 423, counters: 749, elections: 1863, guarded: 1061, leases: 2201, lists: 872, locks: 1207, meetings: 276, mutexes: 874, namespaces: 1743, numbers: 523, partitions: 712, permissions: 20, queues: 1261, rates: 364, registers: 2929, registry: 969, schedules: 183, shutdowns: 23, watches: 15032}
     - fault: F20
       profile: production
       workloads: 21
       runs: 1
       passed: 1
-      injections: 4
-      recovery: 91ms
-      commits: [b3ca33c12a]
+      injections: 3
+      recovery: 107ms
+      commits: [59dba78597]
       again: go run ./test/faults run --fault F20 --seed 3 --nodes 3 --duration 12s --every 200ms --hold 500ms
-      operations: {breaks: 386, compactions: 740, counters: 1154, elections: 2438, guarded: 1741, leases: 1992, lists: 1462, locks: 1563, meetings: 349, mutexes: 1296, namespaces: 2295, numbers: 780, partitions: 898, permissions: 28, queues: 1991, rates: 560, registers: 4787, registry: 1224, schedules: 222, shutdowns: 26, watches: 27828}
+      operations: {breaks: 332, compactions: 523, counters: 900, elections: 1858, guarded: 1327, leases: 2419, lists: 1053, locks: 1211, meetings: 490, mutexes: 864, namespaces: 1934, numbers: 646, partitions: 935, permissions: 20, queues: 1753, rates: 476, registers: 3615, registry: 1044, schedules: 178, shutdowns: 18, watches: 20345}
     - fault: F21
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 5
-      recovery: 45ms
-      commits: [b3ca33c12a]
+      recovery: 85ms
+      commits: [59dba78597]
       again: go run ./test/faults run --fault F21 --seed 5 --nodes 3 --duration 12s --every 200ms --hold 300ms
-      operations: {breaks: 310, compactions: 400, counters: 671, elections: 1452, guarded: 862, leases: 2525, lists: 814, locks: 1305, meetings: 320, mutexes: 633, namespaces: 1928, numbers: 475, partitions: 821, permissions: 22, queues: 1280, rates: 334, registers: 2667, registry: 961, schedules: 175, shutdowns: 25, watches: 17784}
+      operations: {breaks: 306, compactions: 463, counters: 801, elections: 1622, guarded: 1289, leases: 1572, lists: 1020, locks: 1196, meetings: 253, mutexes: 739, namespaces: 1984, numbers: 479, partitions: 758, permissions: 19, queues: 1311, rates: 351, registers: 3108, registry: 878, schedules: 176, shutdowns: 26, watches: 16389}
     - fault: all
       profile: production
       workloads: 21
-      runs: 2
-      passed: 2
-      injections: 90
-      recovery: 226ms
-      commits: [b3ca33c12a, d3ee1bf54e]
+      runs: 1
+      passed: 1
+      injections: 33
+      recovery: 620ms
+      commits: [59dba78597]
       again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
-      operations: {breaks: 6227, compactions: 16059, counters: 26988, elections: 35325, guarded: 22120, leases: 25848, lists: 28961, locks: 23364, meetings: 9634, mutexes: 16936, namespaces: 33437, numbers: 14967, partitions: 15976, permissions: 457, queues: 49231, rates: 12707, registers: 119981, registry: 23106, schedules: 3687, shutdowns: 460, watches: 607651}
+      operations: {breaks: 1794, compactions: 4227, counters: 7086, elections: 9439, guarded: 5805, leases: 7706, lists: 7387, locks: 6187, meetings: 2413, mutexes: 4689, namespaces: 8844, numbers: 4140, partitions: 4087, permissions: 133, queues: 12776, rates: 3404, registers: 30865, registry: 6398, schedules: 1028, shutdowns: 129, watches: 135158}
     - fault: clock,load,mixed
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 18
-      recovery: 161ms
-      commits: [b3ca33c12a]
+      recovery: 201ms
+      commits: [59dba78597]
       again: go run ./test/faults run --fault clock,load,mixed --seed 4 --nodes 3 --duration 1m30s --injections 16 --every 200ms --hold 300ms
-      operations: {breaks: 665, compactions: 1444, counters: 2608, elections: 4096, guarded: 2705, leases: 3334, lists: 2743, locks: 2988, meetings: 1185, mutexes: 2178, namespaces: 4053, numbers: 1527, partitions: 1878, permissions: 54, queues: 5123, rates: 1273, registers: 10904, registry: 2495, schedules: 359, shutdowns: 48, watches: 60613}
+      operations: {breaks: 693, compactions: 1373, counters: 2378, elections: 3907, guarded: 2723, leases: 3603, lists: 2482, locks: 2726, meetings: 1133, mutexes: 2250, namespaces: 4172, numbers: 1439, partitions: 1930, permissions: 56, queues: 4499, rates: 1227, registers: 9749, registry: 2501, schedules: 388, shutdowns: 49, watches: 43299}
     - fault: mistakes
       profile: production
       workloads: 21
       runs: 1
       passed: 1
       injections: 14
-      recovery: 547ms
-      commits: [b3ca33c12a]
+      recovery: 89ms
+      commits: [59dba78597]
       again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
-      operations: {breaks: 697, compactions: 1577, counters: 2636, elections: 4015, guarded: 3057, leases: 4122, lists: 3103, locks: 3030, meetings: 888, mutexes: 2118, namespaces: 3746, numbers: 1497, partitions: 1725, permissions: 51, queues: 4395, rates: 1188, registers: 10718, registry: 2189, schedules: 392, shutdowns: 49, watches: 66949}
+      operations: {breaks: 735, compactions: 1461, counters: 2539, elections: 4021, guarded: 3059, leases: 3887, lists: 2958, locks: 3389, meetings: 1174, mutexes: 2343, namespaces: 4003, numbers: 1631, partitions: 2099, permissions: 49, queues: 4839, rates: 1305, registers: 10526, registry: 2395, schedules: 395, shutdowns: 50, watches: 57968}
 hunts:
     - commit: a30df840ea
       first_seed: 1
@@ -127,213 +117,1152 @@ hunts:
       operations: 372777
       drills: {clocks: {started: 2, completed: 2}, divergence: {started: 3, completed: 3}, drain: {started: 2, completed: 2}, etcd-maintenance: {started: 2, completed: 2}, etcd-members: {started: 2, completed: 2}, etcd-watches: {started: 2, completed: 2}, finalize: {started: 3, completed: 3}, force-cluster: {started: 2, completed: 2}, id-tokens: {started: 2, completed: 2}, large-delete: {started: 3, completed: 3}, outage: {started: 2, completed: 2}, repair: {started: 2, completed: 2}, rescue-shard: {started: 2, completed: 2}, restore-cluster: {started: 2, completed: 2}, save-stopped: {started: 2, completed: 2}, tenants: {started: 2, completed: 2}, tokens: {started: 2, completed: 2}}
       waits: {drain: 24.874s, health: 773ms, moves: 1ms, restart: 3.79s}
+    - commit: 08eedc88ef
+      first_seed: 1
+      duration: 30s
+      runs: 3
+      repeated: 0
+      simulated: 2m57.326s
+      cpu: 37.323s
+      wall: 5m18s
+      by_fault: {F01: 3, F02: 2, F06: 2, F07: 2, F09: 1, F10: 2, F11: 2, F12: 1, F16: 2, F22: 2, F28: 1, F32: 1, F41: 1}
+      moves: 9
+      operations: 7804
+      drills: {divergence: {started: 1, completed: 1}, finalize: {started: 1, completed: 1}, large-delete: {started: 1, completed: 1}}
+      waits: {drain: 8.092s, health: 334ms, moves: 5ms, restart: 3.189s}
+    - commit: "91755536e8"
+      first_seed: 1
+      duration: 30s
+      runs: 50
+      repeated: 0
+      simulated: 2h59m50.002s
+      idle: 2h10m0s
+      cpu: 11m54.114s
+      wall: 19m48s
+      by_fault: {F01: 23, F02: 24, F03: 26, F04: 11, F05: 19, F06: 34, F07: 6, F08: 9, F09: 6, F10: 8, F11: 10, F12: 4, F13: 5, F14: 10, F15: 20, F16: 8, F17: 6, F18: 7, F19: 10, F20: 4, F21: 8, F22: 24, F28: 43, F29: 7, F31: 5, F32: 7, F33: 8, F34: 6, F35: 7, F36: 6, F37: 10, F38: 4, F39: 4, F40: 4, F41: 4, F42: 4, F43: 4, F44: 4}
+      moves: 849
+      operations: 587810
+      drills: {clocks: {started: 4, completed: 4}, divergence: {started: 4, completed: 4}, drain: {started: 4, completed: 4}, etcd-maintenance: {started: 4, completed: 4}, etcd-members: {started: 4, completed: 4}, etcd-watches: {started: 4, completed: 4}, finalize: {started: 4, completed: 4}, force-cluster: {started: 4, completed: 4}, id-tokens: {started: 4, completed: 4}, large-delete: {started: 4, completed: 4}, old-schedule: {started: 4, completed: 4}, outage: {started: 4, completed: 4}, repair: {started: 4, completed: 4}, rescue-shard: {started: 4, completed: 4}, restore-cluster: {started: 4, completed: 4}, save-stopped: {started: 4, completed: 4}, tenants: {started: 4, completed: 4}, tokens: {started: 4, completed: 4}}
+      waits: {drain: 24.872s, health: 646ms, moves: 180ms, restart: 3.802s}
 planted:
-    - tag: mutant_04
-      name: a leader reads without confirming its quorum
+    - tag: mutant_01
+      name: a write is acknowledged before the log is synced
+      fault: F05,F14,F15,F19
+      simulated: true
+      commit: "91755536e8"
+      expected: all
+      took: 1m24s
+      seed: 8
+      runs: 1
+      by: [harness, queues, the run itself]
+      proof: 'injection 0: n1 has no process; it logged last: ["{\"level\":\"fatal\",\"node\":\"n1\",\"engine\":\"logdb\",\"time\":\"2026-01-01T00:00:02.048606994Z\",\"message\":\"the Raft log cannot be written: bad file descriptor; exiting\"}"]'
+    - tag: mutant_02
+      name: the applied index is committed separately
+      fault: F01,F02,F06,F39,F43
+      simulated: true
+      commit: "91755536e8"
+      expected: Registers, Queues, all via etcd
+      took: 3m20s
+      seed: 18
+      runs: 7
+      by: [harness, registers, watches, compactions]
+      proof: 'complaint: log of n2: {"level":"error","node":"n2","shard":2,"reason":"its hash at entry 2114 differs from the majority''s","time":"2026-01-01T00:00:27.279226217Z","message":"the replica is damaged and has been quarantined"}'
+    - tag: mutant_03
+      name: a follower serves linearizable reads locally
       fault: F06,F13,F28,F31,F35
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Registers, Lists
-      took: 1m24s
+      took: 38s
       seed: 4
-      runs: 3
-      by: [registers, leases]
-      proof: 'linear: answered at revision 3847, although 3848 was known before it was called'
+      runs: 1
+      by: [harness, registers, leases, queues, compactions, locks, workers, timers, data-scenarios]
+      proof: 'complaint: F35: in the copy of saved-bbca80e4, there are 3 keys and were 0'
+    - tag: mutant_04
+      name: a leader reads without confirming its quorum
+      fault: F03,F07,F16,F38
+      simulated: true
+      commit: "91755536e8"
+      expected: Registers, Lists
+      took: 4m48s
+      seed: 23
+      runs: 2
+      by: [registers, compactions]
+      proof: 'linear: answered at revision 376, although 412 was known before it was called'
+    - tag: mutant_05
+      name: a mutex goes to a waiter whose session has ended
+      fault: F05,F10,F11
+      simulated: true
+      commit: "91755536e8"
+      expected: Mutexes, Guarded
+      took: 5m39s
+      seed: 26
+      runs: 1
+      by: [harness, guarded]
+      proof: 'complaint: drain: took 37.511s after the faults, and the bound is 30s'
     - tag: mutant_06
       name: a deposed leader's proposals take effect
       fault: F01,F03,F14,F28,F40
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Registers, Counters via etcd; Leases
-      took: 7m51s
+      took: 4m2s
       seed: 21
       runs: 1
-      by: [watches, leases]
-      proof: 'lease: the lease 8277178467921459 was gone 829.657972ms before its time'
+      by: [leases]
+      proof: 'lease: 1.707s are left of the lease 4479001867583227341, which has at least 2.370094189s'
+    - tag: mutant_07
+      name: leases expire by the wall clock
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Leases, Mutexes, Elections, Registry
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [leases, queues, schedules, workers, timers, data-scenarios, the run itself]
+      proof: |-
+        the clients cannot finish: workload: queue/2 is not drained: claim jobs of "queue/2": context deadline exceeded
+        workload: opening a session to drain queue/limited: open a session: context deadline exceeded
+        workload: nobody looks after what is held: open a session: context deadline exceeded
+        pause schedule "schedules/all": context deadline exceeded
+        put "marker": context deadline exceeded
+    - tag: mutant_08
+      name: the log clock restarts with each leader
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Leases, Queues
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [leases, workers, timers]
+      proof: 'lease: the lease 3747876877383817 is there 1.894978853s after its time, outages not counted'
+    - tag: mutant_09
+      name: tokens are counted per mutex, and restart
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Mutexes, Guarded
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [guarded, workers]
+      proof: 'locks: no order of 51 calls of "guarded/1" (job 0) from 1.897005953s on explains them'
+    - tag: mutant_10
+      name: a resumed watch begins one revision too late
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Watches
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [registers, watches, leases]
+      proof: 'linear: the acknowledged write at 1700 is lost: the log has nothing there'
+    - tag: mutant_100
+      name: an expired claim keeps its lane's slot
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Queues
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [queues]
+      proof: 'complaint: some node: "queue/limited" cannot be had 20s after everybody left it: context deadline exceeded'
+    - tag: mutant_101
+      name: one closed presence stream disconnects a session
+      fault: F01,F06,F09,F10,F12
+      simulated: true
+      commit: "91755536e8"
+      expected: Workers
+      took: 15s
+      seed: 1
+      runs: 1
+      by: [workers]
+      proof: 'disconnect: the cluster ended the session 2181634414484186 before its client''s hold-until: the session expired because it was disconnected: the nodes saw both presence streams close'
+    - tag: mutant_102
+      name: the server waits for half of the grace period
+      fault: F01,F02,F22,F38
+      simulated: true
+      commit: "91755536e8"
+      expected: Workers
+      took: 0s
+      seed: 7
+      runs: 5
+      by: [the search ended at a failure that was unrelated]
+      proof: 'injection 2: shard 2, damaged: n4,n1,n3, down: ; /sim/n4/data/sm/2-4/db-1/000061.blob: flip at 517, 1 bytes; /sim/n1/data/sm/2-1/db-1/000057.sst: zero at 45056, 4096 bytes; /sim/n3/data/sm/2-3/db-1/000075.blob: flip at 257, 1 bytes: n1: it has a problem: shard 2 has no leader known to this node; a quorum of the nodes is needed; the replica of shard 2 on n3 has a damaged file and is quarantined; it cannot be rebuilt yet, because node n4 is rebuilt first; the replica of shard 2 on n4 has a damaged file and is quarantined; it is being rebuilt'
+    - tag: mutant_103
+      name: a node does not report the second presence stream
+      fault: F01,F06,F09,F10,F12
+      simulated: true
+      commit: "91755536e8"
+      expected: Workers
+      took: 15s
+      seed: 1
+      runs: 1
+      by: [workers]
+      proof: 'disconnect: the session 7331545706153302 or its grant remained 864.117357ms after its client was killed, with a grace period of 51ms'
+    - tag: mutant_104
+      name: the SDK keeps its hold-until after a disconnect
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Workers
+      took: 23s
+      seed: 2
+      runs: 2
+      by: [workers]
+      proof: 'disconnect: the cluster ended the session 3459496477595040 before its client''s hold-until: the session expired because it was disconnected: the server has ended it'
     - tag: mutant_105
       name: the SDK attaches both presence streams at one index
       fault: F01,F06,F09,F10,F12
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Workers
-      took: 33s
+      took: 15s
       seed: 1
       runs: 1
       by: [workers]
-      proof: 'disconnect: the session 7442242478040850 or its grant remained 669.90633ms after its client was killed, with a grace period of 56ms'
+      proof: 'disconnect: the session 3384896006801531 or its grant remained 615.149128ms after its client was killed, with a grace period of 58ms'
     - tag: mutant_106
       name: a denied write is proposed
       fault: F01,F06,F09,F10,F12
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Permissions
-      took: 33s
+      took: 15s
       seed: 1
       runs: 1
       by: [workers, permissions]
-      proof: 'complaint: some node: a waiter is not served after 15s in a healthy cluster: "line/shared-lock/v9" in workers-0; c83 is releasing; c99 is waiting; c108 is waiting'
+      proof: 'complaint: some node: a waiter is not served after 15s in a healthy cluster: "line/shared-lock/vf" in workers-0; c91 is releasing; c102 is releasing'
     - tag: mutant_107
       name: expiry is three seconds late
       fault: F06,F13,F28,F31,F35
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Leases, Timers
-      took: 1m24s
+      took: 38s
       seed: 4
       runs: 1
       by: [leases, workers, timers, data-scenarios]
-      proof: 'lease: the lease 3720345161403387 is there 2.441323136s after its time, outages not counted'
+      proof: 'lease: the lease 6810863465065433441 is there 2.748501755s after its time, outages not counted'
     - tag: mutant_108
       name: the delay of a job is ignored
       fault: F06,F13,F28,F31,F35
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Queues, Timers
-      took: 1m24s
+      took: 38s
       seed: 4
       runs: 1
       by: [queues, timers]
-      proof: 'queue: Q10: job 24 with a delay of 102ms was claimed within 13.485749ms'
+      proof: 'complaint: some node: Q10: job 7 was claimed during its delay (scenario_queue_walk.go:108, scenario_queue_walk.go:29, scenario.go:97) in queue-393'
     - tag: mutant_109
       name: a lock-delay is half as long
       fault: F06,F13,F28,F31,F35
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Timers
-      took: 1m24s
+      took: 38s
       seed: 4
       runs: 1
       by: [timers]
-      proof: 'timer: M9: the lock-delay after a break of 1.04s ended within 557.242248ms'
+      proof: 'timer: M9: the lock-delay after a break of 1.82s ended within 972.613603ms'
+    - tag: mutant_11
+      name: a slow watch loses changes in silence
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Watches; the harness
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [watches]
+      proof: 'complaint: some node: D4: a slow watch got 4122 events, which are not the 5146 that were written (scenario_watches.go:75, scenario.go:97) in slow-watch-2225'
+    - tag: mutant_110
+      name: negative priorities count as 0
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Queues
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [queues]
+      proof: 'complaint: some node: Q3: job 3 was claimed before job 5 (scenario_queue_walk.go:112, scenario_queue_walk.go:29, scenario.go:97) in queue-398'
+    - tag: mutant_111
+      name: a watch without an event resumes from the present
+      fault: F02,F18,F36,F44
+      simulated: true
+      commit: "91755536e8"
+      expected: Watches
+      took: 1m56s
+      seed: 10
+      runs: 1
+      by: [watches]
+      proof: 'complaint: some node: D4: the event from before the reconnection: got 3, want 2 (scenario_watches.go:40, scenario.go:97) in resumed-watch-136'
+    - tag: mutant_112
+      name: the backoff does not double
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Timers
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [timers]
+      proof: 'timer: Q7: a backoff of 1.72s ended within 891.669361ms'
+    - tag: mutant_12
+      name: a compaction removes the deletes at its revision
+      fault: F13,F15,F22,F28,F33
+      simulated: true
+      commit: "91755536e8"
+      expected: Watches, Compactions
+      took: 9m53s
+      seed: 48
+      runs: 3
+      by: [watches]
+      proof: 'watch: watcher 38 was not told 78, but what came after it'
     - tag: mutant_13
       name: progress runs ahead of the events
-      fault: F04,F06,F10,F18
+      fault: F06,F13,F28,F31,F35
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Watches
-      took: 7m32s
-      seed: 19
-      runs: 2
-      by: [watches]
-      proof: 'watch: watcher 5 was not told 165, but what came after it'
+      took: 38s
+      seed: 4
+      runs: 3
+      by: [registers, watches, leases]
+      proof: 'linear: the acknowledged write at 5079 is lost: the log has nothing there'
+    - tag: mutant_14
+      name: compares are decided before the proposal
+      fault: F12,F20,F21,F22
+      simulated: true
+      commit: "91755536e8"
+      expected: Registers, Lists
+      took: 2m19s
+      seed: 13
+      runs: 1
+      by: [registers, lists]
+      proof: 'linear: write at 296: succeeded: answered true, the log says false'
     - tag: mutant_15
       name: the SDK retries a transaction without its request ID
       fault: F01,F06,F09,F10,F12
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Registers, Lists, Counters
-      took: 33s
+      took: 15s
       seed: 1
       runs: 1
-      by: [watches]
-      proof: 'linear: nobody wrote what is in the log at 67'
+      by: [watches, counters, breaks]
+      proof: 'linear: nobody wrote what is in the log at 73'
+    - tag: mutant_150
+      name: a claim of a large session is valid until its step
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: data-scenarios
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [data-scenarios]
+      proof: 'complaint: some node: T4: the keys of the session, and those written with its guards after its end: got [late=], want [] (scenario_sessions.go:147, scenario.go:97) in large-session-1622'
+    - tag: mutant_151
+      name: the balancer resends a POST
+      fault: F01,F06,F09,F10,F12
+      simulated: true
+      commit: "91755536e8"
+      expected: recipe-scenarios
+      took: 15s
+      seed: 1
+      runs: 1
+      by: [recipe-scenarios]
+      proof: 'complaint: some node: G8: a POST arrived 3 times: Post "http://web/drop": EOF (scenario_registry.go:200, scenario.go:97) in balancer-130'
+    - tag: mutant_152
+      name: Follow misses the deletions before a compaction
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: data-scenarios
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [data-scenarios]
+      proof: 'complaint: some node: K7: the cache after it was loaded: got map[k/1/2:v14z k/2/0:v156 k/2/2:v157], want map[k/2/0:v156 k/2/2:v157] (scenario_keys.go:95, follow_keys.go:79, follow_keys.go:18) in cache-1463'
+    - tag: mutant_153
+      name: a JWT outlasts a logout
+      fault: F02,F04,F43
+      simulated: true
+      commit: "91755536e8"
+      expected: harness
+      took: 1m42s
+      seed: 9
+      runs: 1
+      by: [harness]
+      proof: 'complaint: F43: in the drill tokens, A2: a revoked token at a node that lags: want the error "not authenticated", got: success (logins.go:137, drill.go:90)'
+    - tag: mutant_154
+      name: the numbers of a forced cluster do not jump to the time
+      fault: F05,F06,F15,F39
+      simulated: true
+      commit: "91755536e8"
+      expected: harness
+      took: 2m5s
+      seed: 11
+      runs: 1
+      by: [harness]
+      proof: 'complaint: F39: in the drill force-cluster, R2: {token:6 job:2 id:1} was issued after {token:6 job:1 id:1} (ledger.go:73, recovery.go:119, drill.go:90)'
+    - tag: mutant_16
+      name: the service ignores request IDs
+      fault: F01,F06,F09,F10,F12
+      simulated: true
+      commit: "91755536e8"
+      expected: Registers, Lists, Counters, Queues
+      took: 15s
+      seed: 1
+      runs: 1
+      by: [watches, elections, counters, compactions, breaks, workers, recipe-scenarios]
+      proof: 'linear: nobody wrote what is in the log at 243'
+    - tag: mutant_17
+      name: a snapshot omits the leases
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Leases, Mutexes, Registry; the harness
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [harness, watches, guarded, registry, schedules, meetings, partitions, workers, the run itself]
+      proof: 'the cluster is not whole again after the faults: n1: it has a problem: replicas differ in shard 2, and there is no majority, so none is rebuilt or moved: start all its nodes, and run `conclave endpoint hash`; if there is still none, restore a backup with `conclave snapshot restore`, which loses all later writes; replicas differ in shard 4, and there is no majority, so none is rebuilt or moved: start all its nodes, and run `conclave endpoint hash`; if there is still none, restore a backup with `conclave snapshot restore`, which loses all later writes'
     - tag: mutant_18
       name: watches miss the installation of a snapshot
       fault: F06,F13,F28,F31,F35
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Watches
-      took: 1m24s
+      took: 38s
+      seed: 4
+      runs: 2
+      by: [watches, schedules, the run itself]
+      proof: 'injection 2: the learners do not catch up: asking n2 for ClusterService/GetStatus: Post "http://127.0.0.3:7400/conclave.v1.ClusterService/GetStatus": context deadline exceeded'
+    - tag: mutant_19
+      name: an ack is accepted with any receipt
+      fault: F02,F04,F43
+      simulated: true
+      commit: "91755536e8"
+      expected: Queues, Guarded
+      took: 1m42s
+      seed: 9
+      runs: 7
+      by: [queues]
+      proof: 'locks: no order of 7 calls of "queue/1" (job 99) from 7.341915352s on explains them'
+    - tag: mutant_20
+      name: a lost holder has two successors
+      fault: F01,F16,F32,F41
+      simulated: true
+      commit: "91755536e8"
+      expected: Mutexes
+      took: 29s
+      seed: 3
+      runs: 1
+      by: [mutexes]
+      proof: 'locks: no order of 128 calls of "mutex/1" (job 0) from 80.862353ms on explains them'
+    - tag: mutant_201
+      name: a previous value needs no read permission
+      fault: F01,F06,F09,F10,F12
+      simulated: true
+      commit: "91755536e8"
+      expected: Permissions
+      took: 15s
+      seed: 1
+      runs: 1
+      by: [permissions]
+      proof: 'complaint: some node: A1: a delete that returns the value with the rights "write": want the error "permission denied", got: success (scenario_denial.go:112, scenario.go:97) in denial-602'
+    - tag: mutant_202
+      name: a watch ignores a revocation
+      fault: F01,F06,F09,F10,F12
+      simulated: true
+      commit: "91755536e8"
+      expected: Permissions
+      took: 15s
+      seed: 1
+      runs: 1
+      by: [permissions]
+      proof: 'complaint: some node: a watch at https://127.0.0.2:7400 returned "secrets/vd", which was written after the permission was revoked'
+    - tag: mutant_204
+      name: a shared hold has no lock-delay
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Timers
+      took: 38s
       seed: 4
       runs: 1
-      by: [watches, schedules]
-      proof: 'watch: watcher 25 was not told 257, but what came after it'
+      by: [timers]
+      proof: 'timer: M18: the lock-delay of a slot of 1.08s ended within 172.101101ms'
+    - tag: mutant_205
+      name: a lane keeps its turn
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Queues
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [queues]
+      proof: 'complaint: some node: Q18: the order of the lanes: got [b b b b b], want [b a c b a] (scenario_queue.go:85, scenario.go:97) in queue-waits-845'
+    - tag: mutant_208
+      name: the SDK counts an extension from its response
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Timers, Workers
+      took: 38s
+      seed: 4
+      runs: 3
+      by: [timers]
+      proof: 'complaint: some node: T5: a rival has the job, and its context is live after a slow ExtendClaim (scenario_deadline.go:63, scenario_deadline.go:18, scenario.go:97) in slow-extension-1494'
+    - tag: mutant_209
+      name: a canceled job is reported as done
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Queues
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [queues]
+      proof: 'complaint: some node: Q21: the end of a job: got [3 done ], want [3 canceled unwanted] (scenario_queue.go:101, scenario_queue.go:115, scenario.go:97) in job-waits-632'
+    - tag: mutant_21
+      name: a new namespace has the keys of the last one
+      fault: F03,F28,F34,F42
+      simulated: true
+      commit: "91755536e8"
+      expected: Namespaces
+      took: 6m41s
+      seed: 29
+      runs: 1
+      by: [recipe-scenarios]
+      proof: 'complaint: some node: the manual: the serving instances: got 6, want 0 (scenario_registry.go:70, scenario.go:97) in instance-6235'
+    - tag: mutant_210
+      name: registering again forgets an administrator's drain
+      fault: F01,F06,F09,F10,F12
+      simulated: true
+      commit: "91755536e8"
+      expected: recipe-scenarios
+      took: 15s
+      seed: 1
+      runs: 1
+      by: [recipe-scenarios]
+      proof: 'complaint: some node: G6: the status after an update of that registration: got serving, want draining (scenario_registry.go:69, scenario.go:97) in instance-264'
+    - tag: mutant_22
+      name: of many deletes only the first has its previous version
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Watches
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [watches]
+      proof: 'watch: was not told what "r/000000/19/4" was before 1614'
+    - tag: mutant_23
+      name: a successor leads in the term of its predecessor
+      fault: F01,F06,F09,F10,F12
+      simulated: true
+      commit: "91755536e8"
+      expected: Elections, Guarded
+      took: 15s
+      seed: 1
+      runs: 1
+      by: [elections, recipe-scenarios]
+      proof: 'locks: no order of 98 calls of "election/1" (job 0) from 2.284319312s on explains them'
+    - tag: mutant_24
+      name: an instance stays when its session expires
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Registry
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [registry]
+      proof: 'registry: "vg" is gone from "service-1", and still seen'
+    - tag: mutant_25
+      name: a job is lost with its worker
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Queues
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [queues, timers]
+      proof: 'queue: job 5 was enqueued, and neither acknowledged nor found in the end'
     - tag: mutant_26
       name: a local read is older than its caller's last revision
       fault: F06,F13,F28,F31,F35
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Registers
-      took: 1m24s
+      took: 38s
       seed: 4
       runs: 1
       by: [registers]
-      proof: 'linear: a local read at 1 is older than 1626, as it was asked for'
+      proof: 'linear: a local read at 1445 is older than 1518, as it was asked for'
+    - tag: mutant_51
+      name: a bucket fills beyond its burst
+      fault: F01,F06,F09,F10,F12
+      simulated: true
+      commit: "91755536e8"
+      expected: Rates
+      took: 15s
+      seed: 1
+      runs: 1
+      by: [rates, recipe-scenarios]
+      proof: 'rate: "own/47" had 67 tokens, above its burst of 10'
+    - tag: mutant_52
+      name: a bucket is forgotten while tokens are missing
+      fault: F05,F10,F11
+      simulated: true
+      commit: "91755536e8"
+      expected: Rates
+      took: 0s
+      seed: 26
+      runs: 8
+      by: [the search ended at a failure that was unrelated]
+      proof: 'complaint: the scenario slow-claim: no progress (trial ended) for 1m0s in a healthy cluster'
     - tag: mutant_53
       name: buckets fill by the wall clock
       fault: F06,F13,F28,F31,F35
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Rates
-      took: 1m24s
+      took: 38s
       seed: 4
       runs: 1
       by: [rates]
-      proof: 'rate: 3 tokens of "own/131" were refused, and 4 were left'
-    - tag: mutant_80
-      name: a dropped batch is proposed again behind later ones
-      fault: ""
+      proof: 'rate: 2 tokens of "own/129" were refused, and 3 were left'
+    - tag: mutant_54
+      name: a guard checks the token but not its slot
+      fault: F04,F06,F10,F18
       simulated: true
-      commit: dadb0ab200
-      expected: Registers, Counters via etcd
-      took: 0s
-      seed: 0
-      runs: 25
-      by: []
-      proof: ""
-    - tag: mutant_81
-      name: a read uses a ReadIndex that began before it
+      commit: "91755536e8"
+      expected: Locks
+      took: 3m48s
+      seed: 19
+      runs: 1
+      by: [locks]
+      proof: 'holds: a write was taken under the guard of slot 0 of "locks/a" with the token 1553, which was over'
+    - tag: mutant_55
+      name: a freed slot admits no waiter
+      fault: F05,F14,F15,F19
+      simulated: true
+      commit: "91755536e8"
+      expected: Locks
+      took: 1m24s
+      seed: 8
+      runs: 2
+      by: [locks]
+      proof: 'holds: the first in line of "locks/b" waited although there was room'
+    - tag: mutant_56
+      name: readers overtake a waiting writer
       fault: F06,F13,F28,F31,F35
       simulated: true
-      commit: dadb0ab200
-      expected: Registers, Lists
-      took: 1m24s
+      commit: "91755536e8"
+      expected: Locks
+      took: 38s
       seed: 4
       runs: 1
-      by: [registers, timers]
-      proof: 'linear: answered at revision 2171, although 2172 was known before it was called'
+      by: [locks]
+      proof: 'complaint: some node: M2: the holders: got [7621406294543274 8777499297876922], want [7621406294543274] (scenario_lock_walk.go:95, scenario_lock_walk.go:45, scenario.go:97) in lock-order-1269'
+    - tag: mutant_57
+      name: small requests to a semaphore overtake a large one
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Locks
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [locks]
+      proof: 'complaint: some node: M2: the holders: got [763565102607260 1689855265752593 2602896778189571], want [763565102607260 2602896778189571] (scenario_lock_walk.go:95, scenario_lock_walk.go:45, scenario.go:97) in lock-order-964'
+    - tag: mutant_58
+      name: a slot is granted twice
+      fault: F05,F14,F15,F19
+      simulated: true
+      commit: "91755536e8"
+      expected: Locks
+      took: 1m24s
+      seed: 8
+      runs: 2
+      by: [locks]
+      proof: 'complaint: some node: M2: the holders: got [4100755898971102 4893872410023398], want [2117145770429327 4100755898971102 4893872410023398] (scenario_lock_walk.go:95, scenario_lock_walk.go:45, scenario.go:97) in lock-order-822'
+    - tag: mutant_59
+      name: IDs repeat after a set
+      fault: F05,F14,F15,F19
+      simulated: true
+      commit: "91755536e8"
+      expected: Numbers
+      took: 1m24s
+      seed: 8
+      runs: 1
+      by: [numbers]
+      proof: 'number: the counter was at 0 after IDs up to 10 had been given'
+    - tag: mutant_60
+      name: a wait for a value that a counter skips never ends
+      fault: F06,F15,F31,F42
+      simulated: true
+      commit: "91755536e8"
+      expected: Numbers
+      took: 3m56s
+      seed: 20
+      runs: 3
+      by: [numbers]
+      proof: 'number: somebody waits for 128, and "numbers/ids/0" is at 129'
+    - tag: mutant_61
+      name: a clamped add returns the requested delta
+      fault: F05,F14,F15,F19
+      simulated: true
+      commit: "91755536e8"
+      expected: Numbers
+      took: 1m24s
+      seed: 8
+      runs: 1
+      by: [numbers]
+      proof: 'number: "numbers/clamped/1" was at 1 values that no change led to, and 0 outcomes are not known'
+    - tag: mutant_62
+      name: a bound is compared with the value before the add
+      fault: F05,F14,F15,F19
+      simulated: true
+      commit: "91755536e8"
+      expected: Numbers
+      took: 1m24s
+      seed: 8
+      runs: 1
+      by: [numbers]
+      proof: 'number: an add of 4 at 10 ended at 14'
+    - tag: mutant_63
+      name: a new leader repeats a schedule's last job
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Schedules
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [schedules]
+      proof: 'schedule: "schedules/paused" has the jobs 4 and 5 for one time'
+    - tag: mutant_64
+      name: runs that were missed without a leader are merged
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Schedules
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [schedules]
+      proof: 'schedule: 4 times of "schedules/all" have no job, and 0 were skipped'
+    - tag: mutant_65
+      name: a paused schedule keeps running
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Schedules
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [schedules]
+      proof: 'schedule: "schedules/paused" has made jobs while it was paused'
+    - tag: mutant_66
+      name: an unclaimed job counts as finished
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Schedules
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [schedules]
+      proof: 'schedule: "schedules/alone" has the job 2 before 1 was finished'
+    - tag: mutant_67
+      name: a round of a barrier begins when one party is missing
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Meetings
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [meetings]
+      proof: 'meeting: round 26 of "meetings/a" began when 2 had asked to enter'
+    - tag: mutant_68
+      name: a party leaves a round without waiting for the others
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Meetings
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [meetings]
+      proof: 'meeting: all had left, it was said, while somebody was in the round'
+    - tag: mutant_69
+      name: a round that should break waits for the lost party
+      fault: F05,F06,F15,F39
+      simulated: true
+      commit: "91755536e8"
+      expected: Meetings
+      took: 2m5s
+      seed: 11
+      runs: 3
+      by: [meetings]
+      proof: 'meeting: 4 parties were in round 775 of "meetings/a", which is for 3'
+    - tag: mutant_70
+      name: a partition is reassigned before its owner releases it
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Partitions
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [partitions]
+      proof: 'partition: two members worked on partition 11 of "partitions/b" for 891.762351ms'
+    - tag: mutant_71
+      name: a partition's guard accepts older tokens
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Partitions
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [partitions]
+      proof: 'partition: a write was taken at 960 under the token 708 of partition 1 of "partitions/b", which had 857 by then'
+    - tag: mutant_72
+      name: a lost member's partitions are not reassigned
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Partitions
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [partitions]
+      proof: 'partition: a member of "partitions/a" has 6 of 16 partitions, with weight 4 of 9'
+    - tag: mutant_73
+      name: a member releases partitions that it still works on
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Partitions
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [partitions]
+      proof: 'partition: two members worked on partition 13 of "partitions/a" for 319.443968ms'
+    - tag: mutant_74
+      name: members' weights are ignored
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Partitions
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [partitions]
+      proof: 'partition: a member of "partitions/b" has 4 of 16 partitions, with weight 1 of 10'
+    - tag: mutant_75
+      name: an urgent job does not wait for the running job of its group
+      fault: F05,F14,F15,F19
+      simulated: true
+      commit: "91755536e8"
+      expected: Queues
+      took: 1m24s
+      seed: 8
+      runs: 2
+      by: [queues]
+      proof: 'complaint: some node: Q1: the ready, delayed, blocked, claimed, dead and done jobs: got [10 0 4 3 1 0], want [9 0 5 3 1 0] (scenario_queue_walk.go:41, scenario_queue_walk.go:31, scenario.go:97) in queue-1571'
+    - tag: mutant_76
+      name: closing a client turns a canceled wait into a hold
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Shutdowns
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [shutdowns]
+      proof: 'grant: the term "shutdowns/term/v1p" was held with the token 0 after 250'
+    - tag: mutant_77
+      name: a disconnected waiter believes in a grant that was broken
+      fault: F01,F06,F09,F10,F12
+      simulated: true
+      commit: "91755536e8"
+      expected: Breaks
+      took: 15s
+      seed: 1
+      runs: 1
+      by: [breaks]
+      proof: 'grant: the multi-lock "breaks/multi-lock/v5f" was still held 2.581593921s after its break, with a TTL of 2s'
+    - tag: mutant_78
+      name: a holder with a write-only role misses a break
+      fault: F01,F06,F09,F10,F12
+      simulated: true
+      commit: "91755536e8"
+      expected: Breaks
+      took: 15s
+      seed: 1
+      runs: 1
+      by: [breaks]
+      proof: 'grant: the multi-lock "breaks/multi-lock/va" was still held 2.663085535s after its break, with a TTL of 2s'
+    - tag: mutant_79
+      name: native streams never open on the etcd port
+      fault: F01,F06,F09,F10,F12
+      simulated: true
+      commit: "91755536e8"
+      expected: Breaks, Watches
+      took: 15s
+      seed: 1
+      runs: 1
+      by: [breaks, workers]
+      proof: 'grant: the mutex "breaks/mutex/vg" was still held 2.661317264s after its break, with a TTL of 2s'
+    - tag: mutant_80
+      name: a dropped batch is proposed again behind later ones
+      fault: F02,F04,F43
+      simulated: true
+      commit: "91755536e8"
+      expected: Registers, Counters via etcd
+      took: 0s
+      seed: 9
+      runs: 35
+      by: [the search ended at a failure that may be unrelated]
+      proof: 'complaint: F43: in the drill tenants, import users and roles: role "app" already exists (drill.go:124, tenants.go:118) (nodes.go:81, tenants.go:118, tenants.go:22)'
+    - tag: mutant_81
+      name: a read uses a ReadIndex that began before it
+      fault: F05,F10,F11
+      simulated: true
+      commit: "91755536e8"
+      expected: Registers, Lists
+      took: 5m39s
+      seed: 26
+      runs: 1
+      by: [registers, counters, timers]
+      proof: 'linear: answered at revision 66, although 68 was known before it was called'
     - tag: mutant_82
       name: remote data does not carry the permission floor
       fault: F02,F06,F13,F37
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Permissions
-      took: 8m42s
+      took: 4m37s
       seed: 22
       runs: 1
-      by: [permissions]
-      proof: 'complaint: some node: a watch at https://127.0.0.5:7400 returned "secrets/vbi", which was written after the permission was revoked'
+      by: [harness, permissions]
+      proof: 'complaint: drain: took 30.234s after the faults, and the bound is 30s'
     - tag: mutant_83
       name: a remote watch source may lag behind the delivered events
-      fault: ""
+      fault: F01,F03,F07,F14,F35
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Registers, Watches
-      took: 0s
-      seed: 0
-      runs: 25
-      by: []
-      proof: ""
+      took: 7m46s
+      seed: 36
+      runs: 1
+      by: [registers, watches]
+      proof: 'linear: the acknowledged write at 715 is lost: the log has nothing there'
     - tag: mutant_84
       name: a replica is deleted on a local read of the table
       fault: F02,F07,F11,F22,F28
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Counters; the harness
-      took: 48s
+      took: 23s
+      seed: 2
+      runs: 2
+      by: [harness, schedules, the run itself]
+      proof: 'injection 3: n1 is not back: node n1 does not serve: n1 is not ready: Get "http://127.0.0.2:7400/readyz": dial tcp 127.0.0.2:7400: connect: connection refused; it logged last: [{"level":"info","node":"n1","name":"n1","cluster":"7fd5b567c280990b","replica":1,"peer_url":"http://127.0.0.2:7401","time":"2026-01-01T00:00:16.982401794Z","message":"node started"} {"level":"info","node":"n1","limit_bytes":0,"source":"none","parts":{"gc_headroom":50331648,"log_buffer":8388608,"memtable":40763392,"queue":67108864,"recent_records":60817408,"requests":268435456,"state":0,"tables":94371840,"unapplied_log":134217728,"watch_buffer":16777216},"time":"2026-01-01T00:00:16.988875677Z","message":"memory budget"} {"level":"error","node":"n1","time":"2026-01-01T00:00:17.018356488Z","message":"cannot start shard 4: node removed"} {"level":"info","node":"n1","shard":2,"index":964,"time":"2026-01-01T00:00:17.955212418Z","message":"replaced the state with a snapshot from the leader"} conclave: cannot start shard 4: node removed]'
+    - tag: mutant_85
+      name: a replica ID is reused
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: the harness
+      took: 23s
       seed: 2
       runs: 1
-      by: [harness]
-      proof: 'hashes: no more than 0 of 3 replicas of shard 2 were compared'
+      by: [harness, schedules, the run itself]
+      proof: 'injection 0: n4 is not back: node n4 does not serve: n4 is not ready: Get "http://127.0.0.5:7400/readyz": dial tcp 127.0.0.5:7400: connect: connection refused; it logged last: [{"level":"info","node":"n4","shard":4,"count":1,"leases":[6603317510533331],"time":"2026-01-01T00:00:05.696874337Z","message":"leases expired: their sessions were disconnected"} {"level":"error","node":"n4","time":"2026-01-01T00:00:05.868563098Z","message":"cannot start shard 2: node removed"} {"level":"info","node":"n4","shard":4,"count":1,"leases":[6726467348189603],"time":"2026-01-01T00:00:06.042704017Z","message":"leases expired: their sessions were disconnected"} {"level":"info","node":"n4","shard":4,"count":1,"leases":[2590566807033787],"time":"2026-01-01T00:00:06.956852949Z","message":"leases expired: their sessions did not renew them"} conclave: cannot start shard 2: node removed]'
     - tag: mutant_86
       name: a late withdrawal deletes the key of a live etcd lock
+      fault: F02,F03,F09,F22,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Workers
+      took: 2m56s
+      seed: 17
+      runs: 11
+      by: [workers]
+      proof: 'grant: the etcd-lock "line/etcd-lock/vhz" had two holders without a break, with the tokens 2688 and 2694'
+    - tag: mutant_87
+      name: a grant that is withheld after a revocation stays held
       fault: F01,F06,F09,F10,F12
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Workers
-      took: 33s
+      took: 15s
       seed: 1
       runs: 1
+      by: [permissions]
+      proof: 'complaint: some node: denied-wait-308 was stuck for 40s in a healthy cluster: A2: waiting for the removal of a denied wait and of its grant failed: context canceled (scenario_trial.go:102, scenario_trial.go:91, scenario_trial.go:97) (scenario_trial.go:97, scenario_denial.go:88, scenario.go:97)'
+    - tag: mutant_88
+      name: a failed downgrade takes effect
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Workers
+      took: 38s
+      seed: 4
+      runs: 5
       by: [workers]
-      proof: 'grant: the etcd-campaign "line/etcd-campaign/vts" had two holders without a break, with the tokens 1419 and 1496'
+      proof: 'grant: the changing-lock "line/changing-lock/vas" had two holders without a break, with the tokens 26 and 32'
     - tag: mutant_89
       name: a learner applies what its sole voter has not stored
-      fault: F06,F15,F31,F42
+      fault: F06,F13,F28,F31,F35
       simulated: true
-      commit: dadb0ab200
+      commit: "91755536e8"
       expected: Registers; the harness
-      took: 7m42s
-      seed: 20
-      runs: 2
-      by: [schedules]
-      proof: 'schedule: "schedules/paused" has made 47 jobs, and 0 were found'
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [registers, watches, leases]
+      proof: 'linear: the acknowledged write at 1363 is lost: the log has nothing there'
+    - tag: mutant_90
+      name: a limit rejects a resent wait
+      fault: F05,F10,F11
+      simulated: true
+      commit: "91755536e8"
+      expected: Counters; the harness
+      took: 0s
+      seed: 26
+      runs: 6
+      by: [the search ended at a failure that was unrelated]
+      proof: 'complaint: the scenario slow-claim: no progress (trial ended) for 1m0s in a healthy cluster'
+    - tag: mutant_91
+      name: a limit rejects a worker's session
+      fault: F02,F18,F36,F44
+      simulated: true
+      commit: "91755536e8"
+      expected: Counters; the harness
+      took: 1m56s
+      seed: 10
+      runs: 11
+      by: [harness]
+      proof: 'complaint: F36: a new worker failed at a limit (size quota): open a session: the request had no effect, because namespace "backlog-25842bbc" uses 5313 bytes and is over its size quota of 1; finish jobs, delete and compact, or raise --max-size'
+    - tag: mutant_92
+      name: the status omits the memory limit
+      fault: F17,F21,F22,F28,F34
+      simulated: true
+      commit: "91755536e8"
+      expected: Counters; the harness
+      took: 2m11s
+      seed: 12
+      runs: 11
+      by: [harness]
+      proof: 'complaint: status of n1: no write has succeeded for 2.567637123s, and nothing needs attention'
+    - tag: mutant_93
+      name: a revert overwrites a concurrent write
+      fault: F06,F37,F41,F42
+      simulated: true
+      commit: "91755536e8"
+      expected: Counters; the harness
+      took: 8m53s
+      seed: 41
+      runs: 13
+      by: [harness]
+      proof: 'complaint: F37: after the revert of undone-1937652e, key "245" is "value 245" and was "newer"'
+    - tag: mutant_94
+      name: a takeover leaves the instance with its former session
+      fault: F02,F07,F11,F22,F28
+      simulated: true
+      commit: "91755536e8"
+      expected: Registry
+      took: 23s
+      seed: 2
+      runs: 1
+      by: [the run itself]
+      proof: 'the simulator ended with exit status 2: panic: recipes: lease 4016309597353229 owns instance "v8r" of "service-0", which lease 0 registered [recovered, repanicked]'
+    - tag: mutant_95
+      name: one job more than the limit runs
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Queues
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [queues]
+      proof: 'queue-limits: Q16: 5 jobs ran at a limit of 4'
+    - tag: mutant_96
+      name: one job more than a lane's limit runs
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Queues
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [queues]
+      proof: 'queue-limits: Q16: 3 jobs of lane "a" ran at a limit of 2'
+    - tag: mutant_97
+      name: a pause with an end stops no claim
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Queues
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [queues, timers]
+      proof: 'queue-limits: Q16: 5 jobs were claimed during a pause'
+    - tag: mutant_98
+      name: a grant after a wait takes no token
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Queues
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [queues]
+      proof: 'queue-limits: Q19: 23 jobs were claimed in 1.345863547s at a rate of 8 per second'
+    - tag: mutant_99
+      name: an extension ignores the time limit
+      fault: F06,F13,F28,F31,F35
+      simulated: true
+      commit: "91755536e8"
+      expected: Queues
+      took: 38s
+      seed: 4
+      runs: 1
+      by: [queues, timers]
+      proof: 'complaint: some node: job 8 is claimed for 798ms, and reaches its time limit of 1s in 1ms'
+    - tag: mutant_nosync
+      name: 'control: nothing is ever synced'
+      fault: F05,F14,F15,F19
+      control: true
+      simulated: true
+      commit: "91755536e8"
+      expected: all
+      took: 1m24s
+      seed: 8
+      runs: 1
+      by: [harness, queues, the run itself]
+      proof: |-
+        injection 2: n1 is not back: node n1 does not serve: n1 is not ready: 503 Service Unavailable: [+]data_corruption ok
+        [+]serializable_read ok
+        [-]linearizable_read failed: shard 1 has no leader known to this node; a quorum of the nodes is needed; this node is not part of its cluster yet
+        [+]non_learner ok; it logged last: [{"level":"info","node":"n1","name":"n1","cluster":"8f9a531e0379f331","replica":1,"peer_url":"https://127.0.0.2:7401","time":"2026-01-01T00:00:09.947497784Z","message":"node started"} {"level":"info","node":"n1","limit_bytes":536870912,"source":"--memory-limit","parts":{"gc_headroom":134217728,"log_buffer":8388608,"memtable":29097984,"queue":33554432,"recent_records":33554432,"requests":33554432,"state":110729620,"tables":134217728,"unapplied_log":134217728,"watch_buffer":4194304},"time":"2026-01-01T00:00:09.947497809Z","message":"memory budget"} {"level":"warn","node":"n1","shard":2,"damaged_files":"/sim/n1/data/damaged","time":"2026-01-01T00:00:09.996595018Z","message":"the replica was rebuilt from the majority; check the disk"} {"level":"warn","node":"n1","shard":4,"damaged_files":"/sim/n1/data/damaged","time":"2026-01-01T00:00:10.040490537Z","message":"the replica was rebuilt from the majority; check the disk"} {"level":"fatal","node":"n1","engine":"raft","time":"2026-01-01T00:00:10.058412616Z","message":"the Raft log on disk is unreliable: invalid commitTo index 2090, lastIndex() 2079; exiting, and the next start checks it"}]
