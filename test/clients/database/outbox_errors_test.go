@@ -115,11 +115,13 @@ func TestOutboxWaitsAtAQuota(t *testing.T) {
 func TestOutboxDetectsRowsThatStay(t *testing.T) {
 	t.Parallel()
 	p := newPostbox(t, newSchema(t, postgres), sharedCluster(t))
-	p.db.exec(t, "CREATE RULE keep AS ON DELETE TO conclave_outbox DO INSTEAD NOTHING")
+	// A rule would not do: a statement that was prepared under it stays without effect after DROP RULE.
+	p.db.exec(t, "CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'")
+	p.db.exec(t, "CREATE TRIGGER keep BEFORE DELETE ON conclave_outbox FOR EACH ROW EXECUTE FUNCTION keep()")
 	p.add("once")
 	p.relay(p.db.DB, p.client())
 	p.awaitLog("still visible")
-	p.db.exec(t, "DROP RULE keep ON conclave_outbox")
+	p.db.exec(t, "DROP TRIGGER keep ON conclave_outbox")
 	p.awaitRows(0)
 	p.want("once")
 }
