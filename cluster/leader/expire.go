@@ -18,6 +18,18 @@ const expireLimit = 500
 // as much (promise T3).
 const maxClockLag = 1000
 
+// maxTransferLag is the same bound before a leadership transfer, which can be prepared.
+const maxTransferLag = 20
+
+// CommitClock commits the leader's clock if a timer runs, so that the next leader continues from
+// there. It does nothing if the last entry is recent or still in flight, and gives up when ctx is
+// done: a transfer is safe without it, and only delays the timers.
+func (l *Leader) CommitClock(ctx context.Context) {
+	if _, moved := l.raft.Leads(); l.Serves() && l.Drained() {
+		l.expireDue(ctx, &duty{leader: l, name: "commit the clock", moved: moved}, maxTransferLag)
+	}
+}
+
 // expire proposes the expiry of timers as they come due, until the leadership ends.
 func (l *Leader) expire(ctx context.Context, moved <-chan struct{}) {
 	expiry := &duty{leader: l, name: "expire timers", moved: moved}
@@ -37,7 +49,7 @@ func (l *Leader) expire(ctx context.Context, moved <-chan struct{}) {
 		case <-l.state.DueMoved():
 		case <-l.clock.skips:
 		case <-timer.C:
-			if !l.expireDue(ctx, expiry) && !pause.Unless(ctx, moved, proposePause) {
+			if !l.expireDue(ctx, expiry, maxClockLag) && !pause.Unless(ctx, moved, proposePause) {
 				return
 			}
 		}
@@ -45,15 +57,15 @@ func (l *Leader) expire(ctx context.Context, moved <-chan struct{}) {
 }
 
 // expireDue proposes the expiry of due timers and waits until it is applied. If none is
-// due but the log's clock is behind, it proposes one anyway, which only moves the
+// due but the log's clock is maxLag behind, it proposes one anyway, which only moves the
 // clock. It returns false if nothing changed, so that the caller pauses.
-func (l *Leader) expireDue(ctx context.Context, expiry *duty) bool {
+func (l *Leader) expireDue(ctx context.Context, expiry *duty, maxLag int64) bool {
 	now := l.clock.now()
 	namespaces := l.state.DueNamespaces(now)
 	idle := len(namespaces) == 0
 	if idle {
 		next, ok := l.state.NextDue()
-		if !ok || now-l.state.Clock() < maxClockLag {
+		if !ok || now-l.state.Clock() < maxLag {
 			return true // the timer is gone or the clock has moved
 		}
 		if namespaces = l.state.DueNamespaces(next); len(namespaces) == 0 {

@@ -146,11 +146,12 @@ func (t *Transfers) Move(ctx context.Context, shard uint64, to *logv1.Node) erro
 
 // Yield makes another node lead a shard that this one leads. A replica that has not
 // applied everything committed does not campaign, and Raft then blocks the shard for an
-// election timeout. So Yield proposes nothing and first waits until the other node has
-// caught up.
+// election timeout. So Yield commits the log clock, then proposes nothing more, and waits
+// until the other node has caught up.
 func (t *Transfers) Yield(ctx context.Context, s *replica.Replica, to *logv1.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, yieldTimeout)
 	defer cancel()
+	s.Leader().CommitClock(ctx)
 	s.Leader().Hold(true)
 	defer s.Leader().Hold(false)
 	for !s.Leader().Drained() {

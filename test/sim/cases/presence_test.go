@@ -15,10 +15,8 @@ import (
 	"github.com/conclavehq/conclave/test/sim/world"
 )
 
-const grace = 50 * time.Millisecond
-
 // holder starts a process that holds a lock with release_on_disconnect, and fails the test if it loses that.
-func (c *cluster) holder(name string, proxied bool) workload.Machine {
+func (c *cluster) holder(name string, grace time.Duration, proxied bool) workload.Machine {
 	var endpoints, addresses []string
 	for _, n := range c.Nodes() {
 		endpoints, addresses = append(endpoints, n.ClientURL()), append(addresses, strings.TrimPrefix(n.ClientURL(), "http://"))
@@ -52,9 +50,10 @@ func (c *cluster) holder(name string, proxied bool) workload.Machine {
 // A holder survives the crash and the restart of each node, a pause and a partition. Its own crash then frees
 // the lock after the grace period. Promise L11.
 func TestOnlyACrashedHolderIsReplaced(t *testing.T) {
+	const grace = 50 * time.Millisecond
 	simulate(t, rig.Config{Nodes: 3}, func(c *cluster) {
 		names := []string{"direct", "proxied"}
-		holders := []workload.Machine{c.holder(names[0], false), c.holder(names[1], true)}
+		holders := []workload.Machine{c.holder(names[0], grace, false), c.holder(names[1], grace, true)}
 		for _, stop := range []func(*rig.Node){(*rig.Node).Kill, (*rig.Node).Terminate} {
 			for _, n := range c.Nodes() {
 				stop(n)
@@ -84,4 +83,39 @@ func TestOnlyACrashedHolderIsReplaced(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A leadership transfer during the grace period keeps the time that has passed since the last entry. Promise L11.
+func TestATransferDoesNotRestartTheGracePeriod(t *testing.T) {
+	const grace, beforeTransfer = 950 * time.Millisecond, 800 * time.Millisecond
+	transfers := map[string]func(*cluster){
+		"move": func(c *cluster) { c.must(c.client.MoveLeader(c.ctx, c.follower().Name(), rig.DefaultShard)) },
+		"stop": func(c *cluster) { c.leader().Terminate() },
+	}
+	for name, transfer := range transfers {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, rig.Config{Nodes: 3}, func(c *cluster) {
+				leader := c.leader()
+				holder := c.holder("lock", grace, false)
+				next, err := c.at(c.follower()).NewSession(c.ctx, conclave.WithTTL(90*time.Second))
+				c.must(err)
+				c.elapse(time.Second)
+				killed := world.Now()
+				holder.Signal(syscall.SIGKILL)
+				c.elapse(beforeTransfer)
+				transfer(c)
+				_, err = next.Mutex("lock").Lock(c.ctx)
+				c.must(err)
+				if took := world.Now() - killed; took < grace || took > grace+200*time.Millisecond {
+					t.Errorf("the takeover took %v, with a grace period of %v", took, grace)
+				}
+				if name == "stop" {
+					<-leader.Exited()
+					c.start(leader)
+				} else if c.leader() == leader {
+					t.Error("the leader has not changed")
+				}
+			})
+		})
+	}
 }
