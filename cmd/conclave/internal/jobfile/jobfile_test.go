@@ -107,6 +107,7 @@ func TestInvalidTables(t *testing.T) {
 		"long row":             {"a.csv", "\na,b\n1,x\n2,y,z\n", "error: line 4: column 3 has a value, but no name in line 2"},
 		"late long row":        {"a.csv", "a, EUR;b\n1;x\n2;y;z\n", "error: line 3: column 3 has a value"},
 		"unnamed column":       {"a.csv", ",a\nAda,1\n", "error: line 2: column 1 has a value, but no name in line 1"},
+		"unnamed ZIP codes":    {"a.csv", ",a\n90210,x\n02134,y\n", "error: line 3: column 1 has a value, but no name in line 1"},
 		"duplicate":            {"a.csv", "\na,b, a\n1,2,3\n", `error: line 2: two columns have the name "a"`},
 		"concatenated":         {"a.csv", "\ufeffa,b\n1,x\n\ufeffa,b\n2,y\n", "error: line 3: repeats the column names"},
 		"no header":            {"a.csv", "1,ada@example.com\n2,bo@example.com\n", `error: line 1: "1" looks like a value`},

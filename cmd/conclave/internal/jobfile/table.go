@@ -16,7 +16,8 @@ import (
 const headerHint = "if the column names are in another line, set --header-line"
 
 var (
-	rowNumber = regexp.MustCompile(`^\s*\d+$`)
+	// rowNumber does not require an order, because a sorted or filtered data frame keeps its index.
+	rowNumber = regexp.MustCompile(`^\s*(0|[1-9]\d*)$`)
 	// datum matches values that are rarely names: numbers, dates, e-mail addresses and URLs.
 	datum = regexp.MustCompile(`^[-+]?\d[\d.,:/ -]*$|^\S+@\S+\.\S+$|^\w+://`)
 	isURL = regexp.MustCompile(`^\w+://`).MatchString
