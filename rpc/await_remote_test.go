@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/conclavehq/conclave/cluster"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -45,4 +47,38 @@ func TestAwaitWithoutReachableReplica(t *testing.T) {
 			t.Errorf("after a drain: %v", err)
 		}
 	})
+}
+
+// refusing is a node that rejects subscriptions.
+type refusing struct {
+	*fake
+	refusal *logv1.Refusal
+}
+
+func (r refusing) Subscribe(context.Context, uint64, feed.Filter) (*feed.Subscription, error) {
+	return nil, &cluster.RefusedError{Refusal: r.refusal}
+}
+
+// Promise R4: after a denial that the node cannot confirm, the caller still has its position in the wait queue.
+func TestAwaitWithUnconfirmedDenial(t *testing.T) {
+	for reason, want := range map[logv1.Reason]string{
+		logv1.Reason_REASON_STALE_RIGHTS:      "OUTCOME_UNKNOWN",
+		logv1.Reason_REASON_PERMISSION_DENIED: "PERMISSION_DENIED",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, refusal := newLine(), &logv1.Refusal{Reason: reason}
+			l.core.cluster = refusing{l.fake, refusal}
+			if got := reasonOf((<-l.acquire(t.Context())).err); got != want {
+				t.Errorf("%v for the subscription gives %s, want %s", reason, got, want)
+			}
+
+			l.core.cluster = l.fake
+			l.query = func(context.Context, cluster.ReadOptions, *queryv1.Query) (*queryv1.Answer, error) {
+				return &queryv1.Answer{Refusal: refusal}, nil
+			}
+			if got := reasonOf((<-l.acquire(t.Context())).err); got != want {
+				t.Errorf("%v for the read of the ticket gives %s, want %s", reason, got, want)
+			}
+		})
+	}
 }

@@ -12,9 +12,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/conclavehq/conclave/cluster"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
 // desk serves a stream of watches step by step, and keeps what it sends.
@@ -385,5 +388,25 @@ func TestProgressIsNotBehindTheCreation(t *testing.T) {
 				t.Errorf("told %v in the end, not progress to %d", last, created)
 			}
 		})
+	}
+}
+
+// Clients reopen a stream, but not a canceled watch. So only a confirmed denial cancels the watch.
+func TestUnconfirmedDenialEndsTheWatchStream(t *testing.T) {
+	create := func(reason logv1.Reason) ([]*pb.WatchResponse, error) {
+		d := newDesk(t, 1)
+		d.watchStream.open = func(feed.WatchRequest) (*feed.Watcher, error) {
+			return nil, &cluster.RefusedError{Refusal: &logv1.Refusal{Reason: reason}}
+		}
+		err := d.create(t.Context(), &pb.WatchCreateRequest{Key: []byte("a")})
+		return d.sent, err
+	}
+	sent, err := create(logv1.Reason_REASON_STALE_RIGHTS)
+	if !errors.Is(err, rpctypes.ErrGRPCTimeout) || len(sent) != 0 {
+		t.Errorf("an unconfirmed denial sends %v and returns %v, want only a retryable error", sent, err)
+	}
+	sent, err = create(logv1.Reason_REASON_PERMISSION_DENIED)
+	if err != nil || len(sent) != 1 || !sent[0].GetCanceled() || sent[0].GetCancelReason() != rpctypes.ErrGRPCPermissionDenied.Error() {
+		t.Errorf("a confirmed denial sends %v and returns %v, want only a canceled watch", sent, err)
 	}
 }
