@@ -80,6 +80,17 @@ func TestDeadlockThroughAWaiterOverTheLimit(t *testing.T) {
 	})
 }
 
+// Guarantee M22: the waiter for three units gets no turn while the caller keeps s exclusively.
+func TestDeadlockThroughAWaiterOverTheLimitOfAnExclusiveHold(t *testing.T) {
+	inFormats(t, 2, 2, func(s *tally) int {
+		kept := s.must("acquire-mutex name=s lease=1").GetAcquireMutex().GetToken()
+		x := s.must("acquire-mutex name=x lease=2").GetAcquireMutex().GetToken()
+		s.must(`acquire-locks parts='name:"s" units:3 room:3' lease=2 ask=1 wait=forever keeps='name:"x" token:%d'`, x)
+		s.must("set-mutex-limit name=s limit=2")
+		return len(s.try(`acquire-mutex name=x lease=1 wait=forever keeps='name:"s" token:%d'`, kept).GetRefusal().GetCircle())
+	})
+}
+
 // Guarantee M22: the caller keeps both slots.
 func TestDeadlockOverSeveralHoldsOfASemaphore(t *testing.T) {
 	inFormats(t, 0, 1, func(s *tally) int {

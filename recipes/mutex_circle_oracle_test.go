@@ -82,7 +82,7 @@ func plainEndsWithout(r Tx, b *blocked, stuck []*blocked) bool {
 		if canceled && name != b.at {
 			continue
 		}
-		if !canceled && !fitsLater(r, name, m, b.waiter) {
+		if m.LeaseId != 0 || !canceled && !fitsLater(r, name, m, b.waiter) {
 			return false
 		}
 		if partOf(name, b.waiter).GetUnits() > 0 && sharesAlready(r, name, b.waiter) {

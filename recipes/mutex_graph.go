@@ -18,8 +18,9 @@ type waitGraph struct {
 	r       Tx
 	waits   []*graphWait // the caller's first
 	mutexes map[string]*graphMutex
-	pending []*graphMutex // those with demands to check
-	steps   int           // how many more waiters may be examined
+	pending []*graphMutex    // those with demands to check
+	steps   int              // how many more waiters may be examined
+	limits  map[string]int64 // of the mutexes that awaitsCancel has read
 }
 
 // graphWait is a wait without a timeout, or the caller's.
@@ -72,7 +73,7 @@ type graphDemand struct {
 // readWaitGraph reads the caller's wait, the waits without a timeout that keep something that it
 // wants, and so on.
 func readWaitGraph(tx Tx, caller *blocked) *waitGraph {
-	g := &waitGraph{r: tx, waits: []*graphWait{{blocked: caller}}, mutexes: map[string]*graphMutex{}, steps: math.MaxInt}
+	g := &waitGraph{r: tx, waits: []*graphWait{{blocked: caller}}, mutexes: map[string]*graphMutex{}, limits: map[string]int64{}, steps: math.MaxInt}
 	if since(tx, format9) {
 		g.steps = maxCircleSteps
 	}
@@ -85,8 +86,10 @@ func readWaitGraph(tx Tx, caller *blocked) *waitGraph {
 				g.addKeepers(name, seen)
 			}
 			m, d := g.mutexes[name], g.demand(name, w.place)
+			if d.canceled && name != w.at {
+				continue // it gets its turn where it is queued
+			}
 			d.wait, d.overtakes = w, d.part.GetUnits() > 0 && sharesAlready(tx, name, w.waiter)
-			d.overtakes = d.overtakes || d.canceled && name != w.at // it gets its turn where it is queued
 			m.demands, m.lastTicket = append(m.demands, d), max(m.lastTicket, w.ticket)
 			w.unmet++
 		}
@@ -137,13 +140,22 @@ func (g *waitGraph) unbounded(p *place[*storagev1.MutexWaiterRecord]) bool {
 }
 
 // awaitsCancel reports whether a waiter exceeds a limit that was lowered, and so is canceled at its turn.
-func awaitsCancel(tx Tx, w *storagev1.MutexWaiterRecord) bool {
-	several := func(part *logv1.LockPart) bool { return part.GetUnits() > 1 } // saves reading the mutexes
-	return since(tx, format15) && slices.ContainsFunc(w.GetParts(), several) && overLimit(tx, w.GetParts(), "", nil) != nil
+func (g *waitGraph) awaitsCancel(w *storagev1.MutexWaiterRecord) bool {
+	return since(g.r, format15) && slices.ContainsFunc(w.GetParts(), func(part *logv1.LockPart) bool {
+		if part.GetUnits() <= 1 {
+			return false // saves reading the mutex
+		}
+		limit, read := g.limits[part.GetName()]
+		if !read {
+			limit = loadMutex(g.r, part.GetName()).Limit
+			g.limits[part.GetName()] = limit
+		}
+		return exceeds(part, limit)
+	})
 }
 
 func (g *waitGraph) demand(name string, p *place[*storagev1.MutexWaiterRecord]) *graphDemand {
-	d := &graphDemand{ticket: p.ticket, part: partOf(name, p.waiter), upgrades: p.waiter.GetUpgrades(), canceled: awaitsCancel(g.r, p.waiter)}
+	d := &graphDemand{ticket: p.ticket, part: partOf(name, p.waiter), upgrades: p.waiter.GetUpgrades(), canceled: g.awaitsCancel(p.waiter)}
 	if d.upgrades != 0 {
 		d.own = loadShare(g.r, name, d.upgrades-1).GetUnits()
 	}
@@ -212,10 +224,13 @@ func (g *waitGraph) end(w *graphWait) {
 }
 
 // fits reports whether the holds that are still kept leave room for a waiter. An upgrade needs
-// all holds but its own to end.
+// all holds but its own to end. No waiter gets a turn during an exclusive hold, even to be canceled.
 func (m *graphMutex) fits(d *graphDemand) bool {
-	if d.upgrades == 0 || d.canceled {
-		return d.canceled || fits(m.later, d.part)
+	if d.canceled {
+		return m.later.LeaseId == 0
+	}
+	if d.upgrades == 0 {
+		return fits(m.later, d.part)
 	}
 	own := int64(0)
 	if m.later.Upgradable == d.upgrades {

@@ -69,12 +69,15 @@ func overLimit(r Reader, parts []*logv1.LockPart, at string, m *storagev1.MutexR
 		if part.GetName() != at {
 			rec = loadMutex(r, part.GetName())
 		}
-		if 0 < rec.Limit && rec.Limit < part.GetUnits() {
+		if exceeds(part, rec.Limit) {
 			return refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "the limit of mutex %q is %d", part.GetName(), rec.Limit)
 		}
 	}
 	return nil
 }
+
+// exceeds reports whether a part can never fit a limit. A limit of 0 is none, or a pause.
+func exceeds(part *logv1.LockPart, limit int64) bool { return 0 < limit && limit < part.GetUnits() }
 
 // mayHave reports whether a mutex has room for a request and nobody is before it.
 func mayHave(r Reader, name string, m *storagev1.MutexRecord, w *storagev1.MutexWaiterRecord, ticket int64) bool {
