@@ -111,6 +111,7 @@ type statusJSON struct {
 
 	unreachable bool
 	overloaded  bool // it has reached its connection limit
+	noQuorum    bool // it responded, but needs a quorum to authenticate the caller
 	rejection   error
 }
 
@@ -151,13 +152,13 @@ is that of the system shard, which stores the members and namespaces.`,
 				var refusal error
 				for _, v := range views {
 					rows = append(rows, statusRow(v))
-					if v.unreachable {
+					if v.unreachable && !v.noQuorum {
 						silent++
 					}
 					if v.overloaded {
 						crowded++
 					}
-					if v.leaderless() {
+					if v.leaderless() || v.noQuorum {
 						leaderless++
 					}
 					if v.rejection != nil {
@@ -193,7 +194,7 @@ func status(ctx context.Context, t target, ask func(context.Context, string) (*c
 	s, err := ask(ctx, t.endpoint)
 	if err != nil {
 		view.unreachable, view.Problems = true, []string{cli.NetworkReason(err)}
-		view.overloaded = errors.Is(err, conclave.ErrOverloaded)
+		view.overloaded, view.noQuorum = errors.Is(err, conclave.ErrOverloaded), errors.Is(err, conclave.ErrNoQuorum)
 		if errors.Is(err, conclave.ErrUnauthenticated) || errors.Is(err, conclave.ErrPermissionDenied) || errors.Is(err, conclave.ErrNamespaceNotFound) {
 			view.rejection, view.Problems = err, []string{"refused"}
 		}
