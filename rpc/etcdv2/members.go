@@ -10,7 +10,6 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
 const membersPrefix = "/v2/members"
@@ -25,16 +24,12 @@ type member struct {
 	ClientURLs []string `json:"clientURLs"`
 }
 
-// known reports whether a request comes from a user, if there are users, and else refuses it.
-// Any other error is that of a node that cannot ask, which still tells who the members are.
+// known reports whether a request comes from a user, if there are users, and otherwise rejects it.
+// It needs no namespace, and usually no quorum.
 func (s *Server) known(w http.ResponseWriter, r *http.Request) bool {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
-	in, err := s.space(ctx)
-	if err == nil {
-		_, err = in.ask(ctx, local, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
-	}
-	if isUnauthorized(err) || refusedFor(err, logv1.Reason_REASON_STALE_RIGHTS) {
+	if _, err := s.config.Rights.Viewer(ctx); err != nil {
 		s.explain(ctx, err).write(w)
 		return false
 	}

@@ -2,6 +2,7 @@ package rights
 
 import (
 	"net/http"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -12,7 +13,8 @@ import (
 
 // Promise A1: the calls that need no quorum still need a user.
 func TestWrongCredentialsWithoutAQuorum(t *testing.T) {
-	ctx, c := slow(t), profile.ForTest(t, profile.Config{})
+	// The etcd namespace does not exist, so the survivor cannot even look it up.
+	ctx, c := slow(t), profile.ForTest(t, profile.Config{Flags: []string{"--etcd-namespace", "later"}})
 	reader := testkit.Value(c.User(ctx, profile.ReadKeys))(t)
 	survivor := c.Nodes[0]
 	status := func(client *http.Client, method, path, password string) int {
@@ -42,4 +44,17 @@ func TestWrongCredentialsWithoutAQuorum(t *testing.T) {
 			t.Errorf("%s: a wrong password got status %d", path, got)
 		}
 	}
+}
+
+// The node cannot authenticate anyone yet, but it responds, and the advice is to start the others.
+func TestStatusOfTheFirstNodeWithAuthRequired(t *testing.T) {
+	ctx, c := slow(t), profile.Prepare(t, profile.Config{Flags: []string{"--auth-required"}})
+	first := c.Nodes[0]
+	testkit.Must(t, first.Start())
+	testkit.Until(t, launch.Patience, "the advice to restore the quorum", func() bool {
+		cmd := exec.CommandContext(ctx, first.Binary, "endpoint", "status", "--endpoints", first.ClientURL)
+		cmd.Env = append(launch.Environment(), c.Env(profile.Root())...)
+		out, err := cmd.CombinedOutput()
+		return err != nil && strings.Contains(string(out), "start the other nodes")
+	})
 }
