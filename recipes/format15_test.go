@@ -91,6 +91,21 @@ func TestDeadlockThroughAWaiterOverTheLimitOfAnExclusiveHold(t *testing.T) {
 	})
 }
 
+// Guarantee M15: the writer waits for the slot that the nested request keeps.
+func TestAQueuedSharerPassesAWriter(t *testing.T) {
+	inFormats(t, 0, 1, func(s *tally) int {
+		const acquire = `acquire-locks parts='name:"s" units:1 room:2' lease=%d ask=%d wait=forever`
+		other, kept := s.must(acquire, 1, 1).GetAcquireLocks(), s.must(acquire, 2, 1).GetAcquireLocks()
+		s.must("acquire-mutex name=s lease=3 wait=forever")
+		s.must(acquire+` keeps='name:"s" token:%d slot:1'`, 2, 2, kept.GetToken())
+		s.must(`release-locks holds='name:"s" token:%d slot:0'`, other.GetToken())
+		if s.must(`cancel-locks parts='name:"s"' lease=2 ask=2`).GetCancelLocks().GetReleased() {
+			return 1
+		}
+		return 0
+	})
+}
+
 // Guarantee M22: the caller keeps both slots.
 func TestDeadlockOverSeveralHoldsOfASemaphore(t *testing.T) {
 	inFormats(t, 0, 1, func(s *tally) int {

@@ -130,6 +130,7 @@ func handOn(tx Tx, names ...string) {
 func handOver(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
 	had := m.LeaseId
 	more = serve(tx, name, m)
+	more = append(more, serveSharers(tx, name, m)...)
 	saveMutex(tx, name, m)
 	if had == 0 && m.LeaseId != 0 {
 		emitMutex(tx, name, m)
@@ -166,23 +167,59 @@ func serve(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
 		case !fits(m, partOf(name, next.waiter)):
 			return more
 		default:
-			if busy := busyPart(tx, next.waiter, next.ticket, name); busy != "" {
-				keepWhileWaiting(tx, name, m, next, busy)
+			others, granted := giveTurn(tx, name, m, next)
+			if more = append(more, others...); !granted {
 				return more
 			}
-			mutexLine.remove(tx, name, next)
-			forgetKeeps(tx, next)
-			m.Waiting--
-			slots, others := takeParts(tx, next.waiter, next.ticket, name, m)
-			more = append(more, others...)
-			closeTicket(tx, next.ticket, &storagev1.TicketRecord{
-				Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED,
-				Token:   int64(tx.NextRevision()),
-				Slots:   slots,
-			})
 		}
 	}
 	return more
+}
+
+// serveSharers grants a mutex to the waiters that keep a share of it and fit. They pass the others,
+// who may be waiting for that share to end (M15). It examines at most maxCircle waits.
+func serveSharers(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
+	if m.Waiting == 0 || m.Used == 0 || !since(tx, format15) {
+		return nil
+	}
+	var tickets []int64
+	examined := 0
+	scanKeptTickets(tx, name, func(ticket int64, at string) bool {
+		if at == name {
+			tickets = append(tickets, ticket)
+		}
+		examined++
+		return examined < maxCircle
+	})
+	for _, ticket := range tickets {
+		p := mutexLine.find(tx, name, ticket)
+		w := p.waiter
+		if partOf(name, w).GetUnits() > 0 && sharesAlready(tx, name, w) && mayHave(tx, name, m, w, ticket) &&
+			leaseExists(tx, w.LeaseId) && overLimit(tx, w.GetParts(), name, m) == nil {
+			others, _ := giveTurn(tx, name, m, p)
+			more = append(more, others...)
+		}
+	}
+	return more
+}
+
+// giveTurn grants the request of a waiter that fits a mutex, or moves it to the queue of another of
+// its mutexes that is busy. more is as for serve.
+func giveTurn(tx Tx, name string, m *storagev1.MutexRecord, p *place[*storagev1.MutexWaiterRecord]) (more []string, granted bool) {
+	if busy := busyPart(tx, p.waiter, p.ticket, name); busy != "" {
+		keepWhileWaiting(tx, name, m, p, busy)
+		return nil, false
+	}
+	mutexLine.remove(tx, name, p)
+	forgetKeeps(tx, p)
+	m.Waiting--
+	slots, more := takeParts(tx, p.waiter, p.ticket, name, m)
+	closeTicket(tx, p.ticket, &storagev1.TicketRecord{
+		Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED,
+		Token:   int64(tx.NextRevision()),
+		Slots:   slots,
+	})
+	return more, true
 }
 
 // loseMutex ends the hold of a session that ends.
