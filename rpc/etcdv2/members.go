@@ -164,7 +164,9 @@ func (s *Server) leader(r *http.Request) uint64 {
 
 // shard is that of the shown namespace; 0 if it is not known.
 func (s *Server) shard(r *http.Request) uint64 {
-	where, err := s.where(r.Context())
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	where, err := s.where(ctx)
 	if err != nil {
 		return 0
 	}
