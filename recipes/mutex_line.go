@@ -176,8 +176,14 @@ func serve(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
 	return more
 }
 
+// The limits of serveSharers are low, because one command can hand a mutex over many times.
+const (
+	maxKeepers        = 100 // waits that keep a hold of the mutex, in any queue
+	maxBlockedSharers = 10  // those in its own queue that cannot pass
+)
+
 // serveSharers grants a mutex to the waiters that keep a share of it and fit. They pass the others,
-// who may be waiting for that share to end (M15). It examines at most maxCircle waits.
+// who may be waiting for that share to end (M15).
 func serveSharers(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
 	if m.Waiting == 0 || m.Used == 0 || !since(tx, format15) {
 		return nil
@@ -189,15 +195,18 @@ func serveSharers(tx Tx, name string, m *storagev1.MutexRecord) (more []string) 
 			tickets = append(tickets, ticket)
 		}
 		examined++
-		return examined < maxCircle
+		return examined < maxKeepers
 	})
+	blocked := 0
 	for _, ticket := range tickets {
 		p := mutexLine.find(tx, name, ticket)
 		w := p.waiter
-		if partOf(name, w).GetUnits() > 0 && sharesAlready(tx, name, w) && mayHave(tx, name, m, w, ticket) &&
+		if partOf(name, w).GetUnits() > 0 && mayHave(tx, name, m, w, ticket) && sharesAlready(tx, name, w) &&
 			leaseExists(tx, w.LeaseId) && overLimit(tx, w.GetParts(), name, m) == nil {
 			others, _ := giveTurn(tx, name, m, p)
 			more = append(more, others...)
+		} else if blocked++; blocked == maxBlockedSharers {
+			break
 		}
 	}
 	return more
