@@ -188,7 +188,8 @@ hunts:
           fix: 88e322f6
         - seed: 2191
           finding: 'disconnect: the session 8970033427314508 or its grant remained 1.48019409s after its client was killed, with a grace period of 942ms'
-          cause: The leader changed without a fault during a grace period, and the log clock lost the time since its last entry. The takeover was late, within the second that T3 allows.
+          cause: The leadership moved without a fault during a grace period, and the log clock lost the time since its last entry.
+          fix: 6d0eebf4
         - seed: 2201
           finding: 'the simulator ended with signal: terminated:'
           cause: The run got SIGTERM when the hunt was stopped, so it has no result.
@@ -207,6 +208,20 @@ hunts:
       operations: 2433765
       drills: {clocks: {started: 14, completed: 14}, divergence: {started: 16, completed: 16}, drain: {started: 16, completed: 16}, etcd-maintenance: {started: 17, completed: 17}, etcd-members: {started: 17, completed: 17}, etcd-watches: {started: 17, completed: 17}, finalize: {started: 16, completed: 16}, force-cluster: {started: 15, completed: 15}, id-tokens: {started: 13, completed: 13}, large-delete: {started: 16, completed: 16}, old-schedule: {started: 14, completed: 14}, outage: {started: 14, completed: 14}, repair: {started: 16, completed: 16}, rescue-shard: {started: 16, completed: 16}, restore-cluster: {started: 15, completed: 15}, save-stopped: {started: 15, completed: 15}, tenants: {started: 13, completed: 13}, tokens: {started: 13, completed: 13}}
       waits: {drain: 25.7s, health: 657ms, moves: 400ms, restart: 4.329s}
+    - commit: dd6607809c
+      first_seed: 3001
+      duration: 30s
+      runs: 165
+      repeated: 8
+      simulated: 6h57m58.251s
+      idle: 4h30m0s
+      cpu: 40m53.399s
+      wall: 32m4s
+      by_fault: {F01: 99, F02: 99, F03: 111, F04: 24, F05: 107, F06: 78, F07: 26, F08: 30, F09: 25, F10: 35, F11: 38, F12: 33, F13: 35, F14: 27, F15: 108, F16: 31, F17: 26, F18: 28, F19: 22, F20: 25, F21: 26, F22: 73, F28: 140, F29: 21, F31: 19, F32: 22, F33: 28, F34: 22, F35: 31, F36: 27, F37: 33, F38: 18, F39: 12, F40: 13, F41: 14, F42: 13, F43: 13, F44: 12}
+      moves: 2417
+      operations: 1584443
+      drills: {clocks: {started: 13, completed: 13}, divergence: {started: 14, completed: 14}, drain: {started: 13, completed: 13}, etcd-maintenance: {started: 12, completed: 12}, etcd-members: {started: 12, completed: 12}, etcd-watches: {started: 12, completed: 12}, finalize: {started: 14, completed: 14}, force-cluster: {started: 12, completed: 12}, id-tokens: {started: 13, completed: 13}, large-delete: {started: 14, completed: 14}, old-schedule: {started: 13, completed: 13}, outage: {started: 13, completed: 13}, repair: {started: 13, completed: 13}, rescue-shard: {started: 13, completed: 13}, restore-cluster: {started: 12, completed: 12}, save-stopped: {started: 12, completed: 12}, tenants: {started: 13, completed: 13}, tokens: {started: 13, completed: 13}}
+      waits: {drain: 25.995s, health: 1.165s, moves: 1.78s, restart: 8.345s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
