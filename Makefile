@@ -171,10 +171,11 @@ test-libraries: build $(BUF) $(TSC)
 # The regular tier needs neither Kubernetes nor MySQL.
 REGULAR = $(filter regular,$(TIER))
 
+# With an empty build cache, the full tier takes about 45 minutes on two cores.
 test/clients/conformance: build $(BUF) $(TSC)
 	$(COMPILE_PYTHON)
 	cd clients/typescript && npm run --silent generate
-	$(PYTHON) $(NEWEST_PYTHON) $(if $(REGULAR),,$(KUBERNETES)) $(TEST) $(if $(REGULAR),,-timeout=45m) ./$@/...
+	$(PYTHON) $(NEWEST_PYTHON) $(if $(REGULAR),,$(KUBERNETES)) $(TEST) $(if $(REGULAR),,-timeout=75m) ./$@/...
 
 # These tests mostly wait for timeouts and failovers, so more run at once than there are cores.
 test/clients/database: build $(BUF) $(TSC) $(ORMS)
