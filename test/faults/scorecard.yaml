@@ -1,21 +1,21 @@
-runs: 6
-passed: 6
-hours: 0.1
+runs: 12
+passed: 12
+hours: 0.2
 faults: [F01, F02, F03, F04, F05, F06, F07, F08, F09, F10, F11, F12, F13, F14, F15, F16, F17, F18, F19, F20, F21, F22, F23, F24, F25, F26, F27, F28, F29, F30, F31, F32]
-kills_of_one: 1
-kills_of_all: 1
-power_losses_of_one: 1
-power_losses_of_all: 1
+kills_of_one: 2
+kills_of_all: 2
+power_losses_of_one: 2
+power_losses_of_all: 2
 outage:
     times: 0
     p50: 0
     p99: 0
     max: 0
 control:
-    lost: 56
-    updates: 3947
+    lost: 82
+    updates: 6268
     guarded_lost: 0
-    guarded_updates: 3894
+    guarded_updates: 6190
 rows:
     - fault: F05
       profile: production
@@ -27,6 +27,16 @@ rows:
       commits: [59dba78597]
       again: go run ./test/faults run --fault F05 --seed 8 --nodes 3 --duration 12s --every 500ms --hold 400ms
       operations: {breaks: 333, compactions: 423, counters: 749, elections: 1863, guarded: 1061, leases: 2201, lists: 872, locks: 1207, meetings: 276, mutexes: 874, namespaces: 1743, numbers: 523, partitions: 712, permissions: 20, queues: 1261, rates: 364, registers: 2929, registry: 969, schedules: 183, shutdowns: 23, watches: 15032}
+    - fault: F05
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 2
+      recovery: 315ms
+      commits: [a3679c057c]
+      again: go run ./test/faults run --fault F05 --seed 8 --nodes 3 --duration 12s --every 500ms --hold 400ms
+      operations: {breaks: 127, compactions: 139, counters: 258, elections: 876, guarded: 416, leases: 1351, lists: 305, locks: 481, meetings: 96, mutexes: 390, namespaces: 753, numbers: 195, partitions: 297, permissions: 15, queues: 439, rates: 100, registers: 1040, registry: 588, schedules: 133, shutdowns: 12, watches: 7932}
     - fault: F20
       profile: production
       workloads: 21
@@ -37,6 +47,16 @@ rows:
       commits: [59dba78597]
       again: go run ./test/faults run --fault F20 --seed 3 --nodes 3 --duration 12s --every 200ms --hold 500ms
       operations: {breaks: 332, compactions: 523, counters: 900, elections: 1858, guarded: 1327, leases: 2419, lists: 1053, locks: 1211, meetings: 490, mutexes: 864, namespaces: 1934, numbers: 646, partitions: 935, permissions: 20, queues: 1753, rates: 476, registers: 3615, registry: 1044, schedules: 178, shutdowns: 18, watches: 20345}
+    - fault: F20
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 2
+      recovery: 101ms
+      commits: [a3679c057c]
+      again: go run ./test/faults run --fault F20 --seed 3 --nodes 3 --duration 12s --every 200ms --hold 500ms
+      operations: {breaks: 119, compactions: 203, counters: 330, elections: 911, guarded: 576, leases: 1837, lists: 406, locks: 488, meetings: 113, mutexes: 457, namespaces: 805, numbers: 230, partitions: 276, permissions: 12, queues: 504, rates: 146, registers: 1432, registry: 600, schedules: 136, shutdowns: 12, watches: 6571}
     - fault: F21
       profile: production
       workloads: 21
@@ -47,6 +67,16 @@ rows:
       commits: [59dba78597]
       again: go run ./test/faults run --fault F21 --seed 5 --nodes 3 --duration 12s --every 200ms --hold 300ms
       operations: {breaks: 306, compactions: 463, counters: 801, elections: 1622, guarded: 1289, leases: 1572, lists: 1020, locks: 1196, meetings: 253, mutexes: 739, namespaces: 1984, numbers: 479, partitions: 758, permissions: 19, queues: 1311, rates: 351, registers: 3108, registry: 878, schedules: 176, shutdowns: 26, watches: 16389}
+    - fault: F21
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 3
+      recovery: 336ms
+      commits: [a3679c057c]
+      again: go run ./test/faults run --fault F21 --seed 5 --nodes 3 --duration 12s --every 200ms --hold 300ms
+      operations: {breaks: 135, compactions: 132, counters: 253, elections: 790, guarded: 419, leases: 1859, lists: 295, locks: 460, meetings: 54, mutexes: 367, namespaces: 861, numbers: 180, partitions: 330, permissions: 11, queues: 400, rates: 95, registers: 932, registry: 509, schedules: 130, shutdowns: 12, watches: 5906}
     - fault: all
       profile: production
       workloads: 21
@@ -57,6 +87,16 @@ rows:
       commits: [59dba78597]
       again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
       operations: {breaks: 1794, compactions: 4227, counters: 7086, elections: 9439, guarded: 5805, leases: 7706, lists: 7387, locks: 6187, meetings: 2413, mutexes: 4689, namespaces: 8844, numbers: 4140, partitions: 4087, permissions: 133, queues: 12776, rates: 3404, registers: 30865, registry: 6398, schedules: 1028, shutdowns: 129, watches: 135158}
+    - fault: all
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 33
+      recovery: 730ms
+      commits: [a3679c057c]
+      again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
+      operations: {breaks: 990, compactions: 2183, counters: 3154, elections: 5723, guarded: 3388, leases: 5113, lists: 3564, locks: 3329, meetings: 810, mutexes: 2798, namespaces: 4053, numbers: 2053, partitions: 1736, permissions: 107, queues: 5208, rates: 1400, registers: 13169, registry: 4741, schedules: 1040, shutdowns: 95, watches: 67241}
     - fault: clock,load,mixed
       profile: production
       workloads: 21
@@ -67,6 +107,16 @@ rows:
       commits: [59dba78597]
       again: go run ./test/faults run --fault clock,load,mixed --seed 4 --nodes 3 --duration 1m30s --injections 16 --every 200ms --hold 300ms
       operations: {breaks: 693, compactions: 1373, counters: 2378, elections: 3907, guarded: 2723, leases: 3603, lists: 2482, locks: 2726, meetings: 1133, mutexes: 2250, namespaces: 4172, numbers: 1439, partitions: 1930, permissions: 56, queues: 4499, rates: 1227, registers: 9749, registry: 2501, schedules: 388, shutdowns: 49, watches: 43299}
+    - fault: clock,load,mixed
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 18
+      recovery: 722ms
+      commits: [a3679c057c]
+      again: go run ./test/faults run --fault clock,load,mixed --seed 4 --nodes 3 --duration 1m30s --injections 16 --every 200ms --hold 300ms
+      operations: {breaks: 386, compactions: 714, counters: 1190, elections: 2480, guarded: 1396, leases: 2630, lists: 1310, locks: 1469, meetings: 470, mutexes: 1056, namespaces: 1743, numbers: 899, partitions: 868, permissions: 48, queues: 2189, rates: 588, registers: 4697, registry: 2146, schedules: 439, shutdowns: 38, watches: 27397}
     - fault: mistakes
       profile: production
       workloads: 21
@@ -77,6 +127,16 @@ rows:
       commits: [59dba78597]
       again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
       operations: {breaks: 735, compactions: 1461, counters: 2539, elections: 4021, guarded: 3059, leases: 3887, lists: 2958, locks: 3389, meetings: 1174, mutexes: 2343, namespaces: 4003, numbers: 1631, partitions: 2099, permissions: 49, queues: 4839, rates: 1305, registers: 10526, registry: 2395, schedules: 395, shutdowns: 50, watches: 57968}
+    - fault: mistakes
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 14
+      recovery: 363ms
+      commits: [a3679c057c]
+      again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
+      operations: {breaks: 542, compactions: 1034, counters: 1324, elections: 3240, guarded: 2014, leases: 3393, lists: 1592, locks: 1975, meetings: 508, mutexes: 1766, namespaces: 2445, numbers: 1008, partitions: 1193, permissions: 59, queues: 2472, rates: 648, registers: 5261, registry: 2663, schedules: 515, shutdowns: 49, watches: 34368}
 hunts:
     - commit: a30df840ea
       first_seed: 1

@@ -132,12 +132,14 @@ func (c *Card) Renew(searches []*Search) {
 	slices.SortFunc(c.Planted, func(a, b *Search) int { return cmp.Compare(a.Plant, b.Plant) })
 }
 
-// Join adds the runs of another card. It fails if both have runs of the same faults, because what
-// was summed up cannot be told apart any more.
+// Join adds the runs of another card. It fails if both have runs of the same faults at one commit,
+// because the totals might then count a run twice.
 func (c *Card) Join(more *Card) error {
 	for _, row := range more.Rows {
-		if slices.ContainsFunc(c.Rows, func(old *Row) bool { return old.key() == row.key() }) {
-			return fmt.Errorf("the scorecard already has runs of %s: record all of its runs again", row.Fault)
+		for _, commit := range row.Commits {
+			if slices.ContainsFunc(c.Rows, func(old *Row) bool { return old.key() == row.key() && slices.Contains(old.Commits, commit) }) {
+				return fmt.Errorf("the scorecard already has runs of %s at %s: record all of its runs again", row.Fault, commit)
+			}
 		}
 	}
 	if err := c.AddHunts(more.Hunts); err != nil {

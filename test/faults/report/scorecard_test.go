@@ -63,6 +63,23 @@ func page(t *testing.T, c *Card) string {
 	return text.String()
 }
 
+func TestJoinKeepsTheRunsOfEachCommit(t *testing.T) {
+	at := func(commit string, verdict Verdict) *Card {
+		return Sum([]*Result{{Spec: spec.Spec{Fault: "F01", Nodes: 3}, Commit: commit, Verdict: verdict}}, nil)
+	}
+	card := at("abc", Violated)
+	if err := card.Join(at("def", Passed)); err != nil {
+		t.Fatal(err)
+	}
+	if err := card.Join(at("def", Passed)); err == nil {
+		t.Error("a run was counted twice")
+	}
+	text := page(t, card)
+	if card.Runs != 2 || card.Passed != 1 || !strings.Contains(text, "| abc | F01") || !strings.Contains(text, "| def | F01") {
+		t.Errorf("%d runs, %d passed, in\n%s", card.Runs, card.Passed, text)
+	}
+}
+
 func TestScorecard(t *testing.T) {
 	r := &Result{
 		Spec:   spec.Spec{Fault: "F01", Seed: 3, Nodes: 3, Duration: time.Minute, Rate: 1},
