@@ -7,7 +7,7 @@ SHELL       := bash
 .NOTPARALLEL:
 .PHONY: help build packages image manifest run fuzz soak generate bench clean ci ci-full
 .PHONY: test test-product test-cluster test-timed test-system test-libraries test-production test-remote test-harness test-packages
-.PHONY: sim sim-short faults race race-build bench-database lint lint-code lint-windows check-generated check-breaking console vuln
+.PHONY: sim faults race race-build bench-database lint lint-code lint-windows check-generated check-breaking console vuln
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
 # compiles all dependencies again. The binary is stripped, so the compiler need not write DWARF.
@@ -225,9 +225,6 @@ faults: build ## Inject every fault into real processes; needs root
 
 sim: ## Simulate clusters under faults, with fixed seeds
 	go run ./test/faults sim --out $(FAULTS_OUT) $(ARGS)
-
-sim-short:
-	go run ./test/faults sim --out $(FAULTS_OUT) --seed 1 --seeds 4 --twice-every 3
 
 # Test the simulator, and run the directed tests of simulated clusters.
 test/sim:

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/recipes"
@@ -120,6 +121,7 @@ func nested(holds, wants int, tokens []int64) string {
 }
 
 func TestDeadlockDetectionIsLinear(t *testing.T) {
+	testtier.Slow(t)
 	costs := func(size int) (open, closed, semaphore int) {
 		s := newTally(t)
 		tokens := chain(s, size)

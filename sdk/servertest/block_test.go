@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -56,6 +57,7 @@ func TestCloseKeepsTheJobOfALoopBody(t *testing.T) {
 }
 
 func TestCodeOutlastsAClose(t *testing.T) {
+	testtier.Slow(t)
 	for name, block := range map[string]func(s, rival *conclave.Session, closeIt func()) error{
 		"mutex": func(s, rival *conclave.Session, closeIt func()) error {
 			return s.Mutex("m").Do(t.Context(), func(context.Context, *conclave.Hold) error {
