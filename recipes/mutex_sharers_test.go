@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
@@ -91,5 +92,30 @@ func TestHandoversExamineFewSharers(t *testing.T) {
 	}
 	if s.must("revoke-lease id=%d", n+1); s.touched > 150*n {
 		t.Errorf("%d handovers touched %d records", n, s.touched)
+	}
+}
+
+// The manual states this limit.
+func TestSharerPassesFewerThanTenBlockedSharers(t *testing.T) {
+	const acquire = `acquire-locks parts='name:"s" units:%d room:5' lease=%d ask=%d`
+	for ahead, passes := range map[int]bool{9: true, 10: false} {
+		s := newTally(t)
+		s.sessions(1, 3, "1h")
+		a, b := s.must(acquire, 1, 1, 1).GetAcquireLocks(), s.must(acquire, 1, 2, 1).GetAcquireLocks()
+		s.must(acquire, 3, 3, 1)
+		nest := func(units, lease, ask int, kept *logv1.AcquireLocksResult) {
+			s.must(acquire+` wait=forever keeps='name:"s" token:%d slot:%d'`, units, lease, ask, kept.GetToken(), kept.GetSlots()[0])
+		}
+		for i := range ahead {
+			nest(4, 1, i+2, a)
+		}
+		nest(1, 2, 2, b)
+		s.must("revoke-lease id=3")
+		// The two outer holds use two units, and the last request a third.
+		var m storagev1.MutexRecord
+		testkit.Must(t, m.UnmarshalVT(s.state.Records(1, keys.Mutex)[0].Value))
+		if passed := m.Used == 3; passed != passes {
+			t.Errorf("behind %d requests, %d units are used", ahead, m.Used)
+		}
 	}
 }
