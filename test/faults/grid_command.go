@@ -27,8 +27,8 @@ func gridCommand() *cobra.Command {
 		Short: "Show what came of runs, by fault and workload",
 		Long: `Prints a page about runs and searches for planted bugs. Without any, it is about those
 that ` + home + `/` + cardFile + ` has. --record keeps them there, instead of what it had, and
-writes the page beside it; with --add, runs of other faults join those that are there. Searches without
-a run only take the place of those for the same bugs, and hunts without a run are added.`,
+writes the page beside it; with --add, runs of other faults or commits join those that are there. Searches
+without a run only take the place of those for the same bugs, and hunts without a run are added.`,
 		Example: `  go run ./test/faults grid runs/*
   go run ./test/faults grid --record runs/* planted/*.yaml   # of planted --out planted`,
 		RunE: func(_ *cobra.Command, paths []string) error {

@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -133,12 +134,15 @@ func (c *Card) Renew(searches []*Search) {
 }
 
 // Join adds the runs of another card. It fails if both have runs of the same faults at one commit,
-// because the totals might then count a run twice.
+// because the totals might then count a run twice, or if both have outages, whose percentiles cannot be merged.
 func (c *Card) Join(more *Card) error {
+	if c.Outage.Times > 0 && more.Outage.Times > 0 {
+		return errors.New("the scorecard already has the outages of F01: leave out the runs of F01")
+	}
 	for _, row := range more.Rows {
 		for _, commit := range row.Commits {
 			if slices.ContainsFunc(c.Rows, func(old *Row) bool { return old.key() == row.key() && slices.Contains(old.Commits, commit) }) {
-				return fmt.Errorf("the scorecard already has runs of %s at %s: record all of its runs again", row.Fault, commit)
+				return fmt.Errorf("the scorecard already has runs of %s at %s: name only the new runs", row.Fault, commit)
 			}
 		}
 	}

@@ -80,6 +80,15 @@ func TestJoinKeepsTheRunsOfEachCommit(t *testing.T) {
 	}
 }
 
+func TestJoinDropsNoOutages(t *testing.T) {
+	at := func(commit string) *Card {
+		return Sum([]*Result{{Spec: spec.Spec{Fault: "F01", Nodes: 3}, Commit: commit, Verdict: Passed, Outages: []int64{900}}}, nil)
+	}
+	if card := at("abc"); card.Join(at("def")) == nil || card.Runs != 1 {
+		t.Errorf("the card has %d runs and the outages %+v", card.Runs, card.Outage)
+	}
+}
+
 func TestScorecard(t *testing.T) {
 	r := &Result{
 		Spec:   spec.Spec{Fault: "F01", Seed: 3, Nodes: 3, Duration: time.Minute, Rate: 1},
