@@ -95,7 +95,7 @@ func TestHandoversExamineFewSharers(t *testing.T) {
 	}
 }
 
-// The manual states this limit.
+// Guarantee M15: a nested request that fits passes nine blocked ones, but not ten.
 func TestSharerPassesFewerThanTenBlockedSharers(t *testing.T) {
 	const acquire = `acquire-locks parts='name:"s" units:%d room:5' lease=%d ask=%d`
 	for ahead, passes := range map[int]bool{9: true, 10: false} {
