@@ -95,27 +95,38 @@ func TestHandoversExamineFewSharers(t *testing.T) {
 	}
 }
 
-// Guarantee M15: a nested request that fits passes nine blocked ones, but not ten.
-func TestSharerPassesFewerThanTenBlockedSharers(t *testing.T) {
-	const acquire = `acquire-locks parts='name:"s" units:%d room:5' lease=%d ask=%d`
-	for ahead, passes := range map[int]bool{9: true, 10: false} {
+// Guarantee M15: a nested request that fits passes 9 blocked ones but not 10, and 99 waits that
+// declare a hold of its mutex but not 100.
+func TestSharerPassesWithinTheLimits(t *testing.T) {
+	const acquire = `acquire-locks parts='name:"%s" units:%d room:5' lease=%d ask=%d`
+	for _, c := range []struct {
+		waitFor string
+		ahead   int
+		passes  bool
+	}{{"s", 9, true}, {"s", 10, false}, {"other", 99, true}, {"other", 100, false}} {
 		s := newTally(t)
-		s.sessions(1, 3, "1h")
-		a, b := s.must(acquire, 1, 1, 1).GetAcquireLocks(), s.must(acquire, 1, 2, 1).GetAcquireLocks()
-		s.must(acquire, 3, 3, 1)
-		nest := func(units, lease, ask int, kept *logv1.AcquireLocksResult) {
-			s.must(acquire+` wait=forever keeps='name:"s" token:%d slot:%d'`, units, lease, ask, kept.GetToken(), kept.GetSlots()[0])
+		s.sessions(1, 5, "1h")
+		a, b := s.must(acquire, "s", 1, 1, 1).GetAcquireLocks(), s.must(acquire, "s", 1, 2, 1).GetAcquireLocks()
+		s.must(acquire, "s", 3, 3, 1)
+		s.must(acquire, "other", 5, 4, 1)
+		s.must(acquire+" wait=forever", "s", 5, 5, 1) // waits for both outer holds
+		nest := func(name string, units, lease, ask int, kept *logv1.AcquireLocksResult) {
+			s.must(acquire+` wait=forever keeps='name:"s" token:%d slot:%d'`, name, units, lease, ask, kept.GetToken(), kept.GetSlots()[0])
 		}
-		for i := range ahead {
-			nest(4, 1, i+2, a)
+		for i := range c.ahead {
+			nest(c.waitFor, 4, 1, i+2, a)
 		}
-		nest(1, 2, 2, b)
+		nest("s", 1, 2, 2, b)
 		s.must("revoke-lease id=3")
 		// The two outer holds use two units, and the last request a third.
+		want := int64(2)
+		if c.passes {
+			want = 3
+		}
 		var m storagev1.MutexRecord
-		testkit.Must(t, m.UnmarshalVT(s.state.Records(1, keys.Mutex)[0].Value))
-		if passed := m.Used == 3; passed != passes {
-			t.Errorf("behind %d requests, %d units are used", ahead, m.Used)
+		testkit.Must(t, m.UnmarshalVT(s.state.Records(1, keys.Mutex)[1].Value)) // "other" sorts before "s"
+		if m.Used != want {
+			t.Errorf("behind %d requests for %q, %d units are used, want %d", c.ahead, c.waitFor, m.Used, want)
 		}
 	}
 }
