@@ -6,11 +6,6 @@ kills_of_one: 2
 kills_of_all: 2
 power_losses_of_one: 2
 power_losses_of_all: 2
-outage:
-    times: 0
-    p50: 0
-    p99: 0
-    max: 0
 control:
     lost: 82
     updates: 6268

@@ -2,7 +2,6 @@ package report
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -29,8 +28,9 @@ type Card struct {
 	KillsOfAll       int `yaml:"kills_of_all"`
 	PowerLossesOfOne int `yaml:"power_losses_of_one"`
 	PowerLossesOfAll int `yaml:"power_losses_of_all"`
-	// Outage is how long writes were away after a leader had been killed (F01).
-	Outage  Outage  `yaml:"outage"`
+	// Outages are the milliseconds from each kill of a leader (F01) to the next write, or -1 if none
+	// followed. The card keeps every sample, because percentiles cannot be merged.
+	Outages []int64 `yaml:"outages,flow,omitempty"`
 	Control Control `yaml:"control"`
 	// Rows are sorted by fault.
 	Rows []*Row `yaml:"rows"`
@@ -43,12 +43,10 @@ type Card struct {
 // Outage is a distribution in milliseconds, in which -1 stands for one that did not end
 // and is the longest.
 type Outage struct {
-	Times int   `yaml:"times"`
-	P50   int64 `yaml:"p50"`
-	P99   int64 `yaml:"p99"`
-	Max   int64 `yaml:"max"`
+	Times         int
+	P50, P99, Max int64
 	// Never counts those that did not end.
-	Never int `yaml:"never,omitempty"`
+	Never int
 }
 
 // Row is all runs of one fault, or of several faults that took turns, with the same
@@ -88,7 +86,6 @@ func Sum(results []*Result, searches []*Search) *Card {
 	rows := map[rowKey]*Row{}
 	harm := map[string]int{}
 	var took time.Duration
-	var outages []int64
 	for _, r := range results {
 		if r.Unjudged != "" {
 			continue
@@ -105,7 +102,7 @@ func Sum(results []*Result, searches []*Search) *Card {
 		row.add(r)
 		took += r.Took
 		if r.Spec.Fault == "F01" {
-			outages = append(outages, r.Outages...)
+			c.Outages = append(c.Outages, r.Outages...)
 		}
 		for id, n := range r.ByFault {
 			harm[id] += n
@@ -120,7 +117,6 @@ func Sum(results []*Result, searches []*Search) *Card {
 	c.Faults = slices.Sorted(maps.Keys(harm))
 	c.Hours = math.Round(took.Hours()*10) / 10
 	c.KillsOfOne, c.KillsOfAll, c.PowerLossesOfOne, c.PowerLossesOfAll = harm["F01"], harm["F02"], harm["F14"], harm["F15"]
-	c.Outage = outageOf(outages)
 	return c
 }
 
@@ -134,11 +130,8 @@ func (c *Card) Renew(searches []*Search) {
 }
 
 // Join adds the runs of another card. It fails if both have runs of the same faults at one commit,
-// because the totals might then count a run twice, or if both have outages, whose percentiles cannot be merged.
+// because the totals might then count a run twice.
 func (c *Card) Join(more *Card) error {
-	if c.Outage.Times > 0 && more.Outage.Times > 0 {
-		return errors.New("the scorecard already has the outages of F01: leave out the runs of F01")
-	}
 	for _, row := range more.Rows {
 		for _, commit := range row.Commits {
 			if slices.ContainsFunc(c.Rows, func(old *Row) bool { return old.key() == row.key() && slices.Contains(old.Commits, commit) }) {
@@ -151,9 +144,7 @@ func (c *Card) Join(more *Card) error {
 	}
 	c.Runs, c.Passed, c.Hours = c.Runs+more.Runs, c.Passed+more.Passed, math.Round(10*(c.Hours+more.Hours))/10
 	c.Faults = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Faults, more.Faults))))
-	if c.Outage.Times == 0 {
-		c.Outage = more.Outage
-	}
+	c.Outages = append(c.Outages, more.Outages...)
 	c.KillsOfOne, c.KillsOfAll = c.KillsOfOne+more.KillsOfOne, c.KillsOfAll+more.KillsOfAll
 	c.PowerLossesOfOne, c.PowerLossesOfAll = c.PowerLossesOfOne+more.PowerLossesOfOne, c.PowerLossesOfAll+more.PowerLossesOfAll
 	c.Control.Lost, c.Control.Updates = c.Control.Lost+more.Control.Lost, c.Control.Updates+more.Control.Updates
@@ -190,7 +181,7 @@ func outageOf(times []int64) (o Outage) {
 		return o
 	}
 	// As unsigned numbers those that did not end come last.
-	slices.SortFunc(times, func(a, b int64) int { return cmp.Compare(uint64(a), uint64(b)) })
+	times = slices.SortedFunc(slices.Values(times), func(a, b int64) int { return cmp.Compare(uint64(a), uint64(b)) })
 	for _, ms := range times {
 		if ms < 0 {
 			o.Never++

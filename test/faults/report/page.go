@@ -60,7 +60,7 @@ func (c *Card) totals(w *strings.Builder) {
 		c.Runs, c.Passed, c.Hours, len(c.Faults), len(fault.All), thousands(int64(injections)), thousands(operations), violations, inconclusive,
 		c.KillsOfOne, c.KillsOfAll, c.PowerLossesOfOne, c.PowerLossesOfAll)
 	c.production(w)
-	if o := c.Outage; o.Times > 0 {
+	if o := outageOf(c.Outages); o.Times > 0 {
 		_, _ = fmt.Fprintf(w, "\nFrom SIGKILL of the leader to the next write, %d times: p50 %s, p99 %s, max %s; %d times no write followed.\n",
 			o.Times, outage(o.P50), outage(o.P99), outage(o.Max), o.Never)
 	}

@@ -80,12 +80,17 @@ func TestJoinKeepsTheRunsOfEachCommit(t *testing.T) {
 	}
 }
 
-func TestJoinDropsNoOutages(t *testing.T) {
-	at := func(commit string) *Card {
-		return Sum([]*Result{{Spec: spec.Spec{Fault: "F01", Nodes: 3}, Commit: commit, Verdict: Passed, Outages: []int64{900}}}, nil)
+func TestJoinMergesOutages(t *testing.T) {
+	at := func(commit string, verdict Verdict, outages ...int64) *Card {
+		return Sum([]*Result{{Spec: spec.Spec{Fault: "F01", Nodes: 3}, Commit: commit, Verdict: verdict, Outages: outages}}, nil)
 	}
-	if card := at("abc"); card.Join(at("def")) == nil || card.Runs != 1 {
-		t.Errorf("the card has %d runs and the outages %+v", card.Runs, card.Outage)
+	card := at("abc", Passed, 900, 500, 600)
+	if err := card.Join(at("def", Violated, -1, 700)); err != nil {
+		t.Fatal(err)
+	}
+	text := page(t, card)
+	if !strings.Contains(text, "5 times: p50 "+outage(700)) || !strings.Contains(text, "1 times no write followed") || card.Runs != 2 {
+		t.Errorf("%d runs in\n%s", card.Runs, text)
 	}
 }
 
