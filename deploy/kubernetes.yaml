@@ -85,7 +85,7 @@ spec:
           labelSelector: {matchLabels: {app.kubernetes.io/name: conclave}}
       containers:
         - name: conclave
-          image: conclave:0.5.0-dev
+          image: conclave:0.6.0-dev
           command:
             - conclave
             - server
@@ -204,7 +204,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: backup
-              image: conclave:0.5.0-dev
+              image: conclave:0.6.0-dev
               command: [conclave, snapshot, save, --all, --keep=24, /backups]
               env:
                 - {name: CONCLAVE_ENDPOINTS, value: "https://conclave:7400"}
