@@ -1,6 +1,8 @@
 package recipes
 
 import (
+	"slices"
+
 	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -120,11 +122,11 @@ func noQueue(queue string) *logv1.Refusal {
 	return refuse(logv1.Reason_REASON_QUEUE_NOT_FOUND, "there is no queue %q", queue)
 }
 
-// ListQueues returns the counters of all queues, by name, including empty ones.
+// ListQueues returns the counters of all queues or of those in use, by name.
 func ListQueues(r Reader, query *queryv1.ListQueues) (*queryv1.ListQueuesResult, *logv1.Refusal) {
 	page := newPage(query.GetLimit())
 	result := &queryv1.ListQueuesResult{}
-	listNames(r, keys.Queue, query.GetPrefix(), query.GetAfter(), query.GetVisible(), func(name string, key, value []byte) bool {
+	add := func(name string, key, value []byte) bool {
 		if !page.reserve() {
 			result.More = true
 			return false
@@ -133,11 +135,35 @@ func ListQueues(r Reader, query *queryv1.ListQueues) (*queryv1.ListQueuesResult,
 		decode(key, value, &rec)
 		result.Queues = append(result.Queues, queueStats(r, name, &rec))
 		return true
-	})
+	}
+	if query.GetInUse() {
+		for _, name := range queuesInUse(r, query, int(page.left)+1) {
+			add(name, queueKey(r, name), r.Get(queueKey(r, name)))
+		}
+	} else {
+		listNames(r, keys.Queue, query.GetPrefix(), query.GetAfter(), query.GetVisible(), add)
+	}
 	if query.GetCountWorkers() {
 		countWorkers(r, result.Queues)
 	}
 	return result, nil
+}
+
+// queuesInUse returns the first queues with jobs and the first with waiting workers, by name. It seeks
+// from one queue to the next, so it reads neither drained queues nor backlogs.
+func queuesInUse(r Reader, query *queryv1.ListQueues, limit int) (names []string) {
+	for _, table := range []keys.Table{keys.Job, keys.QueueWaiter} {
+		after := query.GetAfter()
+		for n, found := 0, true; found && n < limit; n++ {
+			found = false
+			listNames(r, table, query.GetPrefix(), after, query.GetVisible(), func(name string, _, _ []byte) bool {
+				names, after, found = append(names, name), name, true
+				return false
+			})
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // countWorkers counts the sessions that wait for a job of each queue, or have claimed one.

@@ -76,3 +76,30 @@ func span(first, last uint64) (ids []uint64) {
 	}
 	return ids
 }
+
+func TestListQueuesInUse(t *testing.T) {
+	w := bulkWorld(t)
+	for _, queue := range []string{"a", "a", "a-drained", "ab", "c", "d-drained", "e"} {
+		w.must(&logv1.Command{Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: queue}}})
+	}
+	for _, queue := range []string{"a-drained", "d-drained"} {
+		w.must(&logv1.Command{Body: &logv1.Command_CancelJobs{CancelJobs: &logv1.CancelJobs{Queue: queue, JobIds: []uint64{1}}}})
+	}
+	w.must(&logv1.Command{Body: &logv1.Command_BuryJob{BuryJob: &logv1.BuryJob{Queue: "c", JobId: 1}}})
+	for _, queue := range []string{"b", "c", "f"} {
+		w.must(&logv1.Command{Body: &logv1.Command_ClaimJobs{ClaimJobs: &logv1.ClaimJobs{Queue: queue, LeaseId: 1, WaitMs: -1}}})
+	}
+	for _, limit := range []int32{1, 2, 100} {
+		var got []string
+		for query, more := (&queryv1.ListQueues{InUse: true, Limit: limit}), true; more; {
+			page := w.ask(&queryv1.Query{Body: &queryv1.Query_ListQueues{ListQueues: query}}).GetListQueues()
+			for _, q := range page.GetQueues() {
+				got, query.After = append(got, q.GetQueue()), q.GetQueue()
+			}
+			more = page.GetMore()
+		}
+		if want := []string{"a", "ab", "b", "c", "e", "f"}; !slices.Equal(got, want) {
+			t.Errorf("in pages of %d: got %q, want %q", limit, got, want)
+		}
+	}
+}

@@ -1062,6 +1062,8 @@ type ListQueues struct {
 	Limit  int32                  `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	// This reads what all sessions own.
 	CountWorkers bool `protobuf:"varint,4,opt,name=count_workers,json=countWorkers,proto3" json:"count_workers,omitempty"`
+	// Only the queues that have jobs or waiting workers. Version 0.5.0 ignores this field.
+	InUse bool `protobuf:"varint,5,opt,name=in_use,json=inUse,proto3" json:"in_use,omitempty"`
 	// Absent: all names.
 	Visible       *Visible `protobuf:"bytes,10,opt,name=visible,proto3" json:"visible,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1122,6 +1124,13 @@ func (x *ListQueues) GetLimit() int32 {
 func (x *ListQueues) GetCountWorkers() bool {
 	if x != nil {
 		return x.CountWorkers
+	}
+	return false
+}
+
+func (x *ListQueues) GetInUse() bool {
+	if x != nil {
+		return x.InUse
 	}
 	return false
 }
@@ -2071,13 +2080,14 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\bGetQueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\"E\n" +
 	"\x0eGetQueueResult\x123\n" +
-	"\x05stats\x18\x01 \x01(\v2\x1d.conclave.query.v1.QueueStatsR\x05stats\"\xab\x01\n" +
+	"\x05stats\x18\x01 \x01(\v2\x1d.conclave.query.v1.QueueStatsR\x05stats\"\xc2\x01\n" +
 	"\n" +
 	"ListQueues\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x05R\x05limit\x12#\n" +
-	"\rcount_workers\x18\x04 \x01(\bR\fcountWorkers\x124\n" +
+	"\rcount_workers\x18\x04 \x01(\bR\fcountWorkers\x12\x15\n" +
+	"\x06in_use\x18\x05 \x01(\bR\x05inUse\x124\n" +
 	"\avisible\x18\n" +
 	" \x01(\v2\x1a.conclave.query.v1.VisibleR\avisible\"]\n" +
 	"\x10ListQueuesResult\x125\n" +
