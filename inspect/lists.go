@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -16,6 +17,9 @@ const (
 	schedulePageSize = 10
 )
 
+// maxQueues is how many queues a reader without a limit visits before it skips the drained ones.
+const maxQueues = 100_000
+
 // Querier answers queries, as a cluster does.
 type Querier interface {
 	Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
@@ -29,9 +33,11 @@ type Reader struct {
 	where cluster.Namespace
 	limit int // 0: none
 	err   error
+	// MoreOutboxes reports that Outboxes may have omitted some.
+	MoreOutboxes bool
 }
 
-// NewReader returns a reader for one call. A list visits about limit resources at most.
+// NewReader returns a reader for one call. A list visits about limit resources at most, or twice as many queues.
 func NewReader(ctx context.Context, from Querier, where cluster.Namespace, limit int) *Reader {
 	return &Reader{ctx: ctx, from: from, where: where, limit: limit}
 }
@@ -102,14 +108,24 @@ func (r *Reader) Elections(visit func(*queryv1.ElectionInfo)) bool {
 	}, (*queryv1.ElectionInfo).GetName, visit)
 }
 
-// Queues visits the queues, with their number of workers.
-func (r *Reader) Queues(visit func(*queryv1.QueueStats)) bool {
-	return walk(r, func(after string) ([]*queryv1.QueueStats, bool) {
+// Queues visits the queues, with their number of workers. Drained queues accumulate, so after the
+// reader's limit or maxQueues, it continues with only those that have jobs or waiting workers.
+func (r *Reader) Queues(visit func(*queryv1.QueueStats)) (truncated bool) {
+	for after, visited, more := "", 0, true; more; {
+		truncated = visited >= cmp.Or(r.limit, maxQueues)
+		if r.limit > 0 && visited >= 2*r.limit {
+			break
+		}
 		page := r.Ask(&queryv1.Query{Body: &queryv1.Query_ListQueues{
-			ListQueues: &queryv1.ListQueues{After: after, Limit: pageSize, CountWorkers: true},
+			ListQueues: &queryv1.ListQueues{After: after, Limit: pageSize, CountWorkers: true, InUse: truncated},
 		}}).GetListQueues()
-		return page.GetQueues(), page.GetMore()
-	}, (*queryv1.QueueStats).GetQueue, visit)
+		for _, q := range page.GetQueues() {
+			after = q.GetQueue()
+			visit(q)
+		}
+		visited, more = visited+len(page.GetQueues()), page.GetMore()
+	}
+	return truncated
 }
 
 // Services visits the services.

@@ -17,6 +17,7 @@ func (r *Reader) Outboxes() (all []relays.Outbox) {
 	for _, key := range page.GetKeys() {
 		all = relays.Append(all, strings.ToValidUTF8(string(key.GetKv().GetKey()), "?"), key.GetKv().GetValue())
 	}
+	r.MoreOutboxes = len(page.GetNext()) > 0
 	if n := len(all); n > 0 && strings.HasPrefix(string(page.GetNext()), all[n-1].Key) {
 		return all[:n-1] // its relays are on the next page
 	}

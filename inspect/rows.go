@@ -72,6 +72,16 @@ func (a Queue) Plus(b Queue) Queue {
 	}
 }
 
+func (a Queue) rank() int {
+	switch {
+	case a.Dead+a.Ready+a.Delayed+a.Claimed+a.Blocked > 0:
+		return rankOf(a.Dead)
+	case a.Done+a.Workers+a.Paused > 0:
+		return rankIdle
+	}
+	return rankUnused
+}
+
 // queueRow needs the time since the shard's last commit, during which the log clock has not advanced.
 func queueRow(q *queryv1.QueueStats, idle time.Duration) Queue {
 	row := Queue{

@@ -150,7 +150,7 @@ func (s *Sampler) sample(ctx context.Context, now time.Time) error {
 			keys[ns.GetId()] = Key{NamespaceID: ns.GetId(), Namespace: ns.GetName()}
 		}
 		if idle, led := idle[ns.GetShardId()]; led {
-			r := &Reader{ctx: ctx, from: s.cluster, where: cluster.Namespace{ID: ns.GetId(), Shard: ns.GetShardId()}}
+			r := &Reader{ctx: ctx, from: s.cluster, where: cluster.Namespace{Name: ns.GetName(), ID: ns.GetId(), Shard: ns.GetShardId()}}
 			s.read(r, next, keys[ns.GetId()], idle)
 			if read[ns.GetId()] = r.err == nil; r.err != nil { // as while it is restored or deleted
 				s.log.Debug().Err(r.err).Str("namespace", ns.GetName()).Msg("cannot sample a namespace")
@@ -167,7 +167,7 @@ func (s *Sampler) sample(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// read adds a namespace to a sample.
+// read adds a namespace to a sample. The row at key has its resources that have none of their own.
 func (s *Sampler) read(r *Reader, to *Sample, key Key, idle time.Duration) {
 	leases := r.countLeases()
 	now, row := to.Taken, Namespace{Leases: leases.GetLeases(), Disconnected: leases.GetDisconnected()}
@@ -175,14 +175,35 @@ func (s *Sampler) read(r *Reader, to *Sample, key Key, idle time.Duration) {
 	if r.err == nil {
 		to.Namespaces.add(key, row)
 	}
-	r.Queues(func(q *queryv1.QueueStats) { s.queues.put(to.Queues, key, q.GetQueue(), queueRow(q, idle), now) })
+	named := func(name string) Key { return Key{r.where.ID, r.where.Name, name} }
+	putQueue := func(q *queryv1.QueueStats) {
+		row := queueRow(q, idle)
+		s.queues.put(to.Queues, named(q.GetQueue()), key, row, row.rank(), now)
+	}
+	if r.Queues(putQueue) { // those that are empty for the moment keep their rows
+		for held := range s.queues.seen {
+			if _, found := to.Queues[held]; found || held.NamespaceID != r.where.ID {
+				continue
+			}
+			get := &queryv1.Query{Body: &queryv1.Query_GetQueue{GetQueue: &queryv1.GetQueue{Queue: held.Name}}}
+			if answer := r.Ask(get, logv1.Reason_REASON_QUEUE_NOT_FOUND); answer != nil {
+				putQueue(answer.GetGetQueue().GetStats())
+			}
+		}
+	}
 	r.Elections(func(e *queryv1.ElectionInfo) {
-		s.elections.put(to.Elections, key, e.GetName(), Election{Candidates: e.GetWaiting()}, now)
+		s.elections.put(to.Elections, named(e.GetName()), key, Election{Candidates: e.GetWaiting()}, rankBusy, now)
 	})
-	r.Services(func(v *queryv1.ServiceSummary) { s.services.put(to.Services, key, v.GetService(), serviceRow(v), now) })
-	r.Schedules(func(v *queryv1.ScheduleInfo) { s.schedules.put(to.Schedules, key, v.GetName(), scheduleRow(v), now) })
+	r.Services(func(v *queryv1.ServiceSummary) {
+		row := serviceRow(v)
+		s.services.put(to.Services, named(v.GetService()), key, row, rankOf(row.Unavailable), now)
+	})
+	r.Schedules(func(v *queryv1.ScheduleInfo) {
+		row := scheduleRow(v)
+		s.schedules.put(to.Schedules, named(v.GetName()), key, row, rankOf(row.Failing), now)
+	})
 	for name, row := range outboxRows(r.Outboxes()) {
-		s.outboxes.put(to.Outboxes, key, name, row, now)
+		s.outboxes.put(to.Outboxes, named(name), key, row, rankOf(row.Stopped+row.Rejected), now)
 	}
 }
 

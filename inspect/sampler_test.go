@@ -22,6 +22,15 @@ type fakeCluster struct {
 	applied           uint64
 	remote            bool
 	operations        stats.Operations
+	// jobs has the counts of the queues that are not drained. If it is nil, each has a ready job.
+	jobs map[string]*queryv1.QueueStats
+}
+
+func (f *fakeCluster) queue(name string) *queryv1.QueueStats {
+	if f.jobs == nil {
+		return &queryv1.QueueStats{Queue: name, Ready: 1, EnqueuedTotal: 1, OldestReadyMs: 1000}
+	}
+	return &queryv1.QueueStats{Queue: name, Ready: f.jobs[name].GetReady(), Dead: f.jobs[name].GetDead(), EnqueuedTotal: 1}
 }
 
 func (*fakeCluster) ReadShards(context.Context, cluster.ReadOptions) error { return nil }
@@ -48,11 +57,13 @@ func (f *fakeCluster) Query(_ context.Context, _ uint64, _ cluster.ReadOptions, 
 			if page.More = len(page.Queues) == int(q.GetListQueues().GetLimit()); page.More {
 				break
 			}
-			if name > q.GetListQueues().GetAfter() {
-				page.Queues = append(page.Queues, &queryv1.QueueStats{Queue: name, Ready: 1, EnqueuedTotal: 1, OldestReadyMs: 1000})
+			if name > q.GetListQueues().GetAfter() && (!q.GetListQueues().GetInUse() || f.jobs[name] != nil) {
+				page.Queues = append(page.Queues, f.queue(name))
 			}
 		}
 		return &queryv1.Answer{Body: &queryv1.Answer_ListQueues{ListQueues: page}}, nil
+	case q.GetGetQueue() != nil:
+		return &queryv1.Answer{Body: &queryv1.Answer_GetQueue{GetQueue: &queryv1.GetQueueResult{Stats: f.queue(q.GetGetQueue().GetQueue())}}}, nil
 	case q.GetListElections() != nil:
 		page := &queryv1.ListElectionsResult{}
 		for _, name := range f.elections {
@@ -111,6 +122,74 @@ func TestResourceKeepsItsRow(t *testing.T) {
 	f.queues = append(f.queues, "z", "\xff")
 	if rows := sample(0).Queues; rows[Key{1, "ns1", "z"}].Enqueued != 1 || rows[Key{1, "ns1", ""}].Ready != 2 {
 		t.Errorf("z has %+v, and the rest %+v", rows[Key{1, "ns1", "z"}], rows[Key{1, "ns1", ""}])
+	}
+}
+
+func numbered(n int) (names []string) {
+	for i := range n {
+		names = append(names, fmt.Sprintf("a%06d", i))
+	}
+	return names
+}
+
+func TestQueuesWithJobsGetRowsFirst(t *testing.T) {
+	for _, drained := range []int{MaxNames, maxQueues + 1} {
+		f := &fakeCluster{leader: "a", namespaces: []uint32{1}, queues: append(numbered(drained), "mail"), jobs: map[string]*queryv1.QueueStats{}}
+		sample, mail := sampling(t, f), Key{1, "ns1", "mail"}
+		sample(0)
+		f.jobs["mail"] = &queryv1.QueueStats{Ready: 3}
+		if got := total(sample(time.Second).Queues).Ready; got != 3 {
+			t.Errorf("behind %d queues: %d ready jobs before the queue has a row", drained, got)
+		}
+		if rows := sample(time.Second).Queues; rows[mail].Ready != 3 || total(rows).Ready != 3 || len(rows) != MaxNames+1 {
+			t.Errorf("behind %d queues: %+v in %d rows with the sum %+v", drained, rows[mail], len(rows), total(rows))
+		}
+		delete(f.jobs, "mail")
+		for range 2 {
+			if row := sample(time.Hour).Queues[mail]; row.Enqueued != 1 {
+				t.Errorf("behind %d queues: the queue lost its row to an empty one", drained)
+			}
+		}
+	}
+}
+
+func TestRowsDoNotFlap(t *testing.T) {
+	f := &fakeCluster{leader: "a", namespaces: []uint32{1}, queues: append(numbered(MaxNames), "z")}
+	sample, z := sampling(t, f), Key{1, "ns1", "z"}
+	sample(0)
+	want := func(step string, after time.Duration, named bool) {
+		t.Helper()
+		sample(after)
+		if _, got := sample(0).Queues[z]; got != named {
+			t.Errorf("%s: z has a row: %v", step, got)
+		}
+	}
+	want("all are busy", time.Hour, false)
+	f.jobs = map[string]*queryv1.QueueStats{"z": {Ready: 1}}
+	want("the others are briefly empty", time.Minute, false)
+	want("they stay empty", keepRankFor, true)
+	f.jobs = nil
+	want("they are busy again", time.Hour, true)
+}
+
+func TestDeadJobsGetARowAtOnce(t *testing.T) {
+	f := &fakeCluster{leader: "a", namespaces: []uint32{1}, queues: append(numbered(MaxNames), "z")}
+	sample := sampling(t, f)
+	sample(0)
+	f.jobs = map[string]*queryv1.QueueStats{"z": {Dead: 1}}
+	sample(time.Second)
+	if rows := sample(time.Second).Queues; rows[Key{1, "ns1", "z"}].Dead != 1 || total(rows).Dead != 1 {
+		t.Errorf("z has %+v of %+v", rows[Key{1, "ns1", "z"}], total(rows))
+	}
+}
+
+func TestResourceOfANewNamespaceHasARow(t *testing.T) {
+	f := &fakeCluster{leader: "a", queues: []string{"q"}}
+	for id := range uint32(MaxNamespaces + 1) {
+		f.namespaces = append(f.namespaces, id+1)
+	}
+	if row := sampling(t, f)(0).Queues[Key{MaxNamespaces + 1, fmt.Sprint("ns", MaxNamespaces+1), "q"}]; row.Ready != 1 {
+		t.Errorf("its row is %+v", row)
 	}
 }
 

@@ -1,6 +1,9 @@
 package inspect
 
 import (
+	"cmp"
+	"maps"
+	"slices"
 	"time"
 	"unicode/utf8"
 )
@@ -13,6 +16,8 @@ const (
 	// RememberFor is how long an election or a service keeps its row after its last session has left,
 	// when the state has no record of it any more.
 	RememberFor = time.Hour
+	// keepRankFor is how long a rank outlasts its cause, so that a busy queue keeps its row while it is briefly empty.
+	keepRankFor = 5 * time.Minute
 )
 
 // Key identifies a row. Without a name, the row is for a namespace, or for its resources that have no
@@ -44,40 +49,89 @@ func (t Table[R]) restrict(sees func(namespace uint32) bool) Table[R] {
 	return out
 }
 
-// names decides which resources of one type have their own rows. A resource keeps its row while it
-// exists, so that its series have no gaps.
+// The ranks order the resources that compete for rows.
+const (
+	rankUnused = iota
+	rankIdle
+	rankBusy
+	rankFailing
+)
+
+// rankOf returns the rank of a resource that is in use.
+func rankOf(failures int64) int {
+	if failures > 0 {
+		return rankFailing
+	}
+	return rankBusy
+}
+
+// names decides which resources of one type have their own rows. A resource keeps its row, so that its
+// series have no gaps, until it no longer exists or one of a higher rank needs the row.
 type names[R row[R]] struct {
 	// vanished, if set, is the row of a resource that no longer exists.
 	vanished *R
-	// seen has the resources with a row, and when each last existed.
-	seen map[Key]time.Time
+	// seen has the resources with a row.
+	seen map[Key]holder
+	// waiting has the first resources of each rank that got no row in this sample.
+	waiting [rankFailing + 1][]Key
 }
 
-// put adds a resource of a namespace to a table.
-func (n *names[R]) put(t Table[R], namespace Key, name string, r R, now time.Time) {
-	key := namespace
-	key.Name = name
-	if _, has := n.seen[key]; !has && (namespace == Key{} || !utf8.ValidString(name) || len(n.seen) >= MaxNames) {
-		t.add(namespace, r)
+// holder has the highest recent rank of a resource, when it last had that rank, and when it last existed.
+type holder struct {
+	rank            int
+	ranked, existed time.Time
+}
+
+// put adds a resource to a table, at key or as a part of the row at rest.
+func (n *names[R]) put(t Table[R], key, rest Key, r R, rank int, now time.Time) {
+	h, has := n.seen[key]
+	if valid := utf8.ValidString(key.Name); !has && (!valid || len(n.seen) >= MaxNames) {
+		if t.add(rest, r); valid && len(n.waiting[rank]) < MaxNames {
+			n.waiting[rank] = append(n.waiting[rank], key)
+		}
 		return
 	}
 	if n.seen == nil {
-		n.seen = make(map[Key]time.Time)
+		n.seen = make(map[Key]holder)
 	}
-	t[key], n.seen[key] = r, now
+	if h.existed = now; rank >= h.rank || now.Sub(h.ranked) >= keepRankFor {
+		h.rank, h.ranked = rank, now
+	}
+	t[key], n.seen[key] = r, h
 }
 
 // finish handles the resources that are not in a table. read has the existing namespaces, and whether
 // each was read completely.
 func (n *names[R]) finish(t Table[R], read map[uint32]bool, now time.Time) {
-	for key, at := range n.seen {
+	for key, h := range n.seen {
 		complete, exists := read[key.NamespaceID]
 		switch _, found := t[key]; {
 		case found, exists && !complete:
-		case exists && n.vanished != nil && now.Sub(at) < RememberFor:
-			t[key] = *n.vanished
+		case exists && n.vanished != nil && now.Sub(h.existed) < RememberFor:
+			t[key], n.seen[key] = *n.vanished, holder{rankFailing, now, h.existed}
 		default:
 			delete(n.seen, key)
 		}
+	}
+	n.reassign(now)
+}
+
+// reassign gives the waiting resources the free rows of the next sample, and then those of lower ranks.
+func (n *names[R]) reassign(now time.Time) {
+	lowest := slices.SortedFunc(maps.Keys(n.seen), func(a, b Key) int { // all replicas should choose the same
+		return cmp.Or(cmp.Compare(n.seen[a].rank, n.seen[b].rank), cmp.Compare(b.NamespaceID, a.NamespaceID), cmp.Compare(b.Name, a.Name))
+	})
+	for rank := rankFailing; rank >= rankUnused; rank-- {
+		for _, key := range n.waiting[rank] {
+			if len(n.seen) == MaxNames {
+				if len(lowest) == 0 || n.seen[lowest[0]].rank >= rank {
+					break
+				}
+				delete(n.seen, lowest[0])
+				lowest = lowest[1:]
+			}
+			n.seen[key] = holder{rank, now, now}
+		}
+		n.waiting[rank] = nil
 	}
 }
