@@ -99,6 +99,14 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk space left."
           description: "Enlarge the disk, or compact the history."
           manual: docs/operations.md#history-compaction-and-defragmentation
+      - alert: ConclaveLargeHistory
+        expr: conclave_history_bytes > 2 ^ 30 and conclave_history_bytes > 3 * conclave_keys_bytes
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The key history of {{ $labels.instance }} takes {{ $value | humanize1024 }}B."
+          description: "Set or shorten `--auto-compaction-retention`, or compact the history."
+          manual: docs/operations.md#history-compaction-and-defragmentation
       - alert: ConclaveNearQuota
         expr: etcd_mvcc_db_total_size_in_bytes{job=~".*conclave.*"} / (etcd_server_quota_backend_bytes > 0) > 0.8
         for: 5m
@@ -273,12 +281,18 @@ groups:
           description: "Delete the rows of `conclave_outbox` that have an `error`, or correct them and set it to `NULL`."
           manual: docs/outbox.md#failures
       - alert: ConclaveDeadJobs
-        expr: max by (job, ns, name) (conclave_queue_jobs{state="dead"}) > 0
+        # The count is compared with its minimum of the last hour, or with 0 for a series that is newer than that.
+        expr: |
+          max by (job, ns, name) (conclave_queue_jobs{state="dead"}) - (
+            max by (job, ns, name) (min_over_time(conclave_queue_jobs{state="dead"}[1h]))
+              and max by (job, ns, name) (last_over_time(conclave_queue_jobs{state="dead"}[1h] offset 1h))
+            or 0 * max by (job, ns, name) (conclave_queue_jobs{state="dead"})
+          ) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Queue {{ $labels.name }} has {{ $value }} dead jobs."
-          description: "Fix the cause that `conclave why QUEUE JOB` shows, then retry or cancel the jobs."
+          summary: "Queue {{ $labels.name }} has {{ $value }} new dead jobs."
+          description: "Fix the cause that `conclave why QUEUE JOB` shows, then retry or cancel the jobs. The alert ends an hour after the last new dead job; `conclave status` also lists older ones."
           manual: docs/recipes/queue.md#dead-letter-jobs
       - alert: ConclaveLockStuck
         expr: max by (job, ns) (conclave_lock_longest_blocking_hold_seconds) > 15 * 60

@@ -8,15 +8,15 @@ import (
 	"github.com/conclavehq/conclave/internal/testkit"
 )
 
-// The alert's behavior over days, in simulated time.
-func TestBackupAlertOverTime(t *testing.T) {
+// The behavior of alerts over hours and days, in simulated time.
+func TestAlertsOverTime(t *testing.T) {
 	t.Parallel()
 	program, err := exec.LookPath("promtool")
 	if err != nil && os.Getenv("CI") == "" {
 		t.Skip("needs promtool, such as Debian's")
 	}
 	testkit.Must(t, err)
-	if out, err := exec.CommandContext(t.Context(), program, "test", "rules", "testdata/backup_alert.yaml").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), program, "test", "rules", "testdata/backup_alert.yaml", "testdata/growth_alerts.yaml").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 }
