@@ -58,6 +58,7 @@ func (c *Cluster) report() *peerv1.StatusResponse {
 		NoSpace: disk.Short, SpareBytes: disk.Spare, MinFreeBytes: disk.Least, QuotaBytes: max(0, c.cfg.Quota),
 		MemoryPressure: c.gate.Pressure(), MemoryLimitBytes: c.cfg.StateMemory,
 		Damage: c.repairer.Report(), RecentRebuilds: uint32(c.repairer.Stats().RecentRebuilds),
+		LastBackupMs: new(c.backups.Confirmed().Cluster.Load() * 1000),
 	}
 	if disk.Spare != nil {
 		status.FreeBytes = new(disk.Free)

@@ -59,11 +59,14 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 			leader = shard.Leader
 		}
 	}
+	backupMs, reported := int64(0), true
 	for _, m := range members {
 		for _, shard := range m.Shards {
 			newest[shard.Shard] = max(newest[shard.Shard], shard.Applied)
 		}
+		backupMs, reported = max(backupMs, m.Status.GetLastBackupMs()), reported && m.Status != nil && m.Status.LastBackupMs != nil
 	}
+	out.LastBackup, out.LastBackupKnown = translate.Timestamp(backupMs), reported
 	var voters, reached int32
 	placement := h.placement()
 	out.Warnings = clusterWarnings(members, placement, h.rights.QuotaAlarms(viewer))

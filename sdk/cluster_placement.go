@@ -171,8 +171,6 @@ func placedShardFrom(s *conclavev1.PlacedShard) PlacedShard {
 
 func placedReplicaFrom(r *conclavev1.PlacedReplica) PlacedReplica {
 	out := PlacedReplica{Node: r.GetNode(), Role: r.GetRole(), Reachable: r.GetReachable(), Replaces: r.GetReplaces(), Reason: r.GetReason()}
-	if r.GetSince() != nil {
-		out.Since = r.GetSince().AsTime()
-	}
+	out.Since = timeFrom(r.GetSince())
 	return out
 }

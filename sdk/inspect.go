@@ -2,8 +2,11 @@ package conclave
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/conclavehq/conclave/internal/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -77,6 +80,8 @@ type Overview struct {
 	TotalFindings int64
 	// Restricted reports that the user may not read all resources, so there may be more counts and findings.
 	Restricted bool
+	// Unexamined describes what was not examined, for any reason.
+	Unexamined []string
 }
 
 // ResourceCount is the number of resources of one kind, or a lower bound if Truncated is set.
@@ -102,12 +107,30 @@ type Finding struct {
 // Overview counts the resources of the client's namespace, and reports what needs attention.
 func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 	res, err := read(ctx, c, procedures.GetOverview, &conclavev1.GetOverviewRequest{Namespace: c.namespaceAddress()})
+	return overviewFrom(res, err)
+}
+
+// OverviewOf is Overview for any namespace.
+func (c *Client) OverviewOf(ctx context.Context, namespace string) (*Overview, error) {
+	var res *conclavev1.GetOverviewResponse
+	// read would replace the namespace with the client's own.
+	err := (&attempts{client: c, effect: reads}).run(ctx, func(at *node, timeout time.Duration) (err error) {
+		res, err = callNode(ctx, c, at, at.quick, timeout, procedures.GetOverview, false, &conclavev1.GetOverviewRequest{Namespace: namespace})
+		return err
+	})
+	return overviewFrom(res, err)
+}
+
+func overviewFrom(res *conclavev1.GetOverviewResponse, err error) (*Overview, error) {
 	if err != nil {
 		return nil, withOp(err, "get the overview")
 	}
+	if len(res.Unexamined) == 0 && (res.Restricted || slices.ContainsFunc(res.Counts, (*conclavev1.ResourceCount).GetTruncated)) { // from 0.5.0
+		res.Unexamined = []string{"resources that this user lacks the permission to read, or beyond the first 100,000 of a kind"}
+	}
 	return &Overview{
 		ReadAt: res.GetReadAt().AsTime(), Findings: each(res.GetFindings(), findingFrom), TotalFindings: res.GetTotalFindings(),
-		Restricted: res.GetRestricted(),
+		Restricted: res.GetRestricted(), Unexamined: res.GetUnexamined(),
 		Counts: each(res.GetCounts(), func(n *conclavev1.ResourceCount) ResourceCount {
 			return ResourceCount{Kind: kindName(n.GetKind()), Count: n.GetCount(), Truncated: n.GetTruncated()}
 		}),
@@ -127,6 +150,10 @@ type ClusterView struct {
 	Warnings []string
 	// Now is the cluster time when the node responded.
 	Now time.Time
+	// LastBackup is when the newest confirmed backup of the cluster was taken, or zero if no member reports
+	// one. LastBackupKnown reports that all members have responded, and that their versions report backups.
+	LastBackup      time.Time
+	LastBackupKnown bool
 }
 
 // MemberView is a member and its status.
@@ -150,7 +177,7 @@ func (c *Client) ClusterView(ctx context.Context) (*ClusterView, error) {
 	}
 	return &ClusterView{
 		Node: res.GetNode(), HasQuorum: res.GetHasQuorum(), ToleratedFailures: int(res.GetToleratedFailures()), Problems: res.GetProblems(),
-		Warnings: res.GetWarnings(), Now: res.GetNow().AsTime(),
+		Warnings: res.GetWarnings(), Now: res.GetNow().AsTime(), LastBackup: timeFrom(res.GetLastBackup()), LastBackupKnown: res.GetLastBackupKnown(),
 		Members: each(res.GetMembers(), func(m *conclavev1.MemberView) MemberView {
 			return MemberView{
 				Member: memberFrom(m.GetMember()), Lag: m.GetLag(), Uptime: m.GetUptime().AsDuration(), FreeBytes: m.FreeBytes,
@@ -158,6 +185,14 @@ func (c *Client) ClusterView(ctx context.Context) (*ClusterView, error) {
 			}
 		}),
 	}, nil
+}
+
+// timeFrom returns the zero time for an absent one.
+func timeFrom(t *timestamppb.Timestamp) time.Time {
+	if t == nil {
+		return time.Time{}
+	}
+	return t.AsTime()
 }
 
 func kindName(kind conclavev1.ResourceKind) string {
@@ -172,14 +207,10 @@ func refFrom(ref *conclavev1.ResourceRef) ResourceRef {
 }
 
 func findingFrom(f *conclavev1.Finding) Finding {
-	out := Finding{
+	return Finding{
 		Kind: strings.ToLower(strings.TrimPrefix(f.GetKind().String(), "KIND_")), Critical: f.GetCritical(), Resource: refFrom(f.GetResource()),
-		Summary: sentenceFrom(f.GetSummary()), Detail: sentenceFrom(f.GetDetail()),
+		Summary: sentenceFrom(f.GetSummary()), Detail: sentenceFrom(f.GetDetail()), Since: timeFrom(f.GetSince()),
 	}
-	if f.GetSince() != nil {
-		out.Since = f.GetSince().AsTime()
-	}
-	return out
 }
 
 func sentenceFrom(s *conclavev1.Sentence) Sentence {

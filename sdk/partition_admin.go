@@ -109,9 +109,7 @@ func groupFrom(g *conclavev1.Group) *GroupInfo {
 			Lease: LeaseID(m.GetLeaseId()), Weight: int(m.GetWeight()), Quota: int(m.GetQuota()), Card: cardFrom(m.GetCard()),
 			Partitions: partitionsFrom(g.GetName(), m.GetPartitions()), Surplus: partitionsFrom(g.GetName(), m.GetSurplus()),
 		}
-		if m.GetAsked() != nil {
-			member.Asked = m.GetAsked().AsTime()
-		}
+		member.Asked = timeFrom(m.GetAsked())
 		return member
 	})}
 }

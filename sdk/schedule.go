@@ -202,11 +202,7 @@ func scheduleFrom(s *conclavev1.Schedule) *ScheduleInfo {
 	for _, job := range s.GetBlockedBy() {
 		info.BlockedBy = append(info.BlockedBy, ScheduledJob{Queue: job.GetQueue(), ID: JobID(job.GetJobId())})
 	}
-	if s.GetLastMissed() != nil {
-		info.LastMissed = s.GetLastMissed().AsTime()
-	}
-	if s.GetLast() != nil {
-		info.Last = s.GetLast().AsTime()
-	}
+	info.LastMissed = timeFrom(s.GetLastMissed())
+	info.Last = timeFrom(s.GetLast())
 	return info
 }

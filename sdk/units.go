@@ -77,9 +77,7 @@ func cardFrom(c *conclavev1.Card) Card {
 		Purpose:  c.GetPurpose(),
 		Labels:   c.GetLabels(),
 	}
-	if c.GetSince() != nil {
-		card.Since = c.GetSince().AsTime()
-	}
+	card.Since = timeFrom(c.GetSince())
 	return card
 }
 

@@ -94,3 +94,38 @@ func TestFindings(t *testing.T) {
 		}
 	}
 }
+
+// endless has ever more drained queues, and one with a dead job after them.
+type endless struct{ namespace }
+
+func (n *endless) Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+	if q.GetListQueues() == nil {
+		return n.namespace.Query(ctx, shard, read, q)
+	}
+	page := &queryv1.ListQueuesResult{Queues: []*queryv1.QueueStats{{Queue: "drained"}}, More: true}
+	if q.GetListQueues().GetInUse() {
+		page = &queryv1.ListQueuesResult{Queues: []*queryv1.QueueStats{{Queue: "mail", Dead: 1}}}
+	}
+	return &queryv1.Answer{Body: &queryv1.Answer_ListQueues{ListQueues: page}}, nil
+}
+
+func TestTruncatedOverview(t *testing.T) {
+	viewer, err := (*rights.Guard)(nil).Viewer(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		from     inspect.Querier
+		findings int64
+		want     string
+	}{
+		"complete": {&namespace{}, 0, ""},
+		"queues":   {&endless{}, 1, "some of more than 100,000 queue names"},
+		"locks":    {&namespace{graph: &queryv1.GetWaitGraphResult{Truncated: true}}, 0, "some contended locks or outboxes, because there are too many"},
+	} {
+		scan := Scan{Reader: inspect.NewReader(t.Context(), c.from, cluster.Namespace{}, 10), Viewer: viewer, Sample: &inspect.Sample{}}
+		if got := scan.Overview(); got.GetTotalFindings() != c.findings || strings.Join(got.GetUnexamined(), "; ") != c.want {
+			t.Errorf("%s: %d findings, and %q was not examined", name, got.GetTotalFindings(), got.GetUnexamined())
+		}
+	}
+}

@@ -3,10 +3,13 @@ package overview
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/conclavehq/conclave/inspect"
+	"github.com/conclavehq/conclave/internal/relays"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/translate"
 )
@@ -51,6 +54,23 @@ func (s *Scan) Overview() *conclavev1.GetOverviewResponse {
 	out.Findings, out.TotalFindings = slices.Concat(s.Quotas, out.Findings), out.TotalFindings+int64(len(s.Quotas))
 	out.Findings = out.Findings[:min(len(out.Findings), maxFindings)]
 	out.Restricted = !s.Viewer.SeesMetrics(s.Reader.Namespace().ID)
+	out.Unexamined = s.unexamined(out, graph)
 	out.Locks, out.Queues = translate.Each(locks.sorted(), translate.LockNode), translate.Each(queues.sorted(), s.resource)
 	return out
+}
+
+// unexamined describes what an overview has omitted.
+func (s *Scan) unexamined(out *conclavev1.GetOverviewResponse, graph *inspect.Graph) (omitted []string) {
+	if out.Restricted || !s.Viewer.Reads(s.Reader.Namespace().ID, logv1.Thing_THING_KEY, relays.Prefix) {
+		omitted = append(omitted, "resources or outboxes that this user lacks the permission to read")
+	}
+	for _, n := range out.Counts {
+		if n.Truncated {
+			omitted = append(omitted, "some of more than 100,000 "+strings.ToLower(strings.TrimPrefix(n.Kind.String(), "RESOURCE_KIND_"))+" names")
+		}
+	}
+	if graph.Truncated || s.Reader.MoreOutboxes {
+		omitted = append(omitted, "some contended locks or outboxes, because there are too many")
+	}
+	return omitted
 }

@@ -94,3 +94,13 @@ func TestOverviewOfARestoredNamespace(t *testing.T) {
 		t.Fatalf("the dead job is not reported: %v", err)
 	}
 }
+
+func TestOverviewOfAnotherNamespace(t *testing.T) {
+	own, other := alone(t), alone(t)
+	if err := other.Queue("q").Bury(t.Context(), fillQueue(t, other, "q", 1)[0], "mailbox full"); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := own.OverviewOf(t.Context(), other.NamespaceAddress()); err != nil || got.TotalFindings != 1 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

@@ -945,7 +945,9 @@ type GetOverviewResponse struct {
 	// The five queues with the most dead and ready jobs.
 	Queues []*Resource `protobuf:"bytes,6,rep,name=queues,proto3" json:"queues,omitempty"`
 	// The caller may not read all resources, so counts and findings may be incomplete.
-	Restricted    bool `protobuf:"varint,7,opt,name=restricted,proto3" json:"restricted,omitempty"`
+	Restricted bool `protobuf:"varint,7,opt,name=restricted,proto3" json:"restricted,omitempty"`
+	// Describes what was not examined, and so may have further findings. Version 0.5.0 does not set it.
+	Unexamined    []string `protobuf:"bytes,8,rep,name=unexamined,proto3" json:"unexamined,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1029,12 +1031,19 @@ func (x *GetOverviewResponse) GetRestricted() bool {
 	return false
 }
 
+func (x *GetOverviewResponse) GetUnexamined() []string {
+	if x != nil {
+		return x.Unexamined
+	}
+	return nil
+}
+
 // ResourceCount is the number of resources of one kind.
 type ResourceCount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  ResourceKind           `protobuf:"varint,1,opt,name=kind,proto3,enum=conclave.v1.ResourceKind" json:"kind,omitempty"`
 	Count int64                  `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
-	// Counting stopped at 100,000.
+	// There are more than 100,000, and count is a lower bound.
 	Truncated     bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1272,7 +1281,7 @@ type SearchResourcesResponse struct {
 	Resources []*Resource            `protobuf:"bytes,2,rep,name=resources,proto3" json:"resources,omitempty"`
 	// The number of matches, regardless of limit.
 	Total int64 `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
-	// Only the first 100,000 resources of a kind were examined.
+	// Only the first 100,000 resources of a kind were examined, and as many further queues with jobs or workers.
 	Truncated     bool `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3388,9 +3397,14 @@ type GetClusterViewResponse struct {
 	Problems []string `protobuf:"bytes,8,rep,name=problems,proto3" json:"problems,omitempty"`
 	// What needs attention although the cluster still serves, such as an unreachable member, a blocked
 	// repair or an expiring certificate.
-	Warnings      []string `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Warnings []string `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// When the newest backup of the whole cluster that was confirmed to a member was taken. Absent if
+	// no member reports one.
+	LastBackup *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"`
+	// All members have reported their backups. Unreachable ones, and those of version 0.5.0, do not.
+	LastBackupKnown bool `protobuf:"varint,11,opt,name=last_backup_known,json=lastBackupKnown,proto3" json:"last_backup_known,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GetClusterViewResponse) Reset() {
@@ -3484,6 +3498,20 @@ func (x *GetClusterViewResponse) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *GetClusterViewResponse) GetLastBackup() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastBackup
+	}
+	return nil
+}
+
+func (x *GetClusterViewResponse) GetLastBackupKnown() bool {
+	if x != nil {
+		return x.LastBackupKnown
+	}
+	return false
 }
 
 // MemberView is a member and its own status, which is at most a second old.
@@ -3744,7 +3772,7 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\x12GetOverviewRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1f\n" +
 	"\vallow_stale\x18\x02 \x01(\bR\n" +
-	"allowStale\"\xd3\x02\n" +
+	"allowStale\"\xf3\x02\n" +
 	"\x13GetOverviewResponse\x123\n" +
 	"\aread_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06readAt\x122\n" +
 	"\x06counts\x18\x02 \x03(\v2\x1a.conclave.v1.ResourceCountR\x06counts\x120\n" +
@@ -3754,7 +3782,10 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\x06queues\x18\x06 \x03(\v2\x15.conclave.v1.ResourceR\x06queues\x12\x1e\n" +
 	"\n" +
 	"restricted\x18\a \x01(\bR\n" +
-	"restricted\"r\n" +
+	"restricted\x12\x1e\n" +
+	"\n" +
+	"unexamined\x18\b \x03(\tR\n" +
+	"unexamined\"r\n" +
 	"\rResourceCount\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.conclave.v1.ResourceKindR\x04kind\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\x12\x1c\n" +
@@ -3962,7 +3993,7 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\bversions\x18\x02 \x03(\v2\x17.conclave.v1.KeyVersionR\bversions\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12-\n" +
 	"\x12compacted_revision\x18\x04 \x01(\x03R\x11compactedRevision\"\x17\n" +
-	"\x15GetClusterViewRequest\"\xe4\x02\n" +
+	"\x15GetClusterViewRequest\"\xcd\x03\n" +
 	"\x16GetClusterViewResponse\x12,\n" +
 	"\x03now\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1d\n" +
@@ -3974,7 +4005,11 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"has_quorum\x18\x06 \x01(\bR\thasQuorum\x12-\n" +
 	"\x12tolerated_failures\x18\a \x01(\x05R\x11toleratedFailures\x12\x1a\n" +
 	"\bproblems\x18\b \x03(\tR\bproblems\x12\x1a\n" +
-	"\bwarnings\x18\t \x03(\tR\bwarnings\"\x89\x03\n" +
+	"\bwarnings\x18\t \x03(\tR\bwarnings\x12;\n" +
+	"\vlast_backup\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"lastBackup\x12*\n" +
+	"\x11last_backup_known\x18\v \x01(\bR\x0flastBackupKnown\"\x89\x03\n" +
 	"\n" +
 	"MemberView\x12+\n" +
 	"\x06member\x18\x01 \x01(\v2\x13.conclave.v1.MemberR\x06member\x120\n" +
@@ -4188,41 +4223,42 @@ var file_conclave_v1_inspect_proto_depIdxs = []int32{
 	58, // 70: conclave.v1.GetClusterViewResponse.now:type_name -> google.protobuf.Timestamp
 	44, // 71: conclave.v1.GetClusterViewResponse.members:type_name -> conclave.v1.MemberView
 	65, // 72: conclave.v1.GetClusterViewResponse.shards:type_name -> conclave.v1.ShardStatus
-	66, // 73: conclave.v1.MemberView.member:type_name -> conclave.v1.Member
-	65, // 74: conclave.v1.MemberView.shards:type_name -> conclave.v1.ShardStatus
-	59, // 75: conclave.v1.MemberView.uptime:type_name -> google.protobuf.Duration
-	67, // 76: conclave.v1.GetPermissionsResponse.permissions:type_name -> conclave.v1.Permission
-	9,  // 77: conclave.v1.InspectService.GetOverview:input_type -> conclave.v1.GetOverviewRequest
-	13, // 78: conclave.v1.InspectService.SearchResources:input_type -> conclave.v1.SearchResourcesRequest
-	15, // 79: conclave.v1.InspectService.Explain:input_type -> conclave.v1.ExplainRequest
-	19, // 80: conclave.v1.InspectService.ListHolds:input_type -> conclave.v1.ListHoldsRequest
-	22, // 81: conclave.v1.InspectService.ListPossessions:input_type -> conclave.v1.ListPossessionsRequest
-	25, // 82: conclave.v1.InspectService.GetSeries:input_type -> conclave.v1.GetSeriesRequest
-	29, // 83: conclave.v1.InspectService.SearchJobs:input_type -> conclave.v1.SearchJobsRequest
-	31, // 84: conclave.v1.InspectService.GroupDeadJobs:input_type -> conclave.v1.GroupDeadJobsRequest
-	34, // 85: conclave.v1.InspectService.ListWorkers:input_type -> conclave.v1.ListWorkersRequest
-	37, // 86: conclave.v1.InspectService.ListKeys:input_type -> conclave.v1.ListKeysRequest
-	40, // 87: conclave.v1.InspectService.GetKeyHistory:input_type -> conclave.v1.GetKeyHistoryRequest
-	42, // 88: conclave.v1.InspectService.GetClusterView:input_type -> conclave.v1.GetClusterViewRequest
-	45, // 89: conclave.v1.InspectService.GetPermissions:input_type -> conclave.v1.GetPermissionsRequest
-	10, // 90: conclave.v1.InspectService.GetOverview:output_type -> conclave.v1.GetOverviewResponse
-	14, // 91: conclave.v1.InspectService.SearchResources:output_type -> conclave.v1.SearchResourcesResponse
-	16, // 92: conclave.v1.InspectService.Explain:output_type -> conclave.v1.ExplainResponse
-	20, // 93: conclave.v1.InspectService.ListHolds:output_type -> conclave.v1.ListHoldsResponse
-	23, // 94: conclave.v1.InspectService.ListPossessions:output_type -> conclave.v1.ListPossessionsResponse
-	26, // 95: conclave.v1.InspectService.GetSeries:output_type -> conclave.v1.GetSeriesResponse
-	30, // 96: conclave.v1.InspectService.SearchJobs:output_type -> conclave.v1.SearchJobsResponse
-	32, // 97: conclave.v1.InspectService.GroupDeadJobs:output_type -> conclave.v1.GroupDeadJobsResponse
-	35, // 98: conclave.v1.InspectService.ListWorkers:output_type -> conclave.v1.ListWorkersResponse
-	38, // 99: conclave.v1.InspectService.ListKeys:output_type -> conclave.v1.ListKeysResponse
-	41, // 100: conclave.v1.InspectService.GetKeyHistory:output_type -> conclave.v1.GetKeyHistoryResponse
-	43, // 101: conclave.v1.InspectService.GetClusterView:output_type -> conclave.v1.GetClusterViewResponse
-	46, // 102: conclave.v1.InspectService.GetPermissions:output_type -> conclave.v1.GetPermissionsResponse
-	90, // [90:103] is the sub-list for method output_type
-	77, // [77:90] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	58, // 73: conclave.v1.GetClusterViewResponse.last_backup:type_name -> google.protobuf.Timestamp
+	66, // 74: conclave.v1.MemberView.member:type_name -> conclave.v1.Member
+	65, // 75: conclave.v1.MemberView.shards:type_name -> conclave.v1.ShardStatus
+	59, // 76: conclave.v1.MemberView.uptime:type_name -> google.protobuf.Duration
+	67, // 77: conclave.v1.GetPermissionsResponse.permissions:type_name -> conclave.v1.Permission
+	9,  // 78: conclave.v1.InspectService.GetOverview:input_type -> conclave.v1.GetOverviewRequest
+	13, // 79: conclave.v1.InspectService.SearchResources:input_type -> conclave.v1.SearchResourcesRequest
+	15, // 80: conclave.v1.InspectService.Explain:input_type -> conclave.v1.ExplainRequest
+	19, // 81: conclave.v1.InspectService.ListHolds:input_type -> conclave.v1.ListHoldsRequest
+	22, // 82: conclave.v1.InspectService.ListPossessions:input_type -> conclave.v1.ListPossessionsRequest
+	25, // 83: conclave.v1.InspectService.GetSeries:input_type -> conclave.v1.GetSeriesRequest
+	29, // 84: conclave.v1.InspectService.SearchJobs:input_type -> conclave.v1.SearchJobsRequest
+	31, // 85: conclave.v1.InspectService.GroupDeadJobs:input_type -> conclave.v1.GroupDeadJobsRequest
+	34, // 86: conclave.v1.InspectService.ListWorkers:input_type -> conclave.v1.ListWorkersRequest
+	37, // 87: conclave.v1.InspectService.ListKeys:input_type -> conclave.v1.ListKeysRequest
+	40, // 88: conclave.v1.InspectService.GetKeyHistory:input_type -> conclave.v1.GetKeyHistoryRequest
+	42, // 89: conclave.v1.InspectService.GetClusterView:input_type -> conclave.v1.GetClusterViewRequest
+	45, // 90: conclave.v1.InspectService.GetPermissions:input_type -> conclave.v1.GetPermissionsRequest
+	10, // 91: conclave.v1.InspectService.GetOverview:output_type -> conclave.v1.GetOverviewResponse
+	14, // 92: conclave.v1.InspectService.SearchResources:output_type -> conclave.v1.SearchResourcesResponse
+	16, // 93: conclave.v1.InspectService.Explain:output_type -> conclave.v1.ExplainResponse
+	20, // 94: conclave.v1.InspectService.ListHolds:output_type -> conclave.v1.ListHoldsResponse
+	23, // 95: conclave.v1.InspectService.ListPossessions:output_type -> conclave.v1.ListPossessionsResponse
+	26, // 96: conclave.v1.InspectService.GetSeries:output_type -> conclave.v1.GetSeriesResponse
+	30, // 97: conclave.v1.InspectService.SearchJobs:output_type -> conclave.v1.SearchJobsResponse
+	32, // 98: conclave.v1.InspectService.GroupDeadJobs:output_type -> conclave.v1.GroupDeadJobsResponse
+	35, // 99: conclave.v1.InspectService.ListWorkers:output_type -> conclave.v1.ListWorkersResponse
+	38, // 100: conclave.v1.InspectService.ListKeys:output_type -> conclave.v1.ListKeysResponse
+	41, // 101: conclave.v1.InspectService.GetKeyHistory:output_type -> conclave.v1.GetKeyHistoryResponse
+	43, // 102: conclave.v1.InspectService.GetClusterView:output_type -> conclave.v1.GetClusterViewResponse
+	46, // 103: conclave.v1.InspectService.GetPermissions:output_type -> conclave.v1.GetPermissionsResponse
+	91, // [91:104] is the sub-list for method output_type
+	78, // [78:91] is the sub-list for method input_type
+	78, // [78:78] is the sub-list for extension type_name
+	78, // [78:78] is the sub-list for extension extendee
+	0,  // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_inspect_proto_init() }

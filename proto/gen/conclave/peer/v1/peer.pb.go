@@ -1138,7 +1138,10 @@ type StatusResponse struct {
 	// The number of times that the node has rebuilt damaged data in the last 24 hours.
 	RecentRebuilds uint32 `protobuf:"varint,31,opt,name=recent_rebuilds,json=recentRebuilds,proto3" json:"recent_rebuilds,omitempty"`
 	// Absent if the node's version is 0.4.0 or older.
-	Clocks        *Clocks `protobuf:"bytes,40,opt,name=clocks,proto3" json:"clocks,omitempty"`
+	Clocks *Clocks `protobuf:"bytes,40,opt,name=clocks,proto3" json:"clocks,omitempty"`
+	// When the newest backup of the cluster that was confirmed to the node was taken, 0 if there is none.
+	// Absent if the node's version is 0.5.0 or older.
+	LastBackupMs  *int64 `protobuf:"varint,50,opt,name=last_backup_ms,json=lastBackupMs,proto3,oneof" json:"last_backup_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1325,6 +1328,13 @@ func (x *StatusResponse) GetClocks() *Clocks {
 		return x.Clocks
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetLastBackupMs() int64 {
+	if x != nil && x.LastBackupMs != nil {
+		return *x.LastBackupMs
+	}
+	return 0
 }
 
 // Clocks is a reading of a node's clocks, in Unix microseconds.
@@ -1886,7 +1896,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xba\a\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xf8\a\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -1913,9 +1923,11 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\rca_expires_ms\x18\x15 \x01(\x03R\vcaExpiresMs\x120\n" +
 	"\x06damage\x18\x1e \x03(\v2\x18.conclave.peer.v1.DamageR\x06damage\x12'\n" +
 	"\x0frecent_rebuilds\x18\x1f \x01(\rR\x0erecentRebuilds\x120\n" +
-	"\x06clocks\x18( \x01(\v2\x18.conclave.peer.v1.ClocksR\x06clocksB\x0e\n" +
+	"\x06clocks\x18( \x01(\v2\x18.conclave.peer.v1.ClocksR\x06clocks\x12)\n" +
+	"\x0elast_backup_ms\x182 \x01(\x03H\x02R\flastBackupMs\x88\x01\x01B\x0e\n" +
 	"\f_spare_bytesB\r\n" +
-	"\v_free_bytes\"D\n" +
+	"\v_free_bytesB\x11\n" +
+	"\x0f_last_backup_ms\"D\n" +
 	"\x06Clocks\x12\x1b\n" +
 	"\tsystem_us\x18\x01 \x01(\x03R\bsystemUs\x12\x1d\n" +
 	"\n" +
