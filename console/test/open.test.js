@@ -37,6 +37,50 @@ test("a new namespace says how to fill it", async (t) => {
   await check(page, "not-found");
 });
 
+test("the first page covers all namespaces, and says which it could not examine", async (t) => {
+  const [broken, silent] = [await newNamespace(), await newNamespace()];
+  await broken.kill("<b>mail</b>", "x", "mailbox full");
+  await broken.api("KV/Put", { key: "outbox/orders/ABCDEFGHIJKLMNOPQRSTUVWXYZ/status" });
+  const page = await open(t, { origin, failures: /status of 400/ });
+  await page.goto(origin);
+  const finding = page.locator("a.finding", { hasText: `Namespace ${broken.name} ` });
+  await finding.getByText(`conclave -n ${broken.name} outbox forget orders`).waitFor();
+  await page.sees("Last backup: none");
+  await check(page, "all-namespaces");
+  await shell("conclave snapshot save --all $(mktemp -d)/backup");
+  await page.sees(/Last backup: [\d.]+m?s ago/);
+  await page.route("**/GetOverview", (route) => (route.request().postDataBuffer().includes(silent.name) ? route.fulfill({ status: 400 }) : route.continue()));
+  await page.sees(`Not examined in ${silent.name}`);
+  await page.sees("Some data was not examined");
+  await check(page, "not-examined");
+  await page.setViewportSize({ width: 390, height: 700 });
+  await checkFit(page, "all-namespaces-phone");
+  await finding.getByText("<b>mail</b>").click();
+  await page.sees("mailbox full");
+  assert.ok(page.url().includes(`#/${broken.name}/queues/`), page.url());
+});
+
+test("a done job shows how long it waited and ran, and can be deleted", async (t) => {
+  const ns = await newNamespace();
+  const { jobId } = await ns.api("Queue/Enqueue", { queue: "q", retain: "600s" });
+  const page = await enter(t, `${ns.name}/queues/q?tab=done&job=${jobId}`, /status of 404/);
+  const fact = (label) => page.locator(`dt:text-is("${label}") + dd`).textContent();
+  await until(async () => /^[2-9].*s so far$/.test(await fact("Waited")));
+  const { jobs } = await ns.api("Queue/ClaimJobs", { queue: "q", leaseId: await ns.session("worker-7"), max: 1, claimFor: "600s" });
+  await until(async () => /^[1-9][\d.]*s$/.test(await fact("Running for")));
+  await ns.api("Queue/AckJob", { queue: "q", jobId, receipt: jobs[0].receipt });
+  const { enqueued, history } = (await ns.api("Queue/GetJob", { queue: "q", jobId })).job;
+  for (const [label, from, to] of [["Ran for", history[0].worker.since, history[0].ended], ["Waited", enqueued, history[0].worker.since]]) {
+    const [shown, seconds] = [Number.parseFloat(await fact(label)), (Date.parse(to) - Date.parse(from)) / 1000];
+    assert.ok(shown >= 1 && Math.abs(shown - seconds) < 1, `${label} ${shown}, not ${seconds}`);
+  }
+  assert.equal(await page.button(/^Cancel…$/).count(), 0);
+  await check(page, "done-job");
+  await page.button("Delete…").click();
+  await confirm(page, `Job ${jobId} was deleted.`);
+  await page.sees("This job was finished or removed");
+});
+
 test("a disconnected session is shown, and so is its end", async (t) => {
   const ns = await newNamespace();
   const leaseId = await ns.session("crashed");

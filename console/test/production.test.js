@@ -31,6 +31,7 @@ test("a narrow role sees only what it may read", async (t) => {
   const screens = await demoScreens();
   const page = await enterAs("ada", t, "", /status of 403/);
   await page.sees("jobs are dead in");
+  await page.sees("this user lacks the permission to read");
   const readable = ["overview", "queue-dead", "queue-workers", "keys", "key", "members"];
   const hidden = /fx\/rates|rates-sync|pdf\/render|exports|webhooks|billing-run|invoice-numbers|sepa-instant|192\.0\.2|day-close|test-\d/;
   for (const [name, path, text] of screens) {

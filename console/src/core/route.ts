@@ -54,8 +54,8 @@ export const sectionOf: Record<ResourceKind, string> = {
   [ResourceKind.KEY]: "keys",
 };
 
-export function hrefOf(ref: { kind: ResourceKind; name: string } | undefined, params: Params = {}): string {
-  return href(sectionOf[ref?.kind ?? ResourceKind.UNSPECIFIED] ?? "", ref?.name, params);
+export function hrefOf(ref: { kind: ResourceKind; name: string } | undefined, params: Params = {}, namespace = route.value.namespace): string {
+  return href(sectionOf[ref?.kind ?? ResourceKind.UNSPECIFIED] ?? "", ref?.name, params, namespace);
 }
 
 /** Returns a parameter that is a positive 64-bit integer, or else 0. */

@@ -2,12 +2,14 @@
 import { computed, signal } from "@preact/signals";
 import type { Permission } from "@conclavehq/client/gen/auth_pb";
 import type { GetClusterViewResponse, GetOverviewResponse, GetPermissionsResponse } from "@conclavehq/client/gen/inspect_pb";
+import type { ListNamespacesResponse } from "@conclavehq/client/gen/namespace_pb";
 import { compareBytes, toBytes } from "./bytes";
 import { failing, type Polled } from "./poll";
 import { route } from "./route";
 
 export const cluster = signal<GetClusterViewResponse | undefined>(undefined);
 export const overview = signal<Polled<GetOverviewResponse>>({});
+export const spaces = signal<Polled<ListNamespacesResponse>>({});
 export const permissions = signal<GetPermissionsResponse | undefined>(undefined);
 
 /** Whether the data on the page may be outdated. Actions are then disabled. */

@@ -13,6 +13,22 @@ import { Card, Command, Empty, Facts, Missing, pairs, Tag } from "../ui/parts";
 import { age, SessionLink, Text, ValueBlock, When } from "../ui/text";
 import { onJob, stateName } from "./jobactions";
 
+/** The most attempts in a job's history. */
+const maxHistory = 16;
+
+function ranFor({ worker, ended }: JobAttempt): string | undefined {
+  return worker?.since && ended && duration(millis(ended) - millis(worker.since));
+}
+
+/** Returns the time from the enqueue, including any delay, until the first claim. */
+function waited({ history, worker, enqueued, attempt, state }: Job): string | undefined {
+  const first = history.find((one) => one.worker);
+  if (history.length >= maxHistory || (first?.attempt ?? attempt) > 1) return undefined; // the first attempt may be forgotten
+  const claimed = (first?.worker ?? worker)?.since;
+  if (claimed) return duration(millis(claimed) - millis(enqueued));
+  return state === JobState.DEAD || state === JobState.DONE ? undefined : `${age(enqueued)} so far`;
+}
+
 function Attempt({ of, latest }: { of: JobAttempt; latest: boolean }): JSX.Element {
   return (
     <li>
@@ -21,7 +37,10 @@ function Attempt({ of, latest }: { of: JobAttempt; latest: boolean }): JSX.Eleme
         <span class="cut">
           {of.worker ? `Attempt ${of.attempt}` : capitalize(of.outcome)} <span class="faint">{of.worker && <Text of={of.worker.identity} />}</span>
         </span>
-        <small class="end">{clock(millis(of.ended))}</small>
+        <small class="end">
+          {ranFor(of) && `ran ${ranFor(of)} · `}
+          {clock(millis(of.ended))}
+        </small>
       </p>
       <small>
         <Text of={of.reason || of.outcome} multiline />
@@ -48,12 +67,13 @@ export function JobCard({ jobId }: { jobId: bigint }): JSX.Element {
     );
   }
   const { state } = job;
+  const last = job.history.findLast((attempt) => attempt.worker);
   const aside = (
     <>
       <Tag tone={state === JobState.DEAD ? "red" : "soft"}>{capitalize(stateName(state))}</Tag>
       <span class="end" />
-      <ActionButton needs={["admin", "queue", queue]} action={() => onJob("cancel", job)}>
-        Cancel…
+      <ActionButton needs={["admin", "queue", queue]} action={() => onJob(state === JobState.DONE ? "delete" : "cancel", job)}>
+        {state === JobState.DONE ? "Delete…" : "Cancel…"}
       </ActionButton>
       {(state === JobState.DEAD || state === JobState.DELAYED || state === JobState.CLAIMED) && (
         <ActionButton needs={["admin", "queue", queue]} action={() => onJob("retry", job)}>
@@ -68,6 +88,8 @@ export function JobCard({ jobId }: { jobId: bigint }): JSX.Element {
       <Facts
         of={[
           ["Enqueued", <When at={job.enqueued} />],
+          ["Waited", waited(job)],
+          ["Ran for", !job.worker && last && ranFor(last)],
           ["Attempts", `${job.attempt} of ${job.maxAttempts}`],
           ["Worker", job.worker && <SessionLink card={job.worker} leaseId={job.leaseId} />],
           ["Progress", job.note && <Text of={job.note} multiline />],

@@ -10,11 +10,12 @@ import type { JobCursor } from "@conclavehq/client/gen/queueadmin_pb";
 import type { Action, Steps } from "../ui/action";
 import { Text } from "../ui/text";
 
-export type Verb = "retry" | "cancel";
+export type Verb = "retry" | "cancel" | "delete";
 
 const words = {
   retry: { confirm: "Retry", done: "made ready", command: "queue kick", reason: undefined },
   cancel: { confirm: "Cancel", done: "canceled", command: "queue cancel", reason: "optional" },
+  delete: { confirm: "Delete", done: "deleted", command: "queue cancel", reason: undefined },
 } as const;
 
 export function stateName(state: JobState): string {
@@ -46,12 +47,13 @@ export function onJob(verb: Verb, { jobId, state }: Job): Action {
           ? "The job becomes ready, with all its attempts."
           : "The job becomes ready now.",
     cancel: state === JobState.CLAIMED ? "The job is removed, and its worker is told to stop." : "The job is removed. This cannot be undone.",
+    delete: "The job and its result are removed. This cannot be undone.",
   };
   return {
     title: <>{word.confirm} job {String(jobId)} of <Text of={target.queue} chip /></>,
     body: `${effect[verb]} If it is no longer ${stateName(state)}, nothing changes.`,
     confirm: `${word.confirm} job`,
-    destructive: verb === "cancel",
+    destructive: verb !== "retry",
     reason: word.reason,
     command: (reason) => commandLine(target.namespace, word.command, [target.queue, String(jobId)], { reason, state: verb === "retry" && state === JobState.CLAIMED ? "claimed" : undefined }),
     run: async (steps, reason) =>

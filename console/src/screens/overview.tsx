@@ -1,11 +1,12 @@
 import type { JSX } from "preact";
 import { inspect } from "../core/api";
 import { clock, setUTC, utc } from "../core/clock";
-import { duration, millis, number, plural, rate } from "../core/format";
-import { usePoll } from "../core/poll";
-import { href, hrefOf, route } from "../core/route";
-import { cluster, overview } from "../core/state";
-import { type Finding, Finding_Kind, type GetOverviewResponse, type LockNode, ResourceKind } from "@conclavehq/client/gen/inspect_pb";
+import { capitalize, duration, millis, number, plural, rate } from "../core/format";
+import { type Polled, usePoll } from "../core/poll";
+import { href, hrefOf, hrefWith, route } from "../core/route";
+import { cluster, overview, spaces } from "../core/state";
+import { combine, examine, type Found, type Survey } from "../core/survey";
+import { Finding_Kind, type LockNode, ResourceKind } from "@conclavehq/client/gen/inspect_pb";
 import { sectionFor } from "../shell/sections";
 import { Stat } from "../ui/chart";
 import { Icon } from "../ui/icon";
@@ -15,7 +16,29 @@ import { age, Link, Said, Text } from "../ui/text";
 import { holderOf, queueColumns } from "./columns";
 import { MemberList, problemsOf, tolerance } from "./members";
 
-function health(data: GetOverviewResponse | undefined): string {
+const maxFindings = 20;
+const maxNames = 5;
+
+/** Reports whether the findings are those of all namespaces, as on the first page. */
+function coversAll(): boolean {
+  return route.value.params.scope === "all";
+}
+
+function useSurvey(): Polled<Survey> {
+  const list = spaces.value.data?.namespaces;
+  // Each namespace takes a request, so many are examined less often.
+  const everyMs = Math.min(60, Math.ceil((list?.length ?? 0) / 20) + 1) * 1000;
+  const all = usePoll([], coversAll() && list ? (options) => examine(list, options) : undefined, { everyMs });
+  if (coversAll()) return list ? all : { error: spaces.value.error };
+  const { data, error } = overview.value;
+  return { data: data && combine([[route.value.namespace, data]]), error };
+}
+
+function scopeOf(survey: Survey): string {
+  return coversAll() ? `the ${plural(survey.examined, "examined namespace")}` : route.value.namespace;
+}
+
+function health(survey: Survey | undefined): string {
   const view = cluster.value;
   if (!view) return "Loading…";
   const down = view.members.filter(({ member }) => member?.status === "unreachable").length;
@@ -27,27 +50,40 @@ function health(data: GetOverviewResponse | undefined): string {
         ? `The cluster has ${plural(view.problems.length, "problem")}.`
         : view.warnings.length
           ? `The cluster has ${plural(view.warnings.length, "warning")}.`
-          : "The cluster is healthy.";
-  if (!data) return state;
-  const found = data.totalFindings;
-  if (data.restricted && !found) return `${state} You may not read everything in ${route.value.namespace}.`;
-  return `${state} ${found ? plural(found, "thing") : "Nothing"} in ${route.value.namespace} ${found > 1n ? "need" : "needs"} attention.`;
+          : "All members are up.";
+  if (!survey || !(survey.examined || survey.unexamined.size)) return state;
+  const { total, unexamined } = survey;
+  const found = `${total ? plural(total, "thing") : "Nothing"} in ${scopeOf(survey)} ${total > 1 ? "need" : "needs"} attention.`;
+  if (!unexamined.size) return `${state} ${found}`;
+  return `${state} ${total ? `${found} ` : ""}Some data was not examined.`;
+}
+
+function lastBackup(): string {
+  const view = cluster.value;
+  if (view?.lastBackup) return `${age(view.lastBackup)} ago`;
+  return view?.lastBackupKnown ? "none of the whole cluster" : "unknown, because not all members report it";
 }
 
 /** The tab of its resource that explains a finding. */
 const tabs: Partial<Record<Finding_Kind, string>> = { [Finding_Kind.DEAD_JOBS]: "dead", [Finding_Kind.STALLED_QUEUE]: "claimed" };
 
-function FindingRow({ finding }: { finding: Finding }): JSX.Element {
+function FindingRow({ namespace, finding }: Found): JSX.Element {
   const icon = finding.kind === Finding_Kind.NO_WORKER ? "wait" : (sectionFor(finding.resource?.kind)?.icon ?? "alert");
   return (
-    <a class="finding" href={hrefOf(finding.resource, { tab: tabs[finding.kind] })}>
+    <a class="finding" href={hrefOf(finding.resource, { tab: tabs[finding.kind] }, namespace)}>
       <Badge tone={finding.critical ? "red" : "amber"} icon={icon} />
       <div>
         <b>
-          <Said sentence={finding.summary} />
+          <Said sentence={finding.summary} namespace={namespace} />
         </b>
         <small>
-          <Said sentence={finding.detail} />
+          {coversAll() && (
+            <>
+              Namespace <Text of={namespace} />
+              {finding.detail && " · "}
+            </>
+          )}
+          <Said sentence={finding.detail} namespace={namespace} />
         </small>
       </div>
       <span class="end" />
@@ -57,18 +93,38 @@ function FindingRow({ finding }: { finding: Finding }): JSX.Element {
   );
 }
 
-function Findings(): JSX.Element {
-  const { data } = overview.value;
+function Unexamined({ what, names }: { what: string; names: string[] }): JSX.Element {
+  const more = names.length - maxNames;
+  return (
+    <div class="finding">
+      <Badge tone="faint" icon="search" />
+      <div>
+        <b>
+          Not examined in <Text of={names.slice(0, maxNames).join(", ")} />
+          {more > 0 && ` and ${plural(more, "more namespace")}`}
+        </b>
+        <small>
+          <Text of={capitalize(what)} />
+        </small>
+      </div>
+    </div>
+  );
+}
+
+function Findings({ of }: { of: Polled<Survey> }): JSX.Element {
+  const { data } = of;
   const problems = problemsOf(cluster.value);
-  const steady = useSteady(data?.findings ?? [], (f) => `${f.kind} ${f.resource?.name}`);
-  const hidden = Number(data?.totalFindings ?? 0) - (data?.findings.length ?? 0);
+  const shown = data?.findings.slice(0, maxFindings) ?? [];
+  const steady = useSteady(shown, ({ namespace, finding }) => `${namespace} ${finding.kind} ${finding.resource?.name}`);
+  const hidden = (data?.total ?? 0) - shown.length;
   const aside = (
-    <span class="end">
+    <>
       <ReadAt at={data?.readAt} />
-    </span>
+      <More to={hrefWith({ scope: coversAll() ? undefined : "all" })}>{coversAll() ? "Only this namespace" : "All namespaces"}</More>
+    </>
   );
   return (
-    <Card title="Needs attention" count={data && Number(data.totalFindings) + problems.length} aside={aside} footer={hidden > 0 && <small>{plural(hidden, "more finding")} not shown</small>}>
+    <Card title="Needs attention" count={data && data.total + problems.length} aside={aside} footer={hidden > 0 && <small>{plural(hidden, "more finding")} not shown</small>}>
       <div class="list" {...steady.handlers}>
         {problems.map(({ text, critical }) => (
           <a class="finding" href={href("members")}>
@@ -82,11 +138,14 @@ function Findings(): JSX.Element {
           </a>
         ))}
         {steady.rows.map(({ id, row }) => (
-          <FindingRow key={id} finding={row} />
+          <FindingRow key={id} {...row} />
         ))}
-        {!data && <Missing of={overview.value} />}
-        {data && !steady.rows.length && !problems.length && (
-          <Empty icon="check" title={data.restricted ? "Only the resources that you may read were checked" : "Nothing needs attention"}>
+        {[...(data?.unexamined ?? [])].map(([what, names]) => (
+          <Unexamined key={what} what={what} names={names} />
+        ))}
+        {!data && <Missing of={of} />}
+        {data && !steady.rows.length && !problems.length && !data.unexamined.size && (
+          <Empty icon="check" title={data.examined ? `Nothing needs attention in ${scopeOf(data)}` : "You may not read any namespace"}>
             Dead jobs, stuck locks and missing workers would appear here.
           </Empty>
         )}
@@ -116,20 +175,21 @@ function lockColumns(most: bigint): Column<LockNode>[] {
 export function OverviewScreen(): JSX.Element {
   const { namespace } = route.value;
   const { data } = overview.value;
+  const survey = useSurvey();
   const series = usePoll([namespace], (options) => inspect.getSeries({ namespace }, options), { everyMs: 5000 }).data;
   const count = (kind: ResourceKind): bigint => data?.counts.find((c) => c.kind === kind)?.count ?? 0n;
   const stuck = data?.locks.some((lock) => lock.stuck);
   return (
     <>
-      <Heading title="Overview" about={health(data)}>
+      <Heading title="Overview" about={health(survey.data)}>
         <button type="button" class="button end" title="Switch between local time and UTC" onClick={() => setUTC(!utc.value)}>
           <Icon name="clock" />
           {utc.value ? "UTC" : "Local time"}
         </button>
       </Heading>
       <div class="split even">
-        <Findings />
-        <Card title="Members" aside={<small class="end">{tolerance()}</small>}>
+        <Findings of={survey} />
+        <Card title="Members" aside={<small class="end">{tolerance()}</small>} footer={cluster.value && <small>Last backup: {lastBackup()}</small>}>
           <MemberList />
         </Card>
       </div>

@@ -6,7 +6,7 @@ import { millis } from "../core/format";
 import { usePoll } from "../core/poll";
 import { visible } from "../core/quote";
 import { href, replace, route } from "../core/route";
-import { cluster, overview, permissions, stale } from "../core/state";
+import { cluster, overview, permissions, spaces, stale } from "../core/state";
 import { needsLogin, token } from "../core/token";
 import { Screen } from "../screens/screen";
 import { ActionDialog, pending } from "../ui/action";
@@ -47,7 +47,7 @@ function useSharedState(): string[] | undefined {
   const { namespace, section } = route.value;
   const view = usePoll([], (options) => inspect.getClusterView({}, options)).data;
   const own = usePoll([], (options) => inspect.getPermissions({}, options), { everyMs: 10_000 }).data;
-  const spaces = usePoll([], (options) => namespaces.listNamespaces({}, options), { everyMs: 10_000 }).data;
+  const list = usePoll([], (options) => namespaces.listNamespaces({}, options), { everyMs: 10_000 });
   // Other screens need only the counts, and so poll less often.
   const summary = usePoll([namespace], namespace ? (options) => inspect.getOverview({ namespace }, options) : undefined, { everyMs: section ? 4000 : 1000 });
   useEffect(() => {
@@ -60,7 +60,10 @@ function useSharedState(): string[] | undefined {
   useEffect(() => {
     overview.value = { data: summary.data, error: summary.error };
   }, [summary.data, summary.error]);
-  return spaces?.namespaces.map((space) => space.name);
+  useEffect(() => {
+    spaces.value = { data: list.data, error: list.error };
+  }, [list.data, list.error]);
+  return list.data?.namespaces.map((space) => space.name);
 }
 
 function Shell(): JSX.Element {
@@ -69,7 +72,7 @@ function Shell(): JSX.Element {
   const content = useRef<HTMLDivElement>(null);
   const noQuorum = cluster.value?.hasQuorum === false;
   useEffect(() => {
-    if (!namespace && (names || noQuorum)) replace(href("", "", {}, !names?.length || names.includes("default") ? "default" : names[0]));
+    if (!namespace && (names || noQuorum)) replace(href("", "", { scope: "all" }, !names?.length || names.includes("default") ? "default" : names[0]));
   }, [namespace, names, noQuorum]);
   const page = JSON.stringify([namespace, section, name]);
   const first = useRef(true);

@@ -65,13 +65,13 @@ export function When({ at }: { at: Card["since"] }): JSX.Element {
   );
 }
 
-function phrase({ kind, timeZone }: Phrase, first: boolean, links: boolean): ComponentChild {
+function phrase({ kind, timeZone }: Phrase, first: boolean, links: boolean, namespace: string): ComponentChild {
   switch (kind.case) {
     case "text":
       return <Text of={first ? capitalize(kind.value) : kind.value} multiline />;
     case "resource":
       return links ? (
-        <a href={hrefOf(kind.value)}>
+        <a href={hrefOf(kind.value, {}, namespace)}>
           <Text of={kind.value.name} chip />
         </a>
       ) : (
@@ -84,15 +84,15 @@ function phrase({ kind, timeZone }: Phrase, first: boolean, links: boolean): Com
     case "duration":
       return duration(millis(kind.value));
     case "command":
-      return <code>{commandLine(route.value.namespace, kind.value.command, kind.value.arguments, {}, kind.value.rest)}</code>;
+      return <code>{commandLine(namespace, kind.value.command, kind.value.arguments, {}, kind.value.rest)}</code>;
     default:
       return null;
   }
 }
 
 /** Shows a sentence of the server. */
-export function Said({ sentence, links = false }: { sentence: Sentence | undefined; links?: boolean }): JSX.Element {
-  return <>{sentence?.phrases.map((p, i) => phrase(p, i === 0, links))}</>;
+export function Said({ sentence, links = false, namespace = route.value.namespace }: { sentence: Sentence | undefined; links?: boolean; namespace?: string }): JSX.Element {
+  return <>{sentence?.phrases.map((p, i) => phrase(p, i === 0, links, namespace))}</>;
 }
 
 /** Returns a value as a string; see fromBytes. */
