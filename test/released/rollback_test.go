@@ -204,7 +204,8 @@ func TestFinalize(t *testing.T) { eachRollbackRelease(t, testFinalize) }
 func testFinalize(t *testing.T, release string) {
 	old, now := launch.Release(t, release), launch.Conclave.Path(t)
 	c := startCluster(t, 3, old)
-	c.wantOutput(c.must(now, "status"), "version "+rollbackReleases[release])
+	c.must(now, "namespace", "create", "billing")
+	c.wantOutput(c.must(now, "status"), "version "+rollbackReleases[release], "namespaces billing, default: ", "last backup: unknown")
 	for node := range 2 {
 		c.nodes[node].Kill()
 		c.start(node, now)

@@ -7,14 +7,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/queue"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// format returns a sentence as one line without control characters.
-func format(a *cli.App, s conclave.Sentence) string {
+// format returns a sentence as one line without control characters. Its commands begin with program.
+func format(program string, s conclave.Sentence) string {
 	var line strings.Builder
 	for _, phrase := range s.Phrases {
 		switch p := phrase.(type) {
@@ -27,7 +26,7 @@ func format(a *cli.App, s conclave.Sentence) string {
 		case time.Duration:
 			line.WriteString(output.FormatDuration(p))
 		case conclave.CommandLine:
-			line.WriteString(command(a, p))
+			line.WriteString(command(program, p))
 		default:
 			fmt.Fprint(&line, p)
 		}
@@ -36,7 +35,7 @@ func format(a *cli.App, s conclave.Sentence) string {
 }
 
 // command returns a command line for a shell. Arguments that look like flags come last, after --.
-func command(a *cli.App, c conclave.CommandLine) string {
+func command(program string, c conclave.CommandLine) string {
 	var arguments []string
 	for _, argument := range c.Arguments {
 		arguments = append(arguments, output.ShellQuote(argument))
@@ -47,5 +46,5 @@ func command(a *cli.App, c conclave.CommandLine) string {
 			words = slices.Concat([]string{c.Rest, "--"}, arguments)
 		}
 	}
-	return strings.TrimSpace(a.CommandPrefix() + " " + c.Command + " " + strings.Join(words, " "))
+	return strings.TrimSpace(program + " " + c.Command + " " + strings.Join(words, " "))
 }

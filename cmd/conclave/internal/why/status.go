@@ -6,30 +6,38 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/names"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 func newStatusCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show the cluster's health, and what needs attention in a namespace",
-		Long: `Show the members and their versions, whether an upgrade can be rolled back, the number of
-resources in a namespace, and what needs attention: dead jobs, queues without workers,
-stuck locks, wait-for cycles, elections without a leader, services without a serving
-instance, schedules that failed or missed a run, outboxes whose relay has stopped, is
-behind or has rejected rows, and quotas. Warnings about the cluster
+		Short: "Show the cluster's health, and what needs attention",
+		Long: `Show the members and their versions, whether an upgrade can be rolled back, the age of the
+last backup, the number of resources, and what needs attention: dead jobs, queues without
+workers, stuck locks, wait-for cycles, elections without a leader, services without a
+serving instance, schedules that failed or missed a run, outboxes whose relay has stopped,
+is behind or has rejected rows, and quotas. Warnings about the cluster
 cover unreachable and drained members, mixed versions, expiring certificates, blocked
 repairs, and failures of a node or zone that it would not withstand.
 
-Findings do not change the exit code. Without a quorum, this omits the namespace, and
-exits with code 3. A login with --user needs a quorum.`,
+Without --namespace or CONCLAVE_NAMESPACE, this covers all namespaces that you may read,
+as far as --timeout permits, and lists what it has not examined. In JSON, they are under
+all_namespaces, and the counts and findings at the top level are those of default.
+
+Findings do not change the exit code. Without a quorum, this omits the unavailable
+namespaces, and exits with code 3. A login with --user needs a quorum.`,
 		Args: cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
@@ -44,38 +52,58 @@ exits with code 3. A login with --user needs a quorum.`,
 				case !errors.Is(err, conclave.ErrNotUpgraded):
 					return err
 				}
+				if a.Namespace() == "" && (view.HasQuorum || slices.ContainsFunc(s.Members, func(m member) bool { return m.IsLeader })) {
+					s.All = examineAll(ctx, a, c) // this needs only the system shard
+				}
 				// If the namespace is unavailable, the cluster's status may say why.
 				failed := cli.Exit(cli.ExitUnavailable, "the cluster has no quorum; start the unreachable members")
 				if view.HasQuorum {
 					var overview *conclave.Overview
 					if overview, failed = c.Overview(ctx); failed == nil {
-						s.add(a, overview)
+						s.add(s.Namespace, a.CommandPrefix(), overview)
 					} else if len(s.rows()) == 0 {
 						return failed
 					}
 				}
-				return cmp.Or(a.Print(output.Result{Data: s, Header: []string{"LEVEL", "FINDING", "DETAIL"}, Rows: s.rows(), Plain: s.print}), failed)
+				rows := append(s.rows(), []string{"note", "last backup: " + s.backup(), ""})
+				return cmp.Or(a.Print(output.Result{Data: s, Header: []string{"LEVEL", "FINDING", "DETAIL"}, Rows: rows, Plain: s.print}), failed)
 			})
 		},
 	}
 }
 
 type status struct {
-	Node              string           `json:"node"`
-	HasQuorum         bool             `json:"has_quorum"`
-	ToleratedFailures int              `json:"tolerated_failures"`
-	Problems          []string         `json:"problems"`
-	Warnings          []string         `json:"warnings"`
-	Members           []member         `json:"members"`
-	Upgrade           *output.Upgrade  `json:"upgrade,omitempty"`
-	Namespace         string           `json:"namespace"`
-	Counts            map[string]int64 `json:"counts"`
-	Findings          []finding        `json:"findings"`
-	TotalFindings     int64            `json:"total_findings"`
-	Restricted        bool             `json:"restricted"`
+	Node              string          `json:"node"`
+	HasQuorum         bool            `json:"has_quorum"`
+	ToleratedFailures int             `json:"tolerated_failures"`
+	Problems          []string        `json:"problems"`
+	Warnings          []string        `json:"warnings"`
+	Members           []member        `json:"members"`
+	Upgrade           *output.Upgrade `json:"upgrade,omitempty"`
+	LastBackup        time.Time       `json:"last_backup,omitzero"`
+	LastBackupKnown   bool            `json:"last_backup_known"`
+	Namespace         string          `json:"namespace"`
+	summary
+	All *summary `json:"all_namespaces,omitempty"`
 
-	inspected bool // the namespace
-	counts    []string
+	now time.Time
+}
+
+// summary combines the overviews of some namespaces.
+type summary struct {
+	Examined      []string         `json:"examined"`
+	Counts        map[string]int64 `json:"counts"`
+	Findings      []finding        `json:"findings"`
+	TotalFindings int64            `json:"total_findings"`
+	Restricted    bool             `json:"restricted"`
+	// Unexamined has the namespaces by what was not examined in them.
+	Unexamined map[string][]string `json:"unexamined"`
+
+	truncated []string // kinds
+}
+
+func newSummary() summary {
+	return summary{Examined: []string{}, Counts: map[string]int64{}, Findings: []finding{}, Unexamined: map[string][]string{}}
 }
 
 type member struct {
@@ -89,19 +117,21 @@ type member struct {
 }
 
 type finding struct {
-	Level    string    `json:"level"`
-	Kind     string    `json:"kind"`
-	Resource string    `json:"resource"`
-	Name     string    `json:"name"`
-	Summary  string    `json:"summary"`
-	Detail   string    `json:"detail,omitempty"`
-	Since    time.Time `json:"since,omitzero"`
+	Namespace string    `json:"namespace"`
+	Level     string    `json:"level"`
+	Kind      string    `json:"kind"`
+	Resource  string    `json:"resource"`
+	Name      string    `json:"name"`
+	Summary   string    `json:"summary"`
+	Detail    string    `json:"detail,omitempty"`
+	Since     time.Time `json:"since,omitzero"`
 }
 
 func newStatus(view *conclave.ClusterView, namespace string) *status {
 	s := &status{
 		Node: view.Node, HasQuorum: view.HasQuorum, ToleratedFailures: view.ToleratedFailures, Problems: append([]string{}, view.Problems...),
-		Warnings: append([]string{}, view.Warnings...), Namespace: namespace, Counts: map[string]int64{}, Findings: []finding{},
+		Warnings: append([]string{}, view.Warnings...), LastBackup: view.LastBackup, LastBackupKnown: view.LastBackupKnown,
+		Namespace: namespace, summary: newSummary(), now: view.Now,
 	}
 	for _, m := range view.Members {
 		s.Members = append(s.Members, member{
@@ -112,36 +142,113 @@ func newStatus(view *conclave.ClusterView, namespace string) *status {
 	return s
 }
 
-// nouns has the kinds of resources that people call differently.
-var nouns = map[string]string{"mutex": "lock", "rate": "rate limit", "partition": "partition group"}
-
-func (s *status) add(a *cli.App, o *conclave.Overview) {
-	for _, n := range o.Counts {
-		noun, renamed := nouns[n.Kind]
-		if !renamed {
-			noun = n.Kind
-		}
-		switch s.Counts[n.Kind] = n.Count; {
-		case n.Truncated:
-			s.counts = append(s.counts, "over "+output.Count(n.Count, noun))
-		case n.Count > 0:
-			s.counts = append(s.counts, output.Count(n.Count, noun))
+// examineAll examines the user's namespaces for at most half of the timeout.
+func examineAll(ctx context.Context, a *cli.App, c *conclave.Client) *summary {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(a.Timeout(), time.Minute)/2)
+	defer cancel()
+	all := newSummary()
+	list, err := c.Namespaces(ctx)
+	if err != nil {
+		all.omit("*", "everything ("+err.Error()+")")
+	} else if len(list) == 0 {
+		all.omit("*", "everything (this user lacks the permission to read any namespace)")
+	}
+	list = slices.DeleteFunc(list, func(ns conclave.NamespaceInfo) bool { return ns.State != "active" })
+	byShard := make(map[uint64][]int) // so that an unavailable shard does not delay the others
+	for i, ns := range list {
+		byShard[ns.Shard] = append(byShard[ns.Shard], i)
+	}
+	overviews, errs := make([]*conclave.Overview, len(list)), make([]error, len(list))
+	var running sync.WaitGroup
+	for _, indexes := range byShard {
+		running.Go(func() {
+			for _, i := range indexes {
+				if overviews[i], errs[i] = c.OverviewOf(ctx, list[i].Name); errs[i] != nil && ctx.Err() != nil {
+					errs[i] = errors.New("no response within half of --timeout")
+				}
+			}
+		})
+	}
+	running.Wait()
+	for i, ns := range list {
+		if errs[i] != nil {
+			all.omit(ns.Name, "everything ("+errs[i].Error()+")")
+		} else {
+			all.add(ns.Name, "conclave -n "+output.ShellQuote(ns.Name), overviews[i])
 		}
 	}
-	s.inspected, s.TotalFindings, s.Restricted = true, o.TotalFindings, o.Restricted
+	delete(all.Counts, "key")                                                                            // a node has it for only some namespaces
+	slices.SortStableFunc(all.Findings, func(a, b finding) int { return cmp.Compare(a.Level, b.Level) }) // critical first
+	return &all
+}
+
+func (s *summary) omit(namespace, what string) {
+	s.Unexamined[what] = append(s.Unexamined[what], namespace)
+}
+
+// add adds a namespace. The commands in its findings begin with program.
+func (s *summary) add(namespace, program string, o *conclave.Overview) {
+	for _, n := range o.Counts {
+		if s.Counts[n.Kind] += n.Count; n.Truncated {
+			s.truncated = append(s.truncated, n.Kind)
+		}
+	}
+	for _, what := range o.Unexamined {
+		s.omit(namespace, what)
+	}
+	s.Examined, s.TotalFindings, s.Restricted = append(s.Examined, namespace), s.TotalFindings+o.TotalFindings, s.Restricted || o.Restricted
 	for _, f := range o.Findings {
 		level := "warning"
 		if f.Critical {
 			level = "critical"
 		}
 		s.Findings = append(s.Findings, finding{
-			Level: level, Kind: f.Kind, Resource: f.Resource.Kind, Name: f.Resource.Name,
-			Summary: format(a, f.Summary), Detail: format(a, f.Detail), Since: f.Since,
+			Namespace: namespace, Level: level, Kind: f.Kind, Resource: f.Resource.Kind, Name: f.Resource.Name,
+			Summary: format(program, f.Summary), Detail: format(program, f.Detail), Since: f.Since,
 		})
 	}
 }
 
-const restricted = "this user lacks the permission to read some or all resources, so they were not checked"
+// nouns has the kinds of resources that people call differently.
+var nouns = map[string]string{"mutex": "lock", "rate": "rate limit", "partition": "partition group"}
+
+func (s *summary) counts() (counts []string) {
+	for _, kind := range slices.Sorted(maps.Keys(s.Counts)) {
+		if count := output.Count(s.Counts[kind], cmp.Or(nouns[kind], kind)); slices.Contains(s.truncated, kind) {
+			counts = append(counts, "over "+count)
+		} else if s.Counts[kind] > 0 {
+			counts = append(counts, count)
+		}
+	}
+	return counts
+}
+
+func (s *summary) notes() (notes []string) {
+	for _, what := range slices.Sorted(maps.Keys(s.Unexamined)) {
+		notes = append(notes, output.Printable("not examined in "+namespaces(s.Unexamined[what])+": "+what))
+	}
+	return notes
+}
+
+func namespaces(list []string) string {
+	if len(list) == 1 {
+		return "namespace " + list[0]
+	}
+	return "namespaces " + names.List(list)
+}
+
+// shown returns the summary that people see.
+func (s *status) shown() *summary { return cmp.Or(s.All, &s.summary) }
+
+func (s *status) backup() string {
+	switch {
+	case !s.LastBackup.IsZero():
+		return output.FormatDuration(max(0, s.now.Sub(s.LastBackup)).Truncate(time.Second)) + " ago"
+	case s.LastBackupKnown:
+		return "none of the whole cluster"
+	}
+	return "unknown, because not all members report it"
+}
 
 func (s *status) rows() (rows [][]string) {
 	for _, problem := range s.Problems {
@@ -150,11 +257,11 @@ func (s *status) rows() (rows [][]string) {
 	for _, warning := range s.Warnings {
 		rows = append(rows, []string{"warning", warning, ""})
 	}
-	if s.Restricted {
-		rows = append(rows, []string{"note", restricted, ""})
+	for _, f := range s.shown().Findings {
+		rows = append(rows, []string{f.Level, s.describe(f), f.Detail})
 	}
-	for _, f := range s.Findings {
-		rows = append(rows, []string{f.Level, f.Summary, f.Detail})
+	for _, note := range s.shown().notes() {
+		rows = append(rows, []string{"note", note, ""})
 	}
 	return rows
 }
@@ -180,30 +287,39 @@ func (s *status) print(w io.Writer) {
 			fmt.Fprintf(w, "  %s\n", next)
 		}
 	}
-	if s.inspected {
-		s.printNamespace(w)
+	fmt.Fprintf(w, "last backup: %s\n", s.backup())
+	if len(s.shown().Examined) > 0 {
+		s.printSummary(w, s.shown())
+	}
+	for _, note := range s.shown().notes() {
+		fmt.Fprintln(w, note)
 	}
 }
 
-func (s *status) printNamespace(w io.Writer) {
+func (s *status) printSummary(w io.Writer, of *summary) {
 	empty := "no locks, queues, services or sessions"
-	if s.Restricted {
-		empty = "nothing that this user can see"
+	if len(of.Unexamined) > 0 {
+		empty = "no resources found"
 	}
-	fmt.Fprintf(w, "namespace %s: %s\n", s.Namespace, cmp.Or(strings.Join(s.counts, ", "), empty))
-	if s.Restricted {
-		fmt.Fprintf(w, "  %s\n", restricted)
-	} else if len(s.rows()) == 0 {
+	fmt.Fprintf(w, "%s: %s\n", namespaces(of.Examined), cmp.Or(strings.Join(of.counts(), ", "), empty))
+	if len(s.rows()) == 0 && s.HasQuorum {
 		fmt.Fprintln(w, "  nothing needs attention")
 	}
-	for _, f := range s.Findings {
-		if fmt.Fprintf(w, "  %s: %s\n", f.Level, f.Summary); f.Detail != "" {
+	for _, f := range of.Findings {
+		if fmt.Fprintf(w, "  %s: %s\n", f.Level, s.describe(f)); f.Detail != "" {
 			fmt.Fprintf(w, "    %s\n", f.Detail)
 		}
 	}
-	if more := s.TotalFindings - int64(len(s.Findings)); more > 0 {
+	if more := of.TotalFindings - int64(len(of.Findings)); more > 0 {
 		fmt.Fprintf(w, "  and %s\n", output.Count(more, "more finding"))
 	}
+}
+
+func (s *status) describe(f finding) string {
+	if s.All == nil {
+		return f.Summary
+	}
+	return "namespace " + f.Namespace + ": " + f.Summary
 }
 
 // inSyncLag is the lag that a busy member shows because the members are not asked at the same instant.

@@ -60,7 +60,7 @@ func printExplanation(a *cli.App, name string, e *conclave.Explanation) error {
 	var lines []string
 	var rows [][]string
 	for _, s := range e.Sentences {
-		line := strings.Repeat("  ", s.Depth) + format(a, s)
+		line := strings.Repeat("  ", s.Depth) + format(a.CommandPrefix(), s)
 		lines, rows = append(lines, line), append(rows, []string{line})
 	}
 	if e.Truncated {
