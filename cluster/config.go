@@ -149,8 +149,8 @@ type Config struct {
 	// LeastRoom.
 	Quota int64
 
-	// HistoryBounded is set if the key history is compacted regularly. If not, the
-	// node reports a history that has become large.
+	// HistoryBounded is set if the key history has a short retention. The node then
+	// reports a large history from 1 GiB instead of 64 MiB.
 	HistoryBounded bool
 
 	// DiskRoom returns the free and total bytes of a directory's disk. Nil asks the

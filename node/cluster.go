@@ -55,7 +55,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		CompactionOverhead: settings.SnapshotCatchupEntries,
 		PeerConnections:    peerConnections,
 		Quota:              settings.QuotaBackendBytes,
-		HistoryBounded:     settings.Retention() != config.Retention{},
+		HistoryBounded:     settings.Retention().For > 0 && settings.Retention().For <= compactEvery,
 		LeastRoom:          settings.LeastRoom(),
 		ScrubInterval:      settings.ScrubInterval(),
 		Fatal:              n.fail,

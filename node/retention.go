@@ -11,28 +11,26 @@ const (
 	compactEvery = time.Hour
 	// countEvery is how often history is compacted that is kept by number.
 	countEvery = 5 * time.Minute
-	// perPeriod is how often revisions are noted in the time that they are kept.
+	// perPeriod is how often a node checks between two compactions.
 	perPeriod = 10
 )
 
-// retention decides up to which revision each namespace's history is removed.
+// retention decides up to which revision a namespace's history is removed.
 type retention struct {
 	keep config.Retention
-	// every is how often to ask; 0 if all history is kept.
+	// every is how often to check; 0 if all history is kept.
 	every time.Duration
-	// seen are revisions of each namespace and when they were current, the oldest first.
-	seen map[uint32][]moment
-	// last is when each namespace was last due.
-	last map[uint32]time.Time
 }
 
+// moment is a revision, and when this node saw it. It ages the revisions that have no stored time: those
+// after the last one that has, and all of them while an upgrade from command format 13 is not finalized.
 type moment struct {
 	revision int64
 	at       time.Time
 }
 
 func newRetention(keep config.Retention) retention {
-	r := retention{keep: keep, seen: map[uint32][]moment{}, last: map[uint32]time.Time{}}
+	r := retention{keep: keep}
 	switch {
 	case keep.Revisions > 0:
 		r.every = countEvery
@@ -42,27 +40,22 @@ func newRetention(keep config.Retention) retention {
 	return r
 }
 
-// due notes the revision that a namespace has now, and returns the one up to which its
-// history is to be removed, 0 if there is nothing to do.
-func (r *retention) due(namespace uint32, revision int64, now time.Time) int64 {
-	if r.keep.Revisions > 0 {
-		return max(0, revision-r.keep.Revisions)
-	}
-	seen := append(r.seen[namespace], moment{revision, now})
-	old := 0
-	for old+1 < len(seen) && now.Sub(seen[old+1].at) >= r.keep.For {
-		old++
-	}
-	r.seen[namespace] = seen[old:]
-	if now.Sub(seen[old].at) < r.keep.For || now.Sub(r.last[namespace]) < min(r.keep.For, compactEvery) {
-		return 0
-	}
-	r.last[namespace] = now
-	return seen[old].revision
+// cutoff returns the time before which history may be removed. It advances once per period, at the same
+// times on all nodes, so neither a restart nor a change of leader affects it.
+func (r retention) cutoff(now time.Time) time.Time {
+	return now.Add(-r.keep.For).Truncate(min(r.keep.For, compactEvery))
 }
 
-// forget drops what was noted about a namespace.
-func (r *retention) forget(namespace uint32) {
-	delete(r.seen, namespace)
-	delete(r.last, namespace)
+// due returns the revision up to which to compact, and the moment to pass as seen next time. stored is
+// the latest revision before the cutoff, according to the stored times.
+func (r retention) due(stored int64, seen, now moment) (int64, moment) {
+	switch {
+	case r.keep.Revisions > 0:
+		return now.revision - r.keep.Revisions, now
+	case seen.at.IsZero():
+		return stored, now
+	case now.at.Sub(seen.at) < r.keep.For:
+		return stored, seen
+	}
+	return max(stored, seen.revision), now
 }

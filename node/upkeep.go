@@ -18,9 +18,6 @@ import (
 // keepUp tells when the node is ready, and does what the settings have it do from time to
 // time, until ctx is done.
 func (n *Node) keepUp(ctx context.Context, s *config.Server) {
-	if r := newRetention(s.Retention()); r.every > 0 {
-		n.serving.Go(func() { n.compact(ctx, r) })
-	}
 	n.sampler, n.keys = inspect.NewSampler(n.cluster, n.log), inspect.NewKeyCounter(n.cluster, n.log)
 	n.series = inspect.NewSeries(n.cluster, n.sampler)
 	n.serving.Go(func() { n.keys.Run(ctx) })
@@ -37,6 +34,9 @@ func (n *Node) keepUp(ctx context.Context, s *config.Server) {
 				return
 			}
 		}
+		if r := newRetention(s.Retention()); r.every > 0 {
+			n.serving.Go(func() { n.compact(ctx, r) })
+		}
 		if !n.rights.AwaitRequired(ctx) {
 			return
 		}
@@ -46,27 +46,31 @@ func (n *Node) keepUp(ctx context.Context, s *config.Server) {
 	})
 }
 
-// compact removes history that is older than the settings keep, in the namespaces whose
-// shards this node leads.
+// compact removes history that is older than the settings keep, in the namespaces whose shards this node
+// leads. It begins at once, because the node may restart before the first interval is over.
 func (n *Node) compact(ctx context.Context, keep retention) {
-	for pause.For(ctx, keep.every) {
+	var seen map[uint32]moment
+	for running := true; running; running = pause.For(ctx, keep.every) {
 		namespaces, err := n.cluster.ListNamespaces(ctx)
 		if err != nil {
 			continue // without a majority nobody compacts
 		}
-		led := n.led()
+		led, earlier := n.led(), seen
+		seen = make(map[uint32]moment)
+		earliest, _ := n.cluster.TimeRange()
+		head := &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{BeforeMs: keep.cutoff(earliest).UnixMilli()}}
 		for _, ns := range namespaces {
-			if _, local := led[ns.GetShardId()]; !local {
-				keep.forget(ns.GetId())
+			if _, local := led[ns.GetShardId()]; !local || ns.GetState() != logv1.Namespace_STATE_ACTIVE {
 				continue
 			}
-			answer, err := n.cluster.Query(ctx, ns.GetShardId(), cluster.ReadOptions{Serializable: true},
-				&queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
-			if err != nil || ns.GetState() != logv1.Namespace_STATE_ACTIVE {
+			answer, err := n.cluster.Query(ctx, ns.GetShardId(), cluster.ReadOptions{Serializable: true}, &queryv1.Query{NamespaceId: ns.GetId(), Body: head})
+			if err != nil {
 				continue
 			}
-			to := keep.due(ns.GetId(), answer.GetRevision(), time.Now()) // after the query, or a stall would age the revision
-			if to == 0 || !led[ns.GetShardId()] {
+			now := moment{answer.GetRevision(), time.Now()} // after the query, or a stall would age the revision
+			to, next := keep.due(answer.GetGetHead().GetRevisionBefore(), earlier[ns.GetId()], now)
+			seen[ns.GetId()] = next
+			if to <= answer.GetGetHead().GetCompactedRevision() || !led[ns.GetShardId()] {
 				continue
 			}
 			cmd := &logv1.Command{NamespaceId: ns.GetId(), Body: &logv1.Command_Compact{Compact: &logv1.Compact{Revision: to}}}

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -50,6 +51,25 @@ func TestAutoCompaction(t *testing.T) {
 	})
 	if kv, err := c.Get(t.Context(), "k"); err != nil || string(kv.Value) != "new" {
 		t.Errorf("the key is %v, %v", kv, err)
+	}
+}
+
+// A node compacts as soon as it has started, even if it never runs for as long as the retention.
+func TestAutoCompactionAcrossRestarts(t *testing.T) {
+	for mode, retention := range map[string]string{"periodic": "2s", "revision": "1"} {
+		t.Run(mode, func(t *testing.T) {
+			s := settings(t)
+			s.AutoCompactionMode, s.AutoCompactionRetention = mode, retention
+			var first conclave.Revision
+			testkit.Until(t, 30*time.Second, "the first revision is removed", func() bool {
+				n := startWith(t, node.Options{Settings: s, Log: zerolog.Nop()})
+				c := client(t, n)
+				first = cmp.Or(first, testkit.Value(c.Put(t.Context(), "k", "v"))(t))
+				_, err := c.Get(t.Context(), "k", conclave.AtRevision(first))
+				testkit.Must(t, errors.Join(c.Close(), n.Stop(t.Context())))
+				return errors.Is(err, conclave.ErrCompacted)
+			})
+		})
 	}
 }
 

@@ -58,6 +58,27 @@ func TestTimeSelectsARevision(t *testing.T) {
 	same(t, "records after a compaction", 1, r.periods())
 }
 
+// Auto-compaction must keep every revision that was current at its cutoff or later, also if no key changed then.
+func TestRevisionBeforeATime(t *testing.T) {
+	r := open(t, t.TempDir())
+	head := func(clock int64) *queryv1.GetHeadResult {
+		return r.query(&queryv1.Query{NamespaceId: 1, Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{BeforeMs: 1_700_000_000_000 + clock}}}).GetGetHead()
+	}
+	enqueue := &logv1.Command{NamespaceId: 1, Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: "q"}}}
+	r.doAt(1000, put("k", "revision 2"))
+	r.doAt(2000, put("k", "revision 3"))
+	r.doAt(3000, enqueue)
+	r.doAt(4000, put("k", "revision 5"))
+	r.doAt(5000, enqueue)
+	r = r.reopen()
+	for clock, want := range map[int64]int64{1000: 0, 1001: 2, 2000: 2, 2001: 3, 2999: 3, 4000: 3, 4001: 5, 4999: 5} {
+		same(t, fmt.Sprint("the revision before ", clock), want, head(clock).GetRevisionBefore())
+	}
+	r.doAt(6000, &logv1.Command{NamespaceId: 1, Body: &logv1.Command_Compact{Compact: &logv1.Compact{Revision: 3}}})
+	same(t, "the compacted revision", int64(3), head(4001).GetCompactedRevision())
+	same(t, "after a compaction", int64(5), head(4001).GetRevisionBefore())
+}
+
 func TestTimesRecoverFromAWrongClock(t *testing.T) {
 	r := open(t, t.TempDir())
 	for _, clock := range []int64{1000, 9e9, 9e9 + 1000, 4000, 5000, 6000, 7000} {

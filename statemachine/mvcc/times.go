@@ -60,3 +60,16 @@ func (s Snapshot) PeriodBefore(ms, current int64) (_ Period, found bool) {
 	p := s.periodUpTo(low)
 	return p, p.Revision != 0
 }
+
+// RevisionBefore returns the latest revision that is known to have been written before a time, or 0. That is
+// a change that ended a period, because the other revisions, such as those of locks, have no stored time.
+func (s Snapshot) RevisionBefore(ms, current int64) int64 {
+	p, found := s.PeriodBefore(ms, current)
+	if found && p.Until >= ms {
+		p = s.periodUpTo(p.Revision - 1)
+	}
+	if p.Revision == 0 {
+		return 0
+	}
+	return p.Revision + 1
+}

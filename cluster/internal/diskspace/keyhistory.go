@@ -15,6 +15,8 @@ const (
 	// take.
 	largeHistory = 64 << 20
 	manyTimes    = 3
+	// largeBoundedHistory replaces largeHistory with a short retention, which a busy cluster fills in normal use.
+	largeBoundedHistory = 1 << 30
 	// muchWorse is how much a history that was reported must grow to be reported again.
 	muchWorse = 4
 )
@@ -22,9 +24,16 @@ const (
 // KeyHistory is what keys and their history take on this node's disk, as of the last measurement.
 type KeyHistory struct {
 	Keys, History int64
-	// Large reports whether the history is several times the size of the keys, and nothing
-	// limits it: see Config.HistoryBounded.
+	// Large reports whether the history is several times the size of the keys.
 	Large bool
+}
+
+func (h KeyHistory) isLarge(bounded bool) bool {
+	least := int64(largeHistory)
+	if bounded {
+		least = largeBoundedHistory
+	}
+	return h.History >= max(least, manyTimes*h.Keys)
 }
 
 // historyWatch measures the history of keys, and decides when to report it.
@@ -58,10 +67,10 @@ func (m *Monitor) watchHistory(ctx context.Context) {
 			keys, history := s.State().HistoryBytes()
 			now.Keys, now.History = now.Keys+keys, now.History+history
 		}
-		now.Large = !m.opts.HistoryBounded && now.History >= largeHistory && now.History >= manyTimes*now.Keys
+		now.Large = now.isLarge(m.opts.HistoryBounded)
 		if m.keyHistory.look(now) {
 			m.log.Warn().Int64("history_bytes", now.History).Int64("keys_bytes", now.Keys).
-				Msg("the key history uses several times the space of the current keys, and grows with every write: limit it with --auto-compaction-retention, such as 1h")
+				Msg("the key history uses several times the space of the current keys: set or shorten --auto-compaction-retention on every node, for example to 1h")
 		}
 	}
 }

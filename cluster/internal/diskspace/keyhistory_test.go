@@ -29,3 +29,21 @@ func TestHistoryIsReportedSeldom(t *testing.T) {
 		}
 	}
 }
+
+func TestRetentionDoesNotHideALargeHistory(t *testing.T) {
+	for _, c := range []struct {
+		keys, history int64
+		bounded, want bool
+	}{
+		{1, 63 << 20, false, false},
+		{1, 64 << 20, false, true},
+		{22 << 20, 64 << 20, false, false},
+		{1, 64 << 20, true, false},
+		{1, 1 << 30, true, true},
+		{1 << 29, 1 << 30, true, false},
+	} {
+		if got := (KeyHistory{Keys: c.keys, History: c.history}).isLarge(c.bounded); got != c.want {
+			t.Errorf("%+v: large is %t", c, got)
+		}
+	}
+}

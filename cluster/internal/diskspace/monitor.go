@@ -30,7 +30,7 @@ type Options struct {
 	Stat func(dir string) (free, total int64, err error)
 	// Quota limits the size of the state on this node; zero or less means no limit.
 	Quota int64
-	// HistoryBounded is set if the key history is compacted regularly.
+	// HistoryBounded is set if the key history has a short retention.
 	HistoryBounded bool
 	// Stopping is done when the node begins to reject calls.
 	Stopping context.Context

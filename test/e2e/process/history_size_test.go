@@ -44,12 +44,13 @@ func defragment(t *testing.T, url string) {
 	}
 }
 
-// A history that is several times the size of the keys is told once by the log, and by the
-// status and the metrics. Compacting and defragmenting gives its space back, while others write.
+// A history that is several times the size of the keys is told once by the log, and by the status and
+// the metrics, also with a retention. Compacting and defragmenting gives its space back, while others write.
 func TestHistoryIsToldAndGivenBack(t *testing.T) {
 	dir := t.TempDir()
 	n := prepareCluster(t, 1).nodes[0]
 	n.Dir = dir
+	n.Flags = append(n.Flags, "--auto-compaction-retention", "168h")
 	n.start()
 	n.waitReady()
 	client := dial(t, n.ClientURL)

@@ -32,11 +32,15 @@ func checkCompactions(b *book, t *tally) {
 }
 
 // autoCompacted reports whether auto-compaction may have reached a revision at a moment.
-// It has not if that revision, or an earlier one, was written within the retention.
+// It has not if that revision, or an earlier one, was written within the retention. Its age is in cluster
+// time, so it is unknown once enough clocks have jumped to move that.
 func (b *book) autoCompacted(s *space, revision int64, moment time.Duration) bool {
 	log := b.chronicle(s)
-	if b.retention == 0 || moment < b.retention || log == nil || revision > log.reach {
+	if b.retention == 0 || log == nil || revision > log.reach {
 		return false
+	}
+	if _, jumped := b.clusterTimeError(moment); jumped || moment < b.retention {
+		return jumped
 	}
 	retained := b.calledAfter(s, moment-b.retention)
 	return retained < 0 || revision < log.entries[retained].revision

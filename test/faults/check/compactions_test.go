@@ -25,4 +25,11 @@ func TestAutoCompaction(t *testing.T) {
 			t.Errorf("retention %v: passed = %v, want %v: %q", retention, report.OK(), want, failures(report))
 		}
 	}
+	records = append(records, read, history.Record{Kind: history.AutoCompaction, TTL: time.Hour})
+	for i, node := range []string{"n1", "n2"} { // only the second clock can move the cluster time
+		records = append(records, history.Record{Kind: history.ClockMoved, Node: node, TTL: 2 * time.Hour, Token: 3, Call: at, Return: at})
+		if report := Run(slices.Clone(records), Options{}); report.OK() != (i == 1) {
+			t.Errorf("after %d clocks have jumped: passed = %v: %q", i+1, report.OK(), failures(report))
+		}
+	}
 }

@@ -193,7 +193,9 @@ func (x *ListNamespacesResult) GetNamespaces() []*v1.Namespace {
 
 // GetHead asks for the namespace's revision, which every answer has.
 type GetHead struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If set, the result has revision_before for this time, in Unix milliseconds.
+	BeforeMs      int64 `protobuf:"varint,1,opt,name=before_ms,json=beforeMs,proto3" json:"before_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -228,12 +230,23 @@ func (*GetHead) Descriptor() ([]byte, []int) {
 	return file_conclave_query_v1_system_proto_rawDescGZIP(), []int{4}
 }
 
+func (x *GetHead) GetBeforeMs() int64 {
+	if x != nil {
+		return x.BeforeMs
+	}
+	return 0
+}
+
 type GetHeadResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A compaction has not yet removed all of its history.
-	Compacting    bool `protobuf:"varint,1,opt,name=compacting,proto3" json:"compacting,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Compacting bool `protobuf:"varint,1,opt,name=compacting,proto3" json:"compacting,omitempty"`
+	// The latest revision that is known to be older than before_ms, or 0.
+	RevisionBefore int64 `protobuf:"varint,2,opt,name=revision_before,json=revisionBefore,proto3" json:"revision_before,omitempty"`
+	// The revision up to which the history is compacted. It is set only with before_ms.
+	CompactedRevision int64 `protobuf:"varint,3,opt,name=compacted_revision,json=compactedRevision,proto3" json:"compacted_revision,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *GetHeadResult) Reset() {
@@ -271,6 +284,20 @@ func (x *GetHeadResult) GetCompacting() bool {
 		return x.Compacting
 	}
 	return false
+}
+
+func (x *GetHeadResult) GetRevisionBefore() int64 {
+	if x != nil {
+		return x.RevisionBefore
+	}
+	return 0
+}
+
+func (x *GetHeadResult) GetCompactedRevision() int64 {
+	if x != nil {
+		return x.CompactedRevision
+	}
+	return 0
 }
 
 // GetStatus is a query for one shard replica's own state.
@@ -702,12 +729,15 @@ const file_conclave_query_v1_system_proto_rawDesc = "" +
 	"\x14ListNamespacesResult\x12:\n" +
 	"\n" +
 	"namespaces\x18\x01 \x03(\v2\x1a.conclave.log.v1.NamespaceR\n" +
-	"namespaces\"\t\n" +
-	"\aGetHead\"/\n" +
+	"namespaces\"&\n" +
+	"\aGetHead\x12\x1b\n" +
+	"\tbefore_ms\x18\x01 \x01(\x03R\bbeforeMs\"\x87\x01\n" +
 	"\rGetHeadResult\x12\x1e\n" +
 	"\n" +
 	"compacting\x18\x01 \x01(\bR\n" +
-	"compacting\"\v\n" +
+	"compacting\x12'\n" +
+	"\x0frevision_before\x18\x02 \x01(\x03R\x0erevisionBefore\x12-\n" +
+	"\x12compacted_revision\x18\x03 \x01(\x03R\x11compactedRevision\"\v\n" +
 	"\tGetStatus\"\x8e\x02\n" +
 	"\x0fGetStatusResult\x12#\n" +
 	"\rapplied_index\x18\x01 \x01(\x04R\fappliedIndex\x12\x14\n" +

@@ -240,6 +240,11 @@ func (m *GetHead) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.BeforeMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BeforeMs))
+		i--
+		dAtA[i] = 0x8
+	}
 	return len(dAtA) - i, nil
 }
 
@@ -272,6 +277,16 @@ func (m *GetHeadResult) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.CompactedRevision != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CompactedRevision))
+		i--
+		dAtA[i] = 0x18
+	}
+	if m.RevisionBefore != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RevisionBefore))
+		i--
+		dAtA[i] = 0x10
 	}
 	if m.Compacting {
 		i--
@@ -741,6 +756,9 @@ func (m *GetHead) SizeVT() (n int) {
 	}
 	var l int
 	_ = l
+	if m.BeforeMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.BeforeMs))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -753,6 +771,12 @@ func (m *GetHeadResult) SizeVT() (n int) {
 	_ = l
 	if m.Compacting {
 		n += 2
+	}
+	if m.RevisionBefore != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.RevisionBefore))
+	}
+	if m.CompactedRevision != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.CompactedRevision))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1237,6 +1261,25 @@ func (m *GetHead) UnmarshalVT(dAtA []byte) error {
 			return fmt.Errorf("proto: GetHead: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
+		case 1:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BeforeMs", wireType)
+			}
+			m.BeforeMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BeforeMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1308,6 +1351,44 @@ func (m *GetHeadResult) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Compacting = bool(v != 0)
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RevisionBefore", wireType)
+			}
+			m.RevisionBefore = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.RevisionBefore |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CompactedRevision", wireType)
+			}
+			m.CompactedRevision = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.CompactedRevision |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
