@@ -19,8 +19,8 @@ const storedTextsFile = "statemachine/testdata/stored_texts.txt"
 
 // The file's first lines are released and never change. A release raises both constants.
 const (
-	releasedTextLines  = 238
-	releasedTextDigest = "0855fc0aae8dc034a0f519dec627844c1c70737cdea4b02ee6b0c90e8657c9c9"
+	releasedTextLines  = 305
+	releasedTextDigest = "2fbe62b358bf20291c135b544a68d195d5b9d6ebdfed105ffa9e4759c8a1603e"
 )
 
 // The strings in the source of apply are exactly those of the golden file.

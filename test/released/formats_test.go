@@ -13,7 +13,7 @@ import (
 )
 
 // formats has the newest command format of each release.
-var formats = map[string]int{firstRelease: 3, "f6274449": 5, "c0d23033": 13, "0a7823b5": 14}
+var formats = map[string]int{firstRelease: 3, "f6274449": 5, "c0d23033": 13, "0a7823b5": 14, "431b9a69": 15}
 
 var sinceMark = regexp.MustCompile(`(\w+ = \d+) \[[^\]]*since = (\d+)`)
 
@@ -39,8 +39,7 @@ func markedUpTo(t *testing.T, root string, format int) (marked []string) {
 
 // Promise S4: a released format gets no new commands or fields, because the release would stop at them.
 func TestReleasedFormatsAreClosed(t *testing.T) {
-	releases := launch.Releases()
-	last := releases[len(releases)-1]
+	last := launch.LastRelease()
 	format := formats[last]
 	if format == 0 || entry.Format <= format {
 		t.Fatalf("release %s has format %d, and the tree has %d", last, format, entry.Format)

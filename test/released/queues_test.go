@@ -55,6 +55,33 @@ func TestAckClaimsOnAReleasedServer(t *testing.T) {
 	})
 }
 
+// Results, retention and paused lanes of a release keep their effect after the upgrade is finalized.
+//
+// Promise U1.
+func TestRetainedJobsOutlastAnUpgrade(t *testing.T) {
+	eachRelease(t, func(t *testing.T, release string) {
+		if formats[release] < 15 {
+			t.Skip("the release has no retention policies")
+		}
+		old, now := launch.Release(t, release), launch.Conclave.Path(t)
+		c := startCluster(t, 1, old)
+		w := newWorkload(c.client(0))
+		w.lanes()
+		done, dead := w.finishJobs("kept", "3600s")
+		jobs := [][]string{{"queue", "peek", "kept", done}, {"queue", "peek", "kept", dead}, {"queue", "lanes", w.name + "-lanes"}}
+		before := c.record(old, jobs)
+		done, dead = w.finishJobs("brief", "5s")
+
+		c.nodes[0].Kill()
+		c.start(0, now)
+		c.must(now, "upgrade", "finalize")
+		w.http.CloseIdleConnections()
+		w.awaitRemoval("brief", done, dead)
+		c.unchanged(before, c.record(now, jobs))
+		c.unchanged(before, c.record(old, jobs))
+	})
+}
+
 // workOffJobs runs a job that a waiting worker gets, one that an ack claims, and one that panics.
 func workOffJobs(t *testing.T, c *conclave.Client) {
 	t.Helper()

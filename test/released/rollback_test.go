@@ -18,7 +18,7 @@ import (
 )
 
 // rollbackReleases has the releases that a cluster can return to, with the versions that they print.
-var rollbackReleases = map[string]string{"c0d23033": "0.3.0-dev", "0a7823b5": "0.4.0-dev"}
+var rollbackReleases = map[string]string{"c0d23033": "0.3.0-dev", "0a7823b5": "0.4.0-dev", "431b9a69": "0.5.0-dev"}
 
 // eachRollbackRelease runs a parallel subtest for each of them.
 func eachRollbackRelease(t *testing.T, test func(t *testing.T, release string)) {
@@ -102,7 +102,7 @@ func testRollback(t *testing.T, release string) {
 		}
 	}
 	releaseWithoutPermission(t, c)
-	fallback := holdWithoutPresence(t, app)
+	present := holdWithPresence(t, app, release)
 	if _, err := app.FinalizeUpgrade(ctx); !errors.Is(err, conclave.ErrPermissionDenied) {
 		t.Fatalf("an application finalizes the upgrade: %v", err)
 	}
@@ -132,20 +132,24 @@ func testRollback(t *testing.T, release string) {
 	if found != keys || keys < 20 || !hold.Held() {
 		t.Errorf("%d of %d keys exist, and the lock is held: %t", found, keys, hold.Held())
 	}
-	check(errors.Join(hold.Unlock(ctx), fallback.Unlock(ctx), holdWithoutPresence(t, app).Unlock(ctx)))
+	check(errors.Join(hold.Unlock(ctx), present.Unlock(ctx), holdWithPresence(t, app, release).Unlock(ctx)))
 }
 
-// holdWithoutPresence takes a lock with release_on_disconnect, and checks that its session falls back to the TTL.
-func holdWithoutPresence(t *testing.T, app *conclave.Client) *conclave.Hold {
+// holdWithPresence takes a lock with release_on_disconnect. Before format 15, its session must fall back to the TTL.
+func holdWithPresence(t *testing.T, app *conclave.Client, release string) *conclave.Hold {
 	t.Helper()
-	s, err := app.NewSession(t.Context(), conclave.WithTTL(30*time.Second), conclave.WithReleaseOnDisconnect(100*time.Millisecond))
+	grace := time.Second
+	s, err := app.NewSession(t.Context(), conclave.WithTTL(30*time.Second), conclave.WithReleaseOnDisconnect(grace))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if lease, err := app.GetLease(t.Context(), s.ID()); err != nil || lease.ReleaseOnDisconnect != 0 {
+	if formats[release] < 15 {
+		grace = 0
+	}
+	if lease, err := app.GetLease(t.Context(), s.ID()); err != nil || lease.ReleaseOnDisconnect != grace {
 		t.Fatalf("before the upgrade is finalized, the session is %+v, %v", lease, err)
 	}
-	hold, err := s.Mutex("fallback").Lock(t.Context())
+	hold, err := s.Mutex("present").Lock(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,10 +1,18 @@
 package released
 
 import (
+	"context"
+	"strconv"
 	"strings"
 	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -29,6 +37,9 @@ func (w *workload) run(release string) {
 	steps := []func(){w.keys, w.mutex, w.election, w.queue, w.registry, w.expiry}
 	if release != firstRelease {
 		steps = append(steps, w.sharedLocks, w.barrier, w.partitions, w.counters, w.schedule)
+	}
+	if formats[release] >= 15 {
+		steps = append(steps, w.retention, w.lanes, w.presence)
 	}
 	for _, step := range steps {
 		step()
@@ -132,6 +143,67 @@ func (w *workload) expiry() {
 	w.claim("$name-expiry", "0.1s")
 	testkit.Until(w, launch.Patience, "the claim to expire", func() bool {
 		return w.ok("QueueService/GetQueue", `"queue":"$name-expiry"`).object("stats").text("expiredTotal") == "1"
+	})
+}
+
+// finishJobs sets a queue's retention, and leaves a done job with a result and a dead job.
+func (w *workload) finishJobs(queue, retention string) (done, dead string) {
+	w.apply("QueueFlowService/SetQueuePolicy", `"queue":%q,"retainDone":%q,"expireDead":%[2]q,"freeDedupOnDeath":true`, queue, retention)
+	done, receipt := w.claim(queue, "60s")
+	w.apply("QueueService/AckJob", `"queue":%q,"jobId":%q,"receipt":%q,"result":{"text":"result"}`, queue, done, receipt)
+	dead, _ = w.claim(queue, "60s")
+	w.apply("QueueService/BuryJob", `"queue":%q,"jobId":%q,"reason":"obsolete"`, queue, dead)
+	return done, dead
+}
+
+// awaitRemoval waits until a queue no longer has some jobs.
+func (w *workload) awaitRemoval(queue string, jobs ...string) {
+	for _, job := range jobs {
+		testkit.Until(w, launch.Patience, "the removal of job "+job, func() bool {
+			return w.call("QueueService/GetJob", `"queue":%q,"jobId":%q`, queue, job).text("code") == "not_found"
+		})
+	}
+}
+
+// retention leaves finished jobs in one queue, and lets timers remove those of another.
+func (w *workload) retention() {
+	w.finishJobs("$name-kept", "3600s")
+	done, dead := w.finishJobs("$name-brief", "0.1s")
+	w.awaitRemoval("$name-brief", done, dead)
+}
+
+func (w *workload) lanes() {
+	const lane = `"queue":"$name-lanes","lane":%q`
+	for _, name := range []string{"paused", "resumed", "purged"} {
+		w.apply("QueueService/Enqueue", lane, name)
+		w.apply("LaneService/PauseLane", lane, name)
+	}
+	w.apply("LaneService/ResumeLane", lane, "resumed")
+	w.apply("LaneService/PurgeLane", lane+`,"reason":"obsolete"`, "purged")
+}
+
+// presence lets a session with a lock expire by a disconnect.
+func (w *workload) presence() {
+	lease := w.apply("LeaseService/GrantLease", `"ttl":"3600s"`).text("leaseId")
+	w.apply("MutexService/AcquireMutex", `"name":"$name-present","leaseId":%q`, lease)
+	ctx, disconnect := context.WithCancel(w.Context())
+	defer disconnect()
+	for index := range uint32(2) {
+		ctx, call := connect.NewClientContext(ctx)
+		if w.token != "" {
+			call.RequestHeader().Set("Authorization", "Bearer "+w.token)
+		}
+		stream := testkit.Value(conclavev1connect.NewLeaseServiceClient(w.http, w.url).WatchLease(ctx, &conclavev1.WatchLeaseRequest{
+			LeaseId:  testkit.Value(strconv.ParseInt(lease, 10, 64))(w),
+			Presence: &conclavev1.Presence{Id: 1, Index: index, Number: 1, ReleaseOnDisconnect: durationpb.New(50 * time.Millisecond)},
+		}))(w)
+		if !stream.Receive() || stream.Msg().GetAttached() == nil {
+			w.Fatalf("presence stream %d is not attached: %v", index, stream.Err())
+		}
+	}
+	disconnect()
+	testkit.Until(w, launch.Patience, "the session to expire", func() bool {
+		return w.call("LeaseService/GetLease", `"leaseId":%q`, lease).text("code") == "not_found"
 	})
 }
 

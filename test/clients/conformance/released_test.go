@@ -16,11 +16,12 @@ import (
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
-// clientsReleases has the releases with Python and TypeScript clients, 0.3.0 and 0.4.0. The values are a name
-// in each language that the release lacks.
+// clientsReleases has the releases with Python and TypeScript clients, from 0.3.0 on. The values are a name
+// in each language that the release lacks, if there is one. They test the comparison itself.
 var clientsReleases = map[string]struct{ python, typeScript string }{
 	"c0d23033": {"conclave.Hold.namespace", `"namespace"`},
 	"0a7823b5": {"exit_on_loss", `"exitOnLoss"`},
+	"431b9a69": {},
 }
 
 // releasedSource returns a copy of what the release's packages are built from. It uses the checkout's

@@ -10,14 +10,20 @@ import (
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
-// tablesRelease is 0.4.0, the first release with the fence and the outbox.
-const tablesRelease = "0a7823b5"
+// tablesReleases has the releases with the fence and the outbox, from 0.4.0 on, and the directory of each one's driver.py.
+var tablesReleases = map[string]string{"0a7823b5": "test/database", "431b9a69": "test/clients/database"}
 
 // Promise U1: the tables of the release's manual work with the current clients, as do the rows that its
 // Python client has written. That client then continues with their rows.
 func TestReleasedTables(t *testing.T) {
 	testtier.Full(t)
-	source := launch.Source(t, tablesRelease)
+	for release := range tablesReleases {
+		t.Run(release, func(t *testing.T) { testReleasedTables(t, release) })
+	}
+}
+
+func testReleasedTables(t *testing.T, release string) {
+	source := launch.Source(t, release)
 	for _, d := range mainDrivers {
 		t.Run(d.String(), func(t *testing.T) {
 			t.Parallel()
@@ -25,7 +31,7 @@ func TestReleasedTables(t *testing.T) {
 			p := newPostbox(t, db, cluster)
 			python := driver{"python", pick(d.server, "psycopg", "pymysql"), d.server}
 			cmd := command(t, python.language)
-			cmd.Dir = filepath.Join(source, "test/database") // its path in that release
+			cmd.Dir = filepath.Join(source, tablesReleases[release])
 			old := startCommand(t, cluster, python, cmd, "PYTHONPATH="+filepath.Join(source, "clients/python/src"))
 
 			name := unique()

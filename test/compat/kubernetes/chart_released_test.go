@@ -9,12 +9,27 @@ import (
 	"github.com/conclavehq/conclave/test/rig/manual"
 )
 
-// chartRelease is 0.4.0, the first release with a chart. Its appVersion is chartVersion.
-const chartRelease, chartVersion = "0a7823b5", "0.4.0-dev"
+// releasedChart is the chart of a release.
+type releasedChart struct {
+	commit, appVersion string
+	// reused has the flags that give the current chart the behavior that it has with only the release's values.
+	reused string
+}
+
+var releasedCharts = []releasedChart{
+	{"0a7823b5", "0.4.0-dev", "--set guards.admissionPolicy=false"},
+	{"431b9a69", "0.5.0-dev", ""},
+}
 
 // Promise U1: the release's values are still valid, and change no field of its StatefulSet that is immutable.
 func TestChartTakesReleasedValues(t *testing.T) {
-	env := append(helmEnv(t), "OLD="+launch.Source(t, chartRelease)+"/deploy/helm", "OPTIONS="+allOptions)
+	for _, chart := range releasedCharts {
+		t.Run(chart.commit, chart.testValues)
+	}
+}
+
+func (chart releasedChart) testValues(t *testing.T) {
+	env := append(helmEnv(t), "OLD="+launch.Source(t, chart.commit)+"/deploy/helm", "OPTIONS="+allOptions, "REUSED="+chart.reused)
 	manual.Run(t, manual.Root(t), env, `
 		immutable() {
 			helm template conclave "$1" -f $OLD/values.yaml -f <(echo "$2") --show-only templates/statefulset.yaml |
@@ -28,18 +43,25 @@ func TestChartTakesReleasedValues(t *testing.T) {
 		# As with --reuse-values, which omits new defaults.
 		cp -rL deploy/helm ~/reused; cp $OLD/values.yaml ~/reused
 		helm template conclave ~/reused -f <(echo "$OPTIONS") |
-			diff - <(helm template conclave deploy/helm -f <(echo "$OPTIONS") --set guards.admissionPolicy=false)`)
+			diff - <(helm template conclave deploy/helm -f <(echo "$OPTIONS") $REUSED)`)
 }
 
 // Promises U1, U2: an installation of the release's chart upgrades with its values unchanged, and rolls back.
 func TestChartOfTheReleaseUpgrades(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 1, "conclave", "conclave:"+chartVersion)
-	released := strings.NewReplacer("deploy/helm", launch.Source(t, chartRelease)+"/deploy/helm", ",image.tag=$VERSION", "",
+	for _, chart := range releasedCharts {
+		t.Run(chart.commit, chart.testUpgrade)
+	}
+}
+
+func (chart releasedChart) testUpgrade(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, "conclave", "conclave:"+chart.appVersion)
+	released := strings.NewReplacer("deploy/helm", launch.Source(t, chart.commit)+"/deploy/helm", ",image.tag=$VERSION", "",
 		" --set guards.allowUnready=false", "")
 	s.step(released.Replace(s.openInstallation()))
 	s.step(s.blocks("Installations without auth.required", 1)[0])
-	s.wantVersion(chartVersion)
+	s.wantVersion(chart.appVersion)
 
 	s.step("helm upgrade conclave deploy/helm --reset-then-reuse-values")
 	s.healthy(3, "hello")
@@ -48,7 +70,7 @@ func TestChartOfTheReleaseUpgrades(t *testing.T) {
 
 	s.step("helm rollback conclave")
 	s.healthy(3, "hello")
-	s.wantVersion(chartVersion)
+	s.wantVersion(chart.appVersion)
 
 	s.step("change; kubectl rollout status statefulset conclave")
 	s.eventually(s.cli(0, "upgrade finalize"))

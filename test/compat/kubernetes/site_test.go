@@ -63,7 +63,10 @@ func deployTool(t *testing.T, name string) string {
 // only the old images that the test names.
 func newSite(t *testing.T, machines int, release string, oldImages ...string) *site {
 	images := map[string]string{"conclave:" + version.Version: rig.Conclave.Path(t), "rclone/rclone:1.73.3": deployTool(t, "rclone")}
-	commits := map[string]string{"conclave": previousRelease, "conclave:0.3.0": previousRelease, "conclave:" + chartVersion: chartRelease}
+	commits := map[string]string{"conclave": previousRelease, "conclave:0.3.0": previousRelease}
+	for _, chart := range releasedCharts {
+		commits["conclave:"+chart.appVersion] = chart.commit
+	}
 	for _, image := range oldImages {
 		images[image] = launch.Release(t, commits[image])
 	}

@@ -26,13 +26,11 @@ func deploy(t *testing.T, settings ...string) *deployment {
 	return s
 }
 
-// deployRelease starts it with the last release, which has no auth-required.
+// deployRelease starts it with the last release.
 func deployRelease(t *testing.T) *deployment {
-	releases := launch.Releases()
-	s := &deployment{site.New(t, launch.Release(t, releases[len(releases)-1])), t}
+	s := &deployment{site.New(t, launch.Release(t, launch.LastRelease())), t}
 	start, _ := s.Configure()
-	s.editSettings("/^auth-required/d")
-	s.Workstation.Run(start + "conclave user add root --no-password; conclave auth enable")
+	s.Workstation.Run(start)
 	return s
 }
 

@@ -144,12 +144,12 @@ func wantWarnings(t *testing.T, c *profile.Cluster, parts ...string) {
 	})
 }
 
-// One node of the last release is upgraded.
+// One node of 0.4.0 is upgraded.
 func TestUpgradeAlerts(t *testing.T) {
 	testtier.Full(t)
 	t.Parallel()
-	releases := launch.Releases()
-	c := profile.ForTest(t, profile.Config{Binary: launch.Release(t, releases[len(releases)-1])})
+	const withoutClocks = "0a7823b5"
+	c := profile.ForTest(t, profile.Config{Binary: launch.Release(t, withoutClocks)})
 	c.Nodes[0].Binary = launch.Conclave.Path(t)
 	testkit.Must(t, c.Nodes[0].Restart())
 	p := startPrometheus(t, c)

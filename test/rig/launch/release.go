@@ -20,6 +20,12 @@ var releases string
 // Releases returns the commits of all releases, oldest first.
 func Releases() []string { return strings.Fields(releases) }
 
+// LastRelease returns the commit of the newest release.
+func LastRelease() string {
+	all := Releases()
+	return all[len(all)-1]
+}
+
 // Release returns the path of the static conclave binary of a release. The binary is built
 // once and cached for all test processes. The test is skipped as described at [Source].
 func Release(t testing.TB, commit string) string {
