@@ -45,7 +45,7 @@ func (b *buffers) configure(cfg *cluster.Config) {
 
 // nativeLimits and etcdLimits return the in-flight limits of the two APIs.
 func (b *buffers) nativeLimits() rpc.Limits {
-	return rpc.Limits{Calls: b.budget.Pipelined, Waits: b.budget.Waits, Unary: b.budget.Calls, Bytes: b.budget.Requests}
+	return rpc.Limits{Calls: b.budget.Pipelined, Waits: b.budget.Waits, Unary: b.budget.Calls, Bytes: b.budget.Requests, Streams: b.budget.Waits}
 }
 
 func (b *buffers) etcdLimits() etcd.Limits {

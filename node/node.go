@@ -93,7 +93,7 @@ func Start(ctx context.Context, opts Options) (*Node, error) {
 	n := &Node{
 		log:     opts.Log,
 		failed:  make(chan error, 1),
-		limiter: connlimit.New(most, throttled(opts.Log)),
+		limiter: connlimit.New(min(most, opts.Settings.Memory().Connections), throttled(opts.Log)),
 		buffers: &buffers{budget: opts.Settings.Memory(), log: opts.Log},
 
 		handshakes: throttled(opts.Log),
@@ -187,8 +187,9 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		AnsweredHosts: opts.Settings.AnsweredHosts(),
 		Origins:       config.URLs(opts.Settings.CORS),
 
-		AlsoServices: n.etcd.api.Services(),
-		Log:          n.log,
+		AlsoServices:    n.etcd.api.Services(),
+		ConnectionsUsed: n.limiter.Used,
+		Log:             n.log,
 	})
 	n.http = rpc.HTTPServer(n.api.Handler())
 	n.http.ErrorLog = httpLog(n.log)

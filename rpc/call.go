@@ -15,6 +15,7 @@ import (
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/edge"
 	"github.com/conclavehq/conclave/rpc/internal/presence"
+	"github.com/conclavehq/conclave/rpc/internal/streamlimit"
 	"github.com/conclavehq/conclave/rpc/leaders"
 	"github.com/conclavehq/conclave/rpc/translate"
 )
@@ -34,6 +35,7 @@ type core struct {
 	clusterID uint64
 	now       func() time.Time
 
+	streams     *streamlimit.Limiter
 	presence    *presence.Reporter
 	attachments attachments
 }

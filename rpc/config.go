@@ -67,6 +67,8 @@ type Config struct {
 
 	// Limits bound the calls of all clients together.
 	Limits Limits
+	// ConnectionsUsed returns the share of the node's connection limit that is in use. May be nil.
+	ConnectionsUsed func() float64
 
 	// Problems returns a sentence for each problem of this node other than shards
 	// without a leader. They appear in the status and make the node unready. May be
@@ -94,6 +96,8 @@ type Limits struct {
 	Waits int64
 	// Bytes of requests, for each of these three.
 	Bytes int64
+	// Watches of all kinds. As many presence streams are allowed in addition.
+	Streams int64
 }
 
 // holderCalls keep or release what a session holds. They have their own limit, because waiters could
@@ -122,6 +126,8 @@ func (l Limits) orDefaults() Limits {
 		Unary: cmp.Or(l.Unary, 32<<10),
 		Waits: cmp.Or(l.Waits, 256<<10),
 		Bytes: cmp.Or(l.Bytes, 256<<20),
+
+		Streams: cmp.Or(l.Streams, 256<<10),
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/translate"
@@ -62,6 +63,16 @@ func (s *core) avoided(p *conclavev1.Presence) bool {
 	}
 	self := s.attachment()
 	return p.GetAvoidNode() == self.GetNode() && !self.GetOnlyNode()
+}
+
+// attachedBefore reports whether this node's replica knows of an earlier presence stream of a session.
+func (s *core) attachedBefore(ctx context.Context, req *conclavev1.WatchLeaseRequest) bool {
+	where, err := s.cluster.Namespace(ctx, req.GetNamespace())
+	if err != nil {
+		return false
+	}
+	answer, err := s.ask(ctx, where, local, &queryv1.Query{Body: &queryv1.Query_GetLease{GetLease: &queryv1.GetLease{LeaseId: req.GetLeaseId()}}})
+	return err == nil && answer.GetGetLease().GetLease().GetGraceMs() > 0
 }
 
 // servePresence attaches the stream to its session, and reports it when the client's side closes it.

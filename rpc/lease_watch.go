@@ -33,7 +33,11 @@ func (h leaseHandler) WatchLease(ctx context.Context, req *conclavev1.WatchLease
 	if err != nil {
 		return err
 	}
-	return h.watchLease(ctx, req, stream.Send)
+	serve := func() error { return h.watchLease(ctx, req, stream.Send) }
+	if req.GetPresence() == nil {
+		return h.streams.Watch(ctx, req.GetNamespace(), serve)
+	}
+	return h.streams.Presence(ctx, req.GetNamespace(), func() bool { return h.attachedBefore(ctx, req) }, serve)
 }
 
 // watchLease sends what a session loses, and ends with the session.

@@ -12,6 +12,7 @@ import (
 	"github.com/conclavehq/conclave/internal/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/internal/streamlimit"
 )
 
 // unreadable returns the API's error if the body of a request could not be decoded.
@@ -40,12 +41,12 @@ func (p *procedure) handler(s *core, options []connect.HandlerOption) http.Handl
 
 // streaming returns the path and the handler of a streaming call.
 func streaming[Req, Res proto.Message](path string, handle func(context.Context, Req, sender[Res]) error, options []connect.HandlerOption) (string, http.Handler) {
-	return path, connect.NewServerStreamHandlerSimple(path, func(ctx context.Context, received *wire.Received, stream *connect.ServerStream[wire.Any]) error {
+	return path, streamlimit.MarkHTTP1(connect.NewServerStreamHandlerSimple(path, func(ctx context.Context, received *wire.Received, stream *connect.ServerStream[wire.Any]) error {
 		if err := unreadable(received); err != nil {
 			return err
 		}
 		return handle(ctx, received.Request.(Req), sender[Res]{stream})
-	}, append(append(described(path), options...), wire.Requests(*new(Req)))...)
+	}, append(append(described(path), options...), wire.Requests(*new(Req)))...))
 }
 
 // sender is the server's side of a server stream.

@@ -17,8 +17,10 @@ type Budget struct {
 	// Requests limits the in-flight requests of each kind, on each API.
 	Requests int64
 	// Calls and Streams limit the number of in-flight requests outside of pipelines, and Pipelined
-	// and Waits the number in pipelines. All but Pipelined have a goroutine each.
+	// and Waits the number in pipelines. All but Pipelined have a goroutine each. Waits also limits native streams.
 	Calls, Streams, Pipelined, Waits int64
+	// Connections limits those of clients. It exceeds Calls and Streams, so that neither can take them all.
+	Connections int
 	// WatchBuffer limits the undelivered events of a watch. Beyond it, the watch reads from disk.
 	WatchBuffer int64
 	// DNSCache limits the services that the DNS server caches, if it is enabled.
@@ -43,7 +45,7 @@ func Divide(limit Limit) Budget {
 	b := Budget{
 		Limit: limit, LogBuffer: 8 * mib, Unapplied: 128 * mib, Queue: 64 * mib, Requests: 256 * mib,
 		Calls: 32 << 10, Streams: 50_000, Pipelined: 256 << 10, Waits: 256 << 10, WatchBuffer: 16 * mib, GCHeadroom: 48 * mib,
-		DNSCache: 32 * mib,
+		DNSCache: 32 * mib, Connections: 10_000,
 	}
 	if limit.Bytes == 0 {
 		return b
@@ -60,6 +62,7 @@ func Divide(limit Limit) Budget {
 	b.Streams = share(64*kib, 0, b.Streams)
 	b.Waits = share(64*kib, 0, b.Waits)
 	b.Pipelined = share(8*kib, 0, b.Pipelined)
+	b.Connections = int(share(32*kib, 0, int64(b.Connections)))
 	b.WatchBuffer = share(128, 0, b.WatchBuffer)
 	b.DNSCache = share(32, 0, b.DNSCache)
 	b.Range = total / 5

@@ -10,6 +10,9 @@ func TestPartsFitTheLimit(t *testing.T) {
 			t.Errorf("%d MiB: %+v", limit/mib, b)
 		}
 		smaller = b
+		if connections := int64(b.Connections); connections*32*kib > limit || connections < min(2*b.Calls, 10_000) {
+			t.Errorf("%d MiB allow %d connections", limit/mib, connections)
+		}
 		for shards := int64(1); shards <= 16; shards++ {
 			s := b.Storage(int(shards))
 			if memTablesPerShard*(shards*s.Data.MemTable+s.System.MemTable) > s.Tables || shards*s.Data.Recent+s.System.Recent > s.Recent {

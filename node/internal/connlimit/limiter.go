@@ -35,6 +35,9 @@ func New(limit int, log zerolog.Logger) *Limiter {
 // Open returns how many connections are open.
 func (d *Limiter) Open() int64 { return d.open.Load() }
 
+// Used returns the share of the limit that is in use.
+func (d *Limiter) Used() float64 { return float64(d.open.Load()) / float64(d.limit) }
+
 // Rejected returns how many connections were rejected.
 func (d *Limiter) Rejected() int64 { return d.rejected.Load() }
 

@@ -59,6 +59,21 @@ var breakCases = map[string]func(*rig){
 		hold.event("lost") // a new stream checks the grants
 	},
 
+	// The nodes are at their limit of streams. One stream is broken, so a rejection must not break the other.
+	"Presence/Overloaded": func(r *rig) {
+		hold, streams := r.present(shortGrace, renewedTTL)
+		r.Handle("WatchLease", overloaded)
+		streams[0].Intercept(shuttingDown)
+		r.until("a rejected attempt", func() bool { return len(r.attempts()) > 2 })
+		streams[1].Cut()
+		before := len(r.attempts())
+		hold.outlastsGrace(shortGrace)
+		r.require(len(r.attempts())-before <= 12, "%d attempts within about a second", len(r.attempts())-before)
+		r.Handle("WatchLease", nil)
+		r.attached()
+		hold.outlastsGrace(shortGrace)
+	},
+
 	"Presence/UnexplainedEnds": func(r *rig) {
 		hold, streams := r.present(shortGrace, longTTL)
 		r.Handle("WatchLease", noQuorum)

@@ -8,6 +8,7 @@ import (
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
@@ -158,3 +159,8 @@ func rejectWith(code connect.Code, reason conclavev1.ErrorReason) proxy.Handler 
 }
 
 var shuttingDown = rejectWith(connect.CodeUnavailable, conclavev1.ErrorReason_ERROR_REASON_SHUTTING_DOWN)
+
+// overloaded is the response of a node at its limit of streams.
+func overloaded(c *proxy.Call) {
+	c.Reject(connect.CodeResourceExhausted, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_OVERLOADED, RetryAfter: durationpb.New(moment)})
+}

@@ -65,6 +65,22 @@ var streamCases = map[string]func(*rig){
 		watch.sees("k/2", "k/3")
 	},
 
+	"StreamsPauseWhenOverloaded": func(r *rig) {
+		for _, s := range []struct{ op, method, event string }{
+			{"observe", "ObserveElection", "leader"}, {"discover", "WatchInstances", "instances"},
+		} {
+			r.Once(s.method, overloaded)
+			r.start(s.op, fields{"name": "n"}).event(s.event)
+			calls := r.Calls(s.method)
+			r.require(calls[1].Arrived.Sub(calls[0].Arrived) >= moment, "%s was retried after %v", s.method, calls[1].Arrived.Sub(calls[0].Arrived))
+		}
+		r.Once("Watch", overloaded)
+		watch := r.start("watch", fields{"key": "k/"})
+		r.streaming("Watch")
+		r.put("k/1")
+		watch.sees("k/1")
+	},
+
 	// A large revision spans several responses, and the stream breaks between them.
 	"WatchBreaksWithinARevision": func(r *rig) {
 		var keys []string

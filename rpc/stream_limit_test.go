@@ -1,0 +1,139 @@
+package rpc_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/conclavehq/conclave/internal/testkit"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
+	"github.com/conclavehq/conclave/rpc"
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// opened returns nil once a stream has its first message, or else its error.
+func opened[M any](stream *connect.ServerStreamForClient[M], err error) error {
+	if err != nil || stream.Receive() {
+		return err
+	}
+	return stream.Err()
+}
+
+func (s *site) newLease() int64 {
+	id := s.ok("LeaseService/GrantLease", `{"ttl":"600s"}`)["leaseId"]
+	return testkit.Value(strconv.ParseInt(fmt.Sprint(id), 10, 64))(s.t)
+}
+
+// attach opens a presence stream over HTTP/1.
+func (s *site) attach(ctx context.Context, lease int64, index uint32, number uint64) error {
+	return opened(conclavev1connect.NewLeaseServiceClient(s.client, s.url).WatchLease(ctx, &conclavev1.WatchLeaseRequest{
+		LeaseId: lease, Presence: &conclavev1.Presence{Id: 1, Index: index, Number: number, ReleaseOnDisconnect: durationpb.New(time.Minute)},
+	}))
+}
+
+// wantOverloaded requires an error that tells a client to pause, and an operator what to do.
+func wantOverloaded(t *testing.T, err error, remedy string) {
+	t.Helper()
+	failure, ok := errors.AsType[*connect.Error](err)
+	if !ok || !strings.Contains(failure.Message(), remedy) || len(failure.Details()) != 1 {
+		t.Fatalf("got %v, want an error that mentions %q", err, remedy)
+	}
+	info := testkit.Value(failure.Details()[0].Value())(t).(*conclavev1.ErrorInfo)
+	if info.GetReason() != conclavev1.ErrorReason_ERROR_REASON_OVERLOADED || info.GetRetryAfter().AsDuration() <= 0 {
+		t.Fatalf("the details are %v", info)
+	}
+}
+
+// New sessions get half of the limit, and the others all of it. A rejection does not disconnect a session.
+func TestPresenceStreamsAreLimited(t *testing.T) {
+	s, ctx := serveWithin(t, newSite(t).node, rpc.Limits{Streams: 4}), within(t)
+	first, second, third := s.newLease(), s.newLease(), s.newLease()
+	testkit.Must(t, errors.Join(s.attach(ctx, first, 0, 1), s.attach(ctx, second, 0, 1)))
+	wantOverloaded(t, s.attach(ctx, third, 0, 1), "--memory-limit")
+	testkit.Must(t, errors.Join(s.attach(ctx, first, 1, 1), s.attach(ctx, second, 1, 1)))
+	for index := range uint32(2) {
+		wantOverloaded(t, s.attach(ctx, first, index, 2), "presence streams")
+	}
+	if renewal := s.ok("LeaseService/RenewLease", fmt.Sprintf(`{"lease_id":"%d"}`, first)); renewal["disconnected"] != nil {
+		t.Errorf("after its streams were rejected, the session's renewal is %v", renewal)
+	}
+	for _, lease := range []int64{first, second} {
+		s.ok("LeaseService/RevokeLease", fmt.Sprintf(`{"lease_id":"%d"}`, lease))
+	}
+	testkit.Eventually(t, patience, func(context.Context) error { return s.attach(ctx, third, 0, 2) })
+}
+
+// All kinds of watches share a limit, which affects neither presence streams nor calls.
+func TestWatchesAreLimited(t *testing.T) {
+	s, ctx := serveWithin(t, newSite(t).node, rpc.Limits{Streams: 1}), within(t)
+	lease := s.newLease()
+	kinds := []func(context.Context) error{
+		func(ctx context.Context) error {
+			return opened(conclavev1connect.NewWatchServiceClient(s.client, s.url).Watch(ctx, &conclavev1.WatchRequest{Span: &conclavev1.Span{Key: "k"}}))
+		},
+		func(ctx context.Context) error {
+			return opened(conclavev1connect.NewElectionServiceClient(s.client, s.url).ObserveElection(ctx, &conclavev1.ObserveElectionRequest{Name: "e"}))
+		},
+		func(ctx context.Context) error {
+			return opened(conclavev1connect.NewRegistryServiceClient(s.client, s.url).WatchInstances(ctx, &conclavev1.WatchInstancesRequest{Service: "web"}))
+		},
+		func(ctx context.Context) error {
+			return opened(conclavev1connect.NewLeaseServiceClient(s.client, s.url).WatchLease(ctx, &conclavev1.WatchLeaseRequest{LeaseId: lease}))
+		},
+	}
+	for _, admitted := range kinds {
+		open, end := context.WithCancel(ctx)
+		testkit.Eventually(t, patience, func(context.Context) error { return admitted(open) })
+		for _, rejected := range kinds {
+			wantOverloaded(t, rejected(ctx), "--memory-limit")
+		}
+		testkit.Eventually(t, patience, func(context.Context) error { return s.attach(ctx, lease, 0, 1) })
+		s.ok("LeaseService/RevokeLease", fmt.Sprintf(`{"lease_id":"%d"}`, lease))
+		end()
+		lease = s.newLease()
+	}
+}
+
+// The SDK multiplexes its watches. One beyond the limit waits for room, and misses no change.
+func TestMultiplexedWatchesAreLimited(t *testing.T) {
+	s, ctx := serveWithin(t, newSite(t).node, rpc.Limits{Streams: 1}), within(t)
+	c := testkit.Value(conclave.Dial(ctx, []string{s.url}))(t)
+	defer c.Close()
+	revision := testkit.Value(c.Put(ctx, "k", "v"))(t)
+	open, end := context.WithCancel(ctx)
+	defer end()
+	testkit.Must(t, opened(conclavev1connect.NewWatchServiceClient(s.client, s.url).Watch(open, &conclavev1.WatchRequest{Span: &conclavev1.Span{Key: "other"}})))
+	ended := time.AfterFunc(300*time.Millisecond, end)
+	for event, err := range c.Watch(ctx, "k", conclave.FromRevision(revision)) {
+		if early := ended.Stop(); early || err != nil {
+			t.Errorf("got %+v, %v; the other watch was still open: %t", event, err, early)
+		}
+		return
+	}
+	t.Error("the watch has ended without a change")
+}
+
+// Streams leave some connections for renewals and releases.
+func TestStreamsLeaveConnections(t *testing.T) {
+	var percent atomic.Int32
+	node := newSite(t).node
+	s, ctx := serveConfig(t, node, rpc.Config{Cluster: node, ConnectionsUsed: func() float64 { return float64(percent.Load()) / 100 }}), within(t)
+	lease := s.newLease()
+	testkit.Must(t, s.attach(ctx, lease, 0, 1))
+	percent.Store(85)
+	wantOverloaded(t, s.attach(ctx, s.newLease(), 0, 1), "connections")
+	wantOverloaded(t, opened(conclavev1connect.NewLeaseServiceClient(s.client, s.url).WatchLease(ctx, &conclavev1.WatchLeaseRequest{LeaseId: lease})), "connections")
+	testkit.Must(t, s.attach(ctx, lease, 1, 1))
+	percent.Store(95)
+	wantOverloaded(t, s.attach(ctx, lease, 1, 2), "connections")
+	s.ok("LeaseService/RenewLease", fmt.Sprintf(`{"lease_id":"%d"}`, lease))
+}
