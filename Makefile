@@ -6,8 +6,8 @@ SHELL       := bash
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 .PHONY: help build packages image manifest run fuzz soak generate bench clean ci ci-full
-.PHONY: test test-product test-cluster test-timed test-system test-libraries test-production test-remote test-harness test-packages
-.PHONY: sim faults race race-build bench-database lint lint-code lint-windows check-generated check-breaking console vuln
+.PHONY: test test-product test-slow test-cluster test-timed test-system test-libraries test-production test-remote test-harness test-packages
+.PHONY: sim sim-short faults race race-build bench-database lint lint-code lint-windows check-generated check-breaking console vuln
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
 # compiles all dependencies again. The binary is stripped, so the compiler need not write DWARF.
@@ -134,16 +134,25 @@ test-product: TIER := regular
 test-product: build ## Run the tests beside the product's code, with random walks and CLI scripts
 	$(TEST) -p=3 $(PRODUCT)
 
+# The packages of CORE with tests that -short skips or shortens, and the packages that `test` does not cover.
+SLOW_CORE := ./internal/schedules ./recipes ./rpc/etcd ./sdk ./sdk/servertest ./statemachine/...
+NOT_CORE   = ./internal/lint $(patsubst $(MODULE)/%,./%,$(filter-out $(shell go list $(CORE)),$(shell go list $(PRODUCT))))
+
+# What test-product adds to `test`, so that CI runs no test twice.
+test-slow: build
+	$(TEST) $(call tier,slow) -p=3 $(SLOW_CORE)
+	$(TEST) $(call tier,regular) -p=3 $(NOT_CORE)
+
 test-cluster: ## Run the tests of replication and membership, one at a time
 	$(TEST) ./cluster
 
 test-timed: TIER := timed
 test-timed: build
-	$(TEST) -p=1 ./rpc ./cmd/conclave/internal/runner
+	$(TEST) -p=1 ./cluster ./rpc ./cmd/conclave/internal/runner
 
 # The name of these targets is the path of their tests.
 E2E    := $(patsubst %/,%,$(wildcard test/e2e/*/))
-SUITES := $(E2E) test/docs test/released test/rig
+SUITES := $(E2E) test/docs test/released test/released/holds test/rig
 .PHONY: $(SUITES) test/e2e test/clients test/clients/conformance test/clients/database test/compat test/compat/kubernetes test/sim
 
 $(SUITES): build
@@ -158,7 +167,7 @@ test/e2e/shop: NEEDS = $(PYTHON)
 
 # The suites that CI runs for every commit, two at a time.
 test-system: build
-	$(TEST) -p=2 ./test/e2e/discovery ./test/e2e/monitoring ./test/e2e/rights ./test/docs/... ./test/rig/...
+	$(TEST) $(if $(REGULAR),,-timeout=30m) -p=2 ./test/e2e/discovery ./test/e2e/monitoring ./test/e2e/rights ./test/docs/... ./test/released ./test/rig/...
 
 test/clients: test-libraries test/clients/conformance test/clients/database ## Test all clients, also with databases; needs Node.js and micromamba
 
@@ -225,6 +234,9 @@ faults: build ## Inject every fault into real processes; needs root
 
 sim: ## Simulate clusters under faults, with fixed seeds
 	go run ./test/faults sim --out $(FAULTS_OUT) $(ARGS)
+
+sim-short:
+	go run ./test/faults sim --out $(FAULTS_OUT) --seed 1 --seeds 4 --twice-every 3
 
 # Test the simulator, and run the directed tests of simulated clusters.
 test/sim:

@@ -11,6 +11,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testport"
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // A directory stays usable if its machine is renamed or its disk moves to another one.
@@ -98,6 +99,7 @@ func TestCannotStart(t *testing.T) {
 // Nodes that restart at other addresses find each other, even if all of them have
 // moved.
 func TestAddressesChange(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	r.nodes[0].put("k", "v")
 	for _, n := range r.nodes {
@@ -129,6 +131,7 @@ func TestAddressesChange(t *testing.T) {
 
 // A follower that was down while the log was compacted gets the state in a snapshot.
 func TestRegressionDragonboatCatchUpBySnapshot(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 20, 5 })
 	away := r.others(r.leader(r.nodes[0], shard))[0]
 	rest := r.others(away)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -17,6 +18,7 @@ import (
 // certainly not applied, so the new leader serves their callers, even without a request
 // ID. Promise T2
 func TestRegressionEtcd15247DeposedLeader(t *testing.T) {
+	testtier.Timed(t)
 	w := newNetwork()
 	r := newRig(t, 3, w.configure)
 	r.nodes[0].put("k", "before")
@@ -57,6 +59,7 @@ func TestRegressionEtcd15247DeposedLeader(t *testing.T) {
 // A lease does not end early, and ends soon after its time, even if the leader dies
 // meanwhile: the clock stands still without a leader. Promises T1, T3
 func TestExpiryAcrossFailover(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	leader := r.leader(r.nodes[0], shard)
 	rest := r.others(leader)

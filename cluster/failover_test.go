@@ -11,6 +11,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // longTimeout is an election timeout that no early election reaches on a busy machine.
@@ -51,6 +52,7 @@ func (r *rig) leadAll(leader *node) {
 // When the leader's process ends, all shards get a new one before any election timeout: with three and
 // five nodes, behind a proxy, and if the follower with the lowest ID lacks entries.
 func TestEarlyElection(t *testing.T) {
+	testtier.Timed(t)
 	for _, size := range []int{3, 5} {
 		for _, proxy := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%d nodes, proxy %t", size, proxy), func(t *testing.T) {
@@ -113,6 +115,7 @@ func TestEarlyElectionAfterFailedElection(t *testing.T) {
 
 // Failed links that leave the leader with a quorum, in either direction, start no election.
 func TestHealthyLeaderIsNotDeposed(t *testing.T) {
+	testtier.Timed(t)
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
 			t.Parallel()

@@ -88,6 +88,7 @@ func (b *busy) work(ctx context.Context, n *cluster.Cluster, client int) {
 // A node goes on alone with all that it had in its log when the others died at some write.
 // With one follower dead before, that is all that was acknowledged. Promises D1, R2, R3
 func TestForcedNodeGoesOn(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 50, 10 })
 	leader := r.leader(r.nodes[0], shard)
 	rest := r.others(leader)
@@ -148,6 +149,7 @@ func TestForcedNodeGoesOn(t *testing.T) {
 // there is another cluster; the new one goes on. Then they join it, while the flag is still
 // there.
 func TestLostNodesComeBack(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
 	a.put("k", "before")

@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // startAll starts nodes together, as founders need it.
@@ -141,6 +142,7 @@ func TestRestoredTwice(t *testing.T) {
 
 // A node whose restore was forgotten does not begin an empty cluster.
 func TestFounderWithoutData(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	a, b := r.nodes[0], r.nodes[1]
 	restoreInto(t, backupOf(a), r.nodes...)

@@ -197,6 +197,7 @@ func TestFirstNodeIsNotAloneAnyMore(t *testing.T) {
 // A removed node does not come back, neither with its old directory nor with an empty one, and
 // whatever its flags say. Promise S2
 func TestRemovedNodeStaysOut(t *testing.T) {
+	testtier.Timed(t)
 	w := newNetwork()
 	r := newRig(t, 3, w.configure)
 	r.nodes[0].put("k", "v")
@@ -234,6 +235,7 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 
 // Changes that could leave no majority are refused, and say why.
 func TestUnsafeChangesOfMembers(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	a, c := r.nodes[0], r.nodes[2]
 	c.stop()
@@ -270,7 +272,7 @@ func TestUnsafeChangesOfMembers(t *testing.T) {
 // A learner has all data and no vote. It gets one when it is promoted, and keeps it through
 // restarts, with and without a snapshot in between. Promise D1
 func TestLearnerIsPromoted(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Timed(t)
 	r := newRig(t, 1, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 50, 10 })
 	a := r.nodes[0]
 	b := r.join("b")
@@ -318,6 +320,7 @@ func TestLearnerIsPromoted(t *testing.T) {
 // A change of members goes on when the node dies that has just made a step of it, after each
 // step. Promise D1
 func TestMembersChangeWhileLeadersDie(t *testing.T) {
+	testtier.Timed(t)
 	steps := make(chan string, 100)
 	r := newRig(t, 3, func(c *cluster.Config) {
 		c.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, msg string) {

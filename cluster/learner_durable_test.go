@@ -15,6 +15,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 var localRead = cluster.ReadOptions{Serializable: true}
@@ -77,6 +78,7 @@ func (f stallingFile) Write(p []byte) (int, error) {
 //
 // Promise D4.
 func TestLearnerWaitsForTheSoleVotersDisk(t *testing.T) {
+	testtier.Timed(t)
 	for name, voters := range map[string]int{"founded alone": 1, "shrunk to one voter": 2} {
 		t.Run(name, func(t *testing.T) {
 			r := slowRig(t, voters)

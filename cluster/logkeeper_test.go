@@ -12,6 +12,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/callstack"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // rebuilding is a machine that takes long to rebuild its state from a snapshot.
@@ -33,6 +34,7 @@ func (m *rebuilding) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) erro
 // A replica that catches up by snapshot needs one, however many entries are logged while
 // it rebuilds its state.
 func TestCatchingUpTakesOneSnapshot(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 20, 5 })
 	away := r.others(r.leader(r.nodes[0], shard))[0]
 	rest := r.others(away)

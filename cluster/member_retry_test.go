@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // A client that gets no response repeats its call, possibly after the change is complete.
 func TestMembershipCallsAreIdempotent(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	a := r.nodes[0]
 	d := r.join("d")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -55,6 +56,7 @@ func TestStrayDoesNotCountForTheQuorum(t *testing.T) {
 
 // Of five nodes, one is down. Whatever operators order at the same time, the others keep a quorum.
 func TestOperatorsAtOnce(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 5)
 	a := r.nodes[0]
 	r.nodes[4].stop()
@@ -127,6 +129,7 @@ func twoOfThree(t *testing.T, change ...func(*cluster.Config)) *rig {
 // Two founders of three serve commands of the newest format, and the third can start late, with
 // or without the cluster's token.
 func TestTwoFoundersServe(t *testing.T) {
+	testtier.Timed(t)
 	r := twoOfThree(t, func(c *cluster.Config) { c.ClusterToken = "prod" })
 	a, c := r.nodes[0], r.nodes[2]
 	if err := a.ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_AddRole{AddRole: &logv1.AddRole{Name: "r"}}}); err != nil {

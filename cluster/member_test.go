@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -61,6 +62,7 @@ func TestRegressionDragonboatInvalidCommitTo(t *testing.T) {
 // Every node is replaced in turn. Nodes that join later accept the replaced ones as
 // members, even as leaders. Promise S2
 func TestAllAreReplaced(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	r.nodes[0].put("k", "v")
 	for _, victim := range r.nodes {
@@ -90,6 +92,7 @@ func TestAllAreReplaced(t *testing.T) {
 
 // A process that still runs on replaced data is refused and stops. Promise S2
 func TestRegressionDragonboatZombie(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	victim := r.nodes[2]
 	victim.stop()
@@ -108,6 +111,7 @@ func TestRegressionDragonboatZombie(t *testing.T) {
 // A wiped node that reaches no peer at its start is refused as soon as it does. Promise
 // S2
 func TestLostDiskUnseen(t *testing.T) {
+	testtier.Timed(t)
 	w := newNetwork()
 	r := newRig(t, 3, w.configure)
 	r.nodes[0].put("k", "v")

@@ -9,12 +9,14 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // While one node's in-memory state is at its limit, every node rejects what adds to that state and
 // names that node. Everything else continues, and writes resume when the state shrinks.
 func TestMemoryLimit(t *testing.T) {
+	testtier.Timed(t)
 	const limit = 64 << 10
 	r := newRig(t, 3, func(c *cluster.Config) {
 		if c.Name == "b" {

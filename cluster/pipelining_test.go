@@ -8,6 +8,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/leader"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // farApart is a one-way delay that dominates the latency even on a busy machine.
@@ -53,6 +54,7 @@ func TestEntriesOverlap(t *testing.T) {
 // Raft drops entries during a leadership transfer, and accepts later ones when it aborts the transfer. The
 // commands still take effect once, in the order of their submission.
 func TestOrderAcrossDroppedEntries(t *testing.T) {
+	testtier.Timed(t)
 	t.Parallel()
 	r, network := farRig(t)
 	n, before := r.nodes[0], terms(r.nodes[0])

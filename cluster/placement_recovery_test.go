@@ -13,11 +13,13 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/restored"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // A backup through a node that lacks shards has them all, and each restored node keeps only its own.
 func TestRestorePlacedCluster(t *testing.T) {
+	testtier.Timed(t)
 	r := newPlacedRig(t, 4)
 	r.nodes[0].ownShard("blue")
 	before := r.nodes[0].putIn("default", "k", "v")

@@ -9,10 +9,12 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // Promise D2. A node without a replica does not fall back to one that is behind what it has returned.
 func TestRemoteReadsNeverGoBack(t *testing.T) {
+	testtier.Timed(t)
 	w := newNetwork()
 	r := newPlacedRig(t, 4, w.configure)
 	with, without := r.split(shard)

@@ -19,6 +19,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
@@ -26,6 +27,7 @@ import (
 // Promise D4. Every node writes, reads and watches while replicas move among them. CONCLAVE_TEST_MOVES
 // sets the number of moves.
 func TestMovesUnderLoad(t *testing.T) {
+	testtier.Timed(t)
 	r := newPlacedRig(t, 4, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 50, 10 })
 	ctx, stop := context.WithCancel(t.Context())
 	var writers, watchers sync.WaitGroup
@@ -158,6 +160,7 @@ func TestFloorTravelsWithRemoteData(t *testing.T) {
 }
 
 func TestGrowDrainAndRemove(t *testing.T) {
+	testtier.Timed(t)
 	r := newPlacedRig(t, 3, func(c *cluster.Config) { c.DataShards = 4 })
 	a := r.nodes[0]
 	a.put("k", "v")
@@ -225,6 +228,7 @@ func TestRepairAndReturn(t *testing.T) {
 }
 
 func TestReplacePlacedNode(t *testing.T) {
+	testtier.Timed(t)
 	r := newPlacedRig(t, 3)
 	a, c := r.nodes[0], r.nodes[2]
 	a.put("k", "v")
@@ -242,6 +246,7 @@ func TestReplacePlacedNode(t *testing.T) {
 
 // Each party of a move is killed at another point of it, and the move completes.
 func TestKillsDuringMoves(t *testing.T) {
+	testtier.Timed(t)
 	r := newPlacedRig(t, 4)
 	for i := range countFromEnv("CONCLAVE_TEST_KILLS", 6) {
 		r.nodes[0].putIn("default", "k", fmt.Sprint(i))

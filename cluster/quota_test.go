@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine"
@@ -80,6 +81,7 @@ func (b tenant) cleanUp(token int64) {
 }
 
 func TestSizeQuota(t *testing.T) {
+	testtier.Timed(t)
 	const limit = 1 << 20
 	blue := newTenant(t, cluster.NamespaceOptions{MaxBytes: limit})
 	token := blue.lock()
@@ -109,6 +111,7 @@ func TestSizeQuota(t *testing.T) {
 }
 
 func TestWriteQuota(t *testing.T) {
+	testtier.Timed(t)
 	blue := newTenant(t, cluster.NamespaceOptions{MaxBytes: 1 << 30})
 	token := blue.lock()
 	if ns, err := blue.SetQuota(within(t), "blue", nil, new(int64(1))); err != nil || ns.GetQuota().GetMaxBytes() != 1<<30 {

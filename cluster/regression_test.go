@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -23,6 +24,7 @@ import (
 // one, neither the leader in the moment before it steps down nor a follower.
 // TestRegressionEtcd20418LeaderIsPaused in test/sim/cases does it with SIGSTOP.
 func TestRegressionEtcd20418NoReadWithoutAMajority(t *testing.T) {
+	testtier.Timed(t)
 	for _, role := range []string{"leader", "follower"} {
 		w := newNetwork()
 		r := newRig(t, 3, w.configure)
@@ -50,6 +52,7 @@ func TestRegressionEtcd20418NoReadWithoutAMajority(t *testing.T) {
 // that came and went a lease never ended. The log clock goes on where it was, however
 // much has passed before.
 func TestRegressionEtcd9395LeaseAcrossLeaders(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	leader := r.leader(r.nodes[0], shard)
 	rest := r.others(leader)
@@ -92,6 +95,7 @@ func TestRegressionEtcd9395LeaseAcrossLeaders(t *testing.T) {
 // overwrote each other. Compares are decided in apply: of those who increment what
 // they have read, through any node, none is lost.
 func TestRegressionComparesAreDecidedInApply(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	r.nodes[0].put("n", "0")
 	var done atomic.Int64

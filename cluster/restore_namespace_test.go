@@ -27,6 +27,7 @@ func in(ns cluster.Namespace, command *logv1.Command) *logv1.Command {
 // that are larger than a log entry together. Nobody holds in it what they held at the time of the
 // backup. Promises R2, R3
 func TestRestoredNamespace(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	a, b := r.nodes[0], r.nodes[1]
 	propose := func(command *logv1.Command, where uint64) *logv1.Result {

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // A backup becomes a new cluster with the same keys, in which nobody holds what they held at
 // the time of the backup, or got later. Promises R2, R3
 func TestRestoredCluster(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	a := r.nodes[0]
 	propose := func(n *node, command *logv1.Command) *logv1.Result {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -17,6 +18,7 @@ import (
 // Promise R2: the tokens and job IDs of a recreated namespace are above all earlier ones of that name.
 // A watch from its first revision sees the jump, and an import still keeps the revisions of its source.
 func TestRecreatedNamespace(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	create := func(name string) (propose func(*logv1.Command) *logv1.Result, where cluster.Namespace) {
 		t.Helper()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/statemachine"
 )
 
@@ -32,6 +33,7 @@ func (s sentence) Write(line []byte) (int, error) {
 // A follower rejects a snapshot until it has disk space for a second state, and the other nodes
 // keep serving. Promise S5
 func TestNoRoomForASnapshot(t *testing.T) {
+	testtier.Timed(t)
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch, func(c *cluster.Config) {
 		c.SnapshotEntries, c.CompactionOverhead = 20, 5

@@ -50,6 +50,7 @@ func (r *rig) wantShort(names ...string) {
 // While any node has no room, every leader refuses commands that grow the state, and no
 // others, through any node. Afterwards they work again. Promise S5
 func TestNoSpace(t *testing.T) {
+	testtier.Timed(t)
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch)
 	r.nodes[0].put("k", "before")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 // wipe stops the node and empties its data directory.
@@ -100,6 +101,7 @@ func (n *node) logs(text string) func(context.Context) error {
 // A stray node at a member's address stops neither a majority that serves, nor one whose nodes
 // start one after the other.
 func TestStrayStopsNoMajority(t *testing.T) {
+	testtier.Timed(t)
 	for name, stray := range map[string]func(*rig){
 		"from an earlier cluster with the same flags": func(r *rig) { r.refound().start() },
 		"reinstalled as a cluster of one": func(r *rig) {

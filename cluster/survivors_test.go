@@ -83,7 +83,7 @@ func wantParts(t *testing.T, got any, parts ...string) {
 
 // The state of a node that was behind and the log of a node whose state is damaged have all writes. Promise D1
 func TestRescueCombinesStateAndLog(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Timed(t)
 	r := newRig(t, 3, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 20, 1000 })
 	damaged, lost, behind := r.nodes[0], r.nodes[1], r.nodes[2]
 	damaged.putRandom()

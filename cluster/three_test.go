@@ -13,12 +13,14 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // Every node serves every request, and a read through any node sees what was
 // acknowledged through any other. Promise D2
 func TestAnyNodeServes(t *testing.T) {
+	testtier.Timed(t)
 	r := startRig(t, 3) // the smoke test of make test
 	for i := range 30 {
 		r.nodes[i%3].put("k", fmt.Sprint(i))
@@ -54,6 +56,7 @@ func TestLeaderURLs(t *testing.T) {
 // Concurrent commands through all nodes are all applied, once each, and the
 // replicas agree on the result.
 func TestConcurrentCommands(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	var writers sync.WaitGroup
 	for i := range 300 {
@@ -77,6 +80,7 @@ func TestConcurrentCommands(t *testing.T) {
 // When the leader dies, commands with request IDs take effect exactly once, through any
 // node. Promises D1, D5
 func TestLeaderDies(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	leader := r.leader(r.nodes[0], shard)
 	rest := r.others(leader)
@@ -114,6 +118,7 @@ func TestLeaderDies(t *testing.T) {
 // A leader that stops gracefully hands over first, so that the other nodes hardly
 // notice, and its own callers get ErrStopped.
 func TestStopHandsOver(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	leader := r.leader(r.nodes[0], shard)
 	rest := r.others(leader)
@@ -137,6 +142,7 @@ func TestStopHandsOver(t *testing.T) {
 // Commands through the other nodes succeed while a leader stops gracefully, also those
 // without a request ID, which cannot be retried if their outcome is unknown.
 func TestStopFailsNoCommand(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	leader := r.leader(r.nodes[0], shard)
 	rest := r.others(leader)
@@ -169,6 +175,7 @@ func TestStopFailsNoCommand(t *testing.T) {
 
 // Leadership can be transferred, and all nodes see it.
 func TestTransferLeader(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	for _, to := range r.nodes {
 		if err := r.nodes[0].TransferLeader(within(t), 0, to.config.Name); err != nil {
@@ -186,6 +193,7 @@ func TestTransferLeader(t *testing.T) {
 
 // Without a majority nothing is acknowledged, and calls fail in time.
 func TestNoMajority(t *testing.T) {
+	testtier.Timed(t)
 	r := newRig(t, 3)
 	n := r.nodes[0]
 	for _, other := range r.others(n) {

@@ -26,15 +26,15 @@ var seeds = flag.Uint64("seeds", 3, "how many random logs to apply")
 // (promises S1, T1, D5).
 func TestRegressionEtcd14571SameLogSameState(t *testing.T) {
 	testtier.Slow(t)
-	entries := 400
+	entries, kinds := 400, 25
 	if testing.Short() {
-		entries = 120
+		entries, kinds = 120, 0
 	}
 	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			reference := open(t, t.TempDir())
 			log := newGenerator(seed).log(reference, entries)
-			report(t, reference.results)
+			report(t, reference.results, kinds)
 			end := log[len(log)-1].Index + 1
 			want := reference.hashAt(end)
 
@@ -139,9 +139,9 @@ func files(dir string) (map[string]string, error) {
 	})
 }
 
-// report fails the test unless most kinds of commands have succeeded somewhere in the
+// report fails the test unless enough kinds of commands have succeeded somewhere in the
 // log.
-func report(t *testing.T, results map[uint64][]*logv1.Result) {
+func report(t *testing.T, results map[uint64][]*logv1.Result, wantKinds int) {
 	t.Helper()
 	refusals, kinds := map[logv1.Reason]int{}, map[string]int{}
 	for _, batch := range results {
@@ -151,7 +151,7 @@ func report(t *testing.T, results map[uint64][]*logv1.Result) {
 		}
 	}
 	t.Logf("refusals %v, bodies %v", refusals, kinds)
-	if !testing.Short() && len(kinds) < 25 {
+	if len(kinds) < wantKinds {
 		t.Errorf("only %d kinds of results in the log", len(kinds))
 	}
 }

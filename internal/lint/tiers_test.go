@@ -20,19 +20,29 @@ type testCommand struct {
 	module   string   // its directory
 	packages []string // patterns, relative to the root
 	tier     string   // the argument of .ci/tier, if any
+	short    bool
 }
 
 var (
 	testFunction = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 	tierArgument = regexp.MustCompile(`/\.ci/tier" (\w+)`)
+	usesShort    = regexp.MustCompile(`^(testing\.Short|testtier\.\w+|profile\.ForTest|launch\.(Release|Source)|site\.New)$`)
 	nameFilter   = regexp.MustCompile(` -(test\.)?(run|skip)\b`)
 )
 
-// `make ci-full` runs every test of every module exactly once in full, that is, without -short
-// and apart from the production profile and the runs without a local replica.
+// `make ci-full` runs every test of every module exactly once in full, apart from the production profile, the
+// race detector and the runs without a local replica. A run with -short counts for a test that it does not affect.
 func TestEveryTestRuns(t *testing.T) {
 	r := checkout(t)
 	commands, selects := fullTestCommands(t, r), tierSelector(t, r)
+	hidden := make(map[string]bool) // the directories in which a helper depends on -short
+	for _, s := range r.source {
+		for _, decl := range s.ast.Decls {
+			if f, ok := decl.(*ast.FuncDecl); s.test && !(ok && isTest(f)) && dependsOnShort(decl) {
+				hidden[s.dir] = true
+			}
+		}
+	}
 	for _, s := range r.source {
 		module := s.dir
 		for !r.has(module + "/go.mod") {
@@ -47,11 +57,14 @@ func TestEveryTestRuns(t *testing.T) {
 			if tier := declaredTier(f); tier != "" && !selects(s.dir, tier, name) {
 				t.Errorf("%s: the tier must be declared in the first line of a test", r.at(f))
 			}
-			if f.Recv != nil || name == "TestMain" || !testFunction.MatchString(name) {
+			if !isTest(f) {
 				continue
 			}
 			runs := 0
 			for _, c := range commands {
+				if c.short && (hidden[s.dir] || dependsOnShort(f)) {
+					continue
+				}
 				if c.module == module && within(s.dir, c.packages) && (c.tier == "" || selects(s.dir, c.tier, name)) {
 					runs++
 				}
@@ -61,6 +74,20 @@ func TestEveryTestRuns(t *testing.T) {
 			}
 		}
 	}
+}
+
+func isTest(f *ast.FuncDecl) bool {
+	return f.Recv == nil && f.Name.Name != "TestMain" && testFunction.MatchString(f.Name.Name)
+}
+
+// dependsOnShort reports whether a declaration behaves differently under -short.
+func dependsOnShort(decl ast.Decl) bool {
+	for n := range ast.Preorder(decl) {
+		if s, ok := n.(*ast.SelectorExpr); ok && usesShort.MatchString(types.ExprString(s)) {
+			return true
+		}
+	}
+	return false
 }
 
 // declaredTier returns the tier that a function declares anywhere in its body.
@@ -104,13 +131,13 @@ func fullTestCommands(t *testing.T, r *repo) (commands []testCommand) {
 	for line := range strings.Lines(string(script)) {
 		words := strings.Fields(line)
 		repeats := strings.Contains(line, "CONCLAVE_TEST_PROFILE") || strings.Contains(line, "CONCLAVE_TEST_REMOTE")
-		if !slices.Contains(words, "GOTEST") || slices.Contains(words, "-short") || repeats {
+		if !slices.Contains(words, "GOTEST") || slices.Contains(words, "-race") || repeats {
 			continue
 		}
 		if nameFilter.MatchString(line) {
 			t.Errorf("the Makefile selects tests by name; use a path or internal/testtier: %s", line)
 		}
-		c := testCommand{module: "."}
+		c := testCommand{module: ".", short: slices.Contains(words, "-short")}
 		if words[0] == "cd" {
 			c.module = words[1]
 		}

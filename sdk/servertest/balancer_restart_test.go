@@ -114,6 +114,7 @@ const restartCheckEvery = 500 * time.Millisecond
 
 // Promise G9.
 func TestRollingRestartWithSDK(t *testing.T) {
+	testtier.Slow(t)
 	rollingRestart(t, func(t *testing.T, instance conclave.Instance, name string) func() error {
 		server, err := startWarmingServer(name, instance.Address)
 		if err != nil {
@@ -135,6 +136,7 @@ func TestRollingRestartWithSDK(t *testing.T) {
 
 // Promise G9.
 func TestRollingRestartWithCLI(t *testing.T) {
+	testtier.Slow(t)
 	rollingRestart(t, func(t *testing.T, instance conclave.Instance, name string) func() error {
 		self, err := os.Executable()
 		if err != nil {
@@ -167,7 +169,6 @@ func TestRollingRestartWithCLI(t *testing.T) {
 // rollingRestart restarts each of three servers, with the same ID and address, while clients
 // send requests that cannot be repeated. None may fail.
 func rollingRestart(t *testing.T, start func(t *testing.T, instance conclave.Instance, name string) (stop func() error)) {
-	testtier.Slow(t)
 	service, addresses := "restart-"+rand.Text(), launch.Addresses(3)
 	stops := make([]func() error, len(addresses))
 	startAt := func(i int, name string) {

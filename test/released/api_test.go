@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -38,6 +39,7 @@ func importable(t *testing.T, release string) (packages []string) {
 // Promise U1: a program that uses every exported name of a release compiles against
 // the tree.
 func TestProgramsCompile(t *testing.T) {
+	testtier.Full(t)
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

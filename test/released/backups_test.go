@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -64,6 +65,7 @@ func restoreDuringUpgrade(t *testing.T, c *profile.Cluster, later, namespace str
 //
 // Promises S4, U2.
 func TestUnstatedBackupDuringUpgrade(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	old, unstated, now := launch.Release(t, "c0d23033"), launch.Release(t, lastUnstatedRelease), launch.Conclave.Path(t)
 	source := startCluster(t, 1, unstated)
@@ -90,6 +92,7 @@ func TestUnstatedBackupDuringUpgrade(t *testing.T) {
 //
 // Promises S4, U1, U2.
 func TestLaterBackupInARelease(t *testing.T) {
+	testtier.Full(t)
 	eachRollbackRelease(t, func(t *testing.T, release string) {
 		old, now := launch.Release(t, release), launch.Conclave.Path(t)
 		c, released := startCluster(t, 1, old), startCluster(t, 1, old)
@@ -119,6 +122,7 @@ func TestLaterBackupInARelease(t *testing.T) {
 //
 // Promise S4.
 func TestRebuildByAnOlderRelease(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	old, now := launch.Release(t, lastUnstatedRelease), launch.Conclave.Path(t)
 	c := startCluster(t, 3, now)

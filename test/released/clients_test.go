@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -16,6 +17,7 @@ import (
 //
 // Promise U1
 func TestOldCLI(t *testing.T) {
+	testtier.Full(t)
 	eachRelease(t, func(t *testing.T, release string) {
 		old, now := launch.Release(t, release), launch.Conclave.Path(t)
 		c := startCluster(t, 1, now)
@@ -33,6 +35,7 @@ func TestOldCLI(t *testing.T) {
 //
 // Promise U1
 func TestOldSDKPrograms(t *testing.T) {
+	testtier.Full(t)
 	eachRelease(t, func(t *testing.T, release string) {
 		dir := t.TempDir()
 		build := launch.Go(launch.Source(t, release), "build", "-ldflags=-s -w", "-o", dir, "./examples/...")

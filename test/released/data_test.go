@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -13,6 +14,7 @@ import (
 //
 // Promise U1
 func TestDataDirectoryOpens(t *testing.T) {
+	testtier.Full(t)
 	eachRelease(t, func(t *testing.T, release string) {
 		old, now := launch.Release(t, release), launch.Conclave.Path(t)
 		c := startCluster(t, 1, old)
@@ -28,6 +30,7 @@ func TestDataDirectoryOpens(t *testing.T) {
 //
 // Promise U1
 func TestBackupsRestore(t *testing.T) {
+	testtier.Full(t)
 	eachRelease(t, func(t *testing.T, release string) {
 		old, now := launch.Release(t, release), launch.Conclave.Path(t)
 		source, target := startCluster(t, 1, old), startCluster(t, 1, now)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -12,6 +13,7 @@ import (
 //
 // Promise U1.
 func TestMixedVersionStart(t *testing.T) {
+	testtier.Full(t)
 	eachRelease(t, func(t *testing.T, release string) {
 		old, now := launch.Release(t, release), launch.Conclave.Path(t)
 		c := newCluster(t, 3)
@@ -32,6 +34,7 @@ func TestMixedVersionStart(t *testing.T) {
 //
 // Promises U1, S4.
 func TestOlderLatecomerIsRejected(t *testing.T) {
+	testtier.Full(t)
 	eachRelease(t, func(t *testing.T, release string) {
 		old, now := launch.Release(t, release), launch.Conclave.Path(t)
 		c := newCluster(t, 3)

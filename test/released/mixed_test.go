@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/statemachine/entry"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -15,13 +16,19 @@ import (
 //
 // Promises U1, S4.
 func TestMixedVersionsHaveEqualHashes(t *testing.T) {
+	testtier.Full(t)
 	eachRelease(t, func(t *testing.T, release string) {
 		t.Run("anonymous", func(t *testing.T) { mixVersions(t, release, false) })
-		if release != firstRelease {
+		if release != firstRelease && release != launch.LastRelease() {
 			t.Run("authenticated", func(t *testing.T) { mixVersions(t, release, true) })
 		}
 	})
 }
+
+// This case of TestMixedVersionsHaveEqualHashes runs for every commit.
+//
+// Promises U1, S4.
+func TestUpgradeFromTheLastRelease(t *testing.T) { mixVersions(t, launch.LastRelease(), true) }
 
 func mixVersions(t *testing.T, release string, auth bool) {
 	t.Parallel()

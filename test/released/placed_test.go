@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -12,6 +13,7 @@ import (
 //
 // Promise U1
 func TestOldDataIsPlaced(t *testing.T) {
+	testtier.Full(t)
 	eachRelease(t, func(t *testing.T, release string) {
 		old, now := launch.Release(t, release), launch.Conclave.Path(t)
 		c := startCluster(t, 4, old)

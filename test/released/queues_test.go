@@ -7,12 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
 // Promises Q16, Q18 and Q20.
 func TestReleasedWorkersObeyFlowControl(t *testing.T) {
+	testtier.Full(t)
 	eachRelease(t, func(t *testing.T, release string) {
 		old, current := launch.Release(t, release), launch.Conclave.Path(t)
 		c := startCluster(t, 1, current)
@@ -40,6 +42,7 @@ func TestReleasedWorkersObeyFlowControl(t *testing.T) {
 }
 
 func TestAckClaimsOnAReleasedServer(t *testing.T) {
+	testtier.Full(t)
 	eachRelease(t, func(t *testing.T, release string) {
 		old := launch.Release(t, release)
 		c := startCluster(t, 1, old)
@@ -59,6 +62,7 @@ func TestAckClaimsOnAReleasedServer(t *testing.T) {
 //
 // Promise U1.
 func TestRetainedJobsOutlastAnUpgrade(t *testing.T) {
+	testtier.Full(t)
 	eachRelease(t, func(t *testing.T, release string) {
 		if formats[release] < 15 {
 			t.Skip("the release has no retention policies")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/internal/version"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/statemachine/entry"
@@ -35,7 +36,10 @@ func eachRollbackRelease(t *testing.T, test func(t *testing.T, release string)) 
 // no write and no lock, also where an old node receives the snapshot of a new one.
 //
 // Promises U1, U2.
-func TestRollback(t *testing.T) { eachRollbackRelease(t, testRollback) }
+func TestRollback(t *testing.T) {
+	testtier.Full(t)
+	eachRollbackRelease(t, testRollback)
+}
 
 func testRollback(t *testing.T, release string) {
 	old, now := launch.Release(t, release), launch.Conclave.Path(t)
@@ -203,7 +207,10 @@ func (c *cluster) wantOutput(out string, wants ...string) {
 // An upgrade is finalized only while all nodes run the new version, and then stays so.
 //
 // Promises U2, S4.
-func TestFinalize(t *testing.T) { eachRollbackRelease(t, testFinalize) }
+func TestFinalize(t *testing.T) {
+	testtier.Full(t)
+	eachRollbackRelease(t, testFinalize)
+}
 
 func testFinalize(t *testing.T, release string) {
 	old, now := launch.Release(t, release), launch.Conclave.Path(t)
@@ -251,7 +258,10 @@ func testFinalize(t *testing.T, release string) {
 // The delay survives restarts and begins again after a rollback. Any node can disable it.
 //
 // Promise U2.
-func TestFinalizeAfter(t *testing.T) { eachRollbackRelease(t, testFinalizeAfter) }
+func TestFinalizeAfter(t *testing.T) {
+	testtier.Full(t)
+	eachRollbackRelease(t, testFinalizeAfter)
+}
 
 func testFinalizeAfter(t *testing.T, release string) {
 	old, now := launch.Release(t, release), launch.Conclave.Path(t)
@@ -297,7 +307,10 @@ func testFinalizeAfter(t *testing.T, release string) {
 // neither a joining node nor --force-new-cluster finalizes an upgrade.
 //
 // Promise U2.
-func TestNothingElseFinalizes(t *testing.T) { eachRollbackRelease(t, testNothingElseFinalizes) }
+func TestNothingElseFinalizes(t *testing.T) {
+	testtier.Full(t)
+	eachRollbackRelease(t, testNothingElseFinalizes)
+}
 
 func testNothingElseFinalizes(t *testing.T, release string) {
 	old, now := launch.Release(t, release), launch.Conclave.Path(t)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/embed"
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -84,6 +85,7 @@ func (c *cluster) awaitWarnings(want ...string) {
 //
 // Promise U1. Guarantee P9.
 func TestStoredScheduleFiresByCrontab(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	old, now, f := launch.Release(t, bothDaysRelease), launch.Conclave.Path(t), newFriday13()
 	c := startCluster(t, 1, old)
@@ -137,6 +139,7 @@ func TestStoredScheduleFiresByCrontab(t *testing.T) {
 //
 // Promises U1, S4. Guarantee P9.
 func TestSchedulesInRollingUpgrade(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	old, now, f := launch.Release(t, bothDaysRelease), launch.Conclave.Path(t), newFriday13()
 	c := startCluster(t, 3, old)
@@ -180,6 +183,7 @@ func TestSchedulesInRollingUpgrade(t *testing.T) {
 
 // Promise U1. Guarantee P9.
 func TestSchedulesInClusterBackup(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	old, now, f := launch.Release(t, bothDaysRelease), launch.Conclave.Path(t), newFriday13()
 	source, backup := startCluster(t, 1, old), filepath.Join(t.TempDir(), "backup")

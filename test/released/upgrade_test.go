@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/statemachine/entry"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -48,6 +49,7 @@ func (c *cluster) write(stop <-chan struct{}) (keys int, err error) {
 //
 // Promise U1
 func TestUpgradeNodeByNode(t *testing.T) {
+	testtier.Full(t)
 	eachRelease(t, func(t *testing.T, release string) {
 		old, now := launch.Release(t, release), launch.Conclave.Path(t)
 		c := startCluster(t, 3, old)
