@@ -49,11 +49,19 @@ func TestOldSDKPrograms(t *testing.T) {
 		c := startCluster(t, 1, launch.Conclave.Path(t))
 		running := map[string]*launch.Process{}
 		for _, example := range examples {
+			binary := filepath.Join(dir, example.Name())
 			if example.Name() == "demo" {
-				runDemo(t, filepath.Join(dir, example.Name()))
+				own := startCluster(t, 1, launch.Conclave.Path(t))
+				runUntil(t, exec.Command(binary, "-endpoints", own.urls[0]), "/console/")
 				continue
 			}
-			cmd := exec.Command(filepath.Join(dir, example.Name()), "-endpoints", c.urls[0])
+			if example.Name() == "scheduler" && formats[release] >= 15 { // the shop's
+				cmd := exec.Command(binary)
+				cmd.Env = append(launch.Environment(), "CONCLAVE_ENDPOINTS="+c.urls[0])
+				runUntil(t, cmd, "leading in term")
+				continue
+			}
+			cmd := exec.Command(binary, "-endpoints", c.urls[0])
 			if example.Name() == "filelock" {
 				// Its default of 1 s does not outlast an fsync while other tests link programs.
 				cmd.Args = append(cmd.Args, "-ttl=3s")
@@ -77,16 +85,15 @@ func TestOldSDKPrograms(t *testing.T) {
 	})
 }
 
-// runDemo runs the one example that works until it is stopped, against a node of its own.
-func runDemo(t *testing.T, binary string) {
-	c := startCluster(t, 1, launch.Conclave.Path(t))
-	p, err := launch.Start(exec.Command(binary, "-endpoints", c.urls[0]))
+// runUntil runs an example that works until it is stopped, and stops it once it has printed a text.
+func runUntil(t *testing.T, cmd *exec.Cmd, text string) {
+	p, err := launch.Start(cmd)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Kill()
-	testkit.Until(c, launch.Patience, "the demo to start", func() bool { return !p.Runs() || strings.Contains(p.Output(), "/console/") })
+	testkit.Until(t, launch.Patience, text, func() bool { return !p.Runs() || strings.Contains(p.Output(), text) })
 	if code, err := p.End(syscall.SIGTERM); code != 0 || err != nil {
-		t.Errorf("demo exited with %d, %v:\n%s", code, err, p.Tail())
+		t.Errorf("%s exited with %d, %v:\n%s", filepath.Base(cmd.Path), code, err, p.Tail())
 	}
 }
