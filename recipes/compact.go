@@ -58,4 +58,6 @@ func sweep(tx Tx) {
 func compacting(r Reader) bool { return r.Get(SweepTimerKey(r.Namespace())) != nil }
 
 // SweepTimerKey returns the key of the timer that exists while a compaction has steps left.
-func SweepTimerKey(ns keys.Namespace) []byte { return timerKeyIn(ns, sweepDue, timerSweep, nil) }
+func SweepTimerKey(ns keys.Namespace) []byte {
+	return timerKeyIn(ns, keys.Timer, sweepDue, timerSweep, nil)
+}

@@ -1,7 +1,9 @@
 package recipes
 
 import (
+	"bytes"
 	"math"
+	"slices"
 
 	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -86,6 +88,47 @@ func TakeIds(tx Tx, cmd *logv1.TakeIds) (*logv1.TakeIdsResult, *logv1.Refusal) {
 	return &logv1.TakeIdsResult{First: last + 1}, nil
 }
 
+// countersPerStep is how many counters one DeleteCounters examines.
+const countersPerStep = 1000
+
+// DeleteCounters removes the next counters of a range. Without force, it keeps those that have issued IDs
+// (guarantee C4).
+func DeleteCounters(tx Tx, cmd *logv1.DeleteCounters) (*logv1.DeleteCountersResult, *logv1.Refusal) {
+	table := keys.Prefix(tx.Namespace(), keys.Counter)
+	from, to := counterKey(tx, cmd.GetName()), slices.Concat(table, cmd.GetRangeEnd())
+	if len(cmd.GetRangeEnd()) == 0 {
+		to = keys.After(from)
+	} else if string(cmd.GetRangeEnd()) == "\x00" {
+		to = keys.After(table)
+	}
+	if cmd.GetAfter() != "" && cmd.GetAfter() >= cmd.GetName() {
+		from = keys.After(counterKey(tx, cmd.GetAfter()))
+	}
+	result := &logv1.DeleteCountersResult{}
+	if bytes.Compare(from, to) >= 0 {
+		return result, nil
+	}
+	var gone []*counter
+	tx.Scan(from, to, func(key, value []byte) bool {
+		c := &counter{name: timerName(key[len(table):]), stored: true}
+		if decode(key, value, &c.CounterRecord); c.GetGiven() > 0 && !cmd.GetForce() {
+			result.Kept++
+		} else {
+			gone = append(gone, c)
+		}
+		if len(gone)+int(result.Kept) == countersPerStep {
+			result.Next = c.name
+		}
+		return result.Next == ""
+	})
+	for _, c := range gone {
+		c.Given = 0
+		c.set(tx, 0) // a negative counter rises, which may end waits
+	}
+	result.Deleted = int64(len(gone))
+	return result, nil
+}
+
 // AwaitCounter waits until a counter has at least a value.
 func AwaitCounter(tx Tx, cmd *logv1.AwaitCounter) (*logv1.AwaitCounterResult, *logv1.Refusal) {
 	name, leaseID := cmd.GetName(), cmd.GetLeaseId()
@@ -127,7 +170,8 @@ func CancelAwait(tx Tx, cmd *logv1.CancelAwait) (*logv1.CancelAwaitResult, *logv
 // counter is the counter of a name. One that is 0 and has given no IDs has no record.
 type counter struct {
 	storagev1.CounterRecord
-	name string
+	name   string
+	stored bool
 }
 
 func counterKey(r Reader, name string) []byte {
@@ -136,7 +180,7 @@ func counterKey(r Reader, name string) []byte {
 
 func loadCounter(r Reader, name string) *counter {
 	c := &counter{name: name}
-	load(r, counterKey(r, name), &c.CounterRecord)
+	c.stored = load(r, counterKey(r, name), &c.CounterRecord)
 	return c
 }
 
@@ -150,10 +194,10 @@ func (c *counter) refuse(reason logv1.Reason, format string, args ...any) *logv1
 // set writes a value, and ends the waits for it and for those below.
 func (c *counter) set(tx Tx, value int64) {
 	grew := value > c.GetValue()
-	if c.Value = value; value == 0 && c.GetGiven() == 0 {
-		tx.Delete(counterKey(tx, c.name))
-	} else {
+	if c.Value = value; value != 0 || c.GetGiven() != 0 {
 		save(tx, counterKey(tx, c.name), &c.CounterRecord)
+	} else if c.stored { // any delete of a cold record is a change, which would create the namespace's record
+		tx.Delete(counterKey(tx, c.name))
 	}
 	if !grew {
 		return

@@ -106,7 +106,7 @@ func expireDedupeClient(tx Tx, name string) {
 		return
 	}
 	if idleAt := Clock(c.SeenMs) + dedupeIdle; idleAt > tx.Clock() {
-		setTimer(tx, idleAt, timerDedupeClient, nameColumn(name))
+		setColdTimer(tx, idleAt, timerDedupeClient, nameColumn(name))
 		return
 	}
 	c.drop()

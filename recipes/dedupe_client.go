@@ -16,6 +16,9 @@ const (
 	dedupeLargeBytes = 512
 	dedupeStaleBytes = 256
 	dedupeTidyBytes  = 64 << 10
+
+	// dedupeCachedGroups is the most records that forget looks up one by one.
+	dedupeCachedGroups = 32
 )
 
 // dedupeClient is the stored state of a client while one of its commands is applied.
@@ -39,7 +42,7 @@ func openDedupeClient(tx Tx, name string) *dedupeClient {
 // request: when it fires, it is armed again if needed.
 func (c *dedupeClient) save() {
 	if !c.known {
-		setTimer(c.tx, c.tx.Clock()+dedupeIdle, timerDedupeClient, nameColumn(c.name))
+		setColdTimer(c.tx, c.tx.Clock()+dedupeIdle, timerDedupeClient, nameColumn(c.name))
 	}
 	c.SeenMs = int64(c.tx.Clock())
 	save(c.tx, c.key, &c.DedupeClientRecord)
@@ -107,10 +110,15 @@ func (c *dedupeClient) forget(below uint64) {
 	if below <= c.DoneBelow {
 		return
 	}
-	passed := below/dedupeGroup != c.DoneBelow/dedupeGroup
+	from, to := c.DoneBelow/dedupeGroup, below/dedupeGroup
 	c.DoneBelow = below
-	if passed {
-		c.dropBefore(c.groupKey(below))
+	if to-from > dedupeCachedGroups {
+		c.dropRange(from*dedupeGroup, c.groupKey(below))
+	} else {
+		for group := from; group < to; group++ { // these records are cached, and a scan would read the disk
+			key := c.groupKey(group * dedupeGroup)
+			c.dropGroup(key, c.tx.Get(key))
+		}
 	}
 	if c.StoredBytes <= dedupeTidyBytes {
 		return
@@ -123,25 +131,31 @@ func (c *dedupeClient) forget(below uint64) {
 
 // drop removes the client.
 func (c *dedupeClient) drop() {
-	c.dropBefore(keys.After(keys.Name(keys.Prefix(c.tx.Namespace(), keys.DedupeResults), c.name)))
+	c.dropRange(c.DoneBelow, keys.After(keys.Name(keys.Prefix(c.tx.Namespace(), keys.DedupeResults), c.name)))
 	c.tx.Delete(c.key)
 }
 
-// dropBefore removes the client's records with keys below end.
-func (c *dedupeClient) dropBefore(end []byte) {
-	var gone [][]byte
-	c.tx.Scan(c.groupKey(0), end, func(key, record []byte) bool {
-		gone = append(gone, key)
-		for len(record) > 0 {
-			var kept keptResult
-			kept, record = nextKept(record)
-			c.dropped(key, kept)
-		}
+// dropRange removes the client's records from that of a sequence on, up to the key end. No record is before that
+// of DoneBelow, so a scan need not step over the tombstones there.
+func (c *dedupeClient) dropRange(from uint64, end []byte) {
+	var gone [][2][]byte
+	c.tx.Scan(c.groupKey(from), end, func(key, record []byte) bool {
+		gone = append(gone, [2][]byte{key, record})
 		return true
 	})
-	for _, key := range gone {
-		c.tx.Delete(key)
+	for _, group := range gone {
+		c.dropGroup(group[0], group[1])
 	}
+}
+
+// dropGroup removes a record with its results. record is nil if there is none.
+func (c *dedupeClient) dropGroup(key, record []byte) {
+	for len(record) > 0 {
+		var kept keptResult
+		kept, record = nextKept(record)
+		c.dropped(key, kept)
+	}
+	c.tx.Delete(key)
 }
 
 // tidy returns a record without its stale results.

@@ -90,6 +90,10 @@ func (f *fingerprint) add(m any) {
 	case *logv1.SetCounter:
 		f.text('n', m.GetName())
 		f.field('d', uint64(m.GetValue()))
+	case *logv1.DeleteCounters:
+		f.text('n', m.GetName())
+		f.bytes('e', m.GetRangeEnd())
+		f.text('d', m.GetAfter())
 	default:
 		f.common(m)
 	}

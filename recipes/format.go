@@ -10,6 +10,7 @@ const (
 	format12 = 12
 	format14 = 14
 	format15 = 15
+	format16 = 16
 )
 
 // Versioned is a Tx that knows the command format of its batch. Any other Tx gets the rules of the

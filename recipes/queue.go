@@ -38,6 +38,8 @@ type openQueue struct {
 	rec  storagev1.QueueRecord
 	// unblocked reports whether the command may have made any number of jobs claimable.
 	unblocked bool
+	// postponed counts the suspects that the command has delayed.
+	postponed int
 }
 
 // open reads a queue's record. An unused queue is empty.
@@ -71,12 +73,20 @@ func Enqueue(tx Tx, cmd *logv1.Enqueue) (*logv1.EnqueueResult, *logv1.Refusal) {
 	if duplicate := q.duplicate(cmd.GetDedupId()); duplicate != nil {
 		return duplicate, nil
 	}
-	if q.jobs() >= maxQueueJobs {
+	if cmd.GetEvict() > 0 {
+		if refusal := evictFor(tx, cmd); refusal != nil {
+			return nil, refusal
+		}
+		q = open(tx, cmd.GetQueue())
+	}
+	if q.jobs() >= maxQueueJobs && !q.evictOwn() {
 		return nil, refuse(logv1.Reason_REASON_QUEUE_FULL, "queue %q has %d jobs", cmd.GetQueue(), q.jobs())
 	}
 
-	if q.rec.LastJobId == 0 {
-		q.rec.LastJobId = loadRefound(tx).GetLastJobId()
+	if restores := loadRefound(tx); q.rec.LastJobId == 0 {
+		q.rec.LastJobId, q.rec.Skipped = restores.GetLastJobId(), restores.GetSkipped()
+	} else {
+		q.skipIDs(restores)
 	}
 	q.keepOutcomes()
 	q.rec.LastJobId++

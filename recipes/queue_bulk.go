@@ -150,7 +150,8 @@ func DeleteQueue(tx Tx, cmd *logv1.DeleteQueue) (*logv1.DeleteQueueResult, *logv
 func (q *openQueue) drop() {
 	q.tx.NextRevision()
 	q.dropEnds()
-	if floor := loadRefound(q.tx); q.rec.LastJobId > floor.LastJobId {
+	floor := loadRefound(q.tx)
+	if q.skipIDs(floor); q.rec.LastJobId > floor.LastJobId {
 		floor.LastJobId = q.rec.LastJobId
 		save(q.tx, refoundKey(q.tx), floor)
 	}

@@ -26,12 +26,19 @@ func ClaimJobs(tx Tx, cmd *logv1.ClaimJobs) (*logv1.ClaimJobsResult, *logv1.Refu
 		Confirms: cmd.GetConfirms(),
 	}
 	q := open(tx, cmd.GetQueue())
-	if !q.canClaim() {
+	var jobs []*job
+	if q.canClaim() {
+		jobs = q.claim(worker, false, nil)
+	}
+	if len(jobs) == 0 {
+		if q.postponed > 0 {
+			q.close()
+		}
 		return q.await(worker, cmd.GetWaitMs())
 	}
 
 	result := &logv1.ClaimJobsResult{}
-	for _, j := range q.claim(worker, false) {
+	for _, j := range jobs {
 		result.Jobs = append(result.Jobs, j.claimed(tx, q.name))
 	}
 	q.close()
@@ -40,14 +47,21 @@ func ClaimJobs(tx Tx, cmd *logv1.ClaimJobs) (*logv1.ClaimJobsResult, *logv1.Refu
 
 // claim claims the next jobs for a worker: up to the number that it wants, that the policy
 // allows, and whose bodies fit in one response. It only reads the heads of indexes, so its
-// cost does not depend on the length of the queue.
-func (q *openQueue) claim(worker *storagev1.QueueWaiterRecord, waited bool) (jobs []*job) {
-	for bytes := int64(0); len(jobs) < int(worker.GetMax()); {
-		index, _ := claimable(q.tx, q.name, &q.rec)
-		if index == nil {
-			break
+// cost does not depend on the length of the queue. j is the next job, if the caller has read it.
+func (q *openQueue) claim(worker *storagev1.QueueWaiterRecord, waited bool, j *job) (jobs []*job) {
+	for bytes := int64(0); len(jobs) < int(worker.GetMax()); j = nil {
+		if j == nil {
+			if j = q.next(); j == nil {
+				break
+			}
 		}
-		j := q.first(index)
+		if q.excluded(j, worker) {
+			if waited && q.rec.Waiting > 0 {
+				break // serve offers it to the other workers
+			}
+			q.postpone(j)
+			continue
+		}
 		if bytes += j.rec.BodyBytes; len(jobs) > 0 && bytes > maxBytesPerCall {
 			break
 		}
@@ -55,6 +69,15 @@ func (q *openQueue) claim(worker *storagev1.QueueWaiterRecord, waited bool) (job
 		jobs = append(jobs, j)
 	}
 	return jobs
+}
+
+// next returns the job that the next claim gets, or nil.
+func (q *openQueue) next() *job {
+	index, _ := claimable(q.tx, q.name, &q.rec)
+	if index == nil {
+		return nil
+	}
+	return q.first(index)
 }
 
 // grant gives a ready job to a worker.
@@ -65,6 +88,9 @@ func (q *openQueue) claim(worker *storagev1.QueueWaiterRecord, waited bool) (job
 func (q *openQueue) grant(j *job, worker *storagev1.QueueWaiterRecord, waited bool) {
 	q.clearState(j)
 	q.takeToken()
+	if q.suspect(j) && !runsSuspect(q.tx, worker) {
+		q.tx.Set(suspectKey(q.tx, worker.GetLeaseId(), worker.GetCard()), jobColumns(q.name, j.id))
+	}
 	j.rec.Attempt++
 	j.rec.Receipt = int64(q.tx.NextRevision())
 	j.rec.LeaseId = worker.GetLeaseId()

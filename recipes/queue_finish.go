@@ -2,6 +2,7 @@ package recipes
 
 import (
 	"cmp"
+	"strings"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -19,6 +20,9 @@ const (
 	attemptCanceled = "canceled"
 )
 
+// resultDropped is the stored reason of an ack whose result the leader has removed.
+const resultDropped = "the result was dropped at a limit"
+
 // AckJob finishes a job. The job is kept for its own or the queue's retention time, or for an hour
 // if there is none but it has a result; otherwise it is removed.
 func AckJob(tx Tx, cmd *logv1.AckJob) (*logv1.AckJobResult, *logv1.Refusal) {
@@ -33,7 +37,7 @@ func AckJob(tx Tx, cmd *logv1.AckJob) (*logv1.AckJobResult, *logv1.Refusal) {
 		retain = defaultRetainMS
 	}
 	if retain > 0 && cmd.GetResultDropped() {
-		j.remember(tx, attemptAcked, "the result was dropped at a limit")
+		j.remember(tx, attemptAcked, resultDropped)
 	} else if retain > 0 {
 		j.remember(tx, attemptAcked, "")
 	}
@@ -43,6 +47,9 @@ func AckJob(tx Tx, cmd *logv1.AckJob) (*logv1.AckJobResult, *logv1.Refusal) {
 		j.rec.Result, j.rec.Stack = cmd.GetResult(), ""
 		q.setState(j, logv1.JobState_JOB_STATE_DONE, later(tx, retain))
 	} else {
+		if cmd.GetResultDropped() {
+			j.remember(tx, attemptAcked, resultDropped) // for erase
+		}
 		q.erase(j, endDone)
 	}
 	q.announce(j, endDone)
@@ -212,6 +219,9 @@ func (q *openQueue) fail(j *job, how failure, due Clock) (dead bool) {
 		return false
 	}
 	j.rec.Stack = how.stack
+	if lostWorker(how.outcome, how.reason) && q.isolated(j) {
+		how.reason = strings.TrimPrefix(how.reason+"; "+suspected, "; ")
+	}
 	if j.rec.Attempt >= j.rec.MaxAttempts {
 		q.bury(j, how.outcome, how.reason)
 		return true

@@ -53,7 +53,11 @@ func (q *openQueue) setState(j *job, state logv1.JobState, due Clock) {
 		setTimer(q.tx, due, timerClaim, jobColumns(q.name, j.id))
 		own(q.tx, j.rec.LeaseId, ownedClaim, jobColumns(q.name, j.id))
 	case logv1.JobState_JOB_STATE_DONE:
-		setTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
+		setColdTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
+		if since(q.tx, format16) {
+			j.rec.DoneMs = max(int64(q.tx.Clock()), 1)
+			q.tx.Set(j.doneKey(q.tx, q.name), []byte{})
+		}
 		if q.keepOutcomes() {
 			j.rec.Completion = uint64(q.rec.AckedTotal)
 			q.rec.OrderedDone++
@@ -61,7 +65,7 @@ func (q *openQueue) setState(j *job, state logv1.JobState, due Clock) {
 		}
 	case logv1.JobState_JOB_STATE_DEAD:
 		if due != 0 {
-			setTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
+			setColdTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
 		}
 	case logv1.JobState_JOB_STATE_BLOCKED:
 		q.tx.Set(q.blockedKey(j), []byte{})
@@ -93,18 +97,24 @@ func (q *openQueue) clearState(j *job) {
 	case logv1.JobState_JOB_STATE_CLAIMED:
 		clearTimer(q.tx, due, timerClaim, jobColumns(q.name, j.id))
 		disown(q.tx, j.rec.LeaseId, ownedClaim, jobColumns(q.name, j.id))
+		if q.isolated(j) {
+			q.tx.Delete(suspectKey(q.tx, j.rec.LeaseId, j.rec.Worker))
+		}
 		j.rec.Receipt, j.rec.LeaseId, j.rec.ClaimMs = 0, 0, 0
 		j.rec.Worker, j.rec.Note, j.rec.Unconfirmed = nil, "", false
 		j.rec.TimeoutDueMs, j.rec.MayStart = 0, false
 	case logv1.JobState_JOB_STATE_DONE:
-		clearTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
+		clearColdTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
+		if j.rec.DoneMs != 0 {
+			q.tx.Delete(j.doneKey(q.tx, q.name))
+		}
 		if j.rec.Completion != 0 {
 			q.rec.OrderedDone--
 			q.tx.Delete(completionKey(q.tx, q.name, j.rec.Completion))
 		}
 	case logv1.JobState_JOB_STATE_DEAD:
 		if due != 0 {
-			clearTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
+			clearColdTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
 		}
 	case logv1.JobState_JOB_STATE_BLOCKED:
 		q.tx.Delete(q.blockedKey(j))
@@ -156,6 +166,7 @@ func (q *openQueue) finish(j *job) {
 // erase removes a job without a state.
 func (q *openQueue) erase(j *job, end jobEnd) {
 	q.recordEnd(j, end)
+	q.recordLostResult(j)
 	q.tx.Delete(jobKey(q.tx, q.name, j.id))
 	q.tx.Delete(jobBodyKey(q.tx, q.name, j.id))
 }

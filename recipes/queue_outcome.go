@@ -15,6 +15,7 @@ import (
 //	JobEnd        the last keptEnds outcomes that cannot be inferred, or that belong to a deduplication ID
 //	JobEndOrder   a ring of their job IDs, which selects the record to evict
 //	JobLastDedup  the last job that freed a deduplication ID, while it is in Job or JobEnd
+//	JobLostResult for each remainder of an ID divided by keptEnds, the last removed job that had a result
 const (
 	keptEnds = 1000
 	// keptErrorBytes limits the text of a JobEnd, because jobs are also removed at a disk limit.
@@ -93,6 +94,47 @@ func (q *openQueue) dropEnds() {
 		q.evictEnd(jobAt(q.tx, slot))
 		q.tx.Delete(slot)
 	}
+	var lost [][]byte
+	prefix := keys.Name(keys.Prefix(q.tx.Namespace(), keys.JobLostResult), q.name)
+	q.tx.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
+		lost = append(lost, key)
+		return true
+	})
+	for _, key := range lost {
+		q.tx.Delete(key)
+	}
+}
+
+// droppedResult reports whether the job's ack had a result that was not stored.
+func (j *job) droppedResult() bool {
+	n := len(j.rec.History)
+	return n > 0 && j.rec.History[n-1].Outcome == attemptAcked && j.rec.History[n-1].Reason == resultDropped
+}
+
+// recordLostResult notes that a job that is being removed had a result, unless a later job has its slot.
+func (q *openQueue) recordLostResult(j *job) {
+	lost := &storagev1.JobLostResultRecord{JobId: j.id, Loss: logv1.ResultLoss_RESULT_LOSS_EXPIRED}
+	if j.droppedResult() {
+		lost.Loss = logv1.ResultLoss_RESULT_LOSS_DROPPED
+	} else if len(j.rec.Result) == 0 {
+		return
+	}
+	key, rival := numberedKey(q.tx, keys.JobLostResult, q.name, j.id%keptEnds), &storagev1.JobLostResultRecord{}
+	if since(q.tx, format16) && (!load(q.tx, key, rival) || rival.JobId < j.id) {
+		save(q.tx, key, lost)
+	}
+}
+
+// lostResult returns why a removed job has no result. If a later job has its slot, it may have had one.
+func lostResult(r Reader, queue string, id uint64) logv1.ResultLoss {
+	var lost storagev1.JobLostResultRecord
+	switch load(r, numberedKey(r, keys.JobLostResult, queue, id%keptEnds), &lost); {
+	case lost.JobId == id:
+		return lost.Loss
+	case lost.JobId > id:
+		return logv1.ResultLoss_RESULT_LOSS_EXPIRED
+	}
+	return logv1.ResultLoss_RESULT_LOSS_UNSPECIFIED
 }
 
 // selectJob returns the ID of the job that a query selects, or 0 for an unknown deduplication ID.
@@ -119,10 +161,17 @@ func GetJobOutcome(r Reader, query *queryv1.GetJobOutcome) (*queryv1.GetJobOutco
 		if result.Outcome, result.Error = end.outcome, end.text; ended {
 			result.Job = j.info(r, queue)
 		}
+		if j.droppedResult() {
+			result.ResultLoss = logv1.ResultLoss_RESULT_LOSS_DROPPED
+		}
+		return result, nil
 	case load(r, numberedKey(r, keys.JobEnd, queue, id), &kept):
 		result.Outcome, result.Error = kept.Outcome, kept.Error
 	case load(r, queueKey(r, queue), &rec) && rec.KnownFrom != 0 && rec.KnownFrom <= id && id <= rec.LastJobId:
 		result.Outcome = logv1.JobOutcome_JOB_OUTCOME_DONE
+	}
+	if result.Outcome == logv1.JobOutcome_JOB_OUTCOME_DONE {
+		result.ResultLoss = lostResult(r, queue, id)
 	}
 	return result, nil
 }

@@ -43,6 +43,13 @@ func (q *openQueue) serve() (more bool) {
 		if next == nil {
 			break
 		}
+		j := q.next()
+		if q.excluded(j, next.waiter) {
+			if next = q.otherWaiter(); next == nil {
+				q.postpone(j)
+				continue
+			}
+		}
 		queueLine.remove(q.tx, q.name, next)
 		q.rec.Waiting--
 		next.waiter.Card = stamped(q.tx, next.waiter.Card)
@@ -51,7 +58,7 @@ func (q *openQueue) serve() (more bool) {
 			Token:   int64(q.tx.NextRevision()),
 			Queue:   q.name,
 		}
-		for _, j := range q.claim(next.waiter, true) {
+		for _, j := range q.claim(next.waiter, true, j) {
 			granted.JobIds = append(granted.JobIds, j.id)
 			jobs, bytes = jobs+1, bytes+j.rec.BodyBytes
 		}

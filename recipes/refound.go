@@ -97,6 +97,13 @@ func refoundLeases(tx Tx, cmd *logv1.Refound) (due int64) {
 // refoundQueues has the IDs of jobs go on above those that the cluster before may have given
 // out, also in queues that this state does not know.
 func refoundQueues(tx Tx, cmd *logv1.Refound) {
+	refound := loadRefound(tx)
+	refound.LastJobId = raised(cmd, refound.GetLastJobId())
+	if since(tx, format16) { // there may be millions of queues, so each one follows in skipIDs
+		refound.Skipped, refound.JobFloor = refound.Skipped+uint64(cmd.GetSkip()), raised(cmd, refound.JobFloor)
+		save(tx, refoundKey(tx), refound)
+		return
+	}
 	queues := make(map[string]*storagev1.QueueRecord)
 	var names []string
 	scanNames(tx, keys.Queue, "", "", func(name string, key, value []byte) bool {
@@ -107,16 +114,28 @@ func refoundQueues(tx Tx, cmd *logv1.Refound) {
 	})
 	for _, name := range names {
 		if rec := queues[name]; rec.GetLastJobId() != 0 {
-			rec.LastJobId = raised(cmd, rec.GetLastJobId())
-			if rec.KnownFrom != 0 { // the skipped IDs must not look like done jobs
-				rec.KnownFrom = rec.LastJobId + 1
-			}
+			skipTo(rec, raised(cmd, rec.GetLastJobId()))
 			save(tx, queueKey(tx, name), rec)
 		}
 	}
-	refound := loadRefound(tx)
-	refound.LastJobId = raised(cmd, refound.GetLastJobId())
 	save(tx, refoundKey(tx), refound)
+}
+
+// skipIDs applies the restores since the queue's last job to its IDs.
+func (q *openQueue) skipIDs(restores *storagev1.RefoundRecord) {
+	last := q.rec.LastJobId
+	if next := max(restores.JobFloor, last+restores.Skipped-q.rec.Skipped); last != 0 && next > last {
+		skipTo(&q.rec, next)
+		q.rec.Skipped = restores.Skipped
+	}
+}
+
+// skipTo makes a queue's IDs continue above last.
+func skipTo(rec *storagev1.QueueRecord, last uint64) {
+	rec.LastJobId = last
+	if rec.KnownFrom != 0 { // the skipped IDs must not look like done jobs
+		rec.KnownFrom = last + 1
+	}
 }
 
 func refoundKey(r Reader) []byte {

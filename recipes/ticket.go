@@ -42,7 +42,7 @@ func closeTicket(tx Tx, ticket int64, rec *storagev1.TicketRecord) {
 // once has the ticket 0 and no record.
 func retireTicket(tx Tx, ticket int64) {
 	if ticket != 0 {
-		setTimer(tx, tx.Clock()+ticketMemory, timerTicketForget, keys.I64(nil, ticket))
+		setColdTimer(tx, tx.Clock()+ticketMemory, timerTicketForget, keys.I64(nil, ticket))
 	}
 }
 

@@ -42,11 +42,11 @@ func later(r Reader, ms int64) Clock {
 
 // timerKey returns the key of a persisted timer.
 func timerKey(r Reader, due Clock, kind timerKind, columns []byte) []byte {
-	return timerKeyIn(r.Namespace(), due, kind, columns)
+	return timerKeyIn(r.Namespace(), keys.Timer, due, kind, columns)
 }
 
-func timerKeyIn(ns keys.Namespace, due Clock, kind timerKind, columns []byte) []byte {
-	key := keys.I64(keys.Prefix(ns, keys.Timer), int64(due))
+func timerKeyIn(ns keys.Namespace, table keys.Table, due Clock, kind timerKind, columns []byte) []byte {
+	key := keys.I64(keys.Prefix(ns, table), int64(due))
 	return append(keys.U8(key, byte(kind)), columns...)
 }
 
@@ -67,6 +67,9 @@ func NextDue(r Reader) (Clock, bool) {
 	if lease, ok := firstDue(r, keys.DerivedTimer); ok && (!found || lease < due) {
 		due, found = lease, true
 	}
+	if cold, ok := coldDue(r); ok && (!found || cold < due) {
+		due, found = cold, true
+	}
 	return due, found
 }
 
@@ -77,11 +80,7 @@ func NextLeaseDue(r Reader) (Clock, bool) { return firstDue(r, keys.DerivedTimer
 func firstDue(r Reader, table keys.Table) (due Clock, found bool) {
 	prefix := keys.Prefix(r.Namespace(), table)
 	r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
-		at, _, err := keys.ReadI64(key[len(prefix):])
-		if err != nil {
-			panic(fmt.Sprintf("recipes: timer key %x: %v", key, err))
-		}
-		due, found = Clock(at), true
+		due, found = readTimer(key).due, true
 		return false
 	})
 	return due, found
@@ -94,6 +93,15 @@ type dueTimer struct {
 	columns []byte // after the due time: kind and its columns, or the lease
 }
 
+// readTimer decodes the key of a timer.
+func readTimer(key []byte) dueTimer {
+	due, rest, err := keys.ReadI64(key[keys.HeaderLen:])
+	if err != nil {
+		panic(fmt.Sprintf("recipes: timer key %x: %v", key, err))
+	}
+	return dueTimer{key: key, due: Clock(due), columns: rest}
+}
+
 // dueTimers returns up to limit due timers of a table, in order.
 func dueTimers(tx Tx, table keys.Table, limit int) []dueTimer {
 	prefix := keys.Prefix(tx.Namespace(), table)
@@ -103,18 +111,14 @@ func dueTimers(tx Tx, table keys.Table, limit int) []dueTimer {
 		if len(timers) == limit {
 			return false
 		}
-		due, rest, err := keys.ReadI64(key[len(prefix):])
-		if err != nil {
-			panic(fmt.Sprintf("recipes: timer key %x: %v", key, err))
-		}
-		timers = append(timers, dueTimer{key: key, due: Clock(due), columns: rest})
+		timers = append(timers, readTimer(key))
 		return true
 	})
 	return timers
 }
 
-// ExpireTimers fires the timers that are due: first those of leases, then the others,
-// each in order of due time (promises T1, T4).
+// ExpireTimers fires the timers that are due: first those of leases, then the hot ones, then the cold
+// ones, each in order of due time (promises T1, T4).
 //
 // One such command never grants anything twice, so no token repeats (promise R2):
 // leases end first, nothing is granted to a session whose lease is due, and the other
@@ -145,6 +149,7 @@ func ExpireTimers(tx Tx, cmd *logv1.ExpireTimers) (*logv1.ExpireTimersResult, *l
 		tx.Delete(timer.key)
 		work += fireCounted(tx, timer)
 	}
+	fired += fireCold(tx, limit-fired, stepWork-work)
 	due, found := NextDue(tx)
 	result.Fired, result.More = int32(fired), found && due <= tx.Clock()
 	return result, nil

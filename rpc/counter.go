@@ -8,6 +8,7 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/translate"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // maxIDs bounds a block of IDs, so that a mistake does not use up those of years.
@@ -19,6 +20,7 @@ func counterCalls() []*procedure {
 		changing(procedures.AddCounter, planAddCounter),
 		changing(procedures.SetCounter, planSetCounter),
 		changing(procedures.TakeIds, planTakeIds),
+		changing(procedures.DeleteCounters, planDeleteCounters),
 		standing(procedures.AwaitCounter, planAwaitCounter),
 		changing(procedures.CancelAwait, planCancelAwait),
 		asking(procedures.GetCounter, planGetCounter),
@@ -61,6 +63,27 @@ func planTakeIds(req *conclavev1.TakeIdsRequest) (out change[*conclavev1.TakeIds
 	out.respond = func(result *logv1.Result) *conclavev1.TakeIdsResponse {
 		first := result.GetTakeIds().GetFirst()
 		return &conclavev1.TakeIdsResponse{First: first, Last: first + count - 1}
+	}
+	return out, err
+}
+
+func planDeleteCounters(req *conclavev1.DeleteCountersRequest) (out change[*conclavev1.DeleteCountersResponse], err error) {
+	err = validated(req, func(c *check) {
+		if req.GetName() != "" || !req.GetPrefix() {
+			c.name("name", req.GetName())
+		}
+		if req.GetAfter() != "" {
+			c.name("after", req.GetAfter())
+		}
+	})
+	del := &logv1.DeleteCounters{Name: req.GetName(), After: req.GetAfter(), Force: req.GetForce()}
+	if req.GetPrefix() {
+		del.RangeEnd = entry.PrefixEnd([]byte(req.GetName()))
+	}
+	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_DeleteCounters{DeleteCounters: del}}
+	out.respond = func(result *logv1.Result) *conclavev1.DeleteCountersResponse {
+		step := result.GetDeleteCounters()
+		return &conclavev1.DeleteCountersResponse{Deleted: step.GetDeleted(), Kept: step.GetKept(), Next: step.GetNext()}
 	}
 	return out, err
 }

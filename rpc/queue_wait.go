@@ -116,6 +116,7 @@ func (h queueHandler) jobOutcome(ctx context.Context, where cluster.Namespace, r
 	res := &conclavev1.WaitJobResponse{
 		Revision: answer.GetRevision(), Outcome: conclavev1.JobOutcome(found.GetOutcome()),
 		JobId: found.GetJobId(), Job: translate.Job(found.GetJob()), Error: found.GetError(),
+		ResultLoss: conclavev1.ResultLoss(found.GetResultLoss()),
 	}
 	if res.JobId == 0 && req.GetExpect() {
 		res.Outcome = conclavev1.JobOutcome_JOB_OUTCOME_PENDING

@@ -41,6 +41,7 @@ const (
 	DerivedTimer Table = 0x29 // due i64, lease i64; in memory only
 	Ticket       Table = 0x2A // ticket i64
 	Place        Table = 0x2B // kind u8, name, order i64, ticket i64
+	ColdTimer    Table = 0x2C // as Timer
 
 	Mutex       Table = 0x30 // name
 	MutexWaiter Table = 0x31 // name, ticket i64
@@ -68,11 +69,14 @@ const (
 	LaneOrder    Table = 0x4C // queue, claimed u64, turn u64
 	LaneJob      Table = 0x4D // queue, lane name, inverted priority u32, job u64
 	LanedReady   Table = 0x4E // queue, inverted priority u32, job u64
+	JobSuspect   Table = 0x4F // lease i64 (0 for a process), pid i64, raw host
 
 	JobEnd        Table = 0x54 // queue, job u64
 	JobEndOrder   Table = 0x55 // queue, slot u64
 	JobLastDedup  Table = 0x56 // queue, dedup name
 	JobCompletion Table = 0x57 // queue, inverted completion u64
+	JobDone       Table = 0x58 // done i64, queue, job u64
+	JobLostResult Table = 0x59 // queue, slot u64
 
 	Counter Table = 0x80 // name
 
@@ -126,7 +130,9 @@ const (
 // Where returns the residence of a table.
 func Where(t Table) Residence {
 	switch t {
-	case Latest, History, Revisions, RevisionTimes, Job, JobBody, JobState, JobEnd, JobEndOrder, JobLastDedup, JobCompletion:
+	case Latest, History, Revisions, RevisionTimes, Ticket, ColdTimer,
+		Queue, Job, JobBody, JobState, JobDedup, JobEnd, JobEndOrder, JobLastDedup, JobCompletion, JobDone, JobLostResult,
+		DedupeClient, DedupeLarge, DedupeResults, Counter:
 		return Cold
 	case DerivedTimer, NamespaceCount:
 		return Derived

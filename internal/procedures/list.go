@@ -98,6 +98,7 @@ var (
 	AddCounter         = Procedure[*conclavev1.AddCounterRequest, *conclavev1.AddCounterResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_ADD_COUNTER, conclavev1connect.CounterServiceAddCounterProcedure}
 	SetCounter         = Procedure[*conclavev1.SetCounterRequest, *conclavev1.SetCounterResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_SET_COUNTER, conclavev1connect.CounterServiceSetCounterProcedure}
 	TakeIds            = Procedure[*conclavev1.TakeIdsRequest, *conclavev1.TakeIdsResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_TAKE_IDS, conclavev1connect.CounterServiceTakeIdsProcedure}
+	DeleteCounters     = Procedure[*conclavev1.DeleteCountersRequest, *conclavev1.DeleteCountersResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_DELETE_COUNTERS, conclavev1connect.CounterServiceDeleteCountersProcedure}
 	AwaitCounter       = Procedure[*conclavev1.AwaitCounterRequest, *conclavev1.AwaitCounterResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_AWAIT_COUNTER, conclavev1connect.CounterServiceAwaitCounterProcedure}
 	CancelAwait        = Procedure[*conclavev1.CancelAwaitRequest, *conclavev1.CancelAwaitResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_CANCEL_AWAIT, conclavev1connect.CounterServiceCancelAwaitProcedure}
 	GetCounter         = Procedure[*conclavev1.GetCounterRequest, *conclavev1.GetCounterResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_GET_COUNTER, conclavev1connect.CounterServiceGetCounterProcedure}

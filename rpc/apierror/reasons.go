@@ -158,6 +158,8 @@ var refusals = map[logv1.Reason]refusal{
 		"the claim is no longer valid", "abandon the job, because another worker may have claimed it"},
 	logv1.Reason_REASON_WRONG_STATE: {conclavev1.ErrorReason_ERROR_REASON_WRONG_STATE,
 		"the current state does not allow this operation", ""},
+	logv1.Reason_REASON_NO_SPACE: {conclavev1.ErrorReason_ERROR_REASON_NO_SPACE,
+		"the namespace is at a disk limit or size quota", "free space or raise the limit, and send a new request"},
 	logv1.Reason_REASON_QUEUE_FULL: {conclavev1.ErrorReason_ERROR_REASON_QUEUE_FULL,
 		"the queue is full", "try again when workers have processed some jobs"},
 

@@ -138,6 +138,7 @@ func (b *Batch) DeleteRange(from, to []byte) {
 	for _, record := range b.hotIn(r) {
 		b.setHot(record, nil, false) // the range deletes it on disk
 	}
+	b.db.hotUse.dropIfEmpty(from)
 	for i := range b.lanes {
 		for _, key := range b.lanes[i].keysIn(r) {
 			b.setCold(coldTables[i], key, nil)

@@ -53,8 +53,8 @@ type DB struct {
 	aside    uint32
 	// hotRecords is the size of hot after the last commit, for metrics.
 	hotRecords atomic.Int64
-	// hotBytes estimates the memory that hot takes.
-	hotBytes atomic.Int64
+	// hotUse estimates the memory that hot takes.
+	hotUse hotUse
 
 	// syncing is held while commits are made durable. unsynced is false if all of them
 	// are.
@@ -159,7 +159,7 @@ func (d *DB) loadHot() error {
 		name := string(key)
 		value = clone(value)
 		d.hot.Load(name, &hotRecord{key: name, value: value})
-		d.hotBytes.Add(hotSize(name, value))
+		d.hotUse.add(name, hotSize(name, value))
 		valid = iter.Next()
 	}
 	d.hotRecords.Store(int64(d.hot.Len()))

@@ -48,7 +48,7 @@ func (b *Batch) setHot(record *hotRecord, value []byte, persist bool) {
 
 // replaceHot changes a record's value, and adds it to the map or removes it if needed.
 func (b *Batch) replaceHot(record *hotRecord, value []byte) {
-	b.db.hotBytes.Add(hotSize(record.key, value) - hotSize(record.key, record.value))
+	b.db.hotUse.add(record.key, hotSize(record.key, value)-hotSize(record.key, record.value))
 	switch {
 	case value == nil:
 		b.db.hot.Delete(record.key)
@@ -61,5 +61,5 @@ func (b *Batch) replaceHot(record *hotRecord, value []byte) {
 // Unload frees the memory of the hot and derived tables. Afterwards, only views may be used.
 func (d *DB) Unload() {
 	d.hot.Clear()
-	d.hotBytes.Store(0)
+	d.hotUse.clear()
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/tidwall/btree"
 
@@ -10,18 +11,19 @@ import (
 
 // coldTables are the cold tables in key order. Each has a lane in a batch.
 var coldTables = [...]keys.Table{
-	keys.Latest, keys.History, keys.Revisions, keys.RevisionTimes, keys.Job, keys.JobBody, keys.JobState,
-	keys.JobEnd, keys.JobEndOrder, keys.JobLastDedup, keys.JobCompletion,
+	keys.Latest, keys.History, keys.Revisions, keys.RevisionTimes, keys.Ticket, keys.ColdTimer,
+	keys.Queue, keys.Job, keys.JobBody, keys.JobState, keys.JobDedup,
+	keys.JobEnd, keys.JobEndOrder, keys.JobLastDedup, keys.JobCompletion, keys.JobDone, keys.JobLostResult,
+	keys.DedupeClient, keys.DedupeLarge, keys.DedupeResults, keys.Counter,
 }
 
 // laneOf returns the index of a cold table in coldTables.
 func laneOf(table keys.Table) int {
-	for i, t := range coldTables {
-		if t == table {
-			return i
-		}
+	i := slices.Index(coldTables[:], table)
+	if i < 0 {
+		panic(fmt.Sprintf("store: table %x is not cold", table))
 	}
-	panic(fmt.Sprintf("store: table %x is not cold", table))
+	return i
 }
 
 // lane has a batch's changes of one cold table, in the order in which they were made.
@@ -152,6 +154,9 @@ func (l *lane) makeOrder() {
 // sorting them costs more than it saves in Pebble. It skips changes known to be
 // superseded.
 func (l *lane) each(visit func(w *write) error) error {
+	if l.indexed > 0 { // a record that the batch has read is often changed again
+		l.makeIndex()
+	}
 	for i := range l.writes {
 		if l.writes[i].superseded {
 			continue

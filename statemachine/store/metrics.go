@@ -64,21 +64,3 @@ func (d *DB) RecordBytes() int64 {
 	}
 	return bytes
 }
-
-// HotBytes estimates the memory that the hot and derived tables take.
-func (d *DB) HotBytes() int64 { return d.hotBytes.Load() }
-
-// hotOverhead is the memory of a hot record beside its key and value: the record, its place in the
-// tree, and the allocator's rounding.
-const hotOverhead = 112
-
-// hotSize estimates the memory of a hot record; a nil value means that there is none.
-func hotSize(key string, value []byte) int64 {
-	if value == nil {
-		return 0
-	}
-	return HotMemory(1, int64(len(key)+len(value)))
-}
-
-// HotMemory estimates the memory of hot records from their number and the total size of their keys and values.
-func HotMemory(records, bytes int64) int64 { return records*hotOverhead + bytes }

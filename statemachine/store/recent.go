@@ -55,14 +55,20 @@ func newRecent(bytes int) *recent {
 // keptInRecent reports whether records of a key's table are cached. Others are not read
 // one by one, or are in memory anyway.
 func keptInRecent(key string) bool {
-	table := keys.Table(key[keys.HeaderLen-1])
-	return table == keys.Latest || table == keys.Meta || ofJob(key)
+	switch keys.Table(key[keys.HeaderLen-1]) {
+	case keys.Latest, keys.Meta, keys.Queue, keys.Counter:
+		return true
+	}
+	return usedOnce(key)
 }
 
-// ofJob reports whether a key is that of a job or its body. Such a key is never reused after its deletion.
-func ofJob(key string) bool {
-	table := keys.Table(key[keys.HeaderLen-1])
-	return table == keys.Job || table == keys.JobBody
+// usedOnce reports whether a key is of a cached table whose keys are seldom read after their deletion.
+func usedOnce(key string) bool {
+	switch keys.Table(key[keys.HeaderLen-1]) {
+	case keys.Job, keys.JobBody, keys.JobDedup, keys.Ticket, keys.DedupeClient, keys.DedupeLarge, keys.DedupeResults:
+		return true
+	}
+	return false
 }
 
 // shard returns the shard of a key, and the key's hash within it.
@@ -90,7 +96,7 @@ func (r *recent) put(key string, value []byte, commit uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.written = commit
-	if value == nil && ofJob(key) {
+	if value == nil && usedOnce(key) {
 		s.records.remove(hash) // as an absent record, it would count as used, and displace others
 		return
 	}

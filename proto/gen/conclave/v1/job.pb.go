@@ -22,6 +22,60 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// ResultLoss is why the result of a done job is not available.
+type ResultLoss int32
+
+const (
+	// The response has the result, or the job had none.
+	ResultLoss_RESULT_LOSS_UNSPECIFIED ResultLoss = 0
+	// The result was not stored, because the namespace was at a disk limit or size quota.
+	ResultLoss_RESULT_LOSS_DROPPED ResultLoss = 1
+	// The result was removed with its job. Once 1000 later jobs of the queue have been enqueued and some of
+	// those have lost results, a removed job may also report this although it had no result.
+	ResultLoss_RESULT_LOSS_EXPIRED ResultLoss = 2
+)
+
+// Enum value maps for ResultLoss.
+var (
+	ResultLoss_name = map[int32]string{
+		0: "RESULT_LOSS_UNSPECIFIED",
+		1: "RESULT_LOSS_DROPPED",
+		2: "RESULT_LOSS_EXPIRED",
+	}
+	ResultLoss_value = map[string]int32{
+		"RESULT_LOSS_UNSPECIFIED": 0,
+		"RESULT_LOSS_DROPPED":     1,
+		"RESULT_LOSS_EXPIRED":     2,
+	}
+)
+
+func (x ResultLoss) Enum() *ResultLoss {
+	p := new(ResultLoss)
+	*p = x
+	return p
+}
+
+func (x ResultLoss) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ResultLoss) Descriptor() protoreflect.EnumDescriptor {
+	return file_conclave_v1_job_proto_enumTypes[0].Descriptor()
+}
+
+func (ResultLoss) Type() protoreflect.EnumType {
+	return &file_conclave_v1_job_proto_enumTypes[0]
+}
+
+func (x ResultLoss) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ResultLoss.Descriptor instead.
+func (ResultLoss) EnumDescriptor() ([]byte, []int) {
+	return file_conclave_v1_job_proto_rawDescGZIP(), []int{0}
+}
+
 // JobOutcome is how a job has ended.
 type JobOutcome int32
 
@@ -68,11 +122,11 @@ func (x JobOutcome) String() string {
 }
 
 func (JobOutcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_conclave_v1_job_proto_enumTypes[0].Descriptor()
+	return file_conclave_v1_job_proto_enumTypes[1].Descriptor()
 }
 
 func (JobOutcome) Type() protoreflect.EnumType {
-	return &file_conclave_v1_job_proto_enumTypes[0]
+	return &file_conclave_v1_job_proto_enumTypes[1]
 }
 
 func (x JobOutcome) Number() protoreflect.EnumNumber {
@@ -81,7 +135,7 @@ func (x JobOutcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobOutcome.Descriptor instead.
 func (JobOutcome) EnumDescriptor() ([]byte, []int) {
-	return file_conclave_v1_job_proto_rawDescGZIP(), []int{0}
+	return file_conclave_v1_job_proto_rawDescGZIP(), []int{1}
 }
 
 type WaitJobRequest struct {
@@ -181,7 +235,9 @@ type WaitJobResponse struct {
 	// A job that has ended, with its result and history, while the queue retains it.
 	Job *Job `protobuf:"bytes,4,opt,name=job,proto3" json:"job,omitempty"`
 	// The last error of a dead job, or the reason of a cancellation.
-	Error         string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// Set if the job is done, but its result is not available.
+	ResultLoss    ResultLoss `protobuf:"varint,6,opt,name=result_loss,json=resultLoss,proto3,enum=conclave.v1.ResultLoss" json:"result_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -251,6 +307,13 @@ func (x *WaitJobResponse) GetError() string {
 	return ""
 }
 
+func (x *WaitJobResponse) GetResultLoss() ResultLoss {
+	if x != nil {
+		return x.ResultLoss
+	}
+	return ResultLoss_RESULT_LOSS_UNSPECIFIED
+}
+
 var File_conclave_v1_job_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_job_proto_rawDesc = "" +
@@ -262,13 +325,20 @@ const file_conclave_v1_job_proto_rawDesc = "" +
 	"\x06job_id\x18\x03 \x01(\x04R\x05jobId\x12\x19\n" +
 	"\bdedup_id\x18\x04 \x01(\tR\adedupId\x12-\n" +
 	"\x04wait\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12\x16\n" +
-	"\x06expect\x18\x06 \x01(\bR\x06expect\"\xb1\x01\n" +
+	"\x06expect\x18\x06 \x01(\bR\x06expect\"\xeb\x01\n" +
 	"\x0fWaitJobResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x121\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x17.conclave.v1.JobOutcomeR\aoutcome\x12\x15\n" +
 	"\x06job_id\x18\x03 \x01(\x04R\x05jobId\x12\"\n" +
 	"\x03job\x18\x04 \x01(\v2\x10.conclave.v1.JobR\x03job\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error*\xa1\x01\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x128\n" +
+	"\vresult_loss\x18\x06 \x01(\x0e2\x17.conclave.v1.ResultLossR\n" +
+	"resultLoss*[\n" +
+	"\n" +
+	"ResultLoss\x12\x1b\n" +
+	"\x17RESULT_LOSS_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13RESULT_LOSS_DROPPED\x10\x01\x12\x17\n" +
+	"\x13RESULT_LOSS_EXPIRED\x10\x02*\xa1\x01\n" +
 	"\n" +
 	"JobOutcome\x12\x1b\n" +
 	"\x17JOB_OUTCOME_UNSPECIFIED\x10\x00\x12\x17\n" +
@@ -294,26 +364,28 @@ func file_conclave_v1_job_proto_rawDescGZIP() []byte {
 	return file_conclave_v1_job_proto_rawDescData
 }
 
-var file_conclave_v1_job_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_conclave_v1_job_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_conclave_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_conclave_v1_job_proto_goTypes = []any{
-	(JobOutcome)(0),             // 0: conclave.v1.JobOutcome
-	(*WaitJobRequest)(nil),      // 1: conclave.v1.WaitJobRequest
-	(*WaitJobResponse)(nil),     // 2: conclave.v1.WaitJobResponse
-	(*durationpb.Duration)(nil), // 3: google.protobuf.Duration
-	(*Job)(nil),                 // 4: conclave.v1.Job
+	(ResultLoss)(0),             // 0: conclave.v1.ResultLoss
+	(JobOutcome)(0),             // 1: conclave.v1.JobOutcome
+	(*WaitJobRequest)(nil),      // 2: conclave.v1.WaitJobRequest
+	(*WaitJobResponse)(nil),     // 3: conclave.v1.WaitJobResponse
+	(*durationpb.Duration)(nil), // 4: google.protobuf.Duration
+	(*Job)(nil),                 // 5: conclave.v1.Job
 }
 var file_conclave_v1_job_proto_depIdxs = []int32{
-	3, // 0: conclave.v1.WaitJobRequest.wait:type_name -> google.protobuf.Duration
-	0, // 1: conclave.v1.WaitJobResponse.outcome:type_name -> conclave.v1.JobOutcome
-	4, // 2: conclave.v1.WaitJobResponse.job:type_name -> conclave.v1.Job
-	1, // 3: conclave.v1.JobService.WaitJob:input_type -> conclave.v1.WaitJobRequest
-	2, // 4: conclave.v1.JobService.WaitJob:output_type -> conclave.v1.WaitJobResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 0: conclave.v1.WaitJobRequest.wait:type_name -> google.protobuf.Duration
+	1, // 1: conclave.v1.WaitJobResponse.outcome:type_name -> conclave.v1.JobOutcome
+	5, // 2: conclave.v1.WaitJobResponse.job:type_name -> conclave.v1.Job
+	0, // 3: conclave.v1.WaitJobResponse.result_loss:type_name -> conclave.v1.ResultLoss
+	2, // 4: conclave.v1.JobService.WaitJob:input_type -> conclave.v1.WaitJobRequest
+	3, // 5: conclave.v1.JobService.WaitJob:output_type -> conclave.v1.WaitJobResponse
+	5, // [5:6] is the sub-list for method output_type
+	4, // [4:5] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_job_proto_init() }
@@ -327,7 +399,7 @@ func file_conclave_v1_job_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_job_proto_rawDesc), len(file_conclave_v1_job_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   1,

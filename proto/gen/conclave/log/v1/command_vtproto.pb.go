@@ -779,6 +779,15 @@ func (m *Command_CancelAwait) CloneVT() isCommand_Body {
 	return r
 }
 
+func (m *Command_DeleteCounters) CloneVT() isCommand_Body {
+	if m == nil {
+		return (*Command_DeleteCounters)(nil)
+	}
+	r := new(Command_DeleteCounters)
+	r.DeleteCounters = m.DeleteCounters.CloneVT()
+	return r
+}
+
 func (m *Command_EnterBarrier) CloneVT() isCommand_Body {
 	if m == nil {
 		return (*Command_EnterBarrier)(nil)
@@ -1682,6 +1691,15 @@ func (m *Result_CancelAwait) CloneVT() isResult_Body {
 	}
 	r := new(Result_CancelAwait)
 	r.CancelAwait = m.CancelAwait.CloneVT()
+	return r
+}
+
+func (m *Result_DeleteCounters) CloneVT() isResult_Body {
+	if m == nil {
+		return (*Result_DeleteCounters)(nil)
+	}
+	r := new(Result_DeleteCounters)
+	r.DeleteCounters = m.DeleteCounters.CloneVT()
 	return r
 }
 
@@ -3608,6 +3626,31 @@ func (this *Command_CancelRate) EqualVT(thatIface isCommand_Body) bool {
 		}
 		if q == nil {
 			q = &CancelRate{}
+		}
+		if !p.EqualVT(q) {
+			return false
+		}
+	}
+	return true
+}
+
+func (this *Command_DeleteCounters) EqualVT(thatIface isCommand_Body) bool {
+	that, ok := thatIface.(*Command_DeleteCounters)
+	if !ok {
+		return false
+	}
+	if this == that {
+		return true
+	}
+	if this == nil && that != nil || this != nil && that == nil {
+		return false
+	}
+	if p, q := this.DeleteCounters, that.DeleteCounters; p != q {
+		if p == nil {
+			p = &DeleteCounters{}
+		}
+		if q == nil {
+			q = &DeleteCounters{}
 		}
 		if !p.EqualVT(q) {
 			return false
@@ -6107,6 +6150,31 @@ func (this *Result_CancelRate) EqualVT(thatIface isResult_Body) bool {
 	return true
 }
 
+func (this *Result_DeleteCounters) EqualVT(thatIface isResult_Body) bool {
+	that, ok := thatIface.(*Result_DeleteCounters)
+	if !ok {
+		return false
+	}
+	if this == that {
+		return true
+	}
+	if this == nil && that != nil || this != nil && that == nil {
+		return false
+	}
+	if p, q := this.DeleteCounters, that.DeleteCounters; p != q {
+		if p == nil {
+			p = &DeleteCountersResult{}
+		}
+		if q == nil {
+			q = &DeleteCountersResult{}
+		}
+		if !p.EqualVT(q) {
+			return false
+		}
+	}
+	return true
+}
+
 func (this *Result_AddCounter) EqualVT(thatIface isResult_Body) bool {
 	that, ok := thatIface.(*Result_AddCounter)
 	if !ok {
@@ -8455,6 +8523,27 @@ func (m *Command_CancelRate) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
+func (m *Command_DeleteCounters) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Command_DeleteCounters) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.DeleteCounters != nil {
+		size, err := m.DeleteCounters.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x7
+		i--
+		dAtA[i] = 0x92
+	}
+	return len(dAtA) - i, nil
+}
 func (m *Command_AddCounter) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -10579,6 +10668,27 @@ func (m *Result_CancelRate) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
+func (m *Result_DeleteCounters) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Result_DeleteCounters) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.DeleteCounters != nil {
+		size, err := m.DeleteCounters.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x7
+		i--
+		dAtA[i] = 0x92
+	}
+	return len(dAtA) - i, nil
+}
 func (m *Result_AddCounter) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -12116,6 +12226,18 @@ func (m *Command_CancelRate) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Command_DeleteCounters) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.DeleteCounters != nil {
+		l = m.DeleteCounters.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Command_AddCounter) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -13317,6 +13439,18 @@ func (m *Result_CancelRate) SizeVT() (n int) {
 	_ = l
 	if m.CancelRate != nil {
 		l = m.CancelRate.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Result_DeleteCounters) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.DeleteCounters != nil {
+		l = m.DeleteCounters.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -16821,6 +16955,47 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Command_CancelRate{CancelRate: v}
+			}
+			iNdEx = postIndex
+		case 114:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DeleteCounters", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Command_DeleteCounters); ok {
+				if err := oneof.DeleteCounters.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &DeleteCounters{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_DeleteCounters{DeleteCounters: v}
 			}
 			iNdEx = postIndex
 		case 115:
@@ -20994,6 +21169,47 @@ func (m *Result) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Result_CancelRate{CancelRate: v}
+			}
+			iNdEx = postIndex
+		case 114:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DeleteCounters", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Result_DeleteCounters); ok {
+				if err := oneof.DeleteCounters.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &DeleteCountersResult{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Result_DeleteCounters{DeleteCounters: v}
 			}
 			iNdEx = postIndex
 		case 115:
@@ -25452,6 +25668,47 @@ func (m *Command) UnmarshalVTUnsafe(dAtA []byte) error {
 				m.Body = &Command_CancelRate{CancelRate: v}
 			}
 			iNdEx = postIndex
+		case 114:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DeleteCounters", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Command_DeleteCounters); ok {
+				if err := oneof.DeleteCounters.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &DeleteCounters{}
+				if err := v.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_DeleteCounters{DeleteCounters: v}
+			}
+			iNdEx = postIndex
 		case 115:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field AddCounter", wireType)
@@ -29623,6 +29880,47 @@ func (m *Result) UnmarshalVTUnsafe(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Result_CancelRate{CancelRate: v}
+			}
+			iNdEx = postIndex
+		case 114:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DeleteCounters", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			if oneof, ok := m.Body.(*Result_DeleteCounters); ok {
+				if err := oneof.DeleteCounters.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &DeleteCountersResult{}
+				if err := v.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Result_DeleteCounters{DeleteCounters: v}
 			}
 			iNdEx = postIndex
 		case 115:

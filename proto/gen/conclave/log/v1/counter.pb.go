@@ -611,11 +611,145 @@ func (*CancelAwaitResult) Descriptor() ([]byte, []int) {
 	return file_conclave_log_v1_counter_proto_rawDescGZIP(), []int{9}
 }
 
+// DeleteCounters removes the next counters of a range.
+type DeleteCounters struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// As in DeleteRange: empty for one name, and one zero byte for no upper bound.
+	RangeEnd []byte `protobuf:"bytes,2,opt,name=range_end,json=rangeEnd,proto3" json:"range_end,omitempty"`
+	// Continue after this name.
+	After string `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	// Also remove counters that have issued IDs.
+	Force         bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteCounters) Reset() {
+	*x = DeleteCounters{}
+	mi := &file_conclave_log_v1_counter_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteCounters) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteCounters) ProtoMessage() {}
+
+func (x *DeleteCounters) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_counter_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteCounters.ProtoReflect.Descriptor instead.
+func (*DeleteCounters) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_counter_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DeleteCounters) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DeleteCounters) GetRangeEnd() []byte {
+	if x != nil {
+		return x.RangeEnd
+	}
+	return nil
+}
+
+func (x *DeleteCounters) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *DeleteCounters) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+type DeleteCountersResult struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Deleted int64                  `protobuf:"varint,1,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// The counters that remain because they have issued IDs.
+	Kept int64 `protobuf:"varint,2,opt,name=kept,proto3" json:"kept,omitempty"`
+	// The value of after for the next step; empty after the last step.
+	Next          string `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteCountersResult) Reset() {
+	*x = DeleteCountersResult{}
+	mi := &file_conclave_log_v1_counter_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteCountersResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteCountersResult) ProtoMessage() {}
+
+func (x *DeleteCountersResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_counter_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteCountersResult.ProtoReflect.Descriptor instead.
+func (*DeleteCountersResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_counter_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *DeleteCountersResult) GetDeleted() int64 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
+func (x *DeleteCountersResult) GetKept() int64 {
+	if x != nil {
+		return x.Kept
+	}
+	return 0
+}
+
+func (x *DeleteCountersResult) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
 var File_conclave_log_v1_counter_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_counter_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/log/v1/counter.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/types.proto\"\x8a\x01\n" +
+	"\x1dconclave/log/v1/counter.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\x8a\x01\n" +
 	"\n" +
 	"AddCounter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -657,7 +791,16 @@ const file_conclave_log_v1_counter_proto_rawDesc = "" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x16\n" +
 	"\x06ticket\x18\x03 \x01(\x03R\x06ticket\x12\x19\n" +
 	"\bat_least\x18\x04 \x01(\x03R\aatLeast\"\x13\n" +
-	"\x11CancelAwaitResultB\xc1\x01\n" +
+	"\x11CancelAwaitResult\"w\n" +
+	"\x0eDeleteCounters\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
+	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\tR\x05after\x12\x1e\n" +
+	"\x05force\x18\x04 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02 \x04R\x05force\"X\n" +
+	"\x14DeleteCountersResult\x12\x18\n" +
+	"\adeleted\x18\x01 \x01(\x03R\adeleted\x12\x12\n" +
+	"\x04kept\x18\x02 \x01(\x03R\x04kept\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\tR\x04nextB\xc1\x01\n" +
 	"\x13com.conclave.log.v1B\fCounterProtoP\x01Z>github.com/conclavehq/conclave/proto/gen/conclave/log/v1;logv1\xa2\x02\x03CLX\xaa\x02\x0fConclave.Log.V1\xca\x02\x0fConclave\\Log\\V1\xe2\x02\x1bConclave\\Log\\V1\\GPBMetadata\xea\x02\x11Conclave::Log::V1b\x06proto3"
 
 var (
@@ -672,22 +815,24 @@ func file_conclave_log_v1_counter_proto_rawDescGZIP() []byte {
 	return file_conclave_log_v1_counter_proto_rawDescData
 }
 
-var file_conclave_log_v1_counter_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_conclave_log_v1_counter_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_conclave_log_v1_counter_proto_goTypes = []any{
-	(*AddCounter)(nil),         // 0: conclave.log.v1.AddCounter
-	(*AddCounterResult)(nil),   // 1: conclave.log.v1.AddCounterResult
-	(*SetCounter)(nil),         // 2: conclave.log.v1.SetCounter
-	(*SetCounterResult)(nil),   // 3: conclave.log.v1.SetCounterResult
-	(*TakeIds)(nil),            // 4: conclave.log.v1.TakeIds
-	(*TakeIdsResult)(nil),      // 5: conclave.log.v1.TakeIdsResult
-	(*AwaitCounter)(nil),       // 6: conclave.log.v1.AwaitCounter
-	(*AwaitCounterResult)(nil), // 7: conclave.log.v1.AwaitCounterResult
-	(*CancelAwait)(nil),        // 8: conclave.log.v1.CancelAwait
-	(*CancelAwaitResult)(nil),  // 9: conclave.log.v1.CancelAwaitResult
-	(*Card)(nil),               // 10: conclave.log.v1.Card
+	(*AddCounter)(nil),           // 0: conclave.log.v1.AddCounter
+	(*AddCounterResult)(nil),     // 1: conclave.log.v1.AddCounterResult
+	(*SetCounter)(nil),           // 2: conclave.log.v1.SetCounter
+	(*SetCounterResult)(nil),     // 3: conclave.log.v1.SetCounterResult
+	(*TakeIds)(nil),              // 4: conclave.log.v1.TakeIds
+	(*TakeIdsResult)(nil),        // 5: conclave.log.v1.TakeIdsResult
+	(*AwaitCounter)(nil),         // 6: conclave.log.v1.AwaitCounter
+	(*AwaitCounterResult)(nil),   // 7: conclave.log.v1.AwaitCounterResult
+	(*CancelAwait)(nil),          // 8: conclave.log.v1.CancelAwait
+	(*CancelAwaitResult)(nil),    // 9: conclave.log.v1.CancelAwaitResult
+	(*DeleteCounters)(nil),       // 10: conclave.log.v1.DeleteCounters
+	(*DeleteCountersResult)(nil), // 11: conclave.log.v1.DeleteCountersResult
+	(*Card)(nil),                 // 12: conclave.log.v1.Card
 }
 var file_conclave_log_v1_counter_proto_depIdxs = []int32{
-	10, // 0: conclave.log.v1.AwaitCounter.card:type_name -> conclave.log.v1.Card
+	12, // 0: conclave.log.v1.AwaitCounter.card:type_name -> conclave.log.v1.Card
 	1,  // [1:1] is the sub-list for method output_type
 	1,  // [1:1] is the sub-list for method input_type
 	1,  // [1:1] is the sub-list for extension type_name
@@ -700,6 +845,7 @@ func file_conclave_log_v1_counter_proto_init() {
 	if File_conclave_log_v1_counter_proto != nil {
 		return
 	}
+	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_types_proto_init()
 	file_conclave_log_v1_counter_proto_msgTypes[0].OneofWrappers = []any{}
 	file_conclave_log_v1_counter_proto_msgTypes[2].OneofWrappers = []any{}
@@ -709,7 +855,7 @@ func file_conclave_log_v1_counter_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_counter_proto_rawDesc), len(file_conclave_log_v1_counter_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -142,6 +142,56 @@ func (JobOutcome) EnumDescriptor() ([]byte, []int) {
 	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{1}
 }
 
+// ResultLoss has the numbers of conclave.v1.ResultLoss.
+type ResultLoss int32
+
+const (
+	ResultLoss_RESULT_LOSS_UNSPECIFIED ResultLoss = 0
+	ResultLoss_RESULT_LOSS_DROPPED     ResultLoss = 1
+	ResultLoss_RESULT_LOSS_EXPIRED     ResultLoss = 2
+)
+
+// Enum value maps for ResultLoss.
+var (
+	ResultLoss_name = map[int32]string{
+		0: "RESULT_LOSS_UNSPECIFIED",
+		1: "RESULT_LOSS_DROPPED",
+		2: "RESULT_LOSS_EXPIRED",
+	}
+	ResultLoss_value = map[string]int32{
+		"RESULT_LOSS_UNSPECIFIED": 0,
+		"RESULT_LOSS_DROPPED":     1,
+		"RESULT_LOSS_EXPIRED":     2,
+	}
+)
+
+func (x ResultLoss) Enum() *ResultLoss {
+	p := new(ResultLoss)
+	*p = x
+	return p
+}
+
+func (x ResultLoss) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ResultLoss) Descriptor() protoreflect.EnumDescriptor {
+	return file_conclave_log_v1_queue_proto_enumTypes[2].Descriptor()
+}
+
+func (ResultLoss) Type() protoreflect.EnumType {
+	return &file_conclave_log_v1_queue_proto_enumTypes[2]
+}
+
+func (x ResultLoss) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ResultLoss.Descriptor instead.
+func (ResultLoss) EnumDescriptor() ([]byte, []int) {
+	return file_conclave_log_v1_queue_proto_rawDescGZIP(), []int{2}
+}
+
 // Enqueue adds one job to a queue; a queue exists from its first job on.
 type Enqueue struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -170,7 +220,12 @@ type Enqueue struct {
 	// Lanes share the queue's workers fairly.
 	Lane string `protobuf:"bytes,13,opt,name=lane,proto3" json:"lane,omitempty"`
 	// The time limit of each attempt; 0: that of the queue's policy.
-	TimeoutMs     int64 `protobuf:"varint,14,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	TimeoutMs int64 `protobuf:"varint,14,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// Set by the leader near a disk limit or size quota: how many of the namespace's oldest done jobs may be
+	// removed to free the space that this job takes.
+	Evict int32 `protobuf:"varint,15,opt,name=evict,proto3" json:"evict,omitempty"`
+	// With evict, at the limit: free twice that space, and reject the job unless its own space is freed.
+	AtLimit       bool `protobuf:"varint,16,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -301,6 +356,20 @@ func (x *Enqueue) GetTimeoutMs() int64 {
 		return x.TimeoutMs
 	}
 	return 0
+}
+
+func (x *Enqueue) GetEvict() int32 {
+	if x != nil {
+		return x.Evict
+	}
+	return 0
+}
+
+func (x *Enqueue) GetAtLimit() bool {
+	if x != nil {
+		return x.AtLimit
+	}
+	return false
 }
 
 type EnqueueResult struct {
@@ -2711,7 +2780,7 @@ var File_conclave_log_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\x8b\x04\n" +
+	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\xd0\x04\n" +
 	"\aEnqueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12\x1a\n" +
@@ -2729,7 +2798,9 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\tany_order\x18\f \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x05R\banyOrder\x12\x1c\n" +
 	"\x04lane\x18\r \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x04lane\x12'\n" +
 	"\n" +
-	"timeout_ms\x18\x0e \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\ttimeoutMs\x1a:\n" +
+	"timeout_ms\x18\x0e \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\ttimeoutMs\x12\x1e\n" +
+	"\x05evict\x18\x0f \x01(\x05B\b\xaa\xf4\xbc\x8e\f\x02\b\x10R\x05evict\x12#\n" +
+	"\bat_limit\x18\x10 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x10R\aatLimit\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"u\n" +
@@ -2944,7 +3015,12 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x10JOB_OUTCOME_DONE\x10\x02\x12\x14\n" +
 	"\x10JOB_OUTCOME_DEAD\x10\x03\x12\x18\n" +
 	"\x14JOB_OUTCOME_CANCELED\x10\x04\x12\x17\n" +
-	"\x13JOB_OUTCOME_UNKNOWN\x10\x05B\xbf\x01\n" +
+	"\x13JOB_OUTCOME_UNKNOWN\x10\x05*[\n" +
+	"\n" +
+	"ResultLoss\x12\x1b\n" +
+	"\x17RESULT_LOSS_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13RESULT_LOSS_DROPPED\x10\x01\x12\x17\n" +
+	"\x13RESULT_LOSS_EXPIRED\x10\x02B\xbf\x01\n" +
 	"\x13com.conclave.log.v1B\n" +
 	"QueueProtoP\x01Z>github.com/conclavehq/conclave/proto/gen/conclave/log/v1;logv1\xa2\x02\x03CLX\xaa\x02\x0fConclave.Log.V1\xca\x02\x0fConclave\\Log\\V1\xe2\x02\x1bConclave\\Log\\V1\\GPBMetadata\xea\x02\x11Conclave::Log::V1b\x06proto3"
 
@@ -2960,73 +3036,74 @@ func file_conclave_log_v1_queue_proto_rawDescGZIP() []byte {
 	return file_conclave_log_v1_queue_proto_rawDescData
 }
 
-var file_conclave_log_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_conclave_log_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_conclave_log_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_conclave_log_v1_queue_proto_goTypes = []any{
 	(JobState)(0),                  // 0: conclave.log.v1.JobState
 	(JobOutcome)(0),                // 1: conclave.log.v1.JobOutcome
-	(*Enqueue)(nil),                // 2: conclave.log.v1.Enqueue
-	(*EnqueueResult)(nil),          // 3: conclave.log.v1.EnqueueResult
-	(*ClaimJobs)(nil),              // 4: conclave.log.v1.ClaimJobs
-	(*ClaimJobsResult)(nil),        // 5: conclave.log.v1.ClaimJobsResult
-	(*ClaimedJob)(nil),             // 6: conclave.log.v1.ClaimedJob
-	(*ExtendClaim)(nil),            // 7: conclave.log.v1.ExtendClaim
-	(*ExtendClaimResult)(nil),      // 8: conclave.log.v1.ExtendClaimResult
-	(*AckJob)(nil),                 // 9: conclave.log.v1.AckJob
-	(*AckJobResult)(nil),           // 10: conclave.log.v1.AckJobResult
-	(*NackJob)(nil),                // 11: conclave.log.v1.NackJob
-	(*NackJobResult)(nil),          // 12: conclave.log.v1.NackJobResult
-	(*BuryJob)(nil),                // 13: conclave.log.v1.BuryJob
-	(*BuryJobResult)(nil),          // 14: conclave.log.v1.BuryJobResult
-	(*KickJobs)(nil),               // 15: conclave.log.v1.KickJobs
-	(*KickJobsResult)(nil),         // 16: conclave.log.v1.KickJobsResult
-	(*CancelJob)(nil),              // 17: conclave.log.v1.CancelJob
-	(*CancelJobResult)(nil),        // 18: conclave.log.v1.CancelJobResult
-	(*JobCursor)(nil),              // 19: conclave.log.v1.JobCursor
-	(*KickSelectedJobs)(nil),       // 20: conclave.log.v1.KickSelectedJobs
-	(*KickSelectedJobsResult)(nil), // 21: conclave.log.v1.KickSelectedJobsResult
-	(*CancelJobs)(nil),             // 22: conclave.log.v1.CancelJobs
-	(*CancelJobsResult)(nil),       // 23: conclave.log.v1.CancelJobsResult
-	(*PurgeQueue)(nil),             // 24: conclave.log.v1.PurgeQueue
-	(*PurgeQueueResult)(nil),       // 25: conclave.log.v1.PurgeQueueResult
-	(*DeleteQueue)(nil),            // 26: conclave.log.v1.DeleteQueue
-	(*DeleteQueueResult)(nil),      // 27: conclave.log.v1.DeleteQueueResult
-	(*QueuePolicy)(nil),            // 28: conclave.log.v1.QueuePolicy
-	(*SetQueuePolicy)(nil),         // 29: conclave.log.v1.SetQueuePolicy
-	(*SetQueuePolicyResult)(nil),   // 30: conclave.log.v1.SetQueuePolicyResult
-	(*PauseQueue)(nil),             // 31: conclave.log.v1.PauseQueue
-	(*PauseQueueResult)(nil),       // 32: conclave.log.v1.PauseQueueResult
-	(*ResumeQueue)(nil),            // 33: conclave.log.v1.ResumeQueue
-	(*ResumeQueueResult)(nil),      // 34: conclave.log.v1.ResumeQueueResult
-	(*QueuePause)(nil),             // 35: conclave.log.v1.QueuePause
-	(*CancelClaim)(nil),            // 36: conclave.log.v1.CancelClaim
-	(*CancelClaimResult)(nil),      // 37: conclave.log.v1.CancelClaimResult
-	(*JobAttempt)(nil),             // 38: conclave.log.v1.JobAttempt
-	nil,                            // 39: conclave.log.v1.Enqueue.HeadersEntry
-	nil,                            // 40: conclave.log.v1.ClaimedJob.HeadersEntry
-	(*Card)(nil),                   // 41: conclave.log.v1.Card
-	(*Rate)(nil),                   // 42: conclave.log.v1.Rate
+	(ResultLoss)(0),                // 2: conclave.log.v1.ResultLoss
+	(*Enqueue)(nil),                // 3: conclave.log.v1.Enqueue
+	(*EnqueueResult)(nil),          // 4: conclave.log.v1.EnqueueResult
+	(*ClaimJobs)(nil),              // 5: conclave.log.v1.ClaimJobs
+	(*ClaimJobsResult)(nil),        // 6: conclave.log.v1.ClaimJobsResult
+	(*ClaimedJob)(nil),             // 7: conclave.log.v1.ClaimedJob
+	(*ExtendClaim)(nil),            // 8: conclave.log.v1.ExtendClaim
+	(*ExtendClaimResult)(nil),      // 9: conclave.log.v1.ExtendClaimResult
+	(*AckJob)(nil),                 // 10: conclave.log.v1.AckJob
+	(*AckJobResult)(nil),           // 11: conclave.log.v1.AckJobResult
+	(*NackJob)(nil),                // 12: conclave.log.v1.NackJob
+	(*NackJobResult)(nil),          // 13: conclave.log.v1.NackJobResult
+	(*BuryJob)(nil),                // 14: conclave.log.v1.BuryJob
+	(*BuryJobResult)(nil),          // 15: conclave.log.v1.BuryJobResult
+	(*KickJobs)(nil),               // 16: conclave.log.v1.KickJobs
+	(*KickJobsResult)(nil),         // 17: conclave.log.v1.KickJobsResult
+	(*CancelJob)(nil),              // 18: conclave.log.v1.CancelJob
+	(*CancelJobResult)(nil),        // 19: conclave.log.v1.CancelJobResult
+	(*JobCursor)(nil),              // 20: conclave.log.v1.JobCursor
+	(*KickSelectedJobs)(nil),       // 21: conclave.log.v1.KickSelectedJobs
+	(*KickSelectedJobsResult)(nil), // 22: conclave.log.v1.KickSelectedJobsResult
+	(*CancelJobs)(nil),             // 23: conclave.log.v1.CancelJobs
+	(*CancelJobsResult)(nil),       // 24: conclave.log.v1.CancelJobsResult
+	(*PurgeQueue)(nil),             // 25: conclave.log.v1.PurgeQueue
+	(*PurgeQueueResult)(nil),       // 26: conclave.log.v1.PurgeQueueResult
+	(*DeleteQueue)(nil),            // 27: conclave.log.v1.DeleteQueue
+	(*DeleteQueueResult)(nil),      // 28: conclave.log.v1.DeleteQueueResult
+	(*QueuePolicy)(nil),            // 29: conclave.log.v1.QueuePolicy
+	(*SetQueuePolicy)(nil),         // 30: conclave.log.v1.SetQueuePolicy
+	(*SetQueuePolicyResult)(nil),   // 31: conclave.log.v1.SetQueuePolicyResult
+	(*PauseQueue)(nil),             // 32: conclave.log.v1.PauseQueue
+	(*PauseQueueResult)(nil),       // 33: conclave.log.v1.PauseQueueResult
+	(*ResumeQueue)(nil),            // 34: conclave.log.v1.ResumeQueue
+	(*ResumeQueueResult)(nil),      // 35: conclave.log.v1.ResumeQueueResult
+	(*QueuePause)(nil),             // 36: conclave.log.v1.QueuePause
+	(*CancelClaim)(nil),            // 37: conclave.log.v1.CancelClaim
+	(*CancelClaimResult)(nil),      // 38: conclave.log.v1.CancelClaimResult
+	(*JobAttempt)(nil),             // 39: conclave.log.v1.JobAttempt
+	nil,                            // 40: conclave.log.v1.Enqueue.HeadersEntry
+	nil,                            // 41: conclave.log.v1.ClaimedJob.HeadersEntry
+	(*Card)(nil),                   // 42: conclave.log.v1.Card
+	(*Rate)(nil),                   // 43: conclave.log.v1.Rate
 }
 var file_conclave_log_v1_queue_proto_depIdxs = []int32{
-	39, // 0: conclave.log.v1.Enqueue.headers:type_name -> conclave.log.v1.Enqueue.HeadersEntry
+	40, // 0: conclave.log.v1.Enqueue.headers:type_name -> conclave.log.v1.Enqueue.HeadersEntry
 	0,  // 1: conclave.log.v1.EnqueueResult.state:type_name -> conclave.log.v1.JobState
-	41, // 2: conclave.log.v1.ClaimJobs.card:type_name -> conclave.log.v1.Card
-	6,  // 3: conclave.log.v1.ClaimJobsResult.jobs:type_name -> conclave.log.v1.ClaimedJob
-	40, // 4: conclave.log.v1.ClaimedJob.headers:type_name -> conclave.log.v1.ClaimedJob.HeadersEntry
+	42, // 2: conclave.log.v1.ClaimJobs.card:type_name -> conclave.log.v1.Card
+	7,  // 3: conclave.log.v1.ClaimJobsResult.jobs:type_name -> conclave.log.v1.ClaimedJob
+	41, // 4: conclave.log.v1.ClaimedJob.headers:type_name -> conclave.log.v1.ClaimedJob.HeadersEntry
 	0,  // 5: conclave.log.v1.KickSelectedJobs.state:type_name -> conclave.log.v1.JobState
-	19, // 6: conclave.log.v1.KickSelectedJobs.cursor:type_name -> conclave.log.v1.JobCursor
+	20, // 6: conclave.log.v1.KickSelectedJobs.cursor:type_name -> conclave.log.v1.JobCursor
 	0,  // 7: conclave.log.v1.KickSelectedJobs.only_state:type_name -> conclave.log.v1.JobState
-	19, // 8: conclave.log.v1.KickSelectedJobsResult.next:type_name -> conclave.log.v1.JobCursor
+	20, // 8: conclave.log.v1.KickSelectedJobsResult.next:type_name -> conclave.log.v1.JobCursor
 	0,  // 9: conclave.log.v1.CancelJobs.only_state:type_name -> conclave.log.v1.JobState
 	0,  // 10: conclave.log.v1.PurgeQueue.state:type_name -> conclave.log.v1.JobState
-	19, // 11: conclave.log.v1.PurgeQueue.cursor:type_name -> conclave.log.v1.JobCursor
-	19, // 12: conclave.log.v1.PurgeQueueResult.next:type_name -> conclave.log.v1.JobCursor
-	19, // 13: conclave.log.v1.DeleteQueue.cursor:type_name -> conclave.log.v1.JobCursor
-	19, // 14: conclave.log.v1.DeleteQueueResult.next:type_name -> conclave.log.v1.JobCursor
-	42, // 15: conclave.log.v1.QueuePolicy.rate:type_name -> conclave.log.v1.Rate
-	42, // 16: conclave.log.v1.SetQueuePolicy.rate:type_name -> conclave.log.v1.Rate
-	28, // 17: conclave.log.v1.SetQueuePolicyResult.policy:type_name -> conclave.log.v1.QueuePolicy
-	41, // 18: conclave.log.v1.JobAttempt.worker:type_name -> conclave.log.v1.Card
+	20, // 11: conclave.log.v1.PurgeQueue.cursor:type_name -> conclave.log.v1.JobCursor
+	20, // 12: conclave.log.v1.PurgeQueueResult.next:type_name -> conclave.log.v1.JobCursor
+	20, // 13: conclave.log.v1.DeleteQueue.cursor:type_name -> conclave.log.v1.JobCursor
+	20, // 14: conclave.log.v1.DeleteQueueResult.next:type_name -> conclave.log.v1.JobCursor
+	43, // 15: conclave.log.v1.QueuePolicy.rate:type_name -> conclave.log.v1.Rate
+	43, // 16: conclave.log.v1.SetQueuePolicy.rate:type_name -> conclave.log.v1.Rate
+	29, // 17: conclave.log.v1.SetQueuePolicyResult.policy:type_name -> conclave.log.v1.QueuePolicy
+	42, // 18: conclave.log.v1.JobAttempt.worker:type_name -> conclave.log.v1.Card
 	19, // [19:19] is the sub-list for method output_type
 	19, // [19:19] is the sub-list for method input_type
 	19, // [19:19] is the sub-list for extension type_name
@@ -3048,7 +3125,7 @@ func file_conclave_log_v1_queue_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_queue_proto_rawDesc), len(file_conclave_log_v1_queue_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -68,13 +68,15 @@ const (
 	Reason_REASON_STALE_RECEIPT       Reason = 52
 	Reason_REASON_WRONG_STATE         Reason = 53
 	Reason_REASON_QUEUE_FULL          Reason = 54
-	Reason_REASON_INSTANCE_NOT_FOUND  Reason = 60
-	Reason_REASON_INSTANCE_EXISTS     Reason = 61
-	Reason_REASON_SCHEDULE_NOT_FOUND  Reason = 64
-	Reason_REASON_SCHEDULE_EXISTS     Reason = 65
-	Reason_REASON_NODE_NOT_FOUND      Reason = 70
-	Reason_REASON_NODE_REPLACED       Reason = 71
-	Reason_REASON_UNKNOWN_COMMAND     Reason = 72
+	// From format 16: an Enqueue with at_limit found too few done jobs to remove.
+	Reason_REASON_NO_SPACE           Reason = 55
+	Reason_REASON_INSTANCE_NOT_FOUND Reason = 60
+	Reason_REASON_INSTANCE_EXISTS    Reason = 61
+	Reason_REASON_SCHEDULE_NOT_FOUND Reason = 64
+	Reason_REASON_SCHEDULE_EXISTS    Reason = 65
+	Reason_REASON_NODE_NOT_FOUND     Reason = 70
+	Reason_REASON_NODE_REPLACED      Reason = 71
+	Reason_REASON_UNKNOWN_COMMAND    Reason = 72
 	// The command was let in by rights of which some have been taken away since. It had no
 	// effect, and has to be decided anew.
 	Reason_REASON_STALE_RIGHTS Reason = 80
@@ -145,6 +147,7 @@ var (
 		52:  "REASON_STALE_RECEIPT",
 		53:  "REASON_WRONG_STATE",
 		54:  "REASON_QUEUE_FULL",
+		55:  "REASON_NO_SPACE",
 		60:  "REASON_INSTANCE_NOT_FOUND",
 		61:  "REASON_INSTANCE_EXISTS",
 		64:  "REASON_SCHEDULE_NOT_FOUND",
@@ -205,6 +208,7 @@ var (
 		"REASON_STALE_RECEIPT":          52,
 		"REASON_WRONG_STATE":            53,
 		"REASON_QUEUE_FULL":             54,
+		"REASON_NO_SPACE":               55,
 		"REASON_INSTANCE_NOT_FOUND":     60,
 		"REASON_INSTANCE_EXISTS":        61,
 		"REASON_SCHEDULE_NOT_FOUND":     64,
@@ -689,7 +693,7 @@ const file_conclave_log_v1_types_proto_rawDesc = "" +
 	"\x04card\x18\x01 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05holds\x18\x03 \x01(\tR\x05holds\x12\x1b\n" +
-	"\twaits_for\x18\x04 \x01(\tR\bwaitsFor*\x81\f\n" +
+	"\twaits_for\x18\x04 \x01(\tR\bwaitsFor*\x96\f\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12REASON_STALE_EPOCH\x10\x01\x12\x18\n" +
@@ -723,7 +727,8 @@ const file_conclave_log_v1_types_proto_rawDesc = "" +
 	"\x14REASON_JOB_NOT_FOUND\x103\x12\x18\n" +
 	"\x14REASON_STALE_RECEIPT\x104\x12\x16\n" +
 	"\x12REASON_WRONG_STATE\x105\x12\x15\n" +
-	"\x11REASON_QUEUE_FULL\x106\x12\x1d\n" +
+	"\x11REASON_QUEUE_FULL\x106\x12\x13\n" +
+	"\x0fREASON_NO_SPACE\x107\x12\x1d\n" +
 	"\x19REASON_INSTANCE_NOT_FOUND\x10<\x12\x1a\n" +
 	"\x16REASON_INSTANCE_EXISTS\x10=\x12\x1d\n" +
 	"\x19REASON_SCHEDULE_NOT_FOUND\x10@\x12\x1a\n" +

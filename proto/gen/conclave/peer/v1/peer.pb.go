@@ -485,7 +485,9 @@ type Outcome struct {
 	// With STATUS_OVER_WRITE_QUOTA: when a retry can succeed.
 	RetryAfterMs int64 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
 	// The term in which the node leads the shard, 0 if it does not.
-	Term          uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
+	Term uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
+	// With memory_node: what takes the most memory there, if that is known.
+	MostMemory    *MemoryUse `protobuf:"bytes,8,opt,name=most_memory,json=mostMemory,proto3" json:"most_memory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -567,6 +569,13 @@ func (x *Outcome) GetTerm() uint64 {
 		return x.Term
 	}
 	return 0
+}
+
+func (x *Outcome) GetMostMemory() *MemoryUse {
+	if x != nil {
+		return x.MostMemory
+	}
+	return nil
 }
 
 type IdentifyRequest struct {
@@ -1141,7 +1150,13 @@ type StatusResponse struct {
 	Clocks *Clocks `protobuf:"bytes,40,opt,name=clocks,proto3" json:"clocks,omitempty"`
 	// When the newest backup of the cluster that was confirmed to the node was taken, 0 if there is none.
 	// Absent if the node's version is 0.5.0 or older.
-	LastBackupMs  *int64 `protobuf:"varint,50,opt,name=last_backup_ms,json=lastBackupMs,proto3,oneof" json:"last_backup_ms,omitempty"`
+	LastBackupMs *int64 `protobuf:"varint,50,opt,name=last_backup_ms,json=lastBackupMs,proto3,oneof" json:"last_backup_ms,omitempty"`
+	// What takes the most of the in-memory state, once that is above half of its limit.
+	MostMemory *MemoryUse `protobuf:"bytes,55,opt,name=most_memory,json=mostMemory,proto3" json:"most_memory,omitempty"`
+	// The node is near its limit of disk space or its quota, or at it.
+	NearNoSpace bool `protobuf:"varint,56,opt,name=near_no_space,json=nearNoSpace,proto3" json:"near_no_space,omitempty"`
+	// The node has too little disk space left to replace done jobs by new ones.
+	ReserveUsed   bool `protobuf:"varint,57,opt,name=reserve_used,json=reserveUsed,proto3" json:"reserve_used,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1337,6 +1352,98 @@ func (x *StatusResponse) GetLastBackupMs() int64 {
 	return 0
 }
 
+func (x *StatusResponse) GetMostMemory() *MemoryUse {
+	if x != nil {
+		return x.MostMemory
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetNearNoSpace() bool {
+	if x != nil {
+		return x.NearNoSpace
+	}
+	return false
+}
+
+func (x *StatusResponse) GetReserveUsed() bool {
+	if x != nil {
+		return x.ReserveUsed
+	}
+	return false
+}
+
+// MemoryUse is the memory that one kind of record takes in one namespace.
+type MemoryUse struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	NamespaceId uint32                 `protobuf:"varint,1,opt,name=namespace_id,json=namespaceId,proto3" json:"namespace_id,omitempty"`
+	// Empty for the cluster's own records, and for a deleted namespace.
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// A value of the metric label kind.
+	Kind          string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
+	Bytes         int64  `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemoryUse) Reset() {
+	*x = MemoryUse{}
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemoryUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemoryUse) ProtoMessage() {}
+
+func (x *MemoryUse) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemoryUse.ProtoReflect.Descriptor instead.
+func (*MemoryUse) Descriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *MemoryUse) GetNamespaceId() uint32 {
+	if x != nil {
+		return x.NamespaceId
+	}
+	return 0
+}
+
+func (x *MemoryUse) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *MemoryUse) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *MemoryUse) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 // Clocks is a reading of a node's clocks, in Unix microseconds.
 type Clocks struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1349,7 +1456,7 @@ type Clocks struct {
 
 func (x *Clocks) Reset() {
 	*x = Clocks{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1361,7 +1468,7 @@ func (x *Clocks) String() string {
 func (*Clocks) ProtoMessage() {}
 
 func (x *Clocks) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1374,7 +1481,7 @@ func (x *Clocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Clocks.ProtoReflect.Descriptor instead.
 func (*Clocks) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Clocks) GetSystemUs() int64 {
@@ -1408,7 +1515,7 @@ type Damage struct {
 
 func (x *Damage) Reset() {
 	*x = Damage{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1420,7 +1527,7 @@ func (x *Damage) String() string {
 func (*Damage) ProtoMessage() {}
 
 func (x *Damage) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1433,7 +1540,7 @@ func (x *Damage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damage.ProtoReflect.Descriptor instead.
 func (*Damage) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Damage) GetNode() string {
@@ -1477,7 +1584,7 @@ type QuotaAlarm struct {
 
 func (x *QuotaAlarm) Reset() {
 	*x = QuotaAlarm{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1489,7 +1596,7 @@ func (x *QuotaAlarm) String() string {
 func (*QuotaAlarm) ProtoMessage() {}
 
 func (x *QuotaAlarm) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1502,7 +1609,7 @@ func (x *QuotaAlarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAlarm.ProtoReflect.Descriptor instead.
 func (*QuotaAlarm) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *QuotaAlarm) GetNamespaceId() uint32 {
@@ -1541,7 +1648,7 @@ type Binary struct {
 
 func (x *Binary) Reset() {
 	*x = Binary{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +1660,7 @@ func (x *Binary) String() string {
 func (*Binary) ProtoMessage() {}
 
 func (x *Binary) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1673,7 @@ func (x *Binary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Binary.ProtoReflect.Descriptor instead.
 func (*Binary) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Binary) GetFormat() uint32 {
@@ -1610,7 +1717,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1729,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1635,7 +1742,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ShardStatus) GetShardId() uint64 {
@@ -1713,7 +1820,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1725,7 +1832,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1738,7 +1845,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TransferLeaderRequest) GetShardId() uint64 {
@@ -1770,7 +1877,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +1889,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +1902,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 var File_conclave_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -1822,7 +1929,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\acommand\x18\x03 \x01(\fR\acommand\"d\n" +
 	"\x0fProposeResponse\x125\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x19.conclave.peer.v1.OutcomeR\boutcomes\x12\x1a\n" +
-	"\bstopping\x18\x02 \x01(\bR\bstopping\"\xa9\x03\n" +
+	"\bstopping\x18\x02 \x01(\bR\bstopping\"\xe7\x03\n" +
 	"\aOutcome\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\x04R\x06callId\x128\n" +
 	"\x06status\x18\x02 \x01(\x0e2 .conclave.peer.v1.Outcome.StatusR\x06status\x12\x16\n" +
@@ -1831,7 +1938,9 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\vmemory_node\x18\x05 \x01(\tR\n" +
 	"memoryNode\x12$\n" +
 	"\x0eretry_after_ms\x18\x06 \x01(\x03R\fretryAfterMs\x12\x12\n" +
-	"\x04term\x18\a \x01(\x04R\x04term\"\xbf\x01\n" +
+	"\x04term\x18\a \x01(\x04R\x04term\x12<\n" +
+	"\vmost_memory\x18\b \x01(\v2\x1b.conclave.peer.v1.MemoryUseR\n" +
+	"mostMemory\"\xbf\x01\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSTATUS_OK\x10\x01\x12\x15\n" +
@@ -1896,7 +2005,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xf8\a\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xfd\b\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -1924,10 +2033,19 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x06damage\x18\x1e \x03(\v2\x18.conclave.peer.v1.DamageR\x06damage\x12'\n" +
 	"\x0frecent_rebuilds\x18\x1f \x01(\rR\x0erecentRebuilds\x120\n" +
 	"\x06clocks\x18( \x01(\v2\x18.conclave.peer.v1.ClocksR\x06clocks\x12)\n" +
-	"\x0elast_backup_ms\x182 \x01(\x03H\x02R\flastBackupMs\x88\x01\x01B\x0e\n" +
+	"\x0elast_backup_ms\x182 \x01(\x03H\x02R\flastBackupMs\x88\x01\x01\x12<\n" +
+	"\vmost_memory\x187 \x01(\v2\x1b.conclave.peer.v1.MemoryUseR\n" +
+	"mostMemory\x12\"\n" +
+	"\rnear_no_space\x188 \x01(\bR\vnearNoSpace\x12!\n" +
+	"\freserve_used\x189 \x01(\bR\vreserveUsedB\x0e\n" +
 	"\f_spare_bytesB\r\n" +
 	"\v_free_bytesB\x11\n" +
-	"\x0f_last_backup_ms\"D\n" +
+	"\x0f_last_backup_ms\"v\n" +
+	"\tMemoryUse\x12!\n" +
+	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\"D\n" +
 	"\x06Clocks\x12\x1b\n" +
 	"\tsystem_us\x18\x01 \x01(\x03R\bsystemUs\x12\x1d\n" +
 	"\n" +
@@ -1992,7 +2110,7 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
 	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
@@ -2010,44 +2128,47 @@ var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(*HashResponse)(nil),           // 13: conclave.peer.v1.HashResponse
 	(*StatusRequest)(nil),          // 14: conclave.peer.v1.StatusRequest
 	(*StatusResponse)(nil),         // 15: conclave.peer.v1.StatusResponse
-	(*Clocks)(nil),                 // 16: conclave.peer.v1.Clocks
-	(*Damage)(nil),                 // 17: conclave.peer.v1.Damage
-	(*QuotaAlarm)(nil),             // 18: conclave.peer.v1.QuotaAlarm
-	(*Binary)(nil),                 // 19: conclave.peer.v1.Binary
-	(*ShardStatus)(nil),            // 20: conclave.peer.v1.ShardStatus
-	(*TransferLeaderRequest)(nil),  // 21: conclave.peer.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil), // 22: conclave.peer.v1.TransferLeaderResponse
+	(*MemoryUse)(nil),              // 16: conclave.peer.v1.MemoryUse
+	(*Clocks)(nil),                 // 17: conclave.peer.v1.Clocks
+	(*Damage)(nil),                 // 18: conclave.peer.v1.Damage
+	(*QuotaAlarm)(nil),             // 19: conclave.peer.v1.QuotaAlarm
+	(*Binary)(nil),                 // 20: conclave.peer.v1.Binary
+	(*ShardStatus)(nil),            // 21: conclave.peer.v1.ShardStatus
+	(*TransferLeaderRequest)(nil),  // 22: conclave.peer.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil), // 23: conclave.peer.v1.TransferLeaderResponse
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
 	6,  // 1: conclave.peer.v1.ProposeRequest.proposals:type_name -> conclave.peer.v1.Proposal
 	8,  // 2: conclave.peer.v1.ProposeResponse.outcomes:type_name -> conclave.peer.v1.Outcome
 	1,  // 3: conclave.peer.v1.Outcome.status:type_name -> conclave.peer.v1.Outcome.Status
-	11, // 4: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
-	11, // 5: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
-	20, // 6: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
-	0,  // 7: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
-	19, // 8: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
-	18, // 9: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
-	17, // 10: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
-	16, // 11: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
-	5,  // 12: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	9,  // 13: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	12, // 14: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	14, // 15: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	21, // 16: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	2,  // 17: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
-	7,  // 18: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	10, // 19: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	13, // 20: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	15, // 21: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	22, // 22: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	3,  // 23: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
-	18, // [18:24] is the sub-list for method output_type
-	12, // [12:18] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	16, // 4: conclave.peer.v1.Outcome.most_memory:type_name -> conclave.peer.v1.MemoryUse
+	11, // 5: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
+	11, // 6: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
+	21, // 7: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
+	0,  // 8: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
+	20, // 9: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
+	19, // 10: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
+	18, // 11: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
+	17, // 12: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
+	16, // 13: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
+	5,  // 14: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	9,  // 15: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	12, // 16: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	14, // 17: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	22, // 18: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	2,  // 19: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
+	7,  // 20: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	10, // 21: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	13, // 22: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	15, // 23: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	23, // 24: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	3,  // 25: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
+	20, // [20:26] is the sub-list for method output_type
+	14, // [14:20] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -2056,14 +2177,14 @@ func file_conclave_peer_v1_peer_proto_init() {
 		return
 	}
 	file_conclave_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{}
-	file_conclave_peer_v1_peer_proto_msgTypes[17].OneofWrappers = []any{}
+	file_conclave_peer_v1_peer_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

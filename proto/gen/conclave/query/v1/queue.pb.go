@@ -1841,8 +1841,9 @@ type GetJobOutcomeResult struct {
 	Outcome v1.JobOutcome          `protobuf:"varint,1,opt,name=outcome,proto3,enum=conclave.log.v1.JobOutcome" json:"outcome,omitempty"`
 	JobId   uint64                 `protobuf:"varint,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
 	// Only of a job that has ended and is retained.
-	Job           *JobInfo `protobuf:"bytes,3,opt,name=job,proto3" json:"job,omitempty"`
-	Error         string   `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	Job           *JobInfo      `protobuf:"bytes,3,opt,name=job,proto3" json:"job,omitempty"`
+	Error         string        `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	ResultLoss    v1.ResultLoss `protobuf:"varint,5,opt,name=result_loss,json=resultLoss,proto3,enum=conclave.log.v1.ResultLoss" json:"result_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1905,6 +1906,94 @@ func (x *GetJobOutcomeResult) GetError() string {
 	return ""
 }
 
+func (x *GetJobOutcomeResult) GetResultLoss() v1.ResultLoss {
+	if x != nil {
+		return x.ResultLoss
+	}
+	return v1.ResultLoss(0)
+}
+
+// FindEvictable looks for a done job that an Enqueue could remove at a limit.
+type FindEvictable struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindEvictable) Reset() {
+	*x = FindEvictable{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindEvictable) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindEvictable) ProtoMessage() {}
+
+func (x *FindEvictable) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindEvictable.ProtoReflect.Descriptor instead.
+func (*FindEvictable) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{24}
+}
+
+type FindEvictableResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Found         bool                   `protobuf:"varint,1,opt,name=found,proto3" json:"found,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindEvictableResult) Reset() {
+	*x = FindEvictableResult{}
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindEvictableResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindEvictableResult) ProtoMessage() {}
+
+func (x *FindEvictableResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindEvictableResult.ProtoReflect.Descriptor instead.
+func (*FindEvictableResult) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *FindEvictableResult) GetFound() bool {
+	if x != nil {
+		return x.Found
+	}
+	return false
+}
+
 // JobEndEvent reports that a job is done, dead or canceled.
 type JobEndEvent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1919,7 +2008,7 @@ type JobEndEvent struct {
 
 func (x *JobEndEvent) Reset() {
 	*x = JobEndEvent{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[24]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1931,7 +2020,7 @@ func (x *JobEndEvent) String() string {
 func (*JobEndEvent) ProtoMessage() {}
 
 func (x *JobEndEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[24]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1944,7 +2033,7 @@ func (x *JobEndEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEndEvent.ProtoReflect.Descriptor instead.
 func (*JobEndEvent) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{24}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *JobEndEvent) GetQueue() string {
@@ -2140,12 +2229,17 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\rGetJobOutcome\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x19\n" +
-	"\bdedup_id\x18\x03 \x01(\tR\adedupId\"\xa7\x01\n" +
+	"\bdedup_id\x18\x03 \x01(\tR\adedupId\"\xe5\x01\n" +
 	"\x13GetJobOutcomeResult\x125\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x1b.conclave.log.v1.JobOutcomeR\aoutcome\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12,\n" +
 	"\x03job\x18\x03 \x01(\v2\x1a.conclave.query.v1.JobInfoR\x03job\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"\xa2\x01\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12<\n" +
+	"\vresult_loss\x18\x05 \x01(\x0e2\x1b.conclave.log.v1.ResultLossR\n" +
+	"resultLoss\"\x0f\n" +
+	"\rFindEvictable\"+\n" +
+	"\x13FindEvictableResult\x12\x14\n" +
+	"\x05found\x18\x01 \x01(\bR\x05found\"\xa2\x01\n" +
 	"\vJobEndEvent\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x19\n" +
@@ -2175,7 +2269,7 @@ func file_conclave_query_v1_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_query_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_query_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_conclave_query_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_conclave_query_v1_queue_proto_goTypes = []any{
 	(HeldBy)(0),                 // 0: conclave.query.v1.HeldBy
 	(*JobInfo)(nil),             // 1: conclave.query.v1.JobInfo
@@ -2202,46 +2296,50 @@ var file_conclave_query_v1_queue_proto_goTypes = []any{
 	(*Worker)(nil),              // 22: conclave.query.v1.Worker
 	(*GetJobOutcome)(nil),       // 23: conclave.query.v1.GetJobOutcome
 	(*GetJobOutcomeResult)(nil), // 24: conclave.query.v1.GetJobOutcomeResult
-	(*JobEndEvent)(nil),         // 25: conclave.query.v1.JobEndEvent
-	nil,                         // 26: conclave.query.v1.JobInfo.HeadersEntry
-	(v1.JobState)(0),            // 27: conclave.log.v1.JobState
-	(*v1.Card)(nil),             // 28: conclave.log.v1.Card
-	(*v1.JobAttempt)(nil),       // 29: conclave.log.v1.JobAttempt
-	(*v1.QueuePolicy)(nil),      // 30: conclave.log.v1.QueuePolicy
-	(*v1.QueuePause)(nil),       // 31: conclave.log.v1.QueuePause
-	(*Visible)(nil),             // 32: conclave.query.v1.Visible
-	(v1.JobOutcome)(0),          // 33: conclave.log.v1.JobOutcome
+	(*FindEvictable)(nil),       // 25: conclave.query.v1.FindEvictable
+	(*FindEvictableResult)(nil), // 26: conclave.query.v1.FindEvictableResult
+	(*JobEndEvent)(nil),         // 27: conclave.query.v1.JobEndEvent
+	nil,                         // 28: conclave.query.v1.JobInfo.HeadersEntry
+	(v1.JobState)(0),            // 29: conclave.log.v1.JobState
+	(*v1.Card)(nil),             // 30: conclave.log.v1.Card
+	(*v1.JobAttempt)(nil),       // 31: conclave.log.v1.JobAttempt
+	(*v1.QueuePolicy)(nil),      // 32: conclave.log.v1.QueuePolicy
+	(*v1.QueuePause)(nil),       // 33: conclave.log.v1.QueuePause
+	(*Visible)(nil),             // 34: conclave.query.v1.Visible
+	(v1.JobOutcome)(0),          // 35: conclave.log.v1.JobOutcome
+	(v1.ResultLoss)(0),          // 36: conclave.log.v1.ResultLoss
 }
 var file_conclave_query_v1_queue_proto_depIdxs = []int32{
-	27, // 0: conclave.query.v1.JobInfo.state:type_name -> conclave.log.v1.JobState
-	28, // 1: conclave.query.v1.JobInfo.worker:type_name -> conclave.log.v1.Card
-	29, // 2: conclave.query.v1.JobInfo.history:type_name -> conclave.log.v1.JobAttempt
-	26, // 3: conclave.query.v1.JobInfo.headers:type_name -> conclave.query.v1.JobInfo.HeadersEntry
+	29, // 0: conclave.query.v1.JobInfo.state:type_name -> conclave.log.v1.JobState
+	30, // 1: conclave.query.v1.JobInfo.worker:type_name -> conclave.log.v1.Card
+	31, // 2: conclave.query.v1.JobInfo.history:type_name -> conclave.log.v1.JobAttempt
+	28, // 3: conclave.query.v1.JobInfo.headers:type_name -> conclave.query.v1.JobInfo.HeadersEntry
 	1,  // 4: conclave.query.v1.GetJobResult.job:type_name -> conclave.query.v1.JobInfo
-	27, // 5: conclave.query.v1.PeekJobs.state:type_name -> conclave.log.v1.JobState
+	29, // 5: conclave.query.v1.PeekJobs.state:type_name -> conclave.log.v1.JobState
 	1,  // 6: conclave.query.v1.PeekJobsResult.jobs:type_name -> conclave.query.v1.JobInfo
-	30, // 7: conclave.query.v1.QueueStats.policy:type_name -> conclave.log.v1.QueuePolicy
-	31, // 8: conclave.query.v1.QueueStats.pause:type_name -> conclave.log.v1.QueuePause
+	32, // 7: conclave.query.v1.QueueStats.policy:type_name -> conclave.log.v1.QueuePolicy
+	33, // 8: conclave.query.v1.QueueStats.pause:type_name -> conclave.log.v1.QueuePause
 	0,  // 9: conclave.query.v1.QueueStats.held_by:type_name -> conclave.query.v1.HeldBy
 	9,  // 10: conclave.query.v1.ListLanesResult.lanes:type_name -> conclave.query.v1.LaneInfo
 	6,  // 11: conclave.query.v1.GetQueueResult.stats:type_name -> conclave.query.v1.QueueStats
-	32, // 12: conclave.query.v1.ListQueues.visible:type_name -> conclave.query.v1.Visible
+	34, // 12: conclave.query.v1.ListQueues.visible:type_name -> conclave.query.v1.Visible
 	6,  // 13: conclave.query.v1.ListQueuesResult.queues:type_name -> conclave.query.v1.QueueStats
-	27, // 14: conclave.query.v1.SearchJobs.state:type_name -> conclave.log.v1.JobState
+	29, // 14: conclave.query.v1.SearchJobs.state:type_name -> conclave.log.v1.JobState
 	15, // 15: conclave.query.v1.SearchJobs.after:type_name -> conclave.query.v1.JobPosition
 	1,  // 16: conclave.query.v1.SearchJobsResult.jobs:type_name -> conclave.query.v1.JobInfo
 	15, // 17: conclave.query.v1.SearchJobsResult.next:type_name -> conclave.query.v1.JobPosition
 	19, // 18: conclave.query.v1.GroupDeadJobsResult.groups:type_name -> conclave.query.v1.JobErrorGroup
 	22, // 19: conclave.query.v1.ListWorkersResult.workers:type_name -> conclave.query.v1.Worker
-	28, // 20: conclave.query.v1.Worker.card:type_name -> conclave.log.v1.Card
-	33, // 21: conclave.query.v1.GetJobOutcomeResult.outcome:type_name -> conclave.log.v1.JobOutcome
+	30, // 20: conclave.query.v1.Worker.card:type_name -> conclave.log.v1.Card
+	35, // 21: conclave.query.v1.GetJobOutcomeResult.outcome:type_name -> conclave.log.v1.JobOutcome
 	1,  // 22: conclave.query.v1.GetJobOutcomeResult.job:type_name -> conclave.query.v1.JobInfo
-	33, // 23: conclave.query.v1.JobEndEvent.outcome:type_name -> conclave.log.v1.JobOutcome
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	36, // 23: conclave.query.v1.GetJobOutcomeResult.result_loss:type_name -> conclave.log.v1.ResultLoss
+	35, // 24: conclave.query.v1.JobEndEvent.outcome:type_name -> conclave.log.v1.JobOutcome
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_queue_proto_init() }
@@ -2258,7 +2356,7 @@ func file_conclave_query_v1_queue_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_queue_proto_rawDesc), len(file_conclave_query_v1_queue_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -65,8 +65,10 @@ type QueueRecord struct {
 	// The part of done that is in JobCompletion.
 	OrderedDone int64 `protobuf:"varint,25,opt,name=ordered_done,json=orderedDone,proto3" json:"ordered_done,omitempty"`
 	// The number of paused lanes, and of their ready jobs.
-	PausedLanes   int64 `protobuf:"varint,26,opt,name=paused_lanes,json=pausedLanes,proto3" json:"paused_lanes,omitempty"`
-	PausedReady   int64 `protobuf:"varint,27,opt,name=paused_ready,json=pausedReady,proto3" json:"paused_ready,omitempty"`
+	PausedLanes int64 `protobuf:"varint,26,opt,name=paused_lanes,json=pausedLanes,proto3" json:"paused_lanes,omitempty"`
+	PausedReady int64 `protobuf:"varint,27,opt,name=paused_ready,json=pausedReady,proto3" json:"paused_ready,omitempty"`
+	// From format 16: RefoundRecord.skipped as of the last restore that last_job_id accounts for.
+	Skipped       uint64 `protobuf:"varint,28,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -290,6 +292,13 @@ func (x *QueueRecord) GetPausedReady() int64 {
 	return 0
 }
 
+func (x *QueueRecord) GetSkipped() uint64 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
 // LaneRecord exists while a lane is paused or has a ready or claimed job.
 type LaneRecord struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -369,8 +378,12 @@ type RefoundRecord struct {
 	// given out lower ones before.
 	LastJobId uint64 `protobuf:"varint,1,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
 	// Refound.floor of the latest restore, and the log clock at that time.
-	Floor         int64 `protobuf:"varint,2,opt,name=floor,proto3" json:"floor,omitempty"`
-	FloorClockMs  int64 `protobuf:"varint,3,opt,name=floor_clock_ms,json=floorClockMs,proto3" json:"floor_clock_ms,omitempty"`
+	Floor        int64 `protobuf:"varint,2,opt,name=floor,proto3" json:"floor,omitempty"`
+	FloorClockMs int64 `protobuf:"varint,3,opt,name=floor_clock_ms,json=floorClockMs,proto3" json:"floor_clock_ms,omitempty"`
+	// From format 16: the sum of Refound.skip, and the highest Refound.floor. A queue applies them to its IDs
+	// when it next needs one.
+	Skipped       uint64 `protobuf:"varint,4,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	JobFloor      uint64 `protobuf:"varint,5,opt,name=job_floor,json=jobFloor,proto3" json:"job_floor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -426,6 +439,20 @@ func (x *RefoundRecord) GetFloorClockMs() int64 {
 	return 0
 }
 
+func (x *RefoundRecord) GetSkipped() uint64 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
+func (x *RefoundRecord) GetJobFloor() uint64 {
+	if x != nil {
+		return x.JobFloor
+	}
+	return 0
+}
+
 // JobRecord is a job without its body, which is written once beside it.
 type JobRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -474,7 +501,9 @@ type JobRecord struct {
 	// The stack trace of the last failed attempt, if its worker sent one.
 	Stack string `protobuf:"bytes,28,opt,name=stack,proto3" json:"stack,omitempty"`
 	// DONE only, from format 15: the queue's acked_total after the ack.
-	Completion    uint64 `protobuf:"varint,29,opt,name=completion,proto3" json:"completion,omitempty"`
+	Completion uint64 `protobuf:"varint,29,opt,name=completion,proto3" json:"completion,omitempty"`
+	// DONE only, from format 16: the log clock of the ack, at least 1. The job is in JobDone.
+	DoneMs        int64 `protobuf:"varint,30,opt,name=done_ms,json=doneMs,proto3" json:"done_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -712,6 +741,66 @@ func (x *JobRecord) GetCompletion() uint64 {
 	return 0
 }
 
+func (x *JobRecord) GetDoneMs() int64 {
+	if x != nil {
+		return x.DoneMs
+	}
+	return 0
+}
+
+// JobLostResultRecord is a removed job that had a result, or whose result was dropped.
+type JobLostResultRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	JobId         uint64                 `protobuf:"varint,1,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	Loss          v1.ResultLoss          `protobuf:"varint,2,opt,name=loss,proto3,enum=conclave.log.v1.ResultLoss" json:"loss,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobLostResultRecord) Reset() {
+	*x = JobLostResultRecord{}
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobLostResultRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobLostResultRecord) ProtoMessage() {}
+
+func (x *JobLostResultRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobLostResultRecord.ProtoReflect.Descriptor instead.
+func (*JobLostResultRecord) Descriptor() ([]byte, []int) {
+	return file_conclave_storage_v1_queue_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *JobLostResultRecord) GetJobId() uint64 {
+	if x != nil {
+		return x.JobId
+	}
+	return 0
+}
+
+func (x *JobLostResultRecord) GetLoss() v1.ResultLoss {
+	if x != nil {
+		return x.Loss
+	}
+	return v1.ResultLoss(0)
+}
+
 // JobEndRecord is the outcome of a job that has been removed.
 type JobEndRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -724,7 +813,7 @@ type JobEndRecord struct {
 
 func (x *JobEndRecord) Reset() {
 	*x = JobEndRecord{}
-	mi := &file_conclave_storage_v1_queue_proto_msgTypes[4]
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +825,7 @@ func (x *JobEndRecord) String() string {
 func (*JobEndRecord) ProtoMessage() {}
 
 func (x *JobEndRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_queue_proto_msgTypes[4]
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +838,7 @@ func (x *JobEndRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEndRecord.ProtoReflect.Descriptor instead.
 func (*JobEndRecord) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_queue_proto_rawDescGZIP(), []int{4}
+	return file_conclave_storage_v1_queue_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *JobEndRecord) GetOutcome() v1.JobOutcome {
@@ -790,7 +879,7 @@ type QueueWaiterRecord struct {
 
 func (x *QueueWaiterRecord) Reset() {
 	*x = QueueWaiterRecord{}
-	mi := &file_conclave_storage_v1_queue_proto_msgTypes[5]
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -802,7 +891,7 @@ func (x *QueueWaiterRecord) String() string {
 func (*QueueWaiterRecord) ProtoMessage() {}
 
 func (x *QueueWaiterRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_queue_proto_msgTypes[5]
+	mi := &file_conclave_storage_v1_queue_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -815,7 +904,7 @@ func (x *QueueWaiterRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueWaiterRecord.ProtoReflect.Descriptor instead.
 func (*QueueWaiterRecord) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_queue_proto_rawDescGZIP(), []int{5}
+	return file_conclave_storage_v1_queue_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *QueueWaiterRecord) GetLeaseId() int64 {
@@ -864,7 +953,7 @@ var File_conclave_storage_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1fconclave/storage/v1/queue.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\"\xf3\x06\n" +
+	"\x1fconclave/storage/v1/queue.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\"\x8d\a\n" +
 	"\vQueueRecord\x12\x1e\n" +
 	"\vlast_job_id\x18\x01 \x01(\x04R\tlastJobId\x12\x14\n" +
 	"\x05ready\x18\x02 \x01(\x03R\x05ready\x12\x18\n" +
@@ -899,17 +988,20 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"ends_total\x18\x18 \x01(\x04R\tendsTotal\x12!\n" +
 	"\fordered_done\x18\x19 \x01(\x03R\vorderedDone\x12!\n" +
 	"\fpaused_lanes\x18\x1a \x01(\x03R\vpausedLanes\x12!\n" +
-	"\fpaused_ready\x18\x1b \x01(\x03R\vpausedReady\"h\n" +
+	"\fpaused_ready\x18\x1b \x01(\x03R\vpausedReady\x12\x18\n" +
+	"\askipped\x18\x1c \x01(\x04R\askipped\"h\n" +
 	"\n" +
 	"LaneRecord\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\x03R\x05ready\x12\x18\n" +
 	"\aclaimed\x18\x02 \x01(\x03R\aclaimed\x12\x12\n" +
 	"\x04turn\x18\x03 \x01(\x04R\x04turn\x12\x16\n" +
-	"\x06paused\x18\x04 \x01(\bR\x06paused\"k\n" +
+	"\x06paused\x18\x04 \x01(\bR\x06paused\"\xa2\x01\n" +
 	"\rRefoundRecord\x12\x1e\n" +
 	"\vlast_job_id\x18\x01 \x01(\x04R\tlastJobId\x12\x14\n" +
 	"\x05floor\x18\x02 \x01(\x03R\x05floor\x12$\n" +
-	"\x0efloor_clock_ms\x18\x03 \x01(\x03R\ffloorClockMs\"\xf2\a\n" +
+	"\x0efloor_clock_ms\x18\x03 \x01(\x03R\ffloorClockMs\x12\x18\n" +
+	"\askipped\x18\x04 \x01(\x04R\askipped\x12\x1b\n" +
+	"\tjob_floor\x18\x05 \x01(\x04R\bjobFloor\"\x8b\b\n" +
 	"\tJobRecord\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x15\n" +
 	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12\x1a\n" +
@@ -946,10 +1038,14 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\x05stack\x18\x1c \x01(\tR\x05stack\x12\x1e\n" +
 	"\n" +
 	"completion\x18\x1d \x01(\x04R\n" +
-	"completion\x1a:\n" +
+	"completion\x12\x17\n" +
+	"\adone_ms\x18\x1e \x01(\x03R\x06doneMs\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"v\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +
+	"\x13JobLostResultRecord\x12\x15\n" +
+	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12/\n" +
+	"\x04loss\x18\x02 \x01(\x0e2\x1b.conclave.log.v1.ResultLossR\x04loss\"v\n" +
 	"\fJobEndRecord\x125\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x1b.conclave.log.v1.JobOutcomeR\aoutcome\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x19\n" +
@@ -976,36 +1072,39 @@ func file_conclave_storage_v1_queue_proto_rawDescGZIP() []byte {
 	return file_conclave_storage_v1_queue_proto_rawDescData
 }
 
-var file_conclave_storage_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_conclave_storage_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_conclave_storage_v1_queue_proto_goTypes = []any{
-	(*QueueRecord)(nil),       // 0: conclave.storage.v1.QueueRecord
-	(*LaneRecord)(nil),        // 1: conclave.storage.v1.LaneRecord
-	(*RefoundRecord)(nil),     // 2: conclave.storage.v1.RefoundRecord
-	(*JobRecord)(nil),         // 3: conclave.storage.v1.JobRecord
-	(*JobEndRecord)(nil),      // 4: conclave.storage.v1.JobEndRecord
-	(*QueueWaiterRecord)(nil), // 5: conclave.storage.v1.QueueWaiterRecord
-	nil,                       // 6: conclave.storage.v1.JobRecord.HeadersEntry
-	(*v1.QueuePolicy)(nil),    // 7: conclave.log.v1.QueuePolicy
-	(*v1.QueuePause)(nil),     // 8: conclave.log.v1.QueuePause
-	(v1.JobState)(0),          // 9: conclave.log.v1.JobState
-	(*v1.JobAttempt)(nil),     // 10: conclave.log.v1.JobAttempt
-	(*v1.Card)(nil),           // 11: conclave.log.v1.Card
-	(v1.JobOutcome)(0),        // 12: conclave.log.v1.JobOutcome
+	(*QueueRecord)(nil),         // 0: conclave.storage.v1.QueueRecord
+	(*LaneRecord)(nil),          // 1: conclave.storage.v1.LaneRecord
+	(*RefoundRecord)(nil),       // 2: conclave.storage.v1.RefoundRecord
+	(*JobRecord)(nil),           // 3: conclave.storage.v1.JobRecord
+	(*JobLostResultRecord)(nil), // 4: conclave.storage.v1.JobLostResultRecord
+	(*JobEndRecord)(nil),        // 5: conclave.storage.v1.JobEndRecord
+	(*QueueWaiterRecord)(nil),   // 6: conclave.storage.v1.QueueWaiterRecord
+	nil,                         // 7: conclave.storage.v1.JobRecord.HeadersEntry
+	(*v1.QueuePolicy)(nil),      // 8: conclave.log.v1.QueuePolicy
+	(*v1.QueuePause)(nil),       // 9: conclave.log.v1.QueuePause
+	(v1.JobState)(0),            // 10: conclave.log.v1.JobState
+	(*v1.JobAttempt)(nil),       // 11: conclave.log.v1.JobAttempt
+	(*v1.Card)(nil),             // 12: conclave.log.v1.Card
+	(v1.ResultLoss)(0),          // 13: conclave.log.v1.ResultLoss
+	(v1.JobOutcome)(0),          // 14: conclave.log.v1.JobOutcome
 }
 var file_conclave_storage_v1_queue_proto_depIdxs = []int32{
-	7,  // 0: conclave.storage.v1.QueueRecord.policy:type_name -> conclave.log.v1.QueuePolicy
-	8,  // 1: conclave.storage.v1.QueueRecord.pause:type_name -> conclave.log.v1.QueuePause
-	9,  // 2: conclave.storage.v1.JobRecord.state:type_name -> conclave.log.v1.JobState
-	6,  // 3: conclave.storage.v1.JobRecord.headers:type_name -> conclave.storage.v1.JobRecord.HeadersEntry
-	10, // 4: conclave.storage.v1.JobRecord.history:type_name -> conclave.log.v1.JobAttempt
-	11, // 5: conclave.storage.v1.JobRecord.worker:type_name -> conclave.log.v1.Card
-	12, // 6: conclave.storage.v1.JobEndRecord.outcome:type_name -> conclave.log.v1.JobOutcome
-	11, // 7: conclave.storage.v1.QueueWaiterRecord.card:type_name -> conclave.log.v1.Card
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	8,  // 0: conclave.storage.v1.QueueRecord.policy:type_name -> conclave.log.v1.QueuePolicy
+	9,  // 1: conclave.storage.v1.QueueRecord.pause:type_name -> conclave.log.v1.QueuePause
+	10, // 2: conclave.storage.v1.JobRecord.state:type_name -> conclave.log.v1.JobState
+	7,  // 3: conclave.storage.v1.JobRecord.headers:type_name -> conclave.storage.v1.JobRecord.HeadersEntry
+	11, // 4: conclave.storage.v1.JobRecord.history:type_name -> conclave.log.v1.JobAttempt
+	12, // 5: conclave.storage.v1.JobRecord.worker:type_name -> conclave.log.v1.Card
+	13, // 6: conclave.storage.v1.JobLostResultRecord.loss:type_name -> conclave.log.v1.ResultLoss
+	14, // 7: conclave.storage.v1.JobEndRecord.outcome:type_name -> conclave.log.v1.JobOutcome
+	12, // 8: conclave.storage.v1.QueueWaiterRecord.card:type_name -> conclave.log.v1.Card
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_conclave_storage_v1_queue_proto_init() }
@@ -1019,7 +1118,7 @@ func file_conclave_storage_v1_queue_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_storage_v1_queue_proto_rawDesc), len(file_conclave_storage_v1_queue_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

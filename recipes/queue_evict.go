@@ -1,0 +1,76 @@
+package recipes
+
+import (
+	"github.com/conclavehq/conclave/internal/keys"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+)
+
+// Retained done jobs give way to new jobs (guarantee Q23). The table JobDone has those of all queues of
+// a namespace, in the order of their acks.
+
+// freshResult is how long a done job stays below a limit, so that its producer can read the result.
+const freshResult Clock = 10_000
+
+func (j *job) doneKey(r Reader, queue string) []byte {
+	return append(keys.I64(keys.Prefix(r.Namespace(), keys.JobDone), j.rec.DoneMs), jobColumns(queue, j.id)...)
+}
+
+// evictFor removes the oldest done jobs of the namespace, as far as the leader has asked for that.
+// Near a limit, it frees as much as the new job takes, and at the limit twice as much.
+func evictFor(tx Tx, cmd *logv1.Enqueue) *logv1.Refusal {
+	size := int64(len(cmd.GetBody()) + len(cmd.GetDedupId()))
+	for name, value := range cmd.GetHeaders() {
+		size += int64(len(name) + len(value))
+	}
+	factor, newest := int64(1), tx.Clock()-freshResult
+	if cmd.GetAtLimit() {
+		factor, newest = 2, tx.Clock()+1
+	}
+	type doneJob struct {
+		queue string
+		*job
+	}
+	var oldest []doneJob
+	var freed int64
+	prefix := keys.Prefix(tx.Namespace(), keys.JobDone)
+	tx.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
+		entry := readTimer(key) // it has the columns of a timer, but no kind
+		if entry.due > newest {
+			return false
+		}
+		queue, id := timerJob(entry.columns)
+		j := mustJob(tx, queue, id)
+		oldest, freed = append(oldest, doneJob{queue, j}), freed+j.rec.BodyBytes+int64(j.rec.SizeVT())
+		// Counting jobs too keeps their number level if results are much larger than bodies.
+		return len(oldest) < int(cmd.GetEvict()) && (freed < factor*size || int64(len(oldest)) < factor)
+	})
+	if cmd.GetAtLimit() && freed <= size {
+		return &logv1.Refusal{Reason: logv1.Reason_REASON_NO_SPACE}
+	}
+	for _, done := range oldest {
+		q := open(tx, done.queue)
+		q.cancel(done.job, "")
+		q.close()
+	}
+	return nil
+}
+
+// evictOwn removes the done job with the lowest ID from a full queue, and reports whether there was one.
+func (q *openQueue) evictOwn() bool {
+	if q.rec.Done == 0 || !since(q.tx, format16) {
+		return false
+	}
+	q.cancel(q.first(statePrefix(q.tx, q.name, logv1.JobState_JOB_STATE_DONE)), "")
+	return true
+}
+
+// FindEvictable reports whether the namespace has a done job that an Enqueue can remove.
+func FindEvictable(r Reader, _ *queryv1.FindEvictable) (*queryv1.FindEvictableResult, *logv1.Refusal) {
+	result, prefix := &queryv1.FindEvictableResult{}, keys.Prefix(r.Namespace(), keys.JobDone)
+	r.Scan(prefix, keys.After(prefix), func(_, _ []byte) bool {
+		result.Found = true
+		return false
+	})
+	return result, nil
+}

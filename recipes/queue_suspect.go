@@ -1,0 +1,91 @@
+package recipes
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/conclavehq/conclave/internal/keys"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
+)
+
+// A job that crashes its worker ends the attempts of all jobs in that process, and they would meet again.
+// So a job that has lost its worker twice in a row, or once before its last attempt, is a suspect, and a
+// process runs one suspect at a time (guarantee Q24). The table JobSuspect has the job of each such process.
+
+const (
+	// suspected is added to the reason of an attempt that a suspect has lost. It is stored.
+	suspected = "this job may crash its workers: it lost a worker before, and no other such job was running there"
+
+	// A suspect that no worker can take is delayed by at least postponeMS. Delays differ by up to
+	// postponeSpreadMS, so that short jobs follow each other closely.
+	postponeMS, postponeSpreadMS = 500, 1000
+	// suspectWaiters is how many waiting workers are examined for a suspect.
+	suspectWaiters = 100
+)
+
+// suspect reports whether the job's next attempt must be isolated from other suspects.
+func (q *openQueue) suspect(j *job) bool {
+	if len(j.rec.History) == 0 || !since(q.tx, format16) {
+		return false
+	}
+	losses := 0
+	for _, attempt := range slices.Backward(j.rec.History) {
+		if lostWorker(attempt.Outcome, attempt.Reason) {
+			losses++
+		} else if attempt.Outcome != attemptReturned {
+			break
+		}
+	}
+	return losses >= 2 || losses == 1 && j.rec.Attempt+1 >= j.rec.MaxAttempts
+}
+
+// lostWorker reports whether an attempt ended because its worker had stopped responding.
+func lostWorker(outcome, reason string) bool {
+	return outcome == attemptExpired || outcome == attemptLost && reason != causeClosed
+}
+
+// suspectKey identifies the process of a worker, or its session if the owner metadata does not name one.
+func suspectKey(r Reader, leaseID int64, worker *logv1.Card) []byte {
+	if worker.GetHost() != "" && worker.GetPid() != 0 {
+		leaseID = 0
+	}
+	key := keys.I64(keys.Prefix(r.Namespace(), keys.JobSuspect), leaseID)
+	return append(keys.I64(key, worker.GetPid()), worker.GetHost()...)
+}
+
+// runsSuspect reports whether a worker's process has claimed a suspect, of any queue.
+func runsSuspect(r Reader, worker *storagev1.QueueWaiterRecord) bool {
+	return r.Get(suspectKey(r, worker.GetLeaseId(), worker.GetCard())) != nil
+}
+
+// isolated reports whether a claimed job is the suspect of its process.
+func (q *openQueue) isolated(j *job) bool {
+	return len(j.rec.History) > 0 && bytes.Equal(q.tx.Get(suspectKey(q.tx, j.rec.LeaseId, j.rec.Worker)), jobColumns(q.name, j.id))
+}
+
+// excluded reports whether a ready job must not go to a worker. To bound the work of a command, that is no
+// longer so once it has postponed as many jobs as one claim can take.
+func (q *openQueue) excluded(j *job, worker *storagev1.QueueWaiterRecord) bool {
+	return q.postponed < maxJobsPerCall && q.suspect(j) && runsSuspect(q.tx, worker)
+}
+
+// postpone delays a ready suspect, so that the jobs behind it can be claimed.
+func (q *openQueue) postpone(j *job) {
+	q.postponed++
+	q.clearState(j)
+	q.schedule(j, later(q.tx, postponeMS+int64(j.id*61%postponeSpreadMS)))
+}
+
+// otherWaiter returns a waiting worker that can take a suspect, or nil.
+func (q *openQueue) otherWaiter() (found *place[*storagev1.QueueWaiterRecord]) {
+	examined := 0
+	queueLine.scan(q.tx, q.name, func(p *place[*storagev1.QueueWaiterRecord]) bool {
+		if leaseExists(q.tx, p.waiter.GetLeaseId()) && !runsSuspect(q.tx, p.waiter) {
+			found = p
+		}
+		examined++
+		return found == nil && examined < suspectWaiters
+	})
+	return found
+}

@@ -1,0 +1,87 @@
+package store
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/conclavehq/conclave/internal/keys"
+)
+
+// hotUse counts the memory of the hot and derived records, by namespace and kind. Only the apply goroutine changes it.
+type hotUse struct {
+	total atomic.Int64
+	// mu is held to change namespaces, and by other goroutines to read it.
+	mu         sync.Mutex
+	namespaces map[keys.Namespace]*[keys.Kinds]atomic.Int64
+}
+
+func (u *hotUse) add(key string, bytes int64) {
+	if bytes == 0 {
+		return
+	}
+	ns := keys.NamespaceOf(bytesOf(key))
+	kinds := u.namespaces[ns]
+	if kinds == nil {
+		kinds = new([keys.Kinds]atomic.Int64)
+		u.mu.Lock()
+		if u.namespaces == nil {
+			u.namespaces = make(map[keys.Namespace]*[keys.Kinds]atomic.Int64)
+		}
+		u.namespaces[ns] = kinds
+		u.mu.Unlock()
+	}
+	kinds[keys.KindOf(bytesOf(key))].Add(bytes)
+	u.total.Add(bytes)
+}
+
+// dropIfEmpty forgets the namespace of a key or prefix if it has no records.
+func (u *hotUse) dropIfEmpty(key []byte) {
+	ns := keys.NamespaceOf(key)
+	kinds := u.namespaces[ns]
+	for i := 0; kinds != nil && i < len(kinds); i++ {
+		if kinds[i].Load() != 0 {
+			return
+		}
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	delete(u.namespaces, ns)
+}
+
+func (u *hotUse) clear() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.namespaces = nil
+	u.total.Store(0)
+}
+
+// EachMemoryUse visits the parts of HotBytes, in no order. visit must not call the DB.
+func (d *DB) EachMemoryUse(visit func(keys.MemoryUse)) {
+	d.hotUse.mu.Lock()
+	defer d.hotUse.mu.Unlock()
+	for ns, kinds := range d.hotUse.namespaces {
+		for kind := range keys.Kinds {
+			if bytes := kinds[kind].Load(); bytes > 0 {
+				visit(keys.MemoryUse{Namespace: ns, Kind: kind, Bytes: bytes})
+			}
+		}
+	}
+}
+
+// HotBytes estimates the memory that the hot and derived tables take.
+func (d *DB) HotBytes() int64 { return d.hotUse.total.Load() }
+
+// hotOverhead is the memory of a hot record beside its key and value: the record, its place in the
+// tree, and the allocator's rounding.
+const hotOverhead = 112
+
+// hotSize estimates the memory of a hot record; a nil value means that there is none.
+func hotSize(key string, value []byte) int64 {
+	if value == nil {
+		return 0
+	}
+	return HotMemory(1, int64(len(key)+len(value)))
+}
+
+// HotMemory estimates the memory of hot records from their number and the total size of their keys and values.
+func HotMemory(records, bytes int64) int64 { return records*hotOverhead + bytes }
