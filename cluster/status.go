@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/internal/secure"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -30,6 +31,8 @@ type Status struct {
 	// NoMemory lists the nodes whose in-memory state is at its limit. The shards with a replica
 	// on one of them reject writes that add to that state.
 	NoMemory []string
+	// MostMemory has what takes the most memory on each of those, as far as they report it.
+	MostMemory map[string]*peerv1.MemoryUse
 	// Damage lists the damaged replicas of all nodes, as far as this node knows.
 	Damage []Damage
 	// Successor is the ID of a cluster that was made of this one, as if its quorum was lost;
@@ -45,7 +48,7 @@ func (c *Cluster) Status() Status {
 		Name: c.id.Name, ClusterID: c.id.ClusterID, ReplicaID: c.id.ReplicaID, Version: c.cfg.Version,
 		Placed: c.catalog.Placed(), Shards: c.shards(), Members: c.catalog.Nodes(), Unstarted: c.catalog.Unstarted(),
 		Conflicts: c.registrar.Conflicts(), Successor: c.registrar.Successor(),
-		NoSpace: noSpace, NoMemory: noMemory, Damage: c.damage(), KeyHistory: c.disk.KeyHistory(),
+		NoSpace: noSpace, NoMemory: noMemory, MostMemory: c.gate.MostMemory(), Damage: c.damage(), KeyHistory: c.disk.KeyHistory(),
 	}
 }
 
@@ -56,7 +59,8 @@ func (c *Cluster) report() *peerv1.StatusResponse {
 		Name: c.id.Name, Version: c.cfg.Version, Binary: c.registrar.Binary(), UptimeMs: time.Since(c.started).Milliseconds(),
 		EtcdUrls: c.cfg.EtcdURLs, EtcdNamespace: c.cfg.EtcdNamespace, Shards: c.peers.Report(), Clocks: c.time.Report(),
 		NoSpace: disk.Short, SpareBytes: disk.Spare, MinFreeBytes: disk.Least, QuotaBytes: max(0, c.cfg.Quota),
-		MemoryPressure: c.gate.Pressure(), MemoryLimitBytes: c.cfg.StateMemory,
+		MemoryPressure: c.gate.Pressure(), MemoryLimitBytes: c.cfg.StateMemory, MostMemory: c.gate.OwnMostMemory(),
+		NearNoSpace: disk.Near, ReserveUsed: disk.ReserveUsed,
 		Damage: c.repairer.Report(), RecentRebuilds: uint32(c.repairer.Stats().RecentRebuilds),
 		LastBackupMs: new(c.backups.Confirmed().Cluster.Load() * 1000),
 	}
@@ -99,6 +103,18 @@ func (c *Cluster) shards() []ShardStatus {
 
 // StateMemory returns the size of the records that this node's replicas must keep in memory.
 func (c *Cluster) StateMemory() int64 { return c.replicas.StateMemory() }
+
+// MostMemory returns the n largest parts of StateMemory, the largest first.
+func (c *Cluster) MostMemory(n int) (most []*peerv1.MemoryUse) {
+	for _, use := range c.replicas.MostMemory(n) {
+		id := uint32(use.Namespace)
+		most = append(most, &peerv1.MemoryUse{NamespaceId: id, Namespace: c.catalog.NamespaceByID(id).GetName(), Kind: use.Kind.String(), Bytes: use.Bytes})
+	}
+	return most
+}
+
+// MemoryAdvice names what takes the most memory on a node, which may be nil, and says how to free memory.
+func MemoryAdvice(most *peerv1.MemoryUse) string { return api.MemoryAdvice(most) }
 
 // IsLearner reports whether the node itself is a learner, as it also is while it joins.
 func (s Status) IsLearner() bool {

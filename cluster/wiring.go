@@ -64,7 +64,7 @@ func (c *Cluster) assemble(tolerate bool) {
 	c.disk = diskspace.New(cfg.diskspace(stopping), c.replicas, c.catalog, c.peers)
 	c.quota = quota.New(c.replicas, c.catalog)
 	c.gate = admission.New(admission.Options{
-		Name: cfg.Name, MemoryLimit: cfg.StateMemory, MemoryUsed: c.replicas.StateMemory,
+		Name: cfg.Name, MemoryLimit: cfg.StateMemory, MemoryUsed: c.replicas.StateMemory, MostMemory: c.MostMemory,
 		Disk: c.disk.Last, Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Format: c.CommandFormat, Log: cfg.Log,
 	})
 	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, c.gate)

@@ -59,7 +59,7 @@ func (h *inspectHandler) reachedLimits(s *overview.Scan) (limits []*conclavev1.S
 			status.NoSpace, status.NoMemory = slices.DeleteFunc(status.NoSpace, elsewhere), slices.DeleteFunc(status.NoMemory, elsewhere)
 		}
 	}
-	for _, alarm := range alarms(cluster.Status{NoSpace: status.NoSpace, NoMemory: status.NoMemory}) {
+	for _, alarm := range alarms(cluster.Status{NoSpace: status.NoSpace, NoMemory: status.NoMemory, MostMemory: status.MostMemory}) {
 		limits = append(limits, sentence.New("{}", alarm))
 	}
 	return limits

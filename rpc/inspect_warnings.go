@@ -95,7 +95,7 @@ func (w *warnings) addMember(m cluster.Member) {
 		w.add("members near their quota: {}; compact and defragment, or raise --quota-backend-bytes", name)
 	}
 	if limit := status.GetMemoryLimitBytes(); limit > 0 && memory > limit/100*nearPercent && status.GetMemoryPressure() == 0 {
-		w.add("members near their memory limit: {}; look for a growing queue, or raise --memory-limit", name)
+		w.add("members near their memory limit: {}; "+cluster.MemoryAdvice(status.GetMostMemory()), name)
 	}
 	w.addExpiry("certificate", name, status.GetCertificateExpiresMs(), certificateNotice)
 	w.addExpiry("CA certificate", name, status.GetCaExpiresMs(), caNotice)

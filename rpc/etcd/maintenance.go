@@ -68,8 +68,9 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	for _, alarm := range m.allAlarms(where, u) {
 		res.Errors = append(res.Errors, alarm.String())
 	}
-	for _, node := range m.cluster.Status().NoMemory {
-		res.Errors = append(res.Errors, (&cluster.MemoryError{Node: node}).Error())
+	now := m.cluster.Status()
+	for _, node := range now.NoMemory {
+		res.Errors = append(res.Errors, (&cluster.MemoryError{Node: node, Most: now.MostMemory[node]}).Error())
 	}
 	return res, nil
 }

@@ -2,10 +2,10 @@ package admission
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/internal/keys"
 	"github.com/conclavehq/conclave/internal/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -18,7 +18,8 @@ type limits uint8
 const (
 	// diskLimit is --min-free-space and --quota-backend-bytes.
 	diskLimit limits = 1 << iota
-	// memoryLimit is a node's share for state. criticalMemory is an eighth above that.
+	// memoryLimit is a node's share for state, and applies to what accumulates. criticalMemory is an eighth
+	// above that, and also applies to what sessions hold and wait for.
 	memoryLimit
 	criticalMemory
 	sizeQuota
@@ -30,13 +31,16 @@ const (
 	storageLimits = diskLimit | sizeQuota
 	spaceLimits   = storageLimits | memoryLimits
 	allLimits     = diskLimit | memoryLimits | quotas
+	// liveLimits apply to what ends with its session, and coldLimits to what takes no memory.
+	liveLimits = allLimits &^ memoryLimit
+	coldLimits = allLimits &^ memoryLimits
 )
 
 // classify returns the limits that apply to a command: those of its kind, and those that depend on the state.
 func (b *batch) classify(c *candidate, reached limits) (apply limits) {
 	command := c.decode()
 	if entry.MarksOf(c.encoded).Grows {
-		apply = classifyGrowing(command) & reached
+		apply = b.classifyGrowing(command) & reached
 	}
 	if apply != 0 || reached&spaceLimits == 0 {
 		return apply
@@ -44,7 +48,10 @@ func (b *batch) classify(c *candidate, reached limits) (apply limits) {
 	if reached&memoryLimits != 0 {
 		apply = b.classifyKick(command)
 	}
-	return (apply | b.classifyResponse(command)) & reached
+	if reached&storageLimits != 0 {
+		apply |= b.classifyResponse(command)
+	}
+	return apply & reached
 }
 
 // classifyKick returns the limits that apply to a command if it is a kick. A dead job takes no memory, and
@@ -69,13 +76,13 @@ func (b *batch) classifyKick(command *logv1.Command) limits {
 // smallResponse is how many bytes of keys and values a stored response may have at any limit.
 const smallResponse = 4 << 10
 
-// classifyResponse returns the limits that apply because the response to a request ID is stored, on disk
-// and in memory. Previous values do not count on disk, because each can be returned only once.
+// classifyResponse returns the limits that apply because the response to a request ID is stored on disk.
+// Previous values do not count, because each can be returned only once.
 func (b *batch) classifyResponse(command *logv1.Command) limits {
 	if command.GetRequestId() == nil || onlyReads(command.GetTxn()) {
 		return 0
 	}
-	var read, previous int64
+	var read int64
 	var puts []*logv1.Put // which later operations can read
 	size := func(key, end []byte) int64 {
 		bytes := b.to.State().KeyBytes(command.GetNamespaceId(), key, end)
@@ -87,14 +94,8 @@ func (b *batch) classifyResponse(command *logv1.Command) limits {
 		return bytes
 	}
 	eachOperation(command, func(op operation) {
-		if put := op.GetPut(); put.GetPrevious() {
-			previous += size(put.GetKey(), nil)
-		}
 		if put := op.GetPut(); put != nil {
 			puts = append(puts, put)
-		}
-		if del := op.GetDeleteRange(); del.GetPrevious() {
-			previous += size(del.GetKey(), del.GetRangeEnd())
 		}
 		inner, _ := op.(*logv1.TxnOp)
 		switch r := inner.GetRange(); {
@@ -105,36 +106,33 @@ func (b *batch) classifyResponse(command *logv1.Command) limits {
 			read += size(r.GetKey(), r.GetRangeEnd())
 		}
 	})
-	switch {
-	case read > smallResponse:
-		return storageLimits | criticalMemory
-	case read+previous > smallResponse:
-		return criticalMemory
+	if read > smallResponse {
+		return storageLimits
 	}
 	return 0
 }
 
 // classifyGrowing returns the limits that apply to a command with the mark "grows" (see marks.proto).
-func classifyGrowing(command *logv1.Command) limits {
+func (b *batch) classifyGrowing(command *logv1.Command) limits {
 	switch body := command.GetBody().(type) {
-	case *logv1.Command_Put:
-		if body.Put.GetLeaseId() == 0 {
-			return allLimits &^ memoryLimits
-		}
-	case *logv1.Command_Txn:
-		if !growsMemory(body.Txn) {
-			return allLimits &^ memoryLimits
-		}
-	case *logv1.Command_GrantLease:
-		return allLimits &^ memoryLimit
+	case *logv1.Command_Put, *logv1.Command_Txn:
+		return b.classifyWrites(command)
+	case *logv1.Command_GrantLease, *logv1.Command_AcquireMutex, *logv1.Command_AcquireLocks, *logv1.Command_Campaign,
+		*logv1.Command_Proclaim, *logv1.Command_RegisterInstance, *logv1.Command_AwaitCounter, *logv1.Command_EnterBarrier,
+		*logv1.Command_JoinGroup:
+		return liveLimits
 	case *logv1.Command_UpdateInstance:
 		if !addsMetadata(body.UpdateInstance) {
 			return 0
 		}
+		return liveLimits
+	case *logv1.Command_AddCounter, *logv1.Command_TakeIds:
+		return coldLimits
 	case *logv1.Command_SetCounter:
 		if body.SetCounter.GetValue() == 0 && !body.SetCounter.GetGiven() {
 			return 0 // it deletes the counter
 		}
+		return coldLimits
 	case *logv1.Command_SetRate:
 		if body.SetRate.GetRate() == nil {
 			return 0
@@ -189,10 +187,18 @@ func addsMetadata(update *logv1.UpdateInstance) bool {
 	return false
 }
 
-// growsMemory reports whether either branch of a transaction adds a job, or a key to a lease.
-func growsMemory(txn *logv1.Txn) bool {
-	grows := func(op *logv1.TxnOp) bool {
-		return op.GetEnqueue() != nil || op.GetPut().GetLeaseId() != 0 || growsMemory(op.GetTxn())
-	}
-	return slices.ContainsFunc(txn.GetSuccess(), grows) || slices.ContainsFunc(txn.GetFailure(), grows)
+// classifyWrites returns the limits that apply to a put, or to both branches of a transaction. Leased keys are
+// the locks, terms and instances of etcd's clients, unless they are what fills the memory.
+func (b *batch) classifyWrites(command *logv1.Command) limits {
+	apply, most := coldLimits, b.nodes.most
+	eachOperation(command, func(op operation) {
+		switch leased := op.GetPut().GetLeaseId() != 0; {
+		case op.GetEnqueue() != nil,
+			leased && (most == nil || most.GetKind() == keys.KindLeasedKeys.String() && most.GetNamespaceId() == command.GetNamespaceId()):
+			apply = allLimits
+		case leased:
+			apply |= liveLimits
+		}
+	})
+	return apply
 }

@@ -20,6 +20,7 @@ type operation interface {
 	GetPut() *logv1.Put
 	GetDeleteRange() *logv1.DeleteRange
 	GetTxn() *logv1.Txn
+	GetEnqueue() *logv1.Enqueue
 	GetClaimJobs() *logv1.ClaimJobs
 	GetAckJob() *logv1.AckJob
 	GetNackJob() *logv1.NackJob

@@ -14,6 +14,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/leader"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
@@ -25,6 +26,8 @@ type Options struct {
 	// returns how many it keeps.
 	MemoryLimit int64
 	MemoryUsed  func() int64
+	// MostMemory returns the n largest parts of that. It may be nil.
+	MostMemory func(n int) []*peerv1.MemoryUse
 	// Disk, Reports and Tenant return the latest measurements. Each write calls them, so they take no lock.
 	Disk    func() *diskspace.Measurement
 	Reports func() peers.Reports
@@ -48,14 +51,17 @@ type Gate struct {
 	opts Options
 	// pressure is this node's peerv1.MemoryPressure.
 	pressure atomic.Int32
-	deletes  deleteGrants
+	// most is what takes the most memory on this node, nil while that is below half of the limit.
+	most    atomic.Pointer[peerv1.MemoryUse]
+	deletes deleteGrants
 	// The reserves of new sessions, of waits for jobs, and of queues that a policy or a pause creates.
 	sessions, waits, queues reserve
-	// dropped logs dropped results.
-	dropped zerolog.Logger
-	// lastUsed is the last measurement of the memory, and grew when that last rose quickly. They belong to Run.
-	lastUsed int64
-	grew     time.Time
+	// dropped logs dropped results, and evicting that done jobs are removed early.
+	dropped, evicting zerolog.Logger
+	// lastUsed is the last measurement of the memory, grew when that last rose quickly, and attributed when
+	// most was updated. They belong to Run.
+	lastUsed         int64
+	grew, attributed time.Time
 }
 
 // New returns a gate that ignores this node's memory until Run.
@@ -64,7 +70,7 @@ func New(opts Options) *Gate {
 		return opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second})
 	}
 	return &Gate{
-		opts: opts, dropped: seldom(),
+		opts: opts, dropped: seldom(), evicting: seldom(),
 		sessions: reserve{of: "sessions", exhausted: seldom()},
 		waits:    reserve{of: "waits for jobs", exhausted: seldom()},
 		queues:   reserve{of: "new queues", exhausted: seldom()},
@@ -131,6 +137,11 @@ func (b *batch) check(c *candidate) error {
 			return err
 		}
 	}
+	if c.replaces || b.nodes.near || tenant.Crowded() {
+		if err := b.evict(c); err != nil {
+			return err
+		}
+	}
 	if tenant != nil && entry.MarksOf(c.encoded).Grows {
 		if taken, wait := tenant.TakeWrite(); taken {
 			b.charged = append(b.charged, tenant)
@@ -154,12 +165,15 @@ func (b *batch) check(c *candidate) error {
 // checkSpace checks and trims a command at some of the spaceLimits. tenant may be nil.
 func (b *batch) checkSpace(c *candidate, tenant *quota.Tenant, reached limits) error {
 	blocking := b.blocking(c, reached)
+	if blocking != 0 && blocking&^storageLimits == 0 && b.canEvict(c) {
+		blocking = 0
+	}
 	if blocking == 0 && !b.reserveQueue(c) {
 		blocking = reached
 	}
 	switch {
 	case blocking&memoryLimits != 0:
-		return &api.MemoryError{Node: b.nodes.fullest}
+		return &api.MemoryError{Node: b.nodes.fullest, Most: b.nodes.most}
 	case blocking&sizeQuota != 0:
 		return tenant.RejectBySize()
 	case blocking&diskLimit != 0:
@@ -185,6 +199,8 @@ type candidate struct {
 	decoded *logv1.Command
 	// trimmed is set if encoded is no longer what the caller submitted.
 	trimmed bool
+	// replaces is set if it is admitted at a limit only because its jobs replace done ones.
+	replaces bool
 }
 
 // decode returns the command. A malformed one has no fields, so all limits apply to it.

@@ -31,8 +31,11 @@ const (
 // nodes is the worst state among the nodes that have a replica of a shard, since each must store what is logged.
 type nodes struct {
 	reached limits
-	// fullest is the node with the highest memory pressure.
+	// fullest is the node with the highest memory pressure, and most what takes the most memory there.
 	fullest string
+	most    *peerv1.MemoryUse
+	// near and reserveUsed are as in diskspace.Measurement.
+	near, reserveUsed bool
 	// tight is set if a command could delete more than spare, the bytes that may move to the history.
 	tight bool
 	spare int64
@@ -44,21 +47,25 @@ func (g *Gate) nodesOf(shard uint64) nodes {
 	// No delete moves more than the whole state. Twice that also covers the writes until the next measurement.
 	tight := func(spare *int64) bool { return spare != nil && (disk.State == 0 || *spare < 2*disk.State) }
 	worst, highest := nodes{spare: math.MaxInt64}, none
-	add := func(name string, short bool, pressure peerv1.MemoryPressure, spare *int64) {
-		if short {
+	add := func(name string, s *peerv1.StatusResponse) {
+		if s.NoSpace {
 			worst.reached |= diskLimit
 		}
-		if pressure > highest {
-			worst.fullest, highest = name, pressure
+		worst.near, worst.reserveUsed = worst.near || s.NearNoSpace, worst.reserveUsed || s.ReserveUsed
+		if s.MemoryPressure > highest {
+			worst.fullest, worst.most, highest = name, s.MostMemory, s.MemoryPressure
 		}
-		if tight(spare) {
-			worst.tight, worst.spare = true, min(worst.spare, *spare)
+		if tight(s.SpareBytes) {
+			worst.tight, worst.spare = true, min(worst.spare, *s.SpareBytes)
 		}
 	}
-	add(g.opts.Name, disk.Short, g.Pressure(), disk.Spare)
+	add(g.opts.Name, &peerv1.StatusResponse{
+		NoSpace: disk.Short, NearNoSpace: disk.Near, ReserveUsed: disk.ReserveUsed, SpareBytes: disk.Spare,
+		MemoryPressure: g.Pressure(), MostMemory: g.most.Load(),
+	})
 	for _, r := range g.opts.Reports() {
-		if s := r.Status; (s.NoSpace || s.MemoryPressure != none || tight(s.SpareBytes)) && g.binding(r) && g.opts.Hosts(r.Node, shard) {
-			add(r.Node, s.NoSpace, s.MemoryPressure, s.SpareBytes)
+		if s := r.Status; (s.NoSpace || s.NearNoSpace || s.MemoryPressure != none || tight(s.SpareBytes)) && g.binding(r) && g.opts.Hosts(r.Node, shard) {
+			add(r.Node, s)
 		}
 	}
 	if highest >= critical {
@@ -106,6 +113,20 @@ func (g *Gate) Alarms() (noSpace, noMemory []string) {
 	return noSpace, noMemory
 }
 
+// MostMemory returns what takes the most memory on each node that reports it.
+func (g *Gate) MostMemory() map[string]*peerv1.MemoryUse {
+	most := map[string]*peerv1.MemoryUse{g.opts.Name: g.most.Load()}
+	for _, r := range g.opts.Reports() {
+		if g.binding(r) {
+			most[r.Node] = r.Status.GetMostMemory()
+		}
+	}
+	return most
+}
+
+// OwnMostMemory returns what takes the most memory on this node, or nil while it uses little.
+func (g *Gate) OwnMostMemory() *peerv1.MemoryUse { return g.most.Load() }
+
 // Pressure returns this node's memory pressure as of the last measurement.
 func (g *Gate) Pressure() peerv1.MemoryPressure { return peerv1.MemoryPressure(g.pressure.Load()) }
 
@@ -152,9 +173,17 @@ func (g *Gate) measureMemory() {
 	case used >= limit, before != none && used >= limit-slack:
 		now = full
 	}
+	if used < limit/2 || g.opts.MostMemory == nil {
+		g.most.Store(nil)
+	} else if now != before || time.Since(g.attributed) >= slowPause {
+		for _, most := range g.opts.MostMemory(1) {
+			g.most.Store(most)
+		}
+		g.attributed = time.Now()
+	}
 	g.pressure.Store(int32(now))
 	if before == none && now != none {
-		g.opts.Log.Error().Int64("state_bytes", used).Int64("state_limit_bytes", limit).Msg((&api.MemoryError{Node: g.opts.Name}).Error())
+		g.opts.Log.Error().Int64("state_bytes", used).Int64("state_limit_bytes", limit).Msg((&api.MemoryError{Node: g.opts.Name, Most: g.most.Load()}).Error())
 	} else if before != none && now == none {
 		g.opts.Log.Info().Msg("the node's in-memory state is below its limit again")
 	}

@@ -34,19 +34,6 @@ var (
 	ErrUnfinished = errors.New("the change is committed but not yet enforced on all shards")
 )
 
-// MemoryError is the ErrNoSpace of a command that would grow the in-memory state while a node is at
-// its limit.
-type MemoryError struct{ Node string }
-
-// Error returns the cause and the remedy.
-func (e *MemoryError) Error() string {
-	return fmt.Sprintf("node %s is at its memory limit, so writes that add jobs, locks or leased keys are rejected: "+
-		"finish or delete jobs, close sessions, or raise the node's --memory-limit", e.Node)
-}
-
-// Unwrap returns ErrNoSpace.
-func (e *MemoryError) Unwrap() error { return ErrNoSpace }
-
 // RefusedError is a rejection, returned by calls that have no result to carry it.
 type RefusedError struct {
 	Refusal *logv1.Refusal

@@ -66,9 +66,9 @@ type Monitor struct {
 	// last is replaced while checking is held. state is the value for its next field State.
 	last  atomic.Pointer[Measurement]
 	state atomic.Int64
-	// overQuota is updated while measuring is held.
-	overQuota           atomic.Bool
-	measuring, checking sync.Mutex
+	// overQuota and nearQuota are updated while measuring is held.
+	overQuota, nearQuota atomic.Bool
+	measuring, checking  sync.Mutex
 	// lowSpace holds a token when reclaimWhileLow should free space.
 	lowSpace chan struct{}
 	// defragmenting is the pass that calls of Defragment share.

@@ -40,6 +40,7 @@ func (m *Monitor) watchQuota(ctx context.Context) {
 func (m *Monitor) measureQuota(ctx context.Context) {
 	m.measuring.Lock()
 	defer m.measuring.Unlock()
+	defer func() { m.nearQuota.Store(m.StateBytes() > m.opts.Quota/10*9) }()
 	over := func() bool { return m.StateBytes() > m.opts.Quota }
 	if !m.overQuota.Load() {
 		// Overwritten records and uncompressed writes in memory must not raise an alarm that

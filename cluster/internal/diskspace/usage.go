@@ -28,6 +28,9 @@ type Measurement struct {
 	Spare *int64
 	// State is at least the size of this node's replicas on disk; 0 if unknown.
 	State int64
+	// Near is set from a little before the node is short. ReserveUsed is set if it has used a quarter of the
+	// space that must stay free, or if removing records would not help.
+	Near, ReserveUsed bool
 
 	// lowOnDisk is set if the node is short for another reason than its quota. lacked is when it last
 	// had too little.
@@ -46,6 +49,7 @@ func (m *Measurement) next(u Usage, state int64, now time.Time) *Measurement {
 	next.lowOnDisk = now.Sub(next.lacked) < freeLasts
 	next.Short = next.lowOnDisk || u.OverQuota
 	next.Alarm = next.Short
+	next.Near, next.ReserveUsed = next.Short || u.Free < u.Least+u.Least/2, u.LogFull || u.Free < u.Least-u.Least/4
 	if u.Least > 0 { // half, because compactions write new tables before they remove the old ones
 		next.Spare = new((u.Free - u.Least/2) / 2)
 	}

@@ -94,6 +94,7 @@ func (m *Monitor) pending() (bytes int64) {
 func (m *Monitor) record(ctx context.Context, usage Usage) {
 	last := m.Last()
 	own := last.next(usage, m.state.Load(), time.Now())
+	own.Near = own.Near || m.nearQuota.Load()
 	if last.Short && !own.Short { // the leaders must accept writes by the time that this node lists no alarm
 		ending := *own
 		ending.Alarm = true

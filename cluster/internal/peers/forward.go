@@ -272,7 +272,7 @@ func decodeOutcome(outcome *peerv1.Outcome) (*logv1.Result, error) {
 		return nil, &api.QuotaError{Message: outcome.GetDetail(), RetryAfter: time.Duration(max(1, outcome.GetRetryAfterMs())) * time.Millisecond}
 	case peerv1.Outcome_STATUS_NO_SPACE:
 		if node := outcome.GetMemoryNode(); node != "" {
-			return nil, &api.MemoryError{Node: node}
+			return nil, &api.MemoryError{Node: node, Most: outcome.GetMostMemory()}
 		}
 		return nil, api.ErrNoSpace
 	default:

@@ -23,6 +23,9 @@ const (
 	maxIdlePause = 5 * time.Minute
 )
 
+// crowdedAt returns the size from which new jobs replace done ones.
+func crowdedAt(limit int64) int64 { return limit / 10 * 9 }
+
 // size is a namespace's size on this node's replica.
 type size struct {
 	used     atomic.Int64
@@ -30,6 +33,8 @@ type size struct {
 	// exceeded is set once used has been above the quota for sizeGrace, since above.
 	exceeded atomic.Bool
 	above    time.Time // belongs to Run
+	// crowded is set while used is above crowdedAt, from the end of a reclaim that did not bring it below that.
+	crowded atomic.Bool
 
 	// reclaiming is held from the decision to reclaim until the end. It protects what follows.
 	reclaiming sync.Mutex
@@ -63,12 +68,7 @@ func (s *shard) measure(ctx context.Context, local *replica.Replica, reclaims *s
 // again even without a change: while the size is unknown, or above the limit.
 func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *sync.WaitGroup) (again bool) {
 	ns := t.record.Load()
-	var usage *queryv1.GetUsageResult
-	if local != nil {
-		// After an error or a rejection, as during a restore, the size is unknown.
-		answer, _ := local.State().Query(ctx, &queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_GetUsage{GetUsage: &queryv1.GetUsage{}}})
-		usage = answer.GetGetUsage()
-	}
+	usage := usageOf(ctx, local, ns.GetId())
 	t.size.measured.Store(usage != nil)
 	limit, rejected := ns.GetQuota().GetMaxBytes(), t.size.exceeded.Load()
 	above := t.size.observe(usage.GetBytes(), limit, time.Now())
@@ -79,16 +79,35 @@ func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *
 		local.Log().Warn().Str("namespace", ns.GetName()).Int64("used_bytes", usage.GetBytes()).Int64("max_bytes", limit).
 			Msg("the namespace is over its size quota, so writes that add data are rejected")
 	}
-	if !above {
+	// With done jobs, the reclaim begins earlier, so that they can go before any write is rejected.
+	if !above && (limit == 0 || usage.GetBytes() <= crowdedAt(limit) || !hasDoneJobs(ctx, local, ns.GetId())) {
+		t.size.crowded.Store(false)
 		return local != nil && usage == nil
 	}
 	if t.size.reclaiming.TryLock() {
 		reclaims.Go(func() {
 			defer t.size.reclaiming.Unlock()
-			t.size.reclaimIfDue(ctx, local, ns.GetId())
+			if t.size.reclaimIfDue(ctx, local, ns.GetId()) {
+				t.size.crowded.Store(usageOf(ctx, local, ns.GetId()).GetBytes() > crowdedAt(limit))
+			}
 		})
 	}
 	return true
+}
+
+// usageOf returns nil if the size is unknown: without a replica, and after an error or a rejection, as during a restore.
+func usageOf(ctx context.Context, local *replica.Replica, namespace uint32) *queryv1.GetUsageResult {
+	if local == nil {
+		return nil
+	}
+	answer, _ := local.State().Query(ctx, &queryv1.Query{NamespaceId: namespace, Body: &queryv1.Query_GetUsage{GetUsage: &queryv1.GetUsage{}}})
+	return answer.GetGetUsage()
+}
+
+func hasDoneJobs(ctx context.Context, local *replica.Replica, namespace uint32) bool {
+	// After an error, the next measurement asks again.
+	answer, _ := local.State().Query(ctx, &queryv1.Query{NamespaceId: namespace, Body: &queryv1.Query_FindEvictable{FindEvictable: &queryv1.FindEvictable{}}})
+	return answer.GetFindEvictable().GetFound()
 }
 
 // observe records a measurement, and reports whether it is above the limit, which may be 0.
@@ -105,21 +124,21 @@ func (s *size) observe(used, limit int64, now time.Time) bool {
 }
 
 // reclaimIfDue frees the space of deleted records. Pebble would only do so after further writes,
-// which are rejected.
-func (s *size) reclaimIfDue(ctx context.Context, local *replica.Replica, namespace uint32) {
+// which are rejected. It reports whether it has tried.
+func (s *size) reclaimIfDue(ctx context.Context, local *replica.Replica, namespace uint32) bool {
 	state, ok := local.State().(reclaimer)
 	if !ok || time.Since(s.ended) < min(reclaimShare*s.took, maxReclaimPause) {
-		return
+		return false
 	}
 	answer, err := local.State().Query(ctx, &queryv1.Query{NamespaceId: namespace, Body: &queryv1.Query_GetStatus{GetStatus: &queryv1.GetStatus{}}})
 	if err != nil {
-		return // the replica is closing
+		return false // the replica is closing
 	}
 	switch revisions := [2]int64{answer.GetRevision(), answer.GetGetStatus().GetCompactedRevision()}; {
 	case revisions != s.revisions:
 		s.revisions, s.idlePause = revisions, minIdlePause
 	case time.Since(s.ended) < s.idlePause:
-		return
+		return false
 	default:
 		s.idlePause = min(max(2*s.idlePause, minIdlePause), maxIdlePause)
 	}
@@ -128,4 +147,5 @@ func (s *size) reclaimIfDue(ctx context.Context, local *replica.Replica, namespa
 		local.Log().Debug().Err(err).Uint32("namespace", namespace).Msg("cannot free the space of deleted records yet")
 	}
 	s.ended, s.took = time.Now(), time.Since(began)
+	return true
 }

@@ -36,6 +36,10 @@ func (t *Tenant) OverSize() bool {
 	return limit > 0 && t.size.used.Load() > limit && t.size.exceeded.Load()
 }
 
+// Crowded reports whether the namespace is so near its size quota that new jobs should replace done ones.
+// The tenant may be nil.
+func (t *Tenant) Crowded() bool { return t != nil && t.size.crowded.Load() }
+
 // TakeWrite takes a token of the write quota, or returns the time until the next one. It does neither
 // without such a quota. The tenant may be nil.
 func (t *Tenant) TakeWrite() (taken bool, wait time.Duration) {

@@ -1,5 +1,12 @@
 package replica
 
+import (
+	"cmp"
+	"slices"
+
+	"github.com/conclavehq/conclave/internal/keys"
+)
+
 // StateMemory returns the size of the records that all replicas must keep in memory.
 func (h *Host) StateMemory() (bytes int64) {
 	for _, r := range h.All() {
@@ -15,4 +22,22 @@ func (r *Replica) Memory() int64 {
 		return m.HotBytes()
 	}
 	return 0
+}
+
+// MostMemory returns the n largest parts of StateMemory, the largest first.
+func (h *Host) MostMemory(n int) (most []keys.MemoryUse) {
+	for _, r := range h.All() {
+		m, ok := r.machine.Machine.(interface{ EachMemoryUse(func(keys.MemoryUse)) })
+		if !ok {
+			continue
+		}
+		m.EachMemoryUse(func(use keys.MemoryUse) {
+			at, _ := slices.BinarySearchFunc(most, use, func(a, b keys.MemoryUse) int { return cmp.Compare(b.Bytes, a.Bytes) })
+			if at < n {
+				most = slices.Insert(most, at, use)
+				most = most[:min(len(most), n)]
+			}
+		})
+	}
+	return most
 }

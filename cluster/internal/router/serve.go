@@ -162,7 +162,7 @@ func (p *part) outcomes() []*peerv1.Outcome {
 			outcomes[i].Detail = err.Error()
 		}
 		if full, ok := errors.AsType[*api.MemoryError](err); ok {
-			outcomes[i].MemoryNode = full.Node
+			outcomes[i].MemoryNode, outcomes[i].MostMemory = full.Node, full.Most
 		}
 		if over, ok := errors.AsType[*api.QuotaError](err); ok {
 			outcomes[i].RetryAfterMs = over.RetryAfter.Milliseconds()
