@@ -105,6 +105,30 @@ func (c *Counter) Take(ctx context.Context, n int64) (IDs, error) {
 	return IDs{First: res.GetFirst(), Last: res.GetLast()}, withOp(err, "take IDs of counter %q", c.name)
 }
 
+// CounterDeletion selects the counters that DeleteCounters removes.
+type CounterDeletion struct {
+	// Name is the name of a counter or, with Prefix, the beginning of the names.
+	Name   string
+	Prefix bool
+	// Force also removes counters that have allocated IDs, which then allocate them again. It requires
+	// the admin permission.
+	Force bool
+}
+
+// DeleteCounters removes counters, so that they are 0 and use no storage. It returns how many it has
+// deleted, also after an error, and how many it has kept because they have allocated IDs. It commits once
+// for each 1,000 counters.
+func (c *Client) DeleteCounters(ctx context.Context, which CounterDeletion, opts ...BulkOption) (deleted, kept int64, err error) {
+	for after := ""; ; {
+		req := &conclavev1.DeleteCountersRequest{Namespace: c.namespaceAddress(), Name: which.Name, Prefix: which.Prefix, Force: which.Force, After: after}
+		res, err := bulkStep(ctx, c, opts, procedures.DeleteCounters, req, &req.RequestId)
+		deleted, kept, after = deleted+res.GetDeleted(), kept+res.GetKept(), res.GetNext()
+		if after == "" {
+			return deleted, kept, withOp(err, "delete counters %q", which.Name)
+		}
+	}
+}
+
 // WaitForCounter waits until a counter is at n or above, and returns the value that it
 // reached.
 func (s *Session) WaitForCounter(ctx context.Context, name string, n int64) (int64, error) {

@@ -12,7 +12,7 @@ import (
 // maxJobsPerCall is the most jobs that the service handles in one request.
 const maxJobsPerCall = 1000
 
-// BulkOption configures an operation on many jobs. Option: WithStepTimeout.
+// BulkOption configures an operation on many jobs or counters. Option: WithStepTimeout.
 //
 // Such an operation takes one commit for each 1000 jobs, and does not affect jobs that are
 // enqueued after it began. After an error, its result counts the steps known to have succeeded,

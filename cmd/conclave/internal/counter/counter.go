@@ -31,7 +31,7 @@ func Commands(a *cli.App) []*cobra.Command {
 
 func newCounterCommand(a *cli.App) *cobra.Command {
 	group := cli.NewGroup("counter", "Update counters and allocate IDs", counterHelp, newCounterAddCommand(a), newCounterSetCommand(a),
-		newCounterTakeCommand(a), WaitCommand(a, stillBelow),
+		newCounterTakeCommand(a), newCounterDeleteCommand(a), WaitCommand(a, stillBelow),
 		counters.ShowCommand(a, "show NAME", "Show a counter and its waiters", getCounter),
 		counters.ListCommand(a, "List counters that are not 0 or have allocated IDs"))
 	group.Example = counterExample
