@@ -12,7 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
-	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/secure"
 )
 
@@ -198,7 +198,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.MaxQueuedOps = cmp.Or(c.MaxQueuedOps, 50_000)
 	c.MaxQueuedBytes = cmp.Or(c.MaxQueuedBytes, 64<<20)
 	if c.DiskRoom == nil {
-		c.DiskRoom = diskspace.Stat
+		c.DiskRoom = fileutil.DiskSpace
 	}
 	if c.DataShards < 1 || c.DataShards > datadir.MaxDataShards {
 		return c, fmt.Errorf("the number of data shards must be 1 to %d, not %d", datadir.MaxDataShards, c.DataShards)

@@ -1,10 +1,26 @@
 package cluster
 
-import "context"
+import (
+	"context"
+	"maps"
+)
 
 // DiskRoom returns the space on this node's disk as of the last check.
 func (c *Cluster) DiskRoom() DiskRoom {
 	return c.disk.Usage()
+}
+
+// DiskReserves returns how many bytes others must leave free on the disks of all nodes, by an opaque ID.
+// A node that has stopped counts with its last report, because it needs the space to start.
+func (c *Cluster) DiskReserves() map[string]int64 {
+	all := make(map[string]int64)
+	maps.Copy(all, c.disk.Reserves())
+	for _, r := range c.peers.Reports() {
+		for id, bytes := range r.Status.GetDiskReserves() {
+			all[id] = max(all[id], bytes)
+		}
+	}
+	return all
 }
 
 // StateBytes returns the size of this node's replicas: their tables, and the writes that are still

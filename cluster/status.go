@@ -64,6 +64,7 @@ func (c *Cluster) report() *peerv1.StatusResponse {
 		Damage: c.repairer.Report(), RecentRebuilds: uint32(c.repairer.Stats().RecentRebuilds),
 		LastBackupMs: new(c.backups.Confirmed().Cluster.Load() * 1000),
 	}
+	status.DiskReserves = c.disk.Reserves()
 	if disk.Spare != nil {
 		status.FreeBytes = new(disk.Free)
 	}

@@ -69,3 +69,11 @@ func (g *Guard) KnownMapping(ctx context.Context) uint32 {
 	id, _ := g.table.Load().mappingOf(ctx)
 	return id
 }
+
+// DiskReserves is cluster.DiskReserves. g may be nil.
+func (g *Guard) DiskReserves() map[string]int64 {
+	if g == nil {
+		return nil
+	}
+	return g.cluster.DiskReserves()
+}

@@ -53,6 +53,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 		Now: timestamppb.New(h.now()), Node: status.Name, ClusterId: status.ClusterID,
 		Shards: translate.Each(status.Shards, shardStatus), Problems: append(h.health(status), alarms(status)...),
 	}
+	out.DiskReserves = h.rights.DiskReserves()
 	leader, newest := "", make(map[uint64]uint64)
 	for _, shard := range status.Shards {
 		if shard.Shard == systemShard {

@@ -154,6 +154,8 @@ type ClusterView struct {
 	// one. LastBackupKnown reports that all members have responded, and that their versions report backups.
 	LastBackup      time.Time
 	LastBackupKnown bool
+	// DiskReserves has the bytes that backups must leave free on the members' disks, by an opaque ID.
+	DiskReserves map[string]int64
 }
 
 // MemberView is a member and its status.
@@ -178,6 +180,7 @@ func (c *Client) ClusterView(ctx context.Context) (*ClusterView, error) {
 	return &ClusterView{
 		Node: res.GetNode(), HasQuorum: res.GetHasQuorum(), ToleratedFailures: int(res.GetToleratedFailures()), Problems: res.GetProblems(),
 		Warnings: res.GetWarnings(), Now: res.GetNow().AsTime(), LastBackup: timeFrom(res.GetLastBackup()), LastBackupKnown: res.GetLastBackupKnown(),
+		DiskReserves: res.GetDiskReserves(),
 		Members: each(res.GetMembers(), func(m *conclavev1.MemberView) MemberView {
 			return MemberView{
 				Member: memberFrom(m.GetMember()), Lag: m.GetLag(), Uptime: m.GetUptime().AsDuration(), FreeBytes: m.FreeBytes,

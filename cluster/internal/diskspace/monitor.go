@@ -64,8 +64,9 @@ type Monitor struct {
 	log, behind, unsized zerolog.Logger
 
 	// last is replaced while checking is held. state is the value for its next field State.
-	last  atomic.Pointer[Measurement]
-	state atomic.Int64
+	last     atomic.Pointer[Measurement]
+	state    atomic.Int64
+	reserves atomic.Pointer[map[string]int64]
 	// overQuota and nearQuota are updated while measuring is held.
 	overQuota, nearQuota atomic.Bool
 	measuring, checking  sync.Mutex

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -71,6 +72,12 @@ func (m *Monitor) checkDisk(ctx context.Context) error {
 	own.LogFull = apart && logFree < logLeast
 	own.OverQuota = m.overQuota.Load()
 	m.record(ctx, own)
+	reserves := make(map[string]int64)
+	reserve(reserves, string(m.opts.Dir), own.Least, free-own.Free)
+	if apart {
+		reserve(reserves, m.opts.Dir.RaftLog(), logLeast, 0)
+	}
+	m.reserves.Store(&reserves)
 	// Reclaiming takes some space itself: without any, the attempt would end the
 	// process.
 	if (own.Free < 2*own.Least || own.OverQuota || apart && logFree < 2*logLeast) && free > own.Least/8 {
@@ -78,6 +85,22 @@ func (m *Monitor) checkDisk(ctx context.Context) error {
 		case m.lowSpace <- struct{}{}:
 		default:
 		}
+	}
+	return nil
+}
+
+// reserve adds the free space at which a node that is short resumes writes, as in Measurement.next.
+func reserve(reserves map[string]int64, dir string, least, pending int64) {
+	if id := fileutil.DiskID(dir); id != "" {
+		reserves[id] = max(reserves[id], least+least/4+pending)
+	}
+}
+
+// Reserves returns how many bytes others must leave free on this node's disks, by fileutil.DiskID.
+// The map must not be changed.
+func (m *Monitor) Reserves() map[string]int64 {
+	if reserves := m.reserves.Load(); reserves != nil {
+		return *reserves
 	}
 	return nil
 }

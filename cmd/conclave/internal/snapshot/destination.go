@@ -15,15 +15,16 @@ import (
 
 // writeAtomically passes a temporary file and its name to write, and renames the file once it is
 // complete and synced. If path is -, it writes to standard output, and the name is empty.
-func writeAtomically(a *cli.App, path string, write func(out io.Writer, part string) error) (err error) {
+func writeAtomically(a *cli.App, r *reserve, path string, write func(out io.Writer, part string) error) (err error) {
 	if path == "-" {
-		if err := write(a.Stdout(), ""); err != nil {
+		file := stdoutFile(a)
+		if file == nil {
+			return write(a.Stdout(), "")
+		}
+		if err := write(r.writer(file), ""); err != nil {
 			return err
 		}
-		if file := stdoutFile(a); file != nil {
-			return file.Sync()
-		}
-		return nil
+		return file.Sync()
 	}
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		return cli.UsageErrorf("%s is a directory: name a file, or set --every or --keep", path)
@@ -43,7 +44,7 @@ func writeAtomically(a *cli.App, path string, write func(out io.Writer, part str
 			_ = os.Remove(part.Name())
 		}
 	}()
-	if err := write(part, part.Name()); err != nil {
+	if err := write(r.writer(part), part.Name()); err != nil {
 		return err
 	}
 	if err := errors.Join(part.Sync(), part.Close()); err != nil {

@@ -60,6 +60,13 @@ func saveNext(ctx context.Context, a *cli.App, client *conclave.Client, s *savin
 	if len(s.recipients) > 0 {
 		name += ".age"
 	}
+	if s.keep > 0 {
+		earlier, err := series.others(dir, name)
+		if err != nil {
+			return err
+		}
+		s.reserve.expendable = earlier[:max(0, len(earlier)-1)] // the save may fail
+	}
 	saved, err := save(ctx, a, client, s, filepath.Join(dir, name))
 	if err != nil {
 		return err
@@ -123,21 +130,29 @@ func (s series) prune(dir, latest string, keep int) error {
 	if keep == 0 {
 		return nil
 	}
-	entries, err := os.ReadDir(dir) // sorted by name
-	if err != nil {
-		return err
-	}
-	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool {
-		suffix, ours := strings.CutPrefix(e.Name(), string(s))
-		ours = ours && filepath.Ext(suffix) == filepath.Ext(latest) // not a copy that the user has encrypted or decrypted
-		return !ours || !seriesSuffix.MatchString(suffix) || !e.Type().IsRegular() || e.Name() == latest
-	})
-	for _, old := range entries[:max(0, len(entries)-(keep-1))] {
-		if failed := os.Remove(filepath.Join(dir, old.Name())); !errors.Is(failed, os.ErrNotExist) {
+	earlier, err := s.others(dir, latest)
+	for _, old := range earlier[:max(0, len(earlier)-(keep-1))] {
+		if failed := os.Remove(old); !errors.Is(failed, os.ErrNotExist) {
 			err = errors.Join(err, failed)
 		}
 	}
 	return err
+}
+
+// others returns the paths of the series' complete files except latest, oldest first.
+func (s series) others(dir, latest string) (paths []string, err error) {
+	entries, err := os.ReadDir(dir) // sorted by name
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		suffix, ours := strings.CutPrefix(e.Name(), string(s))
+		ours = ours && filepath.Ext(suffix) == filepath.Ext(latest) // not a copy that the user has encrypted or decrypted
+		if ours && seriesSuffix.MatchString(suffix) && e.Type().IsRegular() && e.Name() != latest {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths, nil
 }
 
 // abandonedAfter is how long a partial file must be unchanged before its save counts as dead.

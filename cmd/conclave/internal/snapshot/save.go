@@ -43,6 +43,9 @@ interrupted. --keep deletes all but the newest files; without --every it adds on
 use with cron. Files of another cluster, namespace, format, interval or set of recipients
 are never deleted.
 
+On a disk that a node uses, a save leaves the node's --min-free-space free. With --keep, it
+deletes the oldest files early if necessary, but never the newest. Otherwise it fails.
+
 --rescue saves a namespace whose shard has lost its quorum from a running survivor. The
 system shard must still have its quorum.
 --data-dir reads the data directories of stopped nodes instead of a running cluster, to
@@ -76,10 +79,12 @@ type saving struct {
 	dropLost bool
 	// warned is the last warning about what a snapshot leaves out.
 	warned string
+	// reserve has no limits with dirs, because no node can be asked.
+	reserve reserve
 }
 
 func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
-	var s saving
+	s := saving{reserve: reserve{app: a}}
 	cmd := &cobra.Command{
 		Use:     "save FILE",
 		Short:   "Save a namespace or the whole cluster to a file",
@@ -150,12 +155,13 @@ func (s *saving) check(cmd *cobra.Command) (err error) {
 
 // save writes one snapshot, and returns its summary.
 func save(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, path string) (output.Result, error) {
+	s.reserve.refresh(ctx, client)
 	if s.format == formatAll {
 		return saveBackup(ctx, a, client, s, path)
 	}
 	var saved snapshotJSON
 	var scope snapshotScope
-	err := writeAtomically(a, path, func(out io.Writer, part string) error {
+	err := writeAtomically(a, &s.reserve, path, func(out io.Writer, part string) error {
 		show := a.NewProgress()
 		defer show.End()
 		moment, err := migrate.Begin(ctx, client, "conclave "+version.Version, func(r migrate.Report) { reportProgress(show, r) })
@@ -171,7 +177,7 @@ func save(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, p
 			sum := sha256.New()
 			out = io.MultiWriter(out, sum)
 			if s.format == formatEtcd {
-				saved, err = saveForEtcd(ctx, moment, scope.auth, out, part)
+				saved, err = saveForEtcd(ctx, &s.reserve, moment, scope.auth, out, part)
 			} else {
 				saved, err = saveArchive(ctx, moment, scope.auth.Enabled, out)
 			}
@@ -201,7 +207,7 @@ func saveArchive(ctx context.Context, moment *migrate.Moment, protected bool, ou
 }
 
 // saveForEtcd writes a snapshot for etcdutl. It is made in a file beside part, if that is set.
-func saveForEtcd(ctx context.Context, moment *migrate.Moment, auth etcdauth.State, out io.Writer, part string) (s snapshotJSON, err error) {
+func saveForEtcd(ctx context.Context, r *reserve, moment *migrate.Moment, auth etcdauth.State, out io.Writer, part string) (s snapshotJSON, err error) {
 	if part == "" {
 		dir, err := os.MkdirTemp("", "conclave-")
 		if err != nil {
@@ -211,7 +217,8 @@ func saveForEtcd(ctx context.Context, moment *migrate.Moment, auth etcdauth.Stat
 		part = filepath.Join(dir, "part")
 	}
 	database := part + ".db"
-	if err := boltfile.Write(ctx, database, boltfile.Header{Revision: moment.Header.Revision, Auth: auth}, moment); err != nil {
+	source := &reserveSource{Source: moment, reserve: r, dir: filepath.Dir(part)}
+	if err := boltfile.Write(ctx, database, boltfile.Header{Revision: moment.Header.Revision, Auth: auth}, source); err != nil {
 		return s, err
 	}
 	defer func() { err = errors.Join(err, os.Remove(database)) }()

@@ -104,7 +104,7 @@ func fetch(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, 
 	if !s.rescue { // which first copies the namespace
 		opts.Stall = stallLimit
 	}
-	err = writeAtomically(a, path, func(out io.Writer, _ string) error {
+	err = writeAtomically(a, &s.reserve, path, func(out io.Writer, _ string) error {
 		return client.ReadBackup(ctx, opts, func(stream io.Reader) (err error) {
 			in := bufio.NewReader(stream)
 			if _, err := in.Peek(1); err != nil {

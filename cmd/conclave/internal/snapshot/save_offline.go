@@ -28,7 +28,7 @@ func saveOffline(cmd *cobra.Command, a *cli.App, s *saving, path string) error {
 	log.SetOutput(node.StandardLog(failures))
 	req := cluster.RescueRequest{Dirs: s.dirs, Namespace: namespace, DropLost: s.dropLost, Warn: a.Warnf}
 	var saved savedBackup
-	err := writeAtomically(a, path, func(out io.Writer, _ string) error {
+	err := writeAtomically(a, &s.reserve, path, func(out io.Writer, _ string) error {
 		return backup.Pipe(func(w io.Writer) error { return node.Rescue(cmd.Context(), failures, req, w) }, func(in io.Reader) (err error) {
 			saved, err = s.copyVerified(out, in)
 			return err

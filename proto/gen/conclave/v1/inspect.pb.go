@@ -3403,8 +3403,10 @@ type GetClusterViewResponse struct {
 	LastBackup *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"`
 	// All members have reported their backups. Unreachable ones, and those of version 0.5.0, do not.
 	LastBackupKnown bool `protobuf:"varint,11,opt,name=last_backup_known,json=lastBackupKnown,proto3" json:"last_backup_known,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// How many bytes backups must leave free on the members' disks, by an opaque ID of the file system.
+	DiskReserves  map[string]int64 `protobuf:"bytes,12,rep,name=disk_reserves,json=diskReserves,proto3" json:"disk_reserves,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetClusterViewResponse) Reset() {
@@ -3512,6 +3514,13 @@ func (x *GetClusterViewResponse) GetLastBackupKnown() bool {
 		return x.LastBackupKnown
 	}
 	return false
+}
+
+func (x *GetClusterViewResponse) GetDiskReserves() map[string]int64 {
+	if x != nil {
+		return x.DiskReserves
+	}
+	return nil
 }
 
 // MemberView is a member and its own status, which is at most a second old.
@@ -3993,7 +4002,7 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\bversions\x18\x02 \x03(\v2\x17.conclave.v1.KeyVersionR\bversions\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12-\n" +
 	"\x12compacted_revision\x18\x04 \x01(\x03R\x11compactedRevision\"\x17\n" +
-	"\x15GetClusterViewRequest\"\xcd\x03\n" +
+	"\x15GetClusterViewRequest\"\xea\x04\n" +
 	"\x16GetClusterViewResponse\x12,\n" +
 	"\x03now\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1d\n" +
@@ -4009,7 +4018,11 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\vlast_backup\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"lastBackup\x12*\n" +
-	"\x11last_backup_known\x18\v \x01(\bR\x0flastBackupKnown\"\x89\x03\n" +
+	"\x11last_backup_known\x18\v \x01(\bR\x0flastBackupKnown\x12Z\n" +
+	"\rdisk_reserves\x18\f \x03(\v25.conclave.v1.GetClusterViewResponse.DiskReservesEntryR\fdiskReserves\x1a?\n" +
+	"\x11DiskReservesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x89\x03\n" +
 	"\n" +
 	"MemberView\x12+\n" +
 	"\x06member\x18\x01 \x01(\v2\x13.conclave.v1.MemberR\x06member\x120\n" +
@@ -4078,7 +4091,7 @@ func file_conclave_v1_inspect_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_v1_inspect_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_conclave_v1_inspect_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_conclave_v1_inspect_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_conclave_v1_inspect_proto_goTypes = []any{
 	(ResourceKind)(0),               // 0: conclave.v1.ResourceKind
 	(ResourceOrder)(0),              // 1: conclave.v1.ResourceOrder
@@ -4127,49 +4140,50 @@ var file_conclave_v1_inspect_proto_goTypes = []any{
 	(*MemberView)(nil),              // 44: conclave.v1.MemberView
 	(*GetPermissionsRequest)(nil),   // 45: conclave.v1.GetPermissionsRequest
 	(*GetPermissionsResponse)(nil),  // 46: conclave.v1.GetPermissionsResponse
-	(*Mutex)(nil),                   // 47: conclave.v1.Mutex
-	(*Election)(nil),                // 48: conclave.v1.Election
-	(*QueueStats)(nil),              // 49: conclave.v1.QueueStats
-	(*Schedule)(nil),                // 50: conclave.v1.Schedule
-	(*RateState)(nil),               // 51: conclave.v1.RateState
-	(*Counter)(nil),                 // 52: conclave.v1.Counter
-	(*Barrier)(nil),                 // 53: conclave.v1.Barrier
-	(*Group)(nil),                   // 54: conclave.v1.Group
-	(*ServiceSummary)(nil),          // 55: conclave.v1.ServiceSummary
-	(*Lease)(nil),                   // 56: conclave.v1.Lease
-	(*Card)(nil),                    // 57: conclave.v1.Card
-	(*timestamppb.Timestamp)(nil),   // 58: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 59: google.protobuf.Duration
-	(*Blocked)(nil),                 // 60: conclave.v1.Blocked
-	(JobState)(0),                   // 61: conclave.v1.JobState
-	(*Job)(nil),                     // 62: conclave.v1.Job
-	(*Value)(nil),                   // 63: conclave.v1.Value
-	(*KeyValue)(nil),                // 64: conclave.v1.KeyValue
-	(*ShardStatus)(nil),             // 65: conclave.v1.ShardStatus
-	(*Member)(nil),                  // 66: conclave.v1.Member
-	(*Permission)(nil),              // 67: conclave.v1.Permission
+	nil,                             // 47: conclave.v1.GetClusterViewResponse.DiskReservesEntry
+	(*Mutex)(nil),                   // 48: conclave.v1.Mutex
+	(*Election)(nil),                // 49: conclave.v1.Election
+	(*QueueStats)(nil),              // 50: conclave.v1.QueueStats
+	(*Schedule)(nil),                // 51: conclave.v1.Schedule
+	(*RateState)(nil),               // 52: conclave.v1.RateState
+	(*Counter)(nil),                 // 53: conclave.v1.Counter
+	(*Barrier)(nil),                 // 54: conclave.v1.Barrier
+	(*Group)(nil),                   // 55: conclave.v1.Group
+	(*ServiceSummary)(nil),          // 56: conclave.v1.ServiceSummary
+	(*Lease)(nil),                   // 57: conclave.v1.Lease
+	(*Card)(nil),                    // 58: conclave.v1.Card
+	(*timestamppb.Timestamp)(nil),   // 59: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 60: google.protobuf.Duration
+	(*Blocked)(nil),                 // 61: conclave.v1.Blocked
+	(JobState)(0),                   // 62: conclave.v1.JobState
+	(*Job)(nil),                     // 63: conclave.v1.Job
+	(*Value)(nil),                   // 64: conclave.v1.Value
+	(*KeyValue)(nil),                // 65: conclave.v1.KeyValue
+	(*ShardStatus)(nil),             // 66: conclave.v1.ShardStatus
+	(*Member)(nil),                  // 67: conclave.v1.Member
+	(*Permission)(nil),              // 68: conclave.v1.Permission
 }
 var file_conclave_v1_inspect_proto_depIdxs = []int32{
 	0,  // 0: conclave.v1.ResourceRef.kind:type_name -> conclave.v1.ResourceKind
 	3,  // 1: conclave.v1.Resource.ref:type_name -> conclave.v1.ResourceRef
-	47, // 2: conclave.v1.Resource.mutex:type_name -> conclave.v1.Mutex
-	48, // 3: conclave.v1.Resource.election:type_name -> conclave.v1.Election
-	49, // 4: conclave.v1.Resource.queue:type_name -> conclave.v1.QueueStats
-	50, // 5: conclave.v1.Resource.schedule:type_name -> conclave.v1.Schedule
-	51, // 6: conclave.v1.Resource.rate:type_name -> conclave.v1.RateState
-	52, // 7: conclave.v1.Resource.counter:type_name -> conclave.v1.Counter
-	53, // 8: conclave.v1.Resource.barrier:type_name -> conclave.v1.Barrier
-	54, // 9: conclave.v1.Resource.partition:type_name -> conclave.v1.Group
-	55, // 10: conclave.v1.Resource.service:type_name -> conclave.v1.ServiceSummary
-	56, // 11: conclave.v1.Resource.session:type_name -> conclave.v1.Lease
+	48, // 2: conclave.v1.Resource.mutex:type_name -> conclave.v1.Mutex
+	49, // 3: conclave.v1.Resource.election:type_name -> conclave.v1.Election
+	50, // 4: conclave.v1.Resource.queue:type_name -> conclave.v1.QueueStats
+	51, // 5: conclave.v1.Resource.schedule:type_name -> conclave.v1.Schedule
+	52, // 6: conclave.v1.Resource.rate:type_name -> conclave.v1.RateState
+	53, // 7: conclave.v1.Resource.counter:type_name -> conclave.v1.Counter
+	54, // 8: conclave.v1.Resource.barrier:type_name -> conclave.v1.Barrier
+	55, // 9: conclave.v1.Resource.partition:type_name -> conclave.v1.Group
+	56, // 10: conclave.v1.Resource.service:type_name -> conclave.v1.ServiceSummary
+	57, // 11: conclave.v1.Resource.session:type_name -> conclave.v1.Lease
 	5,  // 12: conclave.v1.Resource.possessions:type_name -> conclave.v1.PossessionCounts
 	7,  // 13: conclave.v1.Sentence.phrases:type_name -> conclave.v1.Phrase
 	3,  // 14: conclave.v1.Phrase.resource:type_name -> conclave.v1.ResourceRef
-	57, // 15: conclave.v1.Phrase.holder:type_name -> conclave.v1.Card
-	58, // 16: conclave.v1.Phrase.time:type_name -> google.protobuf.Timestamp
-	59, // 17: conclave.v1.Phrase.duration:type_name -> google.protobuf.Duration
+	58, // 15: conclave.v1.Phrase.holder:type_name -> conclave.v1.Card
+	59, // 16: conclave.v1.Phrase.time:type_name -> google.protobuf.Timestamp
+	60, // 17: conclave.v1.Phrase.duration:type_name -> google.protobuf.Duration
 	8,  // 18: conclave.v1.Phrase.command:type_name -> conclave.v1.CommandLine
-	58, // 19: conclave.v1.GetOverviewResponse.read_at:type_name -> google.protobuf.Timestamp
+	59, // 19: conclave.v1.GetOverviewResponse.read_at:type_name -> google.protobuf.Timestamp
 	11, // 20: conclave.v1.GetOverviewResponse.counts:type_name -> conclave.v1.ResourceCount
 	12, // 21: conclave.v1.GetOverviewResponse.findings:type_name -> conclave.v1.Finding
 	18, // 22: conclave.v1.GetOverviewResponse.locks:type_name -> conclave.v1.LockNode
@@ -4179,86 +4193,87 @@ var file_conclave_v1_inspect_proto_depIdxs = []int32{
 	3,  // 26: conclave.v1.Finding.resource:type_name -> conclave.v1.ResourceRef
 	6,  // 27: conclave.v1.Finding.summary:type_name -> conclave.v1.Sentence
 	6,  // 28: conclave.v1.Finding.detail:type_name -> conclave.v1.Sentence
-	58, // 29: conclave.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	59, // 29: conclave.v1.Finding.since:type_name -> google.protobuf.Timestamp
 	0,  // 30: conclave.v1.SearchResourcesRequest.kind:type_name -> conclave.v1.ResourceKind
 	1,  // 31: conclave.v1.SearchResourcesRequest.order_by:type_name -> conclave.v1.ResourceOrder
-	58, // 32: conclave.v1.SearchResourcesResponse.read_at:type_name -> google.protobuf.Timestamp
+	59, // 32: conclave.v1.SearchResourcesResponse.read_at:type_name -> google.protobuf.Timestamp
 	4,  // 33: conclave.v1.SearchResourcesResponse.resources:type_name -> conclave.v1.Resource
 	0,  // 34: conclave.v1.ExplainRequest.kind:type_name -> conclave.v1.ResourceKind
-	58, // 35: conclave.v1.ExplainResponse.read_at:type_name -> google.protobuf.Timestamp
+	59, // 35: conclave.v1.ExplainResponse.read_at:type_name -> google.protobuf.Timestamp
 	6,  // 36: conclave.v1.ExplainResponse.sentences:type_name -> conclave.v1.Sentence
 	17, // 37: conclave.v1.ExplainResponse.graph:type_name -> conclave.v1.WaitGraph
 	18, // 38: conclave.v1.WaitGraph.locks:type_name -> conclave.v1.LockNode
-	60, // 39: conclave.v1.WaitGraph.waits:type_name -> conclave.v1.Blocked
-	47, // 40: conclave.v1.LockNode.mutex:type_name -> conclave.v1.Mutex
-	58, // 41: conclave.v1.LockNode.waited_since:type_name -> google.protobuf.Timestamp
-	59, // 42: conclave.v1.LockNode.usual_hold:type_name -> google.protobuf.Duration
+	61, // 39: conclave.v1.WaitGraph.waits:type_name -> conclave.v1.Blocked
+	48, // 40: conclave.v1.LockNode.mutex:type_name -> conclave.v1.Mutex
+	59, // 41: conclave.v1.LockNode.waited_since:type_name -> google.protobuf.Timestamp
+	60, // 42: conclave.v1.LockNode.usual_hold:type_name -> google.protobuf.Duration
 	21, // 43: conclave.v1.ListHoldsResponse.holds:type_name -> conclave.v1.EndedHold
-	58, // 44: conclave.v1.ListHoldsResponse.recorded_since:type_name -> google.protobuf.Timestamp
-	57, // 45: conclave.v1.EndedHold.card:type_name -> conclave.v1.Card
-	58, // 46: conclave.v1.EndedHold.ended:type_name -> google.protobuf.Timestamp
-	56, // 47: conclave.v1.ListPossessionsResponse.session:type_name -> conclave.v1.Lease
+	59, // 44: conclave.v1.ListHoldsResponse.recorded_since:type_name -> google.protobuf.Timestamp
+	58, // 45: conclave.v1.EndedHold.card:type_name -> conclave.v1.Card
+	59, // 46: conclave.v1.EndedHold.ended:type_name -> google.protobuf.Timestamp
+	57, // 47: conclave.v1.ListPossessionsResponse.session:type_name -> conclave.v1.Lease
 	24, // 48: conclave.v1.ListPossessionsResponse.possessions:type_name -> conclave.v1.Possession
 	3,  // 49: conclave.v1.Possession.resource:type_name -> conclave.v1.ResourceRef
-	58, // 50: conclave.v1.GetSeriesResponse.end:type_name -> google.protobuf.Timestamp
-	59, // 51: conclave.v1.GetSeriesResponse.step:type_name -> google.protobuf.Duration
+	59, // 50: conclave.v1.GetSeriesResponse.end:type_name -> google.protobuf.Timestamp
+	60, // 51: conclave.v1.GetSeriesResponse.step:type_name -> google.protobuf.Duration
 	27, // 52: conclave.v1.GetSeriesResponse.series:type_name -> conclave.v1.Series
-	61, // 53: conclave.v1.SearchJobsRequest.state:type_name -> conclave.v1.JobState
+	62, // 53: conclave.v1.SearchJobsRequest.state:type_name -> conclave.v1.JobState
 	28, // 54: conclave.v1.SearchJobsRequest.after:type_name -> conclave.v1.JobPosition
-	58, // 55: conclave.v1.SearchJobsResponse.read_at:type_name -> google.protobuf.Timestamp
-	62, // 56: conclave.v1.SearchJobsResponse.jobs:type_name -> conclave.v1.Job
+	59, // 55: conclave.v1.SearchJobsResponse.read_at:type_name -> google.protobuf.Timestamp
+	63, // 56: conclave.v1.SearchJobsResponse.jobs:type_name -> conclave.v1.Job
 	28, // 57: conclave.v1.SearchJobsResponse.next:type_name -> conclave.v1.JobPosition
-	58, // 58: conclave.v1.GroupDeadJobsResponse.read_at:type_name -> google.protobuf.Timestamp
+	59, // 58: conclave.v1.GroupDeadJobsResponse.read_at:type_name -> google.protobuf.Timestamp
 	33, // 59: conclave.v1.GroupDeadJobsResponse.groups:type_name -> conclave.v1.JobErrorGroup
-	58, // 60: conclave.v1.JobErrorGroup.first:type_name -> google.protobuf.Timestamp
-	58, // 61: conclave.v1.JobErrorGroup.last:type_name -> google.protobuf.Timestamp
-	58, // 62: conclave.v1.ListWorkersResponse.read_at:type_name -> google.protobuf.Timestamp
+	59, // 60: conclave.v1.JobErrorGroup.first:type_name -> google.protobuf.Timestamp
+	59, // 61: conclave.v1.JobErrorGroup.last:type_name -> google.protobuf.Timestamp
+	59, // 62: conclave.v1.ListWorkersResponse.read_at:type_name -> google.protobuf.Timestamp
 	36, // 63: conclave.v1.ListWorkersResponse.workers:type_name -> conclave.v1.Worker
-	57, // 64: conclave.v1.Worker.card:type_name -> conclave.v1.Card
-	58, // 65: conclave.v1.ListKeysResponse.read_at:type_name -> google.protobuf.Timestamp
-	63, // 66: conclave.v1.ListKeysResponse.folders:type_name -> conclave.v1.Value
+	58, // 64: conclave.v1.Worker.card:type_name -> conclave.v1.Card
+	59, // 65: conclave.v1.ListKeysResponse.read_at:type_name -> google.protobuf.Timestamp
+	64, // 66: conclave.v1.ListKeysResponse.folders:type_name -> conclave.v1.Value
 	39, // 67: conclave.v1.ListKeysResponse.keys:type_name -> conclave.v1.KeyVersion
-	64, // 68: conclave.v1.KeyVersion.kv:type_name -> conclave.v1.KeyValue
+	65, // 68: conclave.v1.KeyVersion.kv:type_name -> conclave.v1.KeyValue
 	39, // 69: conclave.v1.GetKeyHistoryResponse.versions:type_name -> conclave.v1.KeyVersion
-	58, // 70: conclave.v1.GetClusterViewResponse.now:type_name -> google.protobuf.Timestamp
+	59, // 70: conclave.v1.GetClusterViewResponse.now:type_name -> google.protobuf.Timestamp
 	44, // 71: conclave.v1.GetClusterViewResponse.members:type_name -> conclave.v1.MemberView
-	65, // 72: conclave.v1.GetClusterViewResponse.shards:type_name -> conclave.v1.ShardStatus
-	58, // 73: conclave.v1.GetClusterViewResponse.last_backup:type_name -> google.protobuf.Timestamp
-	66, // 74: conclave.v1.MemberView.member:type_name -> conclave.v1.Member
-	65, // 75: conclave.v1.MemberView.shards:type_name -> conclave.v1.ShardStatus
-	59, // 76: conclave.v1.MemberView.uptime:type_name -> google.protobuf.Duration
-	67, // 77: conclave.v1.GetPermissionsResponse.permissions:type_name -> conclave.v1.Permission
-	9,  // 78: conclave.v1.InspectService.GetOverview:input_type -> conclave.v1.GetOverviewRequest
-	13, // 79: conclave.v1.InspectService.SearchResources:input_type -> conclave.v1.SearchResourcesRequest
-	15, // 80: conclave.v1.InspectService.Explain:input_type -> conclave.v1.ExplainRequest
-	19, // 81: conclave.v1.InspectService.ListHolds:input_type -> conclave.v1.ListHoldsRequest
-	22, // 82: conclave.v1.InspectService.ListPossessions:input_type -> conclave.v1.ListPossessionsRequest
-	25, // 83: conclave.v1.InspectService.GetSeries:input_type -> conclave.v1.GetSeriesRequest
-	29, // 84: conclave.v1.InspectService.SearchJobs:input_type -> conclave.v1.SearchJobsRequest
-	31, // 85: conclave.v1.InspectService.GroupDeadJobs:input_type -> conclave.v1.GroupDeadJobsRequest
-	34, // 86: conclave.v1.InspectService.ListWorkers:input_type -> conclave.v1.ListWorkersRequest
-	37, // 87: conclave.v1.InspectService.ListKeys:input_type -> conclave.v1.ListKeysRequest
-	40, // 88: conclave.v1.InspectService.GetKeyHistory:input_type -> conclave.v1.GetKeyHistoryRequest
-	42, // 89: conclave.v1.InspectService.GetClusterView:input_type -> conclave.v1.GetClusterViewRequest
-	45, // 90: conclave.v1.InspectService.GetPermissions:input_type -> conclave.v1.GetPermissionsRequest
-	10, // 91: conclave.v1.InspectService.GetOverview:output_type -> conclave.v1.GetOverviewResponse
-	14, // 92: conclave.v1.InspectService.SearchResources:output_type -> conclave.v1.SearchResourcesResponse
-	16, // 93: conclave.v1.InspectService.Explain:output_type -> conclave.v1.ExplainResponse
-	20, // 94: conclave.v1.InspectService.ListHolds:output_type -> conclave.v1.ListHoldsResponse
-	23, // 95: conclave.v1.InspectService.ListPossessions:output_type -> conclave.v1.ListPossessionsResponse
-	26, // 96: conclave.v1.InspectService.GetSeries:output_type -> conclave.v1.GetSeriesResponse
-	30, // 97: conclave.v1.InspectService.SearchJobs:output_type -> conclave.v1.SearchJobsResponse
-	32, // 98: conclave.v1.InspectService.GroupDeadJobs:output_type -> conclave.v1.GroupDeadJobsResponse
-	35, // 99: conclave.v1.InspectService.ListWorkers:output_type -> conclave.v1.ListWorkersResponse
-	38, // 100: conclave.v1.InspectService.ListKeys:output_type -> conclave.v1.ListKeysResponse
-	41, // 101: conclave.v1.InspectService.GetKeyHistory:output_type -> conclave.v1.GetKeyHistoryResponse
-	43, // 102: conclave.v1.InspectService.GetClusterView:output_type -> conclave.v1.GetClusterViewResponse
-	46, // 103: conclave.v1.InspectService.GetPermissions:output_type -> conclave.v1.GetPermissionsResponse
-	91, // [91:104] is the sub-list for method output_type
-	78, // [78:91] is the sub-list for method input_type
-	78, // [78:78] is the sub-list for extension type_name
-	78, // [78:78] is the sub-list for extension extendee
-	0,  // [0:78] is the sub-list for field type_name
+	66, // 72: conclave.v1.GetClusterViewResponse.shards:type_name -> conclave.v1.ShardStatus
+	59, // 73: conclave.v1.GetClusterViewResponse.last_backup:type_name -> google.protobuf.Timestamp
+	47, // 74: conclave.v1.GetClusterViewResponse.disk_reserves:type_name -> conclave.v1.GetClusterViewResponse.DiskReservesEntry
+	67, // 75: conclave.v1.MemberView.member:type_name -> conclave.v1.Member
+	66, // 76: conclave.v1.MemberView.shards:type_name -> conclave.v1.ShardStatus
+	60, // 77: conclave.v1.MemberView.uptime:type_name -> google.protobuf.Duration
+	68, // 78: conclave.v1.GetPermissionsResponse.permissions:type_name -> conclave.v1.Permission
+	9,  // 79: conclave.v1.InspectService.GetOverview:input_type -> conclave.v1.GetOverviewRequest
+	13, // 80: conclave.v1.InspectService.SearchResources:input_type -> conclave.v1.SearchResourcesRequest
+	15, // 81: conclave.v1.InspectService.Explain:input_type -> conclave.v1.ExplainRequest
+	19, // 82: conclave.v1.InspectService.ListHolds:input_type -> conclave.v1.ListHoldsRequest
+	22, // 83: conclave.v1.InspectService.ListPossessions:input_type -> conclave.v1.ListPossessionsRequest
+	25, // 84: conclave.v1.InspectService.GetSeries:input_type -> conclave.v1.GetSeriesRequest
+	29, // 85: conclave.v1.InspectService.SearchJobs:input_type -> conclave.v1.SearchJobsRequest
+	31, // 86: conclave.v1.InspectService.GroupDeadJobs:input_type -> conclave.v1.GroupDeadJobsRequest
+	34, // 87: conclave.v1.InspectService.ListWorkers:input_type -> conclave.v1.ListWorkersRequest
+	37, // 88: conclave.v1.InspectService.ListKeys:input_type -> conclave.v1.ListKeysRequest
+	40, // 89: conclave.v1.InspectService.GetKeyHistory:input_type -> conclave.v1.GetKeyHistoryRequest
+	42, // 90: conclave.v1.InspectService.GetClusterView:input_type -> conclave.v1.GetClusterViewRequest
+	45, // 91: conclave.v1.InspectService.GetPermissions:input_type -> conclave.v1.GetPermissionsRequest
+	10, // 92: conclave.v1.InspectService.GetOverview:output_type -> conclave.v1.GetOverviewResponse
+	14, // 93: conclave.v1.InspectService.SearchResources:output_type -> conclave.v1.SearchResourcesResponse
+	16, // 94: conclave.v1.InspectService.Explain:output_type -> conclave.v1.ExplainResponse
+	20, // 95: conclave.v1.InspectService.ListHolds:output_type -> conclave.v1.ListHoldsResponse
+	23, // 96: conclave.v1.InspectService.ListPossessions:output_type -> conclave.v1.ListPossessionsResponse
+	26, // 97: conclave.v1.InspectService.GetSeries:output_type -> conclave.v1.GetSeriesResponse
+	30, // 98: conclave.v1.InspectService.SearchJobs:output_type -> conclave.v1.SearchJobsResponse
+	32, // 99: conclave.v1.InspectService.GroupDeadJobs:output_type -> conclave.v1.GroupDeadJobsResponse
+	35, // 100: conclave.v1.InspectService.ListWorkers:output_type -> conclave.v1.ListWorkersResponse
+	38, // 101: conclave.v1.InspectService.ListKeys:output_type -> conclave.v1.ListKeysResponse
+	41, // 102: conclave.v1.InspectService.GetKeyHistory:output_type -> conclave.v1.GetKeyHistoryResponse
+	43, // 103: conclave.v1.InspectService.GetClusterView:output_type -> conclave.v1.GetClusterViewResponse
+	46, // 104: conclave.v1.InspectService.GetPermissions:output_type -> conclave.v1.GetPermissionsResponse
+	92, // [92:105] is the sub-list for method output_type
+	79, // [79:92] is the sub-list for method input_type
+	79, // [79:79] is the sub-list for extension type_name
+	79, // [79:79] is the sub-list for extension extendee
+	0,  // [0:79] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_inspect_proto_init() }
@@ -4308,7 +4323,7 @@ func file_conclave_v1_inspect_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_inspect_proto_rawDesc), len(file_conclave_v1_inspect_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   44,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

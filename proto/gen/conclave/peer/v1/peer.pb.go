@@ -1142,6 +1142,8 @@ type StatusResponse struct {
 	// When the first of the node's certificates, and the first of its CAs, expire. 0 without TLS.
 	CertificateExpiresMs int64 `protobuf:"varint,20,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"`
 	CaExpiresMs          int64 `protobuf:"varint,21,opt,name=ca_expires_ms,json=caExpiresMs,proto3" json:"ca_expires_ms,omitempty"`
+	// How many bytes backups must leave free on the node's disks, by fileutil.DiskID.
+	DiskReserves map[string]int64 `protobuf:"bytes,27,rep,name=disk_reserves,json=diskReserves,proto3" json:"disk_reserves,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// A quarantined replica is listed here, and not in shards.
 	Damage []*Damage `protobuf:"bytes,30,rep,name=damage,proto3" json:"damage,omitempty"`
 	// The number of times that the node has rebuilt damaged data in the last 24 hours.
@@ -1322,6 +1324,13 @@ func (x *StatusResponse) GetCaExpiresMs() int64 {
 		return x.CaExpiresMs
 	}
 	return 0
+}
+
+func (x *StatusResponse) GetDiskReserves() map[string]int64 {
+	if x != nil {
+		return x.DiskReserves
+	}
+	return nil
 }
 
 func (x *StatusResponse) GetDamage() []*Damage {
@@ -2005,7 +2014,8 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xfd\b\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\x97\n" +
+	"\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -2029,7 +2039,8 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x0emin_free_bytes\x18\x12 \x01(\x03R\fminFreeBytes\x12?\n" +
 	"\fquota_alarms\x18\x13 \x03(\v2\x1c.conclave.peer.v1.QuotaAlarmR\vquotaAlarms\x124\n" +
 	"\x16certificate_expires_ms\x18\x14 \x01(\x03R\x14certificateExpiresMs\x12\"\n" +
-	"\rca_expires_ms\x18\x15 \x01(\x03R\vcaExpiresMs\x120\n" +
+	"\rca_expires_ms\x18\x15 \x01(\x03R\vcaExpiresMs\x12W\n" +
+	"\rdisk_reserves\x18\x1b \x03(\v22.conclave.peer.v1.StatusResponse.DiskReservesEntryR\fdiskReserves\x120\n" +
 	"\x06damage\x18\x1e \x03(\v2\x18.conclave.peer.v1.DamageR\x06damage\x12'\n" +
 	"\x0frecent_rebuilds\x18\x1f \x01(\rR\x0erecentRebuilds\x120\n" +
 	"\x06clocks\x18( \x01(\v2\x18.conclave.peer.v1.ClocksR\x06clocks\x12)\n" +
@@ -2037,7 +2048,10 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\vmost_memory\x187 \x01(\v2\x1b.conclave.peer.v1.MemoryUseR\n" +
 	"mostMemory\x12\"\n" +
 	"\rnear_no_space\x188 \x01(\bR\vnearNoSpace\x12!\n" +
-	"\freserve_used\x189 \x01(\bR\vreserveUsedB\x0e\n" +
+	"\freserve_used\x189 \x01(\bR\vreserveUsed\x1a?\n" +
+	"\x11DiskReservesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x0e\n" +
 	"\f_spare_bytesB\r\n" +
 	"\v_free_bytesB\x11\n" +
 	"\x0f_last_backup_ms\"v\n" +
@@ -2110,7 +2124,7 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
 	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
@@ -2136,6 +2150,7 @@ var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(*ShardStatus)(nil),            // 21: conclave.peer.v1.ShardStatus
 	(*TransferLeaderRequest)(nil),  // 22: conclave.peer.v1.TransferLeaderRequest
 	(*TransferLeaderResponse)(nil), // 23: conclave.peer.v1.TransferLeaderResponse
+	nil,                            // 24: conclave.peer.v1.StatusResponse.DiskReservesEntry
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
@@ -2149,26 +2164,27 @@ var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	0,  // 8: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
 	20, // 9: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
 	19, // 10: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
-	18, // 11: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
-	17, // 12: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
-	16, // 13: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
-	5,  // 14: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	9,  // 15: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	12, // 16: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	14, // 17: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	22, // 18: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	2,  // 19: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
-	7,  // 20: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	10, // 21: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	13, // 22: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	15, // 23: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	23, // 24: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	3,  // 25: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
-	20, // [20:26] is the sub-list for method output_type
-	14, // [14:20] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	24, // 11: conclave.peer.v1.StatusResponse.disk_reserves:type_name -> conclave.peer.v1.StatusResponse.DiskReservesEntry
+	18, // 12: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
+	17, // 13: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
+	16, // 14: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
+	5,  // 15: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	9,  // 16: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	12, // 17: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	14, // 18: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	22, // 19: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	2,  // 20: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
+	7,  // 21: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	10, // 22: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	13, // 23: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	15, // 24: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	23, // 25: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	3,  // 26: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
+	21, // [21:27] is the sub-list for method output_type
+	15, // [15:21] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -2184,7 +2200,7 @@ func file_conclave_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
