@@ -71,6 +71,19 @@ func (c *Client) Auth(ctx context.Context) (AuthInfo, error) {
 	return AuthInfo{Enabled: res.GetEnabled(), User: res.GetUser(), Roles: res.GetRoles()}, nil
 }
 
+// Permissions returns the permissions of the client's user. For root, and without authentication, that is one
+// permission with all rights on everything.
+func (c *Client) Permissions(ctx context.Context) ([]Permission, error) {
+	res, err := read(ctx, c, procedures.GetPermissions, &conclavev1.GetPermissionsRequest{})
+	if err != nil {
+		return nil, withOp(err, "get the current user's permissions")
+	}
+	if !res.GetAuthEnabled() || res.GetRoot() {
+		return []Permission{{Rights: []string{"read", "write", "admin"}}}, nil
+	}
+	return each(res.GetPermissions(), permissionFrom), nil
+}
+
 // EnableAuth enables authentication, after which the cluster rejects any request that no permission
 // allows. The user "root", which has all permissions, must exist.
 func (c *Client) EnableAuth(ctx context.Context) error {

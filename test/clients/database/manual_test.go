@@ -151,7 +151,7 @@ func TestManualPlainSQL(t *testing.T) {
 }
 
 func TestManualJobs(t *testing.T) {
-	blocks := manual.Blocks(t, page, "Jobs", 2)
+	blocks := manual.Blocks(t, page, "Jobs", 3)
 	for _, s := range servers {
 		t.Run(s.name, func(t *testing.T) {
 			db := newSchema(t, s)
@@ -169,6 +169,11 @@ func TestManualJobs(t *testing.T) {
 			testkit.Must(t, first.Commit())
 			if err := <-second; err == nil || !strings.Contains(strings.ToLower(err.Error()), "duplicate") {
 				t.Errorf("the second attempt got %v, want a duplicate key", err)
+			}
+			db.exec(t, "INSERT INTO finished_jobs VALUES ('emails', 1, CURRENT_TIMESTAMP - INTERVAL '31' DAY)")
+			db.exec(t, blocks[2])
+			if left := db.number(t, "SELECT sum(job_id) FROM finished_jobs"); left != 17 {
+				t.Errorf("the IDs that are left add up to %d, want only the recent job", left)
 			}
 		})
 	}

@@ -1,4 +1,4 @@
-// Package outbox implements outbox: the relay, its tables and its status. It is the only package of the
+// Package outbox implements the commands outbox and fence. It is the only package of the
 // binary that links database drivers.
 //
 // It may call cli, output and the SDK.

@@ -20,12 +20,12 @@ const outboxExample = `  export DATABASE_URL=postgres://app@localhost/billing
   conclave outbox tables --create
   conclave outbox relay --name billing`
 
-// Commands returns the outbox command.
+// Commands returns the commands outbox and fence.
 func Commands(a *cli.App) []*cobra.Command {
 	group := cli.NewGroup("outbox", "Relay jobs from a database's transactions", outboxHelp,
-		newRelayCommand(a), newTablesCommand(a), newListCommand(a), newForgetCommand(a))
+		newRelayCommand(a), newTablesCommand(a, outboxSchema), newListCommand(a), newForgetCommand(a))
 	group.Example = outboxExample
-	return []*cobra.Command{group}
+	return []*cobra.Command{group, newFenceCommand(a)}
 }
 
 // readOutboxes returns the outboxes with a name, or all if there is none.

@@ -24,15 +24,28 @@ var (
 	notifyTrigger string
 )
 
-const tablesHelp = `Print the SQL for the tables of the outbox and of the SQL fence, or run it with --create.
-Existing tables stay unchanged. This does not contact the cluster.`
+// schema is what a tables command creates, with its texts.
+type schema struct {
+	short, long, done string
+	postgres, mysql   string
+	// notify is the optional part for PostgreSQL, if there is one.
+	notify string
+}
 
-func newTablesCommand(a *cli.App) *cobra.Command {
+var outboxSchema = schema{
+	short: "Print or create the tables of the outbox and the fence",
+	long:  "Print the SQL for the tables of the outbox and of the SQL fence, or run it with --create.",
+	done:  "the tables conclave_outbox, conclave_outbox_relay and conclave_fence exist",
+
+	postgres: postgresTables, mysql: mysqlTables, notify: notifyTrigger,
+}
+
+func newTablesCommand(a *cli.App, s schema) *cobra.Command {
 	var d database
 	var dialect string
 	var create, notify bool
 	cmd := &cobra.Command{
-		Use: "tables [--create] [--notify]", Short: "Print or create the tables of the outbox and the fence", Long: tablesHelp, Args: cli.Args(),
+		Use: "tables [--create]", Short: s.short, Long: s.long + "\nExisting tables stay unchanged. This does not contact the cluster.", Args: cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if d.dialect = dialects[dialect]; dialect != "" && d.dialect == "" {
 				return cli.UsageErrorf("--dialect must be postgres, mariadb or mysql, not %q", dialect)
@@ -42,16 +55,16 @@ func newTablesCommand(a *cli.App) *cobra.Command {
 					return cli.UsageErrorf("%v; to print the SQL, --dialect is enough", err)
 				}
 			}
-			script := postgresTables
+			script := s.postgres
 			switch {
 			case dialect != "" && d.dialect != dialects[dialect]:
 				return cli.UsageErrorf("--dialect %s contradicts the database's URL; omit it", dialect)
 			case d.dialect == sqlfence.MySQL && notify:
 				return cli.UsageErrorf("--notify needs PostgreSQL; with other databases, the relay polls")
 			case d.dialect == sqlfence.MySQL:
-				script = mysqlTables
+				script = s.mysql
 			case notify:
-				script += "\n" + notifyTrigger
+				script += "\n" + s.notify
 			}
 			statements := strings.Split(strings.TrimSpace(script), "\n\n")
 			result := output.Result{Data: map[string]any{"statements": statements}, Header: []string{"STATEMENT"}}
@@ -62,7 +75,7 @@ func newTablesCommand(a *cli.App) *cobra.Command {
 				if err := d.execute(cmd.Context(), a, statements); err != nil {
 					return err
 				}
-				script = "the tables conclave_outbox, conclave_outbox_relay and conclave_fence exist\n"
+				script = s.done + "\n"
 			}
 			result.Plain = func(w io.Writer) { fmt.Fprint(w, script) }
 			return a.Print(result)
@@ -71,7 +84,10 @@ func newTablesCommand(a *cli.App) *cobra.Command {
 	d.define(cmd)
 	cmd.Flags().StringVar(&dialect, "dialect", "", "postgres, mariadb or mysql (default: that of the database's URL)")
 	cmd.Flags().BoolVar(&create, "create", false, "run the SQL instead of printing it")
-	cmd.Flags().BoolVar(&notify, "notify", false, "add a trigger that wakes the relay at a commit; PostgreSQL only")
+	if s.notify != "" {
+		cmd.Use += " [--notify]"
+		cmd.Flags().BoolVar(&notify, "notify", false, "add a trigger that wakes the relay at a commit; PostgreSQL only")
+	}
 	return cmd
 }
 
