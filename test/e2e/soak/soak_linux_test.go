@@ -1,4 +1,4 @@
-// Package soak runs a mixed load in the production profile, and checks that the nodes' resource use
+// Package soak runs mixed loads in the production profile, and checks that the nodes' resource use
 // stays flat. It has only tests. `make soak` runs it for 45 minutes.
 package soak
 
@@ -37,6 +37,7 @@ type soak struct {
 }
 
 func TestSoak(t *testing.T) {
+	t.Parallel()
 	s := &soak{t: t, Cluster: profile.ForTest(t, profile.Config{Flags: []string{"--snapshot-count=500"}})}
 	ctx, stop := context.WithCancel(t.Context())
 	s.ctx = ctx

@@ -104,15 +104,20 @@ func (s *soak) usageOf(n *profile.Node) usage {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	metrics := s.scrape(n)
-	gauge := func(name string) (value float64) {
+	gauges := s.gauges(n, "go_goroutines", "process_open_fds")
+	return usage{float64(memory >> 20), float64(diskBytes(n.Dir) >> 20), gauges[0], gauges[1]}
+}
+
+// gauges returns the values of metrics without labels.
+func (s *soak) gauges(n *profile.Node, names ...string) []float64 {
+	metrics, values := s.scrape(n), make([]float64, len(names))
+	for i, name := range names {
 		_, rest, _ := strings.Cut(metrics, "\n"+name+" ")
-		if _, err := fmt.Sscan(rest, &value); err != nil {
+		if _, err := fmt.Sscan(rest, &values[i]); err != nil {
 			s.t.Fatalf("%s of %s: %v", name, n.Name, err)
 		}
-		return value
 	}
-	return usage{float64(memory >> 20), float64(diskBytes(n.Dir) >> 20), gauge("go_goroutines"), gauge("process_open_fds")}
+	return values
 }
 
 func (s *soak) scrape(n *profile.Node) string {
