@@ -31,17 +31,44 @@ var jobOutcomes = map[conclavev1.JobOutcome]JobOutcome{
 	conclavev1.JobOutcome_JOB_OUTCOME_CANCELED: OutcomeCanceled,
 }
 
+// ResultLoss is why the result of a done job is not available.
+type ResultLoss string
+
+// The ways to lose a result.
+const (
+	ResultDropped ResultLoss = "dropped"
+	ResultExpired ResultLoss = "expired"
+)
+
+var resultLosses = map[conclavev1.ResultLoss]ResultLoss{
+	conclavev1.ResultLoss_RESULT_LOSS_DROPPED: ResultDropped,
+	conclavev1.ResultLoss_RESULT_LOSS_EXPIRED: ResultExpired,
+}
+
 // JobEnd is the result of waiting for a job.
 type JobEnd struct {
 	// ID is 0 if no job is known to have had the deduplication ID.
 	ID      JobID
 	Outcome JobOutcome
-	// Result is the result of a done job, while the queue retains it.
+	// Result is the result of a done job. It is also empty if the result is lost, so use ReadResult.
 	Result []byte
 	// Error is the last error of a dead job, or the reason of a cancellation.
 	Error string
 	// Job is nil if the queue has removed the job.
 	Job *JobInfo
+	// ResultLoss is empty unless the job had a result that is not available.
+	ResultLoss ResultLoss
+}
+
+// ReadResult returns the result, which is empty if the job had none, or ErrResultDropped or ErrResultExpired.
+func (e *JobEnd) ReadResult() ([]byte, error) {
+	switch op := "read the result of job " + e.ID.String(); e.ResultLoss {
+	case ResultDropped:
+		return nil, &Error{Op: op, Reason: reasonResultDropped, Message: "it was dropped at a disk limit or size quota; free space before you run the job again"}
+	case ResultExpired:
+		return nil, &Error{Op: op, Reason: reasonResultExpired, Message: "it has expired; read results sooner, or retain jobs for longer"}
+	}
+	return e.Result, nil
 }
 
 // JobWaitOption configures WaitByDedup. Option: ExpectJob.
@@ -98,6 +125,7 @@ func (q *Queue) await(ctx context.Context, req *conclavev1.WaitJobRequest) (*Job
 
 func jobEndFrom(res *conclavev1.WaitJobResponse) *JobEnd {
 	end := &JobEnd{ID: JobID(res.GetJobId()), Outcome: cmp.Or(jobOutcomes[res.GetOutcome()], OutcomeUnknown), Error: res.GetError()}
+	end.ResultLoss = resultLosses[res.GetResultLoss()]
 	if res.GetJob() != nil {
 		end.Job = jobFrom(res.GetJob())
 		end.Result = end.Job.Result

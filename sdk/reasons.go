@@ -51,6 +51,8 @@ const (
 	reasonClusterReplaced   Reason = "CLUSTER_REPLACED"
 	reasonPartitionsChanged Reason = "PARTITIONS_CHANGED"
 	reasonHandlersAbandoned Reason = "HANDLERS_ABANDONED"
+	reasonResultDropped     Reason = "RESULT_DROPPED"
+	reasonResultExpired     Reason = "RESULT_EXPIRED"
 )
 
 // These are the errors of requests, namespaces and members.
@@ -169,6 +171,10 @@ var (
 	ErrQueueFull = newSentinel("the queue is full", "QUEUE_FULL")
 	// ErrJobNotFound means that the job does not exist.
 	ErrJobNotFound = newSentinel("no such job", reasonJobNotFound)
+	// ErrResultDropped means that a job is done, but its result was not stored at a disk limit or size quota.
+	ErrResultDropped = newSentinel("the job's result was dropped", reasonResultDropped)
+	// ErrResultExpired means that a job is done, but its result is no longer retained.
+	ErrResultExpired = newSentinel("the job's result has expired", reasonResultExpired)
 	// ErrStaleReceipt means that the claim has ended; another worker may have the
 	// job.
 	ErrStaleReceipt = newSentinel("the receipt is stale", reasonStaleReceipt)

@@ -181,7 +181,8 @@ class Operation(Request):
 
     def do_follow(self):
         end = client.queue(self.name).wait(dedup_id=self.fields["key"])
-        return {"job": end.id, "outcome": end.outcome}
+        value = end.text if self.fields.get("read") else ""
+        return {"job": end.id, "outcome": end.outcome, "loss": end.result_loss, "value": value}
 
     def do_progress(self):
         self.owner().progress(self.value)

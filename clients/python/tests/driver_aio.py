@@ -160,7 +160,8 @@ class Operation(Request):
 
     async def do_follow(self):
         end = await client.queue(self.name).wait(dedup_id=self.fields["key"])
-        return {"job": end.id, "outcome": end.outcome}
+        value = end.text if self.fields.get("read") else ""
+        return {"job": end.id, "outcome": end.outcome, "loss": end.result_loss, "value": value}
 
     async def do_progress(self):
         await self.owner().progress(self.value)

@@ -1,4 +1,5 @@
 import asyncio
+import pickle
 import re
 from contextlib import suppress
 from pathlib import Path
@@ -72,6 +73,17 @@ def test_outcomes(client, background):
     stop.set()
     worker.result()
     assert end.outcome == "dead" and "cannot be stored" in end.error and end.job.error == end.error
+
+
+def test_only_reading_a_lost_result_fails() -> None:
+    job = conclave.JobInfo(1, "done", b"body", 1, "", b"", result_loss="dropped")
+    end = conclave.JobEnd(1, "done", b"", "", job, "dropped")
+    for read in (lambda: end.result, lambda: end.text, end.json, lambda: job.result):
+        with pytest.raises(conclave.NotFound, match="job 1 was dropped") as raised:
+            read()
+        assert raised.value.reason == "RESULT_DROPPED"
+    assert "dropped" in repr(end) and job.text == "body"
+    assert {pickle.loads(pickle.dumps(end))} == {end}
 
 
 def test_many_jobs(client):

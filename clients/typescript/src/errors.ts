@@ -12,6 +12,7 @@ export type Reason =
   | "BROKEN"
   | "RELEASED"
   | "HANDLERS_ABANDONED"
+  | `RESULT_${"DROPPED" | "EXPIRED"}`
   | "CLOSED";
 
 export interface ConclaveErrorOptions {

@@ -2,7 +2,7 @@
 import { durationFromMs, type Timestamp, timestampDate } from "@bufbuild/protobuf/wkt";
 import type { Codec } from "./codecs.js";
 import { createError, isTransient, messageOf } from "./errors.js";
-import { JobOutcome, JobService, type WaitJobResponse } from "./gen/conclave/v1/job_pb.js";
+import { JobOutcome, JobService, ResultLoss, type WaitJobResponse } from "./gen/conclave/v1/job_pb.js";
 import { type Job as JobMessage, JobState } from "./gen/conclave/v1/queue_pb.js";
 import type { Rpc } from "./rpc/rpc.js";
 import { pause } from "./util/abort.js";
@@ -60,6 +60,8 @@ export interface JobEnd<T, R = unknown> extends Pick<JobDetails<T, R>, "value" |
   error: string;
   /** Undefined if the queue has removed the job. */
   job: JobDetails<T, R> | undefined;
+  /** Set if the result is lost. Reading it then throws, with the reason `RESULT_DROPPED` or `RESULT_EXPIRED`. */
+  resultLoss?: "dropped" | "expired";
 }
 
 export interface WaitOptions {
@@ -125,7 +127,22 @@ const outcomes: Partial<Record<JobOutcome, JobEnd<unknown>["outcome"]>> = {
 export function toEnd<T, R>(rpc: Rpc, codec: Codec, response: WaitJobResponse): JobEnd<T, R> {
   const job = response.job && toDetails<T, R>(rpc, codec, response.job);
   const outcome = outcomes[response.outcome] ?? "unknown";
-  return { id: response.jobId, outcome, value: job?.value, result: job?.result ?? "", error: response.error, job };
+  const end = { id: response.jobId, outcome, value: job?.value, result: job?.result ?? "", error: response.error, job };
+  if (response.resultLoss === ResultLoss.UNSPECIFIED) return end;
+  return withLoss(end, response.resultLoss === ResultLoss.DROPPED ? "dropped" : "expired");
+}
+
+/** Makes reading the result throw. Its properties are not enumerable, so the rest can be logged and copied. */
+function withLoss<T, R>(end: JobEnd<T, R>, resultLoss: "dropped" | "expired"): JobEnd<T, R> {
+  const get = (): never => {
+    const subject = `the result of job ${end.id}`;
+    throw resultLoss === "dropped"
+      ? createError("RESULT_DROPPED", `${subject} was dropped at a disk limit or size quota; free space before a rerun`)
+      : createError("RESULT_EXPIRED", `${subject} has expired; read results sooner, or retain jobs for longer`);
+  };
+  const lost = { get, enumerable: false };
+  if (end.job) Object.defineProperties(end.job, { value: lost, result: lost, resultBytes: lost });
+  return Object.defineProperties({ ...end, resultLoss }, { value: lost, result: lost });
 }
 
 export async function waitForJob(

@@ -41,6 +41,7 @@ interface Request extends BlockRequest {
   ca?: string;
   background?: boolean;
   direct?: boolean;
+  read?: boolean;
 }
 
 /** What later requests can refer to. */
@@ -242,9 +243,9 @@ const operations: Record<string, Operation> = {
     await client.txn({ ack: states.get(of)?.jobs.get(job)?.job, success: [{ enqueue: client.queue(name).job(0) }] });
     return {};
   },
-  async follow({ name, key }) {
-    const { id, outcome } = await client.queue(name, { format: "text" }).wait({ dedupId: key });
-    return { job: id, outcome };
+  async follow({ name, key, read }) {
+    const end = await client.queue(name, { format: "text" }).wait({ dedupId: key });
+    return { job: end.id, outcome: end.outcome, loss: end.resultLoss, value: read ? end.result : "" };
   },
   async progress({ of, job = 0, value = "" }) {
     const running = states.get(of)?.jobs.get(job);

@@ -37,6 +37,18 @@ test("a wait times out, aborts, or reports a cancellation", async () => {
   assert.deepEqual([outcome, error], ["canceled", "why"]);
 });
 
+test("only reading a lost result fails", async () => {
+  await using c = node.connect();
+  const queue = c.queue("lost");
+  void queue.work(() => 42, { storeResult: true });
+  const { id } = await queue.enqueue(0, { retainMs: 1 });
+  let end = await queue.wait(id);
+  while (end.job) end = await queue.wait(id);
+  assert.throws(() => end.value, { reason: "RESULT_EXPIRED" });
+  assert.throws(() => end.result, { reason: "RESULT_EXPIRED" });
+  assert.deepEqual({ ...end }, { id, outcome: "done", error: "", job: undefined, resultLoss: "expired" });
+});
+
 test("many jobs take several commits", async () => {
   await using c = node.connect();
   const queue = c.queue("many");

@@ -96,6 +96,6 @@ def book(
 def receipt(id: PaymentID) -> Any:
     """Waits for the receipt of a payment that was just booked. The table has the older ones."""
     end = client.queue("receipts").wait(dedup_id=id, expect=True, timeout=10)
-    if not end.result:
+    if end.result_loss or not end.result:
         raise HTTPException(410, f"the job is {end.outcome}, and has no result")
     return end.json()

@@ -27,7 +27,8 @@ type fields map[string]any
 type message struct {
 	ID                    int
 	Event, Error, Message string
-	Key, Value, Outcome   string
+	Key, Value            string
+	Outcome, Loss         string
 	Token, Revision, Job  int64
 	Attempt               int
 	Held, Ran, Completed  bool

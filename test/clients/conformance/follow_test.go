@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"errors"
 	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -40,6 +41,37 @@ var followCases = map[string]func(*rig){
 		end := waiter.ok()
 		r.require(end.Outcome == "done", "job %d is %q, want it to be done", id, end.Outcome)
 	},
+	// Guarantee Q25: a result that has expired differs from one that is retained, and from none.
+	"ExpiredResult": func(r *rig) {
+		queue := r.root.Queue("q")
+		for _, result := range []string{"42", ""} {
+			id, err := queue.Enqueue(r.brief(), nil, conclave.WithDedup("removed"+result), conclave.WithRetain(time.Millisecond))
+			r.must(err)
+			r.ackNext(result)
+			r.until("the job to be removed", func() bool {
+				_, err := queue.Get(r.brief(), id)
+				return errors.Is(err, conclave.ErrJobNotFound)
+			})
+		}
+		r.enqueue(conclave.WithDedup("retained"))
+		r.ackNext("42")
+		r.resultIsLost("removed42", "expired", "RESULT_EXPIRED")
+		for key, want := range map[string]string{"removed": "", "retained": "42"} {
+			end := r.do("follow", fields{"name": "q", "key": key, "read": true})
+			r.require(end.Value == want && end.Loss == "", "job %q has the result %q and the loss %q, want %q and none", key, end.Value, end.Loss, want)
+		}
+	},
+	// Guarantee Q25: a dropped result is reported whether or not the queue retains its job.
+	"DroppedResult": func(r *rig) {
+		r.enqueue(conclave.WithDedup("retained"))
+		_, err := r.root.Queue("q").Enqueue(r.brief(), nil, conclave.WithDedup("removed"))
+		r.must(err)
+		r.exceedQuota()
+		for _, key := range []string{"retained", "removed"} {
+			r.ackNext("42")
+			r.resultIsLost(key, "dropped", "RESULT_DROPPED")
+		}
+	},
 	"AckInATransaction": func(r *rig) {
 		id, worker := r.enqueue(), r.work(1)
 		worker.event("job")
@@ -55,4 +87,18 @@ var followCases = map[string]func(*rig){
 		r.require(stats.Enqueued == 2 && stats.Acked == 1, "%d jobs were enqueued and %d acked", stats.Enqueued, stats.Acked)
 		r.require(len(r.Calls("AckJob"))+len(r.Calls("NackJob")) == 0, "the client reported a second outcome")
 	},
+}
+
+// ackNext claims the next job, and acks it with a result.
+func (r *rig) ackNext(result string) {
+	jobs, err := r.rival().Worker("q").Claim(r.brief(), 1)
+	r.must(err)
+	r.must(jobs[0].Ack(r.brief(), conclave.WithResult([]byte(result))))
+}
+
+// resultIsLost requires that waiting for a job succeeds and reports a loss, and that reading its result fails.
+func (r *rig) resultIsLost(dedupID, loss, reason string) {
+	end := r.do("follow", fields{"name": "q", "key": dedupID})
+	r.require(end.Outcome == "done" && end.Loss == loss, "job %q is %q with the loss %q, want done and %q", dedupID, end.Outcome, end.Loss, loss)
+	r.start("follow", fields{"name": "q", "key": dedupID, "read": true}).fails(reason)
 }

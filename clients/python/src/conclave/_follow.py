@@ -1,14 +1,14 @@
 """How a producer reads its job, and waits for its end."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from . import api
 from ._call import Caller, call
 from ._clock import now
 from ._values import Payload, Seconds, from_value, number, to_duration, to_timeout
-from .errors import InvalidArgument, Unavailable, WaitTimeout
+from .errors import InvalidArgument, NotFound, Unavailable, WaitTimeout
 
 _MAX_WAIT = 5.0
 """The limit of one request. Without a session, only a missing response reveals a silent node."""
@@ -21,10 +21,23 @@ _OUTCOMES: dict[str, Outcome] = {
     "JOB_OUTCOME_DEAD": "dead",
     "JOB_OUTCOME_CANCELED": "canceled",
 }
+_ADVICE = {
+    "dropped": "was dropped at a disk limit or size quota; free space before you run the job again",
+    "expired": "has expired; read results sooner, or retain jobs for longer",
+}
 
 
-@dataclass(frozen=True, slots=True)
-class JobInfo(Payload):
+class _WithResult(Payload):
+    if not TYPE_CHECKING:  # a type checker would accept any attribute
+
+        def __getattribute__(self, name: str) -> Any:
+            if name == "result" and (loss := self.result_loss):
+                raise NotFound(f"result of job {self.id} {_ADVICE.get(loss, loss)}", f"RESULT_{loss.upper()}")
+            return super().__getattribute__(name)
+
+
+@dataclass(frozen=True)
+class JobInfo(_WithResult):
     """The state of a job."""
 
     id: int
@@ -34,7 +47,7 @@ class JobInfo(Payload):
     attempt: int
     note: str
     """What its handler has last passed to `progress`."""
-    result: bytes
+    result: bytes = field(repr=False, compare=False)
     stack: str = ""
     """The traceback of its last failed attempt."""
     error: str = ""
@@ -46,27 +59,30 @@ class JobInfo(Payload):
     """When its current or last attempt began."""
     ended_at: datetime | None = None
     """When it became done or dead."""
+    result_loss: str | None = None
 
     def _payload(self) -> bytes:
         return self.body
 
 
-@dataclass(frozen=True, slots=True)
-class JobEnd(Payload):
+@dataclass(frozen=True)
+class JobEnd(_WithResult):
     """How a job has ended. `text` and `json()` decode its result."""
 
     id: int
     """0 if no job is known to have had the deduplication ID."""
     outcome: Outcome
     """A job is unknown if it never existed, or if the queue no longer has its outcome."""
-    result: bytes
+    result: bytes = field(repr=False, compare=False)
     error: str
     """The last error of a dead job, or the reason of a cancellation."""
     job: JobInfo | None
     """None if the queue has removed the job."""
+    result_loss: str | None = None
+    """Is "dropped" or "expired" if the result is lost. Reading the result then raises NotFound."""
 
     def json(self) -> Any:
-        """Returns the result parsed as JSON, or None if none was stored or it is no longer retained."""
+        """Returns the result parsed as JSON, or None if the job had none."""
         return Payload.json(self) if self.result else None
 
     def _payload(self) -> bytes:
@@ -81,7 +97,7 @@ def _time(text: str | None) -> datetime | None:
     return datetime.fromisoformat(text) if text else None
 
 
-def job_info(job: api.Job) -> JobInfo:
+def job_info(job: api.Job, result_loss: str | None = None) -> JobInfo:
     state, history = state_name(job.get("state", "")), job.get("history") or [api.JobAttempt()]
     errors = [a.get("reason") or a.get("outcome", "") for a in history if a.get("outcome") != "returned"]
     return JobInfo(
@@ -98,6 +114,7 @@ def job_info(job: api.Job) -> JobInfo:
         enqueued_at=_time(job.get("enqueued")),
         started_at=_time((job.get("worker") or history[-1].get("worker", {})).get("since")),
         ended_at=_time(history[-1].get("ended")) if state in ("done", "dead") else None,
+        result_loss=result_loss,
     )
 
 
@@ -122,9 +139,10 @@ def wait_for_job(caller: Caller, request: api.WaitJobRequest, timeout: Seconds |
             raise WaitTimeout(f"{late}, or its end could not be read: {error}", "WAIT_TIMEOUT") from error
         id = number(response, "jobId")
         if response["outcome"] != "JOB_OUTCOME_PENDING":
-            job = job_info(response["job"]) if "job" in response else None
-            outcome = _OUTCOMES.get(response["outcome"], "unknown")
-            return JobEnd(id, outcome, job.result if job else b"", response.get("error", ""), job)
+            loss = response.get("resultLoss", "").removeprefix("RESULT_LOSS_").lower() or None
+            job = job_info(response["job"], loss) if "job" in response else None
+            outcome, why = _OUTCOMES.get(response["outcome"], "unknown"), response.get("error", "")
+            return JobEnd(id, outcome, job.result if job and not loss else b"", why, job, loss)
         if now() >= deadline:
             raise WaitTimeout(late, "WAIT_TIMEOUT")
         request, limit = selector(queue, id, "") if id else request, _MAX_WAIT

@@ -23,6 +23,7 @@ type endJSON struct {
 	Outcome conclave.JobOutcome `json:"outcome"`
 	Result  output.Text         `json:"result,omitempty"`
 	Error   string              `json:"error,omitempty"`
+	Loss    conclave.ResultLoss `json:"result_loss,omitempty"`
 }
 
 // outcomePending is printed when --wait is over.
@@ -30,16 +31,17 @@ const outcomePending conclave.JobOutcome = "pending"
 
 func newQueueWaitCommand(a *cli.App) *cobra.Command {
 	var (
-		dedup  string
-		expect bool
-		limit  time.Duration
+		dedup               string
+		expect, checkResult bool
+		limit               time.Duration
 	)
 	cmd := &cobra.Command{
 		Use:   "wait QUEUE [JOB]",
 		Short: "Wait for a job to end, and print its result",
 		Long: `Wait until a job has ended, also across failovers. If it is done, print its result. If it is
 dead, canceled or unknown, or still pending after --wait, report that with the last error and
-exit with code 1. With -w json, the field "outcome" tells these apart.`,
+exit with code 1. With -w json, the field "outcome" tells these apart. A result that was dropped
+or has expired is a warning and the field "result_loss". Scripts that use it need --check-result.`,
 		Example: `  conclave queue wait emails 17
   conclave queue wait reports --dedup report-17 --wait 5m`,
 		Args:              cli.Args("QUEUE", "[JOB]"),
@@ -65,11 +67,12 @@ exit with code 1. With -w json, the field "outcome" tells these apart.`,
 			if err != nil {
 				return err
 			}
-			return printEnd(a, args[0], dedup, end)
+			return printEnd(a, args[0], dedup, end, checkResult)
 		},
 	}
 	defineDedup(cmd, &dedup)
 	cmd.Flags().BoolVar(&expect, "expect", false, "with --dedup, also wait for the job to be enqueued")
+	cmd.Flags().BoolVar(&checkResult, "check-result", false, "exit with code 1 if the result was dropped or has expired")
 	cmd.Flags().DurationVar(&limit, "wait", 0, "maximum time to wait (default: no limit)")
 	return cmd
 }
@@ -121,18 +124,19 @@ func (j awaitedJob) waitAtMost(ctx context.Context, a *cli.App, limit time.Durat
 	return end, err
 }
 
-func printEnd(a *cli.App, queue, dedup string, end *conclave.JobEnd) error {
+func printEnd(a *cli.App, queue, dedup string, end *conclave.JobEnd, checkResult bool) error {
 	job := end.ID.String()
 	if end.ID == 0 {
 		job = strconv.Quote(dedup)
 	}
+	result, lost := end.ReadResult()
 	err := a.Print(output.Result{
-		Data:   endJSON{queue, end.ID, end.Outcome, output.Text(end.Result), end.Error},
+		Data:   endJSON{queue, end.ID, end.Outcome, output.Text(result), end.Error, end.ResultLoss},
 		Header: []string{"JOB", "OUTCOME", "RESULT", "ERROR"},
-		Rows:   [][]string{{job, string(end.Outcome), excerpt(end.Result), end.Error}},
+		Rows:   [][]string{{job, string(end.Outcome), excerpt(result), cmp.Or(end.Error, string(end.ResultLoss))}},
 		Plain: func(w io.Writer) {
-			if len(end.Result) > 0 {
-				fmt.Fprintf(w, "%s\n", bytes.TrimSuffix(end.Result, []byte("\n")))
+			if len(result) > 0 {
+				fmt.Fprintf(w, "%s\n", bytes.TrimSuffix(result, []byte("\n")))
 			}
 		},
 	})
@@ -140,6 +144,11 @@ func printEnd(a *cli.App, queue, dedup string, end *conclave.JobEnd) error {
 	switch {
 	case err != nil:
 		return err
+	case lost != nil:
+		if message += ", but cannot " + lost.Error(); !checkResult {
+			a.Warnf("%s", message)
+			return nil
+		}
 	case end.Outcome == conclave.OutcomeDone:
 		a.Notef("%s", message)
 		return nil

@@ -25,7 +25,7 @@ type request struct {
 	Linger                         int64 `json:"linger_ms"`
 	Check, CA                      string
 	Every                          int64 `json:"every_ms"`
-	Shared, Stubborn, Txn          bool
+	Shared, Stubborn, Txn, Read    bool
 	Background                     bool
 	Slots, Concurrency             int
 	Revision, Job                  int64

@@ -82,7 +82,7 @@ func (o *operation) run(terminated context.Context) (fields, error) {
 	case "block":
 		return o.block(terminated)
 	case "follow":
-		return o.call("queue", "wait", o.Name, "--dedup", o.Key)
+		return o.call("queue", "wait", o.Name, "--dedup", o.Key, fmt.Sprint("--check-result=", o.Read))
 	case "progress":
 		c, _ := earlier(o.Of).jobs.Load(o.Job)
 		job := c.(*child)
@@ -108,6 +108,8 @@ func (o *operation) run(terminated context.Context) (fields, error) {
 // result has the fields of the CLI's JSON output that the driver reports.
 type result struct {
 	Outcome   string
+	Result    string
+	Loss      string `json:"result_loss"`
 	Revision  int64
 	Job       int64 `json:"job_id"`
 	Key       string
@@ -120,7 +122,7 @@ func (o *operation) call(args ...string) (fields, error) {
 	var r result
 	args = append(args, "-w", "json", "--timeout", cmp.Or(millis(o.Timeout), timeout).String())
 	err := start(o.ctx, []string{"TRACEPARENT=" + o.Trace}, func(line []byte) { check(json.Unmarshal(line, &r)) }, args...).wait()
-	return fields{"revision": r.Revision, "job": r.Job, "outcome": r.Outcome}, err
+	return fields{"revision": r.Revision, "job": r.Job, "outcome": r.Outcome, "loss": r.Loss, "value": r.Result}, err
 }
 
 func (o *operation) enqueue() (fields, error) {

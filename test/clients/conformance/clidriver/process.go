@@ -50,6 +50,8 @@ var reasons = [][2]string{
 	{"and waits for", "DEADLOCK"},
 	{"stop the work that depends on", "GUARD_FAILED"},
 	{"broken by", "BROKEN"},
+	{"it was dropped at", "RESULT_DROPPED"},
+	{"it has expired; read results", "RESULT_EXPIRED"},
 	{"over its size quota", "QUOTA_EXCEEDED"},
 	{"compacted", "COMPACTED"},
 	{"recreated or restored", "CLUSTER_REPLACED"},

@@ -22,7 +22,7 @@ type request struct {
 	Linger                         int64 `json:"linger_ms"`
 	Check, CA                      string
 	Every                          int64 `json:"every_ms"`
-	Shared, Txn, Direct            bool
+	Shared, Txn, Direct, Read      bool
 	Slots, Concurrency             int
 	Revision                       conclave.Revision
 	Job                            conclave.JobID

@@ -226,7 +226,11 @@ func (o *operation) follow() (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fields{"job": end.ID, "outcome": end.Outcome}, nil
+	var result []byte
+	if o.Read {
+		result, err = end.ReadResult()
+	}
+	return fields{"job": end.ID, "outcome": end.Outcome, "loss": end.ResultLoss, "value": string(result)}, err
 }
 
 func (o *operation) handle(ctx context.Context, job *conclave.Job) error {
