@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -121,4 +122,34 @@ func TestMemoryLimitWithPlacement(t *testing.T) {
 			t.Errorf("through %s, while a node with a replica is full: %v", n.config.Name, err)
 		}
 	}
+}
+
+// Guarantee S8: a backlog stops no lock, and the rejection names it, through every node.
+func TestBacklogStopsNoLock(t *testing.T) {
+	testtier.Timed(t)
+	blue := newTenant(t, cluster.NamespaceOptions{}, func(c *cluster.Config) { c.StateMemory = 64 << 10 })
+	enqueue := func() error {
+		return second(blue.try(&logv1.Command{Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: "q"}}}))
+	}
+	for blue.StateMemory() < 66<<10 && enqueue() == nil {
+	}
+	for _, n := range blue.rig.nodes {
+		testkit.Eventually(t, patience, func(context.Context) error {
+			if status := n.Status(); len(status.NoMemory) != 3 || status.MostMemory[status.NoMemory[0]].GetKind() != "jobs" {
+				return fmt.Errorf("%s reports %v and %v", n.config.Name, status.NoMemory, status.MostMemory)
+			}
+			return nil
+		})
+	}
+	const want = `unfinished jobs in the namespace "blue" take the most (0.1 MiB); run more workers, remove jobs with ` + "`conclave -n blue queue purge QUEUE`"
+	if err := enqueue(); !errors.Is(err, cluster.ErrNoSpace) || !strings.Contains(err.Error(), want) {
+		t.Errorf("the enqueue: %v", err)
+	}
+	blue.lock()
+	blue.must(&logv1.Command{Body: &logv1.Command_Campaign{Campaign: &logv1.Campaign{Name: "e", LeaseId: 7}}})
+	blue.must(&logv1.Command{Body: &logv1.Command_Put{Put: &logv1.Put{Key: []byte("etcd-lock"), LeaseId: 7}}})
+	blue.must(&logv1.Command{Body: &logv1.Command_AddCounter{AddCounter: &logv1.AddCounter{Name: "n", Delta: 1}}})
+
+	blue.must(&logv1.Command{Body: &logv1.Command_PurgeQueue{PurgeQueue: &logv1.PurgeQueue{Queue: "q"}}})
+	testkit.Eventually(t, patience, func(context.Context) error { return enqueue() })
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/testkit"
@@ -226,5 +227,29 @@ func TestIdleTenantIsNotMeasured(t *testing.T) {
 	write(3)
 	if after := queries[idle.GetId()].Load(); after != before {
 		t.Errorf("the idle namespace was measured %d more times", after-before)
+	}
+}
+
+// Guarantee Q23: retention alone never stops a queue.
+func TestDoneJobsGiveWayAtTheSizeQuota(t *testing.T) {
+	testtier.Timed(t)
+	const limit, size = 2 << 20, 16 << 10
+	blue := newTenant(t, cluster.NamespaceOptions{MaxBytes: limit})
+	blue.lock()
+	body, last := make([]byte, size), uint64(0)
+	for began := time.Now(); last < 5*limit/size || time.Since(began) < 3*time.Second; {
+		_, _ = rand.Read(body)
+		blue.must(&logv1.Command{Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: "q", Body: body, RetainMs: 3_600_000}}})
+		job := blue.must(&logv1.Command{Body: &logv1.Command_ClaimJobs{ClaimJobs: &logv1.ClaimJobs{Queue: "q", LeaseId: 7}}}).GetClaimJobs().GetJobs()[0]
+		blue.must(&logv1.Command{Body: &logv1.Command_AckJob{AckJob: &logv1.AckJob{Queue: "q", JobId: job.GetJobId(), Receipt: job.GetReceipt()}}})
+		last = job.GetJobId()
+	}
+	for id, want := range map[uint64]bool{1: false, last: true} {
+		answer, err := blue.Read(within(t), blue.Shard, &queryv1.Query{
+			NamespaceId: blue.ID, Body: &queryv1.Query_GetJob{GetJob: &queryv1.GetJob{Queue: "q", JobId: id}},
+		}, cluster.ReadOptions{})
+		if retained := answer.GetGetJob() != nil; err != nil || retained != want {
+			t.Errorf("job %d of %d: retained is %t, %v", id, last, retained, err)
+		}
 	}
 }

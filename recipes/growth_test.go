@@ -149,6 +149,7 @@ var commandRows = []string{
 	"add-counter name=x delta=1",
 	"set-counter name=x value=5",
 	"take-ids name=x count=5",
+	"delete-counters name=c100",
 	"await-counter name=x lease=2 at-least=5 wait=forever",
 	"cancel-await name=x lease=110 at-least=1000",
 	"enter-barrier name=x parties=1000 lease=2 wait=forever",
@@ -228,7 +229,7 @@ func growthCosts(t *testing.T, size int, timerKinds map[string]byte) map[string]
 	stored := len(s.done)
 	for _, name := range slices.Sorted(maps.Keys(timerRows)) {
 		s.run(timerRows[name])
-		if !slices.ContainsFunc(s.state.Records(1, keys.Timer), func(timer model.Record) bool {
+		if !slices.ContainsFunc(slices.Concat(s.state.Records(1, keys.Timer), s.state.Records(1, keys.ColdTimer)), func(timer model.Record) bool {
 			return timer.Key[keys.HeaderLen+8] == timerKinds[name]
 		}) {
 			t.Errorf("the row of %s does not arm it", name)

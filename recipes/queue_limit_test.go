@@ -42,7 +42,7 @@ func TestQueueLimits(t *testing.T) {
 	t.Run("jobs", func(t *testing.T) {
 		for _, rec := range []*storagev1.QueueRecord{
 			{LastJobId: 77, Ready: 9_999_999},
-			{LastJobId: 77, Ready: 5_000_000, Delayed: 1, Claimed: 1, Dead: 1, Done: 4_999_995, Blocked: 1},
+			{LastJobId: 77, Ready: 5_000_000, Delayed: 1, Claimed: 1, Dead: 4_999_996, Blocked: 1},
 		} {
 			state := crowded(t, rec)
 			run(t, state, recipes.Enqueue, &logv1.Enqueue{Queue: "q", DedupId: "x"}, 0)
@@ -53,6 +53,28 @@ func TestQueueLimits(t *testing.T) {
 			}
 			run(t, state, recipes.Enqueue, &logv1.Enqueue{Queue: "other"}, 0)
 		}
+	})
+	// Promise Q23.
+	t.Run("done jobs give way", func(t *testing.T) {
+		state := crowded(t, &storagev1.QueueRecord{Dead: 9_999_998})
+		for range 2 {
+			id := run(t, state, recipes.Enqueue, &logv1.Enqueue{Queue: "q", RetainMs: 1000}, 0).GetJobId()
+			job := run(t, state, recipes.ClaimJobs, &logv1.ClaimJobs{Queue: "q", LeaseId: 1}, 0).GetJobs()[0]
+			run(t, state, recipes.AckJob, &logv1.AckJob{Queue: "q", JobId: id, Receipt: job.GetReceipt()}, 0)
+		}
+		state.Format = 15
+		run(t, state, recipes.Enqueue, &logv1.Enqueue{Queue: "q"}, logv1.Reason_REASON_QUEUE_FULL)
+		state.Format = 16
+		for oldest := uint64(1); oldest <= 2; oldest++ {
+			if _, refusal := recipes.GetJob(state.Reader(1), &queryv1.GetJob{Queue: "q", JobId: oldest}); refusal != nil {
+				t.Errorf("job %d was removed too early: %v", oldest, refusal)
+			}
+			run(t, state, recipes.Enqueue, &logv1.Enqueue{Queue: "q"}, 0)
+			if _, refusal := recipes.GetJob(state.Reader(1), &queryv1.GetJob{Queue: "q", JobId: oldest}); refusal == nil {
+				t.Errorf("job %d is still retained", oldest)
+			}
+		}
+		run(t, state, recipes.Enqueue, &logv1.Enqueue{Queue: "q"}, logv1.Reason_REASON_QUEUE_FULL)
 	})
 	t.Run("waiting workers", func(t *testing.T) {
 		state := crowded(t, &storagev1.QueueRecord{Waiting: 100_000})

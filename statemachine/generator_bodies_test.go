@@ -59,6 +59,13 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	"set_counter": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_SetCounter{SetCounter: &logv1.SetCounter{Name: g.mutex(), Value: int64(g.small(5)), Given: g.small(9) == 0}}
 	},
+	"delete_counters": func(g *generator, c *logv1.Command) {
+		del := &logv1.DeleteCounters{Name: g.mutex(), Force: g.chance()}
+		if g.chance() {
+			del.RangeEnd, del.After = []byte{0}, g.mutex()
+		}
+		c.Body = &logv1.Command_DeleteCounters{DeleteCounters: del}
+	},
 	"take_ids": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_TakeIds{TakeIds: &logv1.TakeIds{Name: g.queue(), Count: int64(g.small(3))}}
 	},
@@ -168,7 +175,13 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 		name := g.vote()
 		c.Body = &logv1.Command_HandOver{HandOver: &logv1.HandOver{Name: name, Reason: "upgrade", Actor: "me", Term: g.sometimes(g.hold(name))}}
 	},
-	"enqueue": func(g *generator, c *logv1.Command) { c.Body = &logv1.Command_Enqueue{Enqueue: g.enqueue()} },
+	"enqueue": func(g *generator, c *logv1.Command) {
+		job := g.enqueue()
+		if g.rng.IntN(4) == 0 {
+			job.Evict, job.AtLimit = 2, g.chance()
+		}
+		c.Body = &logv1.Command_Enqueue{Enqueue: job}
+	},
 	"claim_jobs": func(g *generator, c *logv1.Command) {
 		claim := g.claimJobs()
 		claim.Confirms = g.rng.IntN(2) == 0

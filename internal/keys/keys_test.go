@@ -87,6 +87,10 @@ func TestKeysMatchTheGoldenFile(t *testing.T) {
 		{"ShardRow", keys.U64(at(keys.ShardRow), 9)},
 		{"DeletedName", keys.Name(at(keys.DeletedName), "n")},
 		{"NamespaceCount", keys.U64(at(keys.NamespaceCount), 2)},
+		{"ColdTimer", keys.Name(keys.U8(keys.I64(at(keys.ColdTimer), 1000), 9), name)},
+		{"JobSuspect", append(keys.I64(keys.I64(at(keys.JobSuspect), 0), 5), "h"...)},
+		{"JobDone", keys.U64(keys.Name(keys.I64(at(keys.JobDone), 1000), name), 3)},
+		{"JobLostResult", keys.U64(named(keys.JobLostResult), 3)},
 	} {
 		where := [...]string{"cold", "hot", "derived"}[keys.Where(keys.TableOf(row.key))]
 		fmt.Fprintf(&out, "%-17s %-7s %x\n", row.table, where, row.key)

@@ -70,6 +70,7 @@ var exemptRows = []string{
 	withInstance + `update_instance{service:"x" id:"i"}`, withInstance + `update_instance{service:"x" id:"i" status:INSTANCE_STATUS_DOWN metadata{key:"k"}}`,
 	withInstance + `deregister_instance{service:"x" id:"i"}`,
 	`set_rate{name:"x"}`, withToken + withToken + `cancel_rate{name:"x" reservation{due_ms:1000 serial:2}}`, `set_counter{name:"x"}`,
+	`add_counter{name:"x" delta:1}`, `take_ids{name:"x" count:1}`, `add_counter{name:"x" delta:1}; delete_counters{name:"x"}`,
 	`await_counter{name:"x" lease_id:1 at_least:1 wait_ms:-1}; cancel_await{name:"x" lease_id:1 at_least:1}`,
 	withParty + `enter_barrier{name:"x" parties:2 lease_id:2}; leave_barrier{name:"x" round:$rev lease_id:1 wait_ms:1000}`,
 	withParty + `cancel_barrier{name:"x" lease_id:1}`, withParty + `break_barrier{name:"x"}`,
@@ -101,7 +102,7 @@ var unmeasured = []string{
 // command acts on, or are chosen by a node.
 var payloads = map[protoreflect.Name]int{
 	"value": 1 << 20, "result": 64 << 10, "stack": 8 << 10, "identity": 256, "host": 256, "actor": 256, "password_hash": 60,
-	"range_end": 0, "to": 0, "new_name": 0, "node": 0, "problem": 0, "dedup_id": 0, "lane": 0,
+	"range_end": 0, "after": 0, "to": 0, "new_name": 0, "node": 0, "problem": 0, "dedup_id": 0, "lane": 0,
 }
 
 // inflate gives each unset text, map and card of a message its largest size.
@@ -179,7 +180,8 @@ func TestExemptCommandsDoNotGrowTheState(t *testing.T) {
 	}
 	for _, text := range slices.Concat(eachOf(&logv1.Command{}, "body", "%s{}"), variants) {
 		name, _, _ := strings.Cut(text, "{")
-		if slices.Contains(verdicts(t, encode(t, text)), "ok") && !strings.Contains(text, "resent") && !slices.Contains(applied, name) {
+		// What only the memory limit admits is bounded by critical memory.
+		if slices.Contains(slices.Delete(verdicts(t, encode(t, text)), 1, 2), "ok") && !strings.Contains(text, "resent") && !slices.Contains(applied, name) {
 			t.Errorf("%s is exempt from a limit, but no row applies it", text)
 		}
 	}

@@ -102,7 +102,7 @@ func TestCommandsThatAreNotQueuedAreRefunded(t *testing.T) {
 func TestWorstNodeOfAShard(t *testing.T) {
 	r, now := newRig(t), time.Now()
 	r.disk = diskspace.Measurement{State: 100, Spare: new(int64(500))}
-	worst := &peerv1.StatusResponse{NoSpace: true, MemoryPressure: critical, SpareBytes: new(int64(1))}
+	worst := &peerv1.StatusResponse{NoSpace: true, ReserveUsed: true, MemoryPressure: critical, MostMemory: &peerv1.MemoryUse{}, SpareBytes: new(int64(1))}
 	r.reports = peers.Reports{
 		{Node: "dead", Status: worst, Asked: now.Add(-2 * peers.ReportLasts)},
 		{Node: "elsewhere", Status: worst, Asked: now},
@@ -114,8 +114,9 @@ func TestWorstNodeOfAShard(t *testing.T) {
 		want   nodes
 	}{
 		{"x", &peerv1.StatusResponse{SpareBytes: new(int64(200))}, nodes{spare: math.MaxInt64}},
-		{"y", &peerv1.StatusResponse{SpareBytes: new(int64(199)), MemoryPressure: full}, nodes{memoryLimit, "y", true, 199}},
-		{"z", worst, nodes{diskLimit | memoryLimits, "z", true, 1}},
+		{"y", &peerv1.StatusResponse{SpareBytes: new(int64(199)), MemoryPressure: full}, nodes{reached: memoryLimit, fullest: "y", tight: true, spare: 199}},
+		{"near", &peerv1.StatusResponse{NearNoSpace: true}, nodes{reached: memoryLimit, fullest: "y", near: true, tight: true, spare: 199}},
+		{"z", worst, nodes{reached: diskLimit | memoryLimits, fullest: "z", most: worst.MostMemory, near: true, reserveUsed: true, tight: true, spare: 1}},
 	} {
 		r.reports = append(r.reports, peers.NodeStatus{Node: step.node, Status: step.status, Asked: now})
 		if got := r.nodesOf(2); got != step.want {

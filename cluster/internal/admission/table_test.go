@@ -13,7 +13,9 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/conclavehq/conclave/internal/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/table.golden")
@@ -73,7 +75,8 @@ func eachOf(m protoreflect.ProtoMessage, oneof protoreflect.Name, format string)
 func verdicts(t *testing.T, command []byte) (row []string) {
 	for _, reached := range []limits{diskLimit, memoryLimit, memoryLimits, sizeQuota, writeQuota} {
 		r, verdict := newRig(t), "ok"
-		if (&batch{gate: r.Gate, to: r}).blocking(&candidate{encoded: command}, reached) != 0 {
+		backlog := nodes{most: &peerv1.MemoryUse{Kind: keys.KindJobs.String()}}
+		if (&batch{gate: r.Gate, to: r, nodes: backlog}).blocking(&candidate{encoded: command}, reached) != 0 {
 			verdict = "rejected"
 		} else if len(r.sessions.taken) > 0 {
 			verdict = "reserve"
