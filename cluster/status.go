@@ -6,6 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/internal/secure"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
@@ -75,7 +76,26 @@ func (c *Cluster) report() *peerv1.StatusResponse {
 			status.CertificateExpiresMs, status.CaExpiresMs = earlier(status.CertificateExpiresMs, port.Expires()), earlier(status.CaExpiresMs, port.CAExpires())
 		}
 	}
+	for _, use := range c.cfg.ClientTLS.Clients() {
+		status.ClientCertificates = append(status.ClientCertificates,
+			&peerv1.ClientCertificate{User: use.User, ExpiresMs: use.Expires.UnixMilli(), Due: use.Due, Active: use.Active})
+	}
 	return status
+}
+
+// ClientCertificates returns the most urgent certificate of each user on all reachable nodes, without asking them.
+func (c *Cluster) ClientCertificates() []secure.ClientUse {
+	all := c.cfg.ClientTLS.Clients()
+	for _, r := range c.peers.Reports() {
+		for _, use := range r.Status.GetClientCertificates() {
+			if current := r.Current(peers.ReportLasts); current || !use.GetDue() { // a renewal stays known
+				all = append(all, secure.ClientUse{
+					User: use.GetUser(), Expires: time.UnixMilli(use.GetExpiresMs()), Due: use.GetDue(), Active: use.GetActive() && current,
+				})
+			}
+		}
+	}
+	return secure.MostUrgent(all)
 }
 
 // earlier returns the earlier of two times in Unix milliseconds. Zero values are never.

@@ -37,12 +37,13 @@ func newRegistry(n *Node) *prometheus.Registry {
 // metricsHandler serves the registry, and the recipes' metrics with the names that the caller may see.
 func (n *Node) metricsHandler(registry *prometheus.Registry) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		sees := func(uint32) bool { return true }
+		sees, seesUser := func(uint32) bool { return true }, func(string) bool { return true }
 		if !onMonitorPort(r.Context()) {
-			sees = n.rights.SeesMetrics(r.Context())
+			sees, seesUser = n.rights.SeesMetrics(r.Context()), n.rights.SeesUsers(r.Context())
 		}
 		recipes := prometheus.NewRegistry()
 		recipes.MustRegister(recipeMetrics{n.sampler.Latest().Restrict(sees)}, tenantMetrics{n.cluster.TenantStats(), sees})
+		recipes.MustRegister(clientMetrics{n.cluster.ClientCertificates(), seesUser})
 		promhttp.HandlerFor(prometheus.Gatherers{registry, recipes}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 	})
 }

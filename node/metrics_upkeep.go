@@ -52,6 +52,40 @@ func (m upkeepMetrics) Collect(metrics chan<- prometheus.Metric) {
 	}
 }
 
+// clientMetrics show when the certificates of users must be renewed.
+type clientMetrics struct {
+	certificates []secure.ClientUse
+	sees         func(user string) bool
+}
+
+var (
+	clientExpiresDesc = prometheus.NewDesc("conclave_client_certificate_expires_seconds",
+		"Seconds until the most urgent certificate that a user has on any node expires.", []string{"user"}, nil)
+	clientDueDesc = prometheus.NewDesc("conclave_client_certificate_renewal_due",
+		"1 if that certificate should have been renewed by now.", []string{"user"}, nil)
+)
+
+// Describe implements prometheus.Collector.
+func (clientMetrics) Describe(descs chan<- *prometheus.Desc) {
+	descs <- clientExpiresDesc
+	descs <- clientDueDesc
+}
+
+// Collect implements prometheus.Collector.
+func (m clientMetrics) Collect(metrics chan<- prometheus.Metric) {
+	shown := make(map[string]bool)
+	for _, use := range m.certificates {
+		if !m.sees(use.User) {
+			use.User = "" // the most urgent one stands for all hidden users
+		}
+		if !shown[use.User] {
+			shown[use.User] = true
+			metrics <- prometheus.MustNewConstMetric(clientExpiresDesc, prometheus.GaugeValue, time.Until(use.Expires).Seconds(), use.User)
+			metrics <- prometheus.MustNewConstMetric(clientDueDesc, prometheus.GaugeValue, truth(use.Due), use.User)
+		}
+	}
+}
+
 // clockMetric shows whether the node's clock must be corrected.
 func clockMetric(c *cluster.Cluster) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{

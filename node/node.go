@@ -70,8 +70,8 @@ type Node struct {
 	keys    *inspect.KeyCounter
 	// secure is the TLS of the ports for clients, nil without.
 	secure *secure.Port
-	// handshakes logs those that failed.
-	handshakes zerolog.Logger
+	// handshakes logs those that failed. expired has its own limit, so that port scans do not hide those.
+	handshakes, expired zerolog.Logger
 
 	// ready is closed when the node is part of its cluster and its state is sound.
 	ready chan struct{}
@@ -97,6 +97,7 @@ func Start(ctx context.Context, opts Options) (*Node, error) {
 		buffers: &buffers{budget: opts.Settings.Memory(), log: opts.Log},
 
 		handshakes: throttled(opts.Log),
+		expired:    throttled(opts.Log),
 		asEtcd:     opts.Settings.AsEtcd,
 		ready:      make(chan struct{}),
 	}

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"crypto/x509"
+	"errors"
 	"net"
 	"slices"
 
@@ -36,5 +38,9 @@ func (n *Node) gate(s socket) secure.Gate {
 
 // refused logs a client whose TLS handshake failed.
 func (n *Node) refused(from net.Addr, err error) {
-	n.handshakes.Warn().Err(err).Stringer("from", from).Msg("the TLS handshake of a client failed")
+	log := &n.handshakes
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		log = &n.expired
+	}
+	log.Warn().Err(err).Stringer("from", from).Msg("the TLS handshake of a client failed")
 }

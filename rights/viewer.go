@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/secure"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
@@ -69,6 +70,11 @@ func (v Viewer) ReadsAll(namespace uint32, things ...logv1.Thing) bool {
 // SeesMetrics reports whether the viewer may see the metrics of a namespace.
 func (v Viewer) SeesMetrics(namespace uint32) bool { return v.user.readsAll(namespace, measured) }
 
+// seesUser reports whether the viewer may know of a user: as that user, or as one who may list all.
+func (v Viewer) seesUser(name string) bool {
+	return v.user.may(0, clusterAdmin) || name != "" && name == v.user.GetName()
+}
+
 // Permissions describes what a viewer may do. The slices must not be changed.
 type Permissions struct {
 	Enabled, Root bool
@@ -96,4 +102,12 @@ func (g *Guard) MembersView(ctx context.Context) ([]cluster.Member, error) {
 		return nil, err
 	}
 	return g.cluster.MembersView(ctx), nil
+}
+
+// DueCertificates returns the client certificates that need renewal, of the users that the viewer may see.
+func (g *Guard) DueCertificates(v Viewer) []secure.ClientUse {
+	if g == nil {
+		return nil
+	}
+	return slices.DeleteFunc(g.cluster.ClientCertificates(), func(use secure.ClientUse) bool { return !use.Due || !v.seesUser(use.User) })
 }

@@ -71,6 +71,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	var voters, reached int32
 	placement := h.placement()
 	out.Warnings = clusterWarnings(members, placement, h.rights.QuotaAlarms(viewer))
+	out.Warnings = append(out.Warnings, clientWarnings(h.rights.DueCertificates(viewer))...)
 	for _, m := range members {
 		view := &conclavev1.MemberView{Member: member(m, leader, placement), Shards: translate.Each(m.Shards, shardStatus), FreeBytes: m.FreeBytes}
 		view.AvailableMemoryBytes, view.AvailableDiskBytes = available(m)

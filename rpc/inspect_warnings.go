@@ -3,11 +3,13 @@ package rpc
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/names"
+	"github.com/conclavehq/conclave/internal/secure"
 )
 
 // The thresholds are those of deploy/monitoring/alerts.yaml.
@@ -102,11 +104,28 @@ func (w *warnings) addMember(m cluster.Member) {
 }
 
 func (w *warnings) addExpiry(what, member string, ms int64, notice time.Duration) {
-	end, verb := time.UnixMilli(ms), "expires"
+	if end := time.UnixMilli(ms); ms != 0 && time.Until(end) < notice {
+		w.add(fmt.Sprintf("a %s of {} %s: renew it", what, expiry(end)), member)
+	}
+}
+
+func expiry(end time.Time) string {
+	verb := "expires"
 	if time.Until(end) < 0 {
 		verb = "expired"
 	}
-	if ms != 0 && time.Until(end) < notice {
-		w.add(fmt.Sprintf("a %s of {} %s at %s: renew it", what, verb, end.UTC().Format("2006-01-02 15:04 UTC")), member)
+	return verb + " at " + end.UTC().Format("2006-01-02 15:04 UTC")
+}
+
+// clientWarnings returns a line for the client certificates that are due, if there are any.
+func clientWarnings(due []secure.ClientUse) []string {
+	var users []string
+	for _, use := range due {
+		users = append(users, strconv.Quote(use.User))
 	}
+	if len(due) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("users whose client certificate needs renewal: %s; the first one %s; run `conclave cert renew`, and reconnect their clients",
+		names.List(users), expiry(due[0].Expires))}
 }

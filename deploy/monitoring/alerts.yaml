@@ -192,8 +192,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.instance }} for {{ $labels.port }} expires in {{ $value | humanizeDuration }}."
-          description: "Renew the certificate."
-          manual: docs/security.md#certificate-runbooks
+          description: "Run `conclave cert renew`, and copy the certificate to the node."
+          manual: docs/maintenance.md#renew-the-certificates
+      - alert: ConclaveClientCertificateExpires
+        expr: min by (job, user) (conclave_client_certificate_expires_seconds and conclave_client_certificate_renewal_due == 1)
+        labels: {severity: warning}
+        annotations:
+          summary: "A client certificate{{ with $labels.user }} of user {{ . }}{{ end }} expires in {{ $value | humanizeDuration }}."
+          description: "Run `conclave cert renew`, copy the certificate to every instance of the application, and let them reconnect. `conclave status` names the users."
+          manual: docs/maintenance.md#renew-the-certificates
       - alert: ConclaveCAExpires
         expr: min by (job, port) (conclave_ca_expires_seconds) < 30 * 86400
         labels: {severity: warning}

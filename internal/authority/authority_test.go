@@ -7,10 +7,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"testing"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 func newCA(t *testing.T) authority.Pair {
@@ -88,5 +90,26 @@ func TestRevoke(t *testing.T) {
 	revoked, err := x509.ParseRevocationList(block.Bytes)
 	if err != nil || len(revoked.RevokedCertificateEntries) != 2 || revoked.CheckSignatureFrom(ca.Cert) != nil {
 		t.Errorf("%+v, %v", revoked, err)
+	}
+}
+
+func TestRenewChangesOnlyTheValidity(t *testing.T) {
+	dir := t.TempDir()
+	cert, key, list := filepath.Join(dir, "n1.pem"), filepath.Join(dir, "n1-key.pem"), filepath.Join(dir, "revoked.pem")
+	ca := testkit.Value(authority.New("ca", time.Hour))(t)
+	old := testkit.Value(ca.Issue(authority.Node("n1", []string{"10.0.0.1", "n1.example.com"}, -time.Minute)))(t)
+	testkit.Must(t, old.Save(cert, key))
+	if _, err := testkit.Value(authority.New("ca", time.Hour))(t).Renew(cert, key, list, time.Hour); err == nil {
+		t.Error("another CA has renewed the certificate")
+	}
+	testkit.Value(ca.Renew(cert, key, list, time.Hour))(t)
+	renewed := testkit.Value(authority.Load(cert, key))(t).Cert
+	testkit.Must(t, renewed.CheckSignatureFrom(ca.Cert))
+	if renewed.Subject.CommonName != "n1" || !reflect.DeepEqual(renewed.Extensions, old.Cert.Extensions) || renewed.NotAfter.Before(time.Now()) {
+		t.Errorf("the renewed certificate is %+v", renewed)
+	}
+	testkit.Must(t, ca.Revoke(list, cert))
+	if _, err := ca.Renew(cert, key, list, time.Hour); !errors.Is(err, authority.ErrRevoked) {
+		t.Errorf("renewing a revoked certificate: %v", err)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
+	"time"
 
 	"github.com/conclavehq/conclave/internal/fileutil"
 )
@@ -73,22 +75,8 @@ func create(name string, mode os.FileMode, text []byte) error {
 // Revoke adds certificates in PEM files to the CA's list of revoked ones, which it creates
 // if it does not exist.
 func (ca Pair) Revoke(list string, certFiles ...string) error {
-	var earlier []x509.RevocationListEntry
-	text, err := os.ReadFile(list)
-	if err == nil {
-		block, _ := pem.Decode(text)
-		if block == nil {
-			return fmt.Errorf("%s is not a revocation list in PEM format", list)
-		}
-		old, err := x509.ParseRevocationList(block.Bytes)
-		if err != nil {
-			return fmt.Errorf("%s is damaged: %w", list, err)
-		}
-		if err := old.CheckSignatureFrom(ca.Cert); err != nil {
-			return fmt.Errorf("%s was issued by a different CA: %w", list, err)
-		}
-		earlier = old.RevokedCertificateEntries
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	earlier, err := ca.readRevoked(list)
+	if err != nil {
 		return err
 	}
 	var certs []*x509.Certificate
@@ -118,4 +106,58 @@ func (ca Pair) Revoke(list string, certFiles ...string) error {
 		return err
 	}
 	return fileutil.WriteFile(list, pem.EncodeToMemory(&pem.Block{Type: listBlock, Bytes: der}))
+}
+
+// readRevoked returns the entries of the CA's revocation list, which need not exist.
+func (ca Pair) readRevoked(list string) ([]x509.RevocationListEntry, error) {
+	text, err := os.ReadFile(list)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return nil, fmt.Errorf("%s is not a revocation list in PEM format", list)
+	}
+	old, err := x509.ParseRevocationList(block.Bytes)
+	if err != nil {
+		return nil, fmt.Errorf("%s is damaged: %w", list, err)
+	}
+	if err := old.CheckSignatureFrom(ca.Cert); err != nil {
+		return nil, fmt.Errorf("%s was issued by a different CA: %w", list, err)
+	}
+	return old.RevokedCertificateEntries, nil
+}
+
+// ErrRevoked is the error of Renew for a revoked certificate.
+var ErrRevoked = errors.New("the certificate is revoked")
+
+// Renew replaces a certificate's file atomically, unless the revocation list has it. The key, names and
+// uses stay the same.
+func (ca Pair) Renew(certFile, keyFile, list string, validFor time.Duration) (Pair, error) {
+	old, err := Load(certFile, keyFile)
+	if err != nil {
+		return Pair{}, err
+	}
+	revoked, err := ca.readRevoked(list)
+	switch {
+	case err != nil:
+		return Pair{}, err
+	case old.Cert.IsCA:
+		return Pair{}, errors.New("it is a CA, which must be rotated instead; see docs/security.md")
+	case old.Cert.CheckSignatureFrom(ca.Cert) != nil:
+		return Pair{}, errors.New("another CA has issued it; set --dir to that CA's directory, or issue a new certificate")
+	case time.Now().After(ca.Cert.NotAfter):
+		return Pair{}, errors.New("the CA has expired; rotate it, as docs/security.md describes")
+	case slices.ContainsFunc(revoked, func(e x509.RevocationListEntry) bool { return e.SerialNumber.Cmp(old.Cert.SerialNumber) == 0 }):
+		return Pair{}, ErrRevoked
+	}
+	old.Cert.NotBefore, old.Cert.NotAfter = time.Time{}, time.Now().Add(validFor)
+	renewed, err := ca.Sign(old.Cert, old.Key)
+	if err != nil {
+		return Pair{}, err
+	}
+	text := pem.EncodeToMemory(&pem.Block{Type: certBlock, Bytes: renewed.Cert.Raw})
+	return renewed, fileutil.WriteFileMode(certFile, text, 0o644)
 }

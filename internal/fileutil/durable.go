@@ -33,9 +33,12 @@ func MkdirAll(dir string) error {
 
 // WriteFile replaces the content of a file. Only one goroutine may replace a file at a
 // time.
-func WriteFile(path string, data []byte) error {
+func WriteFile(path string, data []byte) error { return WriteFileMode(path, data, 0o600) }
+
+// WriteFileMode is WriteFile with other permissions.
+func WriteFileMode(path string, data []byte, mode os.FileMode) error {
 	fresh := path + ".new"
-	f, err := os.OpenFile(fresh, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	f, err := os.OpenFile(fresh, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, mode)
 	if err != nil {
 		return err
 	}

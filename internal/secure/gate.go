@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -69,12 +70,41 @@ func (g Gate) Enter(ctx context.Context, conn net.Conn) (_ net.Conn, offered []s
 		offered = slices.Clone(hello.SupportedProtos)
 		return newest(hello)
 	}
+	recorded := &recordedConn{Begun: Begun{Conn: conn}}
+	if g.TLS.cfg.Kind == Clients {
+		conn = recorded
+	}
 	secured := tls.Server(conn, cfg)
 	if err := secured.HandshakeContext(ctx); err != nil {
 		answerHTTP(err)
-		return nil, nil, err
+		return nil, nil, withUser(err)
+	}
+	if cert := ClientCertificate(new(secured.ConnectionState())); cert != nil && g.TLS.cfg.Kind == Clients {
+		recorded.disconnect.Store(new(g.TLS.clients.connect(cert)))
 	}
 	return secured, offered, nil
+}
+
+// withUser adds the name in a rejected certificate to the error of a handshake. The name is not verified.
+func withUser(err error) error {
+	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(rejected.UnverifiedCertificates) > 0 {
+		return fmt.Errorf("the certificate names %q: %w", userOf(rejected.UnverifiedCertificates[0]), err)
+	}
+	return err
+}
+
+// recordedConn is a connection whose certificate counts as in use until it is closed.
+type recordedConn struct {
+	Begun
+	disconnect atomic.Pointer[func()]
+}
+
+// Close implements net.Conn.
+func (c *recordedConn) Close() error {
+	if disconnect := c.disconnect.Swap(nil); disconnect != nil {
+		(*disconnect)()
+	}
+	return c.Conn.Close()
 }
 
 // lingerFor is how long a refused client may take to read why.

@@ -89,6 +89,8 @@ type Port struct {
 		warned  time.Time
 	}
 
+	clients clients
+
 	// peerKeys are the public keys that members use on a port for peers.
 	peerKeys struct {
 		sync.RWMutex
@@ -106,7 +108,7 @@ func New(cfg Config) (*Port, error) {
 		cfg.Warn = func(string) {}
 	}
 	p := &Port{cfg: cfg}
-	p.peerKeys.seen = make(map[string]bool)
+	p.peerKeys.seen, p.clients.seen = make(map[string]bool), make(map[clientKey]*client)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if problems := p.refresh(); len(problems) > 0 {

@@ -52,7 +52,11 @@ func TestFromNothingToARestoredBackup(t *testing.T) {
 	s.wantClosed()
 	s.Workstation.Run("cp " + manual.Root(t) + "/deploy/monitoring/alerts.yaml .")
 	s.Follow("Set up alerts", 2)
-	renewal := manual.Blocks(t, "maintenance.md", "Renew the certificates", 3)
+	s.Workstation.Run("cp -a pki before")
+	s.Workstation.Run(manual.Blocks(t, "maintenance.md", "Renew the certificates", 1)[0])
+	s.Workstation.Run(`cmp before/ca.pem pki/ca.pem && ! cmp -s before/n2.pem pki/n2.pem &&
+		ssh root@$n2 cat /etc/conclave/node.pem | cmp - pki/n2.pem && conclave endpoint health`)
+	renewal := manual.Blocks(t, "maintenance.md", "Replace the CA", 3)
 	for i, step := range renewal {
 		s.Workstation.Run(step)
 		if out, err := s.Workstation.Try(renewal[(i+2)%3]); err == nil {

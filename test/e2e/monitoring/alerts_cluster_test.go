@@ -164,6 +164,46 @@ func TestUpgradeAlerts(t *testing.T) {
 	p.await("abs(conclave_clock_offset_seconds - 7200) < 2")
 }
 
+// A user connects to one node with a certificate that is due. All nodes report it, but not to everyone.
+func TestClientCertificateAlert(t *testing.T) {
+	t.Parallel()
+	c, ctx := profile.ForTest(t, profile.Config{}), t.Context()
+	p := startPrometheus(t, c)
+	caFile, _, _ := c.ClientFiles()
+	ca := testkit.Value(authority.Load(caFile, filepath.Join(filepath.Dir(caFile), "ca-key.pem")))(t)
+	for user, port := range map[string]profile.Port{"mailer": profile.ClientPort, "patroni": profile.EtcdPort} {
+		template := authority.Client(user, 24*time.Hour)
+		template.NotBefore = time.Now().AddDate(-1, 0, 0)
+		cfg := c.TLS()
+		cfg.Certificates, cfg.GetClientCertificate = []tls.Certificate{testkit.Value(ca.Issue(template))(t).TLS()}, nil
+		testkit.Must(t, testkit.Value(tls.Dial("tcp", c.Nodes[1].Address(port), cfg))(t).Close())
+	}
+	p.fires("ConclaveClientCertificateExpires")
+	other := testkit.Value(c.User(ctx, monitorTasks...))(t)
+	for _, n := range c.Nodes {
+		warnings := func(u profile.User) string {
+			client := testkit.Value(conclave.Dial(ctx, []string{n.URL(profile.ClientPort)}, c.DialOptions(u)...))(t)
+			defer client.Close()
+			return strings.Join(testkit.Value(client.ClusterView(ctx))(t).Warnings, "\n")
+		}
+		testkit.Eventually(t, launch.Patience, func(context.Context) error {
+			if got := warnings(profile.Root()); !strings.Contains(got, `"mailer"`) || !strings.Contains(got, `"patroni"`) {
+				return fmt.Errorf("%s warns of %q", n.Name, got)
+			}
+			return nil
+		})
+		req := metricsRequest(t, n)
+		req.SetBasicAuth(profile.Root().Name, profile.Root().Password)
+		if got := scrapeWith(t, c, req).value("conclave_client_certificate_renewal_due", `user="mailer"`); got != 1 {
+			t.Errorf("%s reports %v for the user", n.Name, got)
+		}
+		req.SetBasicAuth(other.Name, other.Password)
+		if got := warnings(other) + fetch(t, c, req); strings.Contains(got, "mailer") || !strings.Contains(got, `renewal_due{user=""} 1`) {
+			t.Errorf("%s shows another user:\n%s", n.Name, got)
+		}
+	}
+}
+
 // An issuer has no keys, certificates near their end, a replica is damaged, and memory, connections and disk space run out.
 func TestNodeAlerts(t *testing.T) {
 	t.Parallel()

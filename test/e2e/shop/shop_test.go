@@ -18,7 +18,7 @@ func TestShop(t *testing.T) {
 	s.serves("its start")
 	s.killPrograms()
 	s.loseNode()
-	for _, step := range manual.Blocks(t, "maintenance.md", "Renew the certificates", 3) {
+	for _, step := range manual.Blocks(t, "maintenance.md", "Replace the CA", 3) {
 		s.Workstation.Run(step)
 		s.serves("a step of the CA's rotation")
 	}

@@ -18,7 +18,7 @@ import (
 
 const certHelp = `Create a certificate authority (CA), and issue node and client certificates for TLS and
 mTLS. The PEM files are written to --dir: ca.pem and ca-key.pem for the CA, NAME.pem and
-NAME-key.pem for each certificate. Existing files are never overwritten.
+NAME-key.pem for each certificate. Only renew replaces a certificate.
 
 Keep ca-key.pem secret: it can issue a certificate for any user. Nodes do not need it.`
 
@@ -31,6 +31,9 @@ const certExample = `  conclave cert ca
 
 // caName is the name of the CA's files.
 const caName = "ca"
+
+// revokedFile is the name of the revocation list.
+const revokedFile = "revoked.pem"
 
 // certFlags are the flags of all commands that make certificates.
 type certFlags struct {
@@ -45,9 +48,16 @@ func (f *certFlags) define(cmd *cobra.Command, days int) {
 
 func (f *certFlags) validFor() time.Duration { return time.Duration(f.days) * 24 * time.Hour }
 
+func (f *certFlags) checkDays() error {
+	if f.days < 1 || f.days > 36500 {
+		return cli.UsageErrorf("--days %d: must be 1 to 36500", f.days)
+	}
+	return nil
+}
+
 func newCertCommand(a *cli.App) *cobra.Command {
 	group := cli.NewGroup("cert", "Create TLS certificates for nodes and clients", certHelp,
-		newCertCACommand(a), newCertNodeCommand(a), newCertClientCommand(a), newCertRevokeCommand(a))
+		newCertCACommand(a), newCertNodeCommand(a), newCertClientCommand(a), newCertRenewCommand(a), newCertRevokeCommand(a))
 	group.Example = certExample
 	return group
 }
@@ -144,7 +154,7 @@ func newCertRevokeCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			list := filepath.Join(flags.dir, "revoked.pem")
+			list := filepath.Join(flags.dir, revokedFile)
 			if err := ca.Revoke(list, args...); err != nil {
 				return err
 			}
@@ -182,8 +192,8 @@ func issueCert(a *cli.App, flags certFlags, name string, issue func() (authority
 }
 
 func saveCert(a *cli.App, flags certFlags, name string, issue func() (authority.Pair, error)) error {
-	if flags.days < 1 || flags.days > 36500 {
-		return cli.UsageErrorf("--days %d: must be 1 to 36500", flags.days)
+	if err := flags.checkDays(); err != nil {
+		return err
 	}
 	pair, err := issue()
 	if err != nil {

@@ -1144,6 +1144,8 @@ type StatusResponse struct {
 	CaExpiresMs          int64 `protobuf:"varint,21,opt,name=ca_expires_ms,json=caExpiresMs,proto3" json:"ca_expires_ms,omitempty"`
 	// How many bytes backups must leave free on the node's disks, by fileutil.DiskID.
 	DiskReserves map[string]int64 `protobuf:"bytes,27,rep,name=disk_reserves,json=diskReserves,proto3" json:"disk_reserves,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The client certificates that the node has seen recently.
+	ClientCertificates []*ClientCertificate `protobuf:"bytes,28,rep,name=client_certificates,json=clientCertificates,proto3" json:"client_certificates,omitempty"`
 	// A quarantined replica is listed here, and not in shards.
 	Damage []*Damage `protobuf:"bytes,30,rep,name=damage,proto3" json:"damage,omitempty"`
 	// The number of times that the node has rebuilt damaged data in the last 24 hours.
@@ -1333,6 +1335,13 @@ func (x *StatusResponse) GetDiskReserves() map[string]int64 {
 	return nil
 }
 
+func (x *StatusResponse) GetClientCertificates() []*ClientCertificate {
+	if x != nil {
+		return x.ClientCertificates
+	}
+	return nil
+}
+
 func (x *StatusResponse) GetDamage() []*Damage {
 	if x != nil {
 		return x.Damage
@@ -1453,6 +1462,77 @@ func (x *MemoryUse) GetBytes() int64 {
 	return 0
 }
 
+// ClientCertificate is a certificate with which a user has connected.
+type ClientCertificate struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	User      string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	ExpiresMs int64                  `protobuf:"varint,2,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	// It should have been renewed by now.
+	Due bool `protobuf:"varint,3,opt,name=due,proto3" json:"due,omitempty"`
+	// A connection is using it, or just has.
+	Active        bool `protobuf:"varint,4,opt,name=active,proto3" json:"active,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientCertificate) Reset() {
+	*x = ClientCertificate{}
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientCertificate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientCertificate) ProtoMessage() {}
+
+func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientCertificate.ProtoReflect.Descriptor instead.
+func (*ClientCertificate) Descriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ClientCertificate) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *ClientCertificate) GetExpiresMs() int64 {
+	if x != nil {
+		return x.ExpiresMs
+	}
+	return 0
+}
+
+func (x *ClientCertificate) GetDue() bool {
+	if x != nil {
+		return x.Due
+	}
+	return false
+}
+
+func (x *ClientCertificate) GetActive() bool {
+	if x != nil {
+		return x.Active
+	}
+	return false
+}
+
 // Clocks is a reading of a node's clocks, in Unix microseconds.
 type Clocks struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1465,7 +1545,7 @@ type Clocks struct {
 
 func (x *Clocks) Reset() {
 	*x = Clocks{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1557,7 @@ func (x *Clocks) String() string {
 func (*Clocks) ProtoMessage() {}
 
 func (x *Clocks) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1570,7 @@ func (x *Clocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Clocks.ProtoReflect.Descriptor instead.
 func (*Clocks) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Clocks) GetSystemUs() int64 {
@@ -1524,7 +1604,7 @@ type Damage struct {
 
 func (x *Damage) Reset() {
 	*x = Damage{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1536,7 +1616,7 @@ func (x *Damage) String() string {
 func (*Damage) ProtoMessage() {}
 
 func (x *Damage) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1549,7 +1629,7 @@ func (x *Damage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damage.ProtoReflect.Descriptor instead.
 func (*Damage) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Damage) GetNode() string {
@@ -1593,7 +1673,7 @@ type QuotaAlarm struct {
 
 func (x *QuotaAlarm) Reset() {
 	*x = QuotaAlarm{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1605,7 +1685,7 @@ func (x *QuotaAlarm) String() string {
 func (*QuotaAlarm) ProtoMessage() {}
 
 func (x *QuotaAlarm) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1618,7 +1698,7 @@ func (x *QuotaAlarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAlarm.ProtoReflect.Descriptor instead.
 func (*QuotaAlarm) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *QuotaAlarm) GetNamespaceId() uint32 {
@@ -1657,7 +1737,7 @@ type Binary struct {
 
 func (x *Binary) Reset() {
 	*x = Binary{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1669,7 +1749,7 @@ func (x *Binary) String() string {
 func (*Binary) ProtoMessage() {}
 
 func (x *Binary) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1682,7 +1762,7 @@ func (x *Binary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Binary.ProtoReflect.Descriptor instead.
 func (*Binary) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Binary) GetFormat() uint32 {
@@ -1726,7 +1806,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1738,7 +1818,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1751,7 +1831,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ShardStatus) GetShardId() uint64 {
@@ -1829,7 +1909,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1841,7 +1921,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1854,7 +1934,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TransferLeaderRequest) GetShardId() uint64 {
@@ -1886,7 +1966,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +1978,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +1991,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 var File_conclave_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -2014,7 +2094,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\x97\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xed\n" +
 	"\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
@@ -2040,7 +2120,8 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\fquota_alarms\x18\x13 \x03(\v2\x1c.conclave.peer.v1.QuotaAlarmR\vquotaAlarms\x124\n" +
 	"\x16certificate_expires_ms\x18\x14 \x01(\x03R\x14certificateExpiresMs\x12\"\n" +
 	"\rca_expires_ms\x18\x15 \x01(\x03R\vcaExpiresMs\x12W\n" +
-	"\rdisk_reserves\x18\x1b \x03(\v22.conclave.peer.v1.StatusResponse.DiskReservesEntryR\fdiskReserves\x120\n" +
+	"\rdisk_reserves\x18\x1b \x03(\v22.conclave.peer.v1.StatusResponse.DiskReservesEntryR\fdiskReserves\x12T\n" +
+	"\x13client_certificates\x18\x1c \x03(\v2#.conclave.peer.v1.ClientCertificateR\x12clientCertificates\x120\n" +
 	"\x06damage\x18\x1e \x03(\v2\x18.conclave.peer.v1.DamageR\x06damage\x12'\n" +
 	"\x0frecent_rebuilds\x18\x1f \x01(\rR\x0erecentRebuilds\x120\n" +
 	"\x06clocks\x18( \x01(\v2\x18.conclave.peer.v1.ClocksR\x06clocks\x12)\n" +
@@ -2059,7 +2140,13 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x14\n" +
-	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\"D\n" +
+	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\"p\n" +
+	"\x11ClientCertificate\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1d\n" +
+	"\n" +
+	"expires_ms\x18\x02 \x01(\x03R\texpiresMs\x12\x10\n" +
+	"\x03due\x18\x03 \x01(\bR\x03due\x12\x16\n" +
+	"\x06active\x18\x04 \x01(\bR\x06active\"D\n" +
 	"\x06Clocks\x12\x1b\n" +
 	"\tsystem_us\x18\x01 \x01(\x03R\bsystemUs\x12\x1d\n" +
 	"\n" +
@@ -2124,7 +2211,7 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
 	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
@@ -2143,14 +2230,15 @@ var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(*StatusRequest)(nil),          // 14: conclave.peer.v1.StatusRequest
 	(*StatusResponse)(nil),         // 15: conclave.peer.v1.StatusResponse
 	(*MemoryUse)(nil),              // 16: conclave.peer.v1.MemoryUse
-	(*Clocks)(nil),                 // 17: conclave.peer.v1.Clocks
-	(*Damage)(nil),                 // 18: conclave.peer.v1.Damage
-	(*QuotaAlarm)(nil),             // 19: conclave.peer.v1.QuotaAlarm
-	(*Binary)(nil),                 // 20: conclave.peer.v1.Binary
-	(*ShardStatus)(nil),            // 21: conclave.peer.v1.ShardStatus
-	(*TransferLeaderRequest)(nil),  // 22: conclave.peer.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil), // 23: conclave.peer.v1.TransferLeaderResponse
-	nil,                            // 24: conclave.peer.v1.StatusResponse.DiskReservesEntry
+	(*ClientCertificate)(nil),      // 17: conclave.peer.v1.ClientCertificate
+	(*Clocks)(nil),                 // 18: conclave.peer.v1.Clocks
+	(*Damage)(nil),                 // 19: conclave.peer.v1.Damage
+	(*QuotaAlarm)(nil),             // 20: conclave.peer.v1.QuotaAlarm
+	(*Binary)(nil),                 // 21: conclave.peer.v1.Binary
+	(*ShardStatus)(nil),            // 22: conclave.peer.v1.ShardStatus
+	(*TransferLeaderRequest)(nil),  // 23: conclave.peer.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil), // 24: conclave.peer.v1.TransferLeaderResponse
+	nil,                            // 25: conclave.peer.v1.StatusResponse.DiskReservesEntry
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
@@ -2160,31 +2248,32 @@ var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	16, // 4: conclave.peer.v1.Outcome.most_memory:type_name -> conclave.peer.v1.MemoryUse
 	11, // 5: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
 	11, // 6: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
-	21, // 7: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
+	22, // 7: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
 	0,  // 8: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
-	20, // 9: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
-	19, // 10: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
-	24, // 11: conclave.peer.v1.StatusResponse.disk_reserves:type_name -> conclave.peer.v1.StatusResponse.DiskReservesEntry
-	18, // 12: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
-	17, // 13: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
-	16, // 14: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
-	5,  // 15: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	9,  // 16: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	12, // 17: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	14, // 18: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	22, // 19: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	2,  // 20: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
-	7,  // 21: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	10, // 22: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	13, // 23: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	15, // 24: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	23, // 25: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	3,  // 26: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
-	21, // [21:27] is the sub-list for method output_type
-	15, // [15:21] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	21, // 9: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
+	20, // 10: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
+	25, // 11: conclave.peer.v1.StatusResponse.disk_reserves:type_name -> conclave.peer.v1.StatusResponse.DiskReservesEntry
+	17, // 12: conclave.peer.v1.StatusResponse.client_certificates:type_name -> conclave.peer.v1.ClientCertificate
+	19, // 13: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
+	18, // 14: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
+	16, // 15: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
+	5,  // 16: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	9,  // 17: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	12, // 18: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	14, // 19: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	23, // 20: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	2,  // 21: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
+	7,  // 22: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	10, // 23: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	13, // 24: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	15, // 25: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	24, // 26: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	3,  // 27: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
+	22, // [22:28] is the sub-list for method output_type
+	16, // [16:22] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -2193,14 +2282,14 @@ func file_conclave_peer_v1_peer_proto_init() {
 		return
 	}
 	file_conclave_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{}
-	file_conclave_peer_v1_peer_proto_msgTypes[18].OneofWrappers = []any{}
+	file_conclave_peer_v1_peer_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
