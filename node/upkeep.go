@@ -50,6 +50,8 @@ func (n *Node) keepUp(ctx context.Context, s *config.Server) {
 // leads. It begins at once, because the node may restart before the first interval is over.
 func (n *Node) compact(ctx context.Context, keep retention) {
 	var seen map[uint32]moment
+	began, _ := n.cluster.TimeRange()
+	started := time.Now()
 	for running := true; running; running = pause.For(ctx, keep.every) {
 		namespaces, err := n.cluster.ListNamespaces(ctx)
 		if err != nil {
@@ -58,6 +60,9 @@ func (n *Node) compact(ctx context.Context, keep retention) {
 		led, earlier := n.led(), seen
 		seen = make(map[uint32]moment)
 		earliest, _ := n.cluster.TimeRange()
+		if steady := began.Add(time.Since(started)); steady.Before(earliest) { // a jump of the clocks ages nothing
+			earliest = steady
+		}
 		head := &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{BeforeMs: keep.cutoff(earliest).UnixMilli()}}
 		for _, ns := range namespaces {
 			if _, local := led[ns.GetShardId()]; !local || ns.GetState() != logv1.Namespace_STATE_ACTIVE {

@@ -32,15 +32,18 @@ func checkCompactions(b *book, t *tally) {
 }
 
 // autoCompacted reports whether auto-compaction may have reached a revision at a moment.
-// It has not if that revision, or an earlier one, was written within the retention. Its age is in cluster
-// time, so it is unknown once enough clocks have jumped to move that.
+// It has not if that revision, or an earlier one, was written within the retention. Only a node that starts
+// while the cluster time is ahead can take it for older.
 func (b *book) autoCompacted(s *space, revision int64, moment time.Duration) bool {
 	log := b.chronicle(s)
 	if b.retention == 0 || log == nil || revision > log.reach {
 		return false
 	}
-	if _, jumped := b.clusterTimeError(moment); jumped || moment < b.retention {
-		return jumped
+	if ahead, _ := b.clusterTimeError(moment); ahead > 0 && b.mayHaveRestarted(moment) {
+		return true
+	}
+	if moment < b.retention {
+		return false
 	}
 	retained := b.calledAfter(s, moment-b.retention)
 	return retained < 0 || revision < log.entries[retained].revision
@@ -177,4 +180,15 @@ func (c *compactor) future() {
 	follow(c.refuse, c.known, func(call, newest stamp) {
 		c.violation([]int{call.record, newest.record}, "%d was refused as future, although %d had been known", call.revision, newest.revision)
 	})
+}
+
+// mayHaveRestarted reports whether a second kind of fault, beside that of the clocks, had begun at a moment.
+func (b *book) mayHaveRestarted(moment time.Duration) bool {
+	kinds := make(map[string]bool)
+	for i := range b.records {
+		if r := &b.records[i]; r.Kind == history.FaultBegun && r.Call <= moment {
+			kinds[r.Key] = true
+		}
+	}
+	return len(kinds) > 1
 }

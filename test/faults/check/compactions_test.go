@@ -26,10 +26,18 @@ func TestAutoCompaction(t *testing.T) {
 		}
 	}
 	records = append(records, read, history.Record{Kind: history.AutoCompaction, TTL: time.Hour})
-	for i, node := range []string{"n1", "n2"} { // only the second clock can move the cluster time
-		records = append(records, history.Record{Kind: history.ClockMoved, Node: node, TTL: 2 * time.Hour, Token: 3, Call: at, Return: at})
-		if report := Run(slices.Clone(records), Options{}); report.OK() != (i == 1) {
-			t.Errorf("after %d clocks have jumped: passed = %v: %q", i+1, report.OK(), failures(report))
+	// It takes two clocks to move the cluster time, and a restart to make a node believe it.
+	steps := []history.Record{
+		{Kind: history.FaultBegun, Key: "clocks"},
+		{Kind: history.ClockMoved, Node: "n1", TTL: 2 * time.Hour, Token: 3},
+		{Kind: history.ClockMoved, Node: "n2", TTL: 2 * time.Hour, Token: 3},
+		{Kind: history.FaultBegun, Key: "kill"},
+	}
+	for i, step := range steps {
+		step.Call, step.Return = at, at
+		records = append(records, step)
+		if report := Run(slices.Clone(records), Options{}); report.OK() != (i == len(steps)-1) {
+			t.Errorf("after step %d: passed = %v: %q", i, report.OK(), failures(report))
 		}
 	}
 }
