@@ -98,7 +98,7 @@ func DeleteCounters(tx Tx, cmd *logv1.DeleteCounters) (*logv1.DeleteCountersResu
 	from, to := counterKey(tx, cmd.GetName()), slices.Concat(table, cmd.GetRangeEnd())
 	if len(cmd.GetRangeEnd()) == 0 {
 		to = keys.After(from)
-	} else if string(cmd.GetRangeEnd()) == "\x00" {
+	} else if bytes.Equal(cmd.GetRangeEnd(), []byte{0}) {
 		to = keys.After(table)
 	}
 	if cmd.GetAfter() != "" && cmd.GetAfter() >= cmd.GetName() {

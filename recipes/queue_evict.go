@@ -19,11 +19,7 @@ func (j *job) doneKey(r Reader, queue string) []byte {
 // evictFor removes the oldest done jobs of the namespace, as far as the leader has asked for that.
 // Near a limit, it frees as much as the new job takes, and at the limit twice as much.
 func evictFor(tx Tx, cmd *logv1.Enqueue) *logv1.Refusal {
-	size := int64(len(cmd.GetBody()) + len(cmd.GetDedupId()))
-	for name, value := range cmd.GetHeaders() {
-		size += int64(len(name) + len(value))
-	}
-	factor, newest := int64(1), tx.Clock()-freshResult
+	size, factor, newest := int64(cmd.SizeVT()), int64(1), tx.Clock()-freshResult
 	if cmd.GetAtLimit() {
 		factor, newest = 2, tx.Clock()+1
 	}
@@ -41,7 +37,7 @@ func evictFor(tx Tx, cmd *logv1.Enqueue) *logv1.Refusal {
 		}
 		queue, id := timerJob(entry.columns)
 		j := mustJob(tx, queue, id)
-		oldest, freed = append(oldest, doneJob{queue, j}), freed+j.rec.BodyBytes+int64(j.rec.SizeVT())
+		oldest, freed = append(oldest, doneJob{queue, j}), freed+j.rec.BodyBytes+int64(len(queue)+j.rec.SizeVT())
 		// Counting jobs too keeps their number level if results are much larger than bodies.
 		return len(oldest) < int(cmd.GetEvict()) && (freed < factor*size || int64(len(oldest)) < factor)
 	})

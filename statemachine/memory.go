@@ -12,7 +12,7 @@ func (m *Machine) HotBytes() int64 {
 	return m.mu.db.HotBytes()
 }
 
-// EachMemoryUse visits the parts of HotBytes, in no order. visit must not call the machine.
+// EachMemoryUse visits the parts of HotBytes. visit must not call the machine.
 func (m *Machine) EachMemoryUse(visit func(keys.MemoryUse)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -55,11 +57,12 @@ func (u *hotUse) clear() {
 	u.total.Store(0)
 }
 
-// EachMemoryUse visits the parts of HotBytes, in no order. visit must not call the DB.
+// EachMemoryUse visits the parts of HotBytes. visit must not call the DB.
 func (d *DB) EachMemoryUse(visit func(keys.MemoryUse)) {
 	d.hotUse.mu.Lock()
 	defer d.hotUse.mu.Unlock()
-	for ns, kinds := range d.hotUse.namespaces {
+	for _, ns := range slices.Sorted(maps.Keys(d.hotUse.namespaces)) {
+		kinds := d.hotUse.namespaces[ns]
 		for kind := range keys.Kinds {
 			if bytes := kinds[kind].Load(); bytes > 0 {
 				visit(keys.MemoryUse{Namespace: ns, Kind: kind, Bytes: bytes})
