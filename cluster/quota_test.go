@@ -245,9 +245,9 @@ func TestDoneJobsGiveWayAtTheSizeQuota(t *testing.T) {
 		last = job.GetJobId()
 	}
 	for id, want := range map[uint64]bool{1: false, last: true} {
-		answer, err := blue.Read(within(t), blue.Shard, &queryv1.Query{
+		answer, err := blue.Query(within(t), blue.Shard, cluster.ReadOptions{}, &queryv1.Query{
 			NamespaceId: blue.ID, Body: &queryv1.Query_GetJob{GetJob: &queryv1.GetJob{Queue: "q", JobId: id}},
-		}, cluster.ReadOptions{})
+		})
 		if retained := answer.GetGetJob() != nil; err != nil || retained != want {
 			t.Errorf("job %d of %d: retained is %t, %v", id, last, retained, err)
 		}

@@ -191,8 +191,8 @@ var (
 )
 
 // ErrNoSpace is returned when a node's disk is too full for a request that would grow the state or
-// delete much at once, or when a node is at its memory limit and the request would add jobs, locks,
-// sessions or leased keys. The message says which. Deleted data uses space until it is compacted, so
+// delete much at once, or when a node is at its memory limit and the request would add to its state.
+// The message says which, and what takes the most memory. Deleted data uses space until it is compacted, so
 // delete in parts and compact after each. The request had no effect. Freeing space may require an
 // operator, so a call is retried only if an earlier attempt may have taken effect; RetryAfter is
 // how long to wait before trying again.

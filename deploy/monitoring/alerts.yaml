@@ -128,15 +128,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The state of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of its memory budget."
-          description: "Look for a growing queue, or raise the memory limit."
+          description: "`conclave status` names what takes the most, and how to remove it. Or raise the memory limit."
           manual: docs/operations.md#memory
       - alert: ConclaveNoMemory
         expr: max by (job, member) (conclave_no_memory) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "New jobs and locks are rejected, because {{ $labels.member }} is at its memory limit."
-          description: "Finish or purge jobs, close sessions, or raise the memory limit."
+          summary: "New jobs are rejected, because {{ $labels.member }} is at its memory limit."
+          description: "Locks stop next. `conclave status` names what takes the most, and how to remove it. Or raise the memory limit."
           manual: docs/operations.md#recovering-from-the-memory-limit
       - alert: ConclaveConnectionsRejected
         expr: increase(conclave_client_connections_refused_total[5m]) > 0

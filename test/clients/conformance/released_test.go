@@ -21,7 +21,7 @@ import (
 var clientsReleases = map[string]struct{ python, typeScript string }{
 	"c0d23033": {"conclave.Hold.namespace", `"namespace"`},
 	"0a7823b5": {"exit_on_loss", `"exitOnLoss"`},
-	"431b9a69": {},
+	"431b9a69": {"result_loss", `"resultLoss"`},
 }
 
 // releasedSource returns a copy of what the release's packages are built from. It uses the checkout's

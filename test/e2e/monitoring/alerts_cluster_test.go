@@ -32,6 +32,8 @@ import (
 func TestAlertsAreTested(t *testing.T) {
 	shipped := submatches(`alert: (\w+)`, readFile(t, alertsFile))
 	tested := submatches(`p\.fires\("(\w+)"`, readFile(t, "alerts_cluster_test.go")+readFile(t, "alerts_recipes_test.go"))
+	// This one needs over a gigabyte of history, so promtool fires it from recorded series.
+	tested = append(tested, submatches(`alertname="(ConclaveLargeHistory)", alertstate="firing"`, readFile(t, "testdata/growth_alerts.yaml"))[0])
 	if !slices.Equal(slices.Sorted(slices.Values(tested)), slices.Sorted(slices.Values(shipped))) {
 		t.Errorf("the tests fire the alerts %v, want %v", tested, shipped)
 	}
