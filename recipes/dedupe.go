@@ -19,8 +19,8 @@ const (
 
 // Once applies a command, unless its request ID has been used before: then it returns
 // the first answer (promise D5), or a refusal if that is no longer kept. Refusals by
-// apply are kept too. Call Once before the mark to which a refused command is rolled
-// back.
+// apply are kept too, except NO_SPACE. Call Once before the mark to which a refused
+// command is rolled back.
 func Once(tx Tx, cmd *logv1.Command, apply func() *logv1.Result) *logv1.Result {
 	id := cmd.GetRequestId()
 	late := checkStamp(tx, cmd)
@@ -52,7 +52,9 @@ func Once(tx Tx, cmd *logv1.Command, apply func() *logv1.Result) *logv1.Result {
 		}
 		result = apply()
 		result.Fingerprint = asked
-		withoutJobs(cmd, result, func() { c.keep(id.GetSequence(), result) })
+		if result.GetRefusal().GetReason() != logv1.Reason_REASON_NO_SPACE { // a client in doubt resends until that ends
+			withoutJobs(cmd, result, func() { c.keep(id.GetSequence(), result) })
+		}
 		result.Fingerprint = 0
 	}
 	c.save()
