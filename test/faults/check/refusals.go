@@ -15,7 +15,9 @@ import (
 //   - a past that is forgotten, or a future, is only found by who asked for one (that
 //     it is the past or the future is for compactions to say);
 //   - a session holds or waits already only if it may not have let go;
-//   - room is only missing for what needs some, and when a disk was filled.
+//   - room is only missing for what needs some, and when a disk or the memory was filled. The
+//     memory limit rejects no change of a counter (S8);
+//   - a scenario meets a disk limit only when a disk was filled.
 //
 // Reasons that say that nothing was decided may come at any time. Whether a refused
 // call had an effect is for the other checkers. That a lease, a token, a receipt or a
@@ -26,6 +28,8 @@ func checkRefusals(b *book, t *tally) {
 	for i := range b.records {
 		if r := &b.records[i]; r.Outcome == history.Refused {
 			f.judge(i, r)
+		} else if r.Kind == history.DiskLimitMet && r.Return < f.lowDisk {
+			t.violation([]int{i}, "%s in %s, although no disk was filled", r.Reason, r.Value)
 		}
 	}
 }
@@ -112,7 +116,8 @@ func (f *refuser) judge(i int, r *history.Record) {
 			f.violation([]int{i}, "the session %d was told %s of %q, of which it had let go", r.Lease, r.Reason, r.Key)
 		}
 	case noSpace:
-		if f.filled < 0 || f.book.records[f.filled].Call > r.Return {
+		onlyDisk := r.Kind == history.NumberAdded || r.Kind == history.NumberSet || r.Kind == history.IDsTaken
+		if r.Return < f.lowDisk && (onlyDisk || r.Return < f.fullMemory) {
 			f.violation([]int{i}, "there was no room, although no disk was filled")
 		} else if r.Kind == history.Txn && !changes(r) {
 			f.violation([]int{i}, "there was no room for what changes nothing")

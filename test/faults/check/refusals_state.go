@@ -1,7 +1,9 @@
 package check
 
 import (
+	"math"
 	"slices"
+	"time"
 
 	"github.com/conclavehq/conclave/test/faults/history"
 )
@@ -10,8 +12,9 @@ import (
 type refuser struct {
 	*book
 	*tally
-	lives  *lives
-	filled int // the first fault that can fill a disk; -1: none
+	lives *lives
+	// From these times on, a disk may be low, and the memory may be full.
+	lowDisk, fullMemory time.Duration
 
 	grants   map[claimant][]int // not refused, by who asked
 	released map[ofToken]int    // in order
@@ -36,13 +39,21 @@ type drawn struct {
 	key  string
 }
 
-// tight are the faults in which nodes are on small disks or at their memory limit, or anything may happen.
-var tight = []string{"F14", "F15", "F16", "F17", "F18", "F19", "F20", "F28", "F34", "F36"}
+// diskFaults are the faults in which nodes are on small disks, or anything may happen.
+var diskFaults = []string{"F14", "F15", "F16", "F17", "F18", "F19", "F20", "F28", "F36"}
+
+// firstFault returns when the first of some faults began, or the largest duration if none did.
+func (b *book) firstFault(ids ...string) time.Duration {
+	for i := range b.records {
+		if r := &b.records[i]; r.Kind == history.FaultBegun && slices.Contains(ids, r.Key) {
+			return r.Call
+		}
+	}
+	return math.MaxInt64
+}
 
 func (f *refuser) collect() {
-	f.filled = slices.IndexFunc(f.book.records, func(r history.Record) bool {
-		return r.Kind == history.FaultBegun && slices.Contains(tight, r.Key)
-	})
+	f.lowDisk, f.fullMemory = f.firstFault(diskFaults...), f.firstFault("F34")
 	f.grants, f.released, f.tries = make(map[claimant][]int), make(map[ofToken]int), make(map[drawn][]int)
 	for i := range f.book.records {
 		r := &f.book.records[i]

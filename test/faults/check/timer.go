@@ -7,14 +7,16 @@ import (
 )
 
 // checkTimers proves that no delay, backoff, claim, time limit, pause, refill, retention, wait, reservation or
-// lock-delay ends early, and that each ends within Options.Late, not counting outages.
+// lock-delay ends early, and that each ends within Options.Late, not counting outages. Only
+// the retention of a done job may end early, and only if a disk may be low (Q23).
 func checkTimers(b *book, t *tally) {
-	quiet := b.silences()
+	quiet, lowDisk := b.silences(), b.firstFault(diskFaults...)
 	for i := range b.records {
 		r := &b.records[i]
 		switch passed := r.Return - r.Call; r.Kind {
 		case history.TimerFired:
-			if t.checked(i); passed < r.TTL-drift(r.TTL) {
+			evicted := r.Key == history.DoneRetention && r.Return >= lowDisk
+			if t.checked(i); passed < r.TTL-drift(r.TTL) && !evicted {
 				t.violation([]int{i}, "%s of %v ended within %v", r.Key, r.TTL, passed)
 			}
 		case history.TimerPending:

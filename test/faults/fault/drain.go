@@ -120,7 +120,7 @@ func (b *backlog) drain(ctx context.Context, limit string) {
 	defer stop()
 	producer.Go(func() {
 		for pause.For(ctx, 50*time.Millisecond) {
-			_, _ = b.client.Counter("c").Add(ctx, 1) // expected to fail
+			_, _ = b.client.Counter("c").Add(ctx, 1) // it uses up a write quota
 		}
 	})
 	for _, step := range []struct {
@@ -200,10 +200,18 @@ func (b *backlog) attempt(ctx context.Context, session *conclave.Session, limit 
 	if err != nil {
 		return err
 	}
-	if stored := len(job.Stack) + len(job.Result); full() == before && (stored > 0) == before {
+	stored := len(job.Stack) + len(job.Result)
+	if full() == before && (stored > 0) == before {
 		return fmt.Errorf("the %s job stores a payload of %d bytes (puts are rejected: %t)", job.State, stored, before)
 	}
-	return nil
+	if job.State != conclave.JobDone {
+		return nil
+	}
+	end, err := b.client.Queue("q").Wait(ctx, job.ID)
+	if err == nil && (end.ResultLoss == conclave.ResultDropped) != (stored == 0) {
+		return fmt.Errorf("Q25: a wait reports the loss %q for a result of %d bytes", end.ResultLoss, stored)
+	}
+	return err
 }
 
 // handOver makes the waiter reconnect, and then releases the lock.

@@ -42,14 +42,14 @@ const (
 	endsLate       = "late"     // it serves until it is to read all
 )
 
-// script is the file that says what the fake node on a data directory does.
-func script(dir string) string { return dir + ".does" }
+// scriptFile is the file that says what the fake node on a data directory does.
+func scriptFile(dir string) string { return dir + ".does" }
 
 const lostSentence = `this node is already a member of the cluster, but its data directory n1 is empty: the data of node "n1" was lost or this is the wrong data directory; do this`
 
 func fakeNode(args []string) (code int) {
 	flag := func(name string) string { return args[slices.Index(args, name)+1] }
-	text, _ := os.ReadFile(script(flag("--data-dir"))) // without it: ""
+	text, _ := os.ReadFile(scriptFile(flag("--data-dir"))) // without it: ""
 	does := string(text)
 	answer := fakeAnswer
 	switch does {
@@ -142,7 +142,7 @@ func onStage(t *testing.T, nodes int) *stage {
 // tell has a node do something from its next life on.
 func (s *stage) tell(t *testing.T, n *rig.Node, does string) {
 	t.Helper()
-	if err := os.WriteFile(script(n.Dir()), []byte(does), 0o600); err != nil {
+	if err := os.WriteFile(scriptFile(n.Dir()), []byte(does), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/faults/script"
 )
 
 const (
@@ -45,6 +46,9 @@ func stateLimit(ctx context.Context, s *Scene) error {
 	if !errors.Is(err, conclave.ErrNoSpace) {
 		return errors.Join(errors.New("the memory limit was not reached"), err)
 	}
+	if err := coordinateAtLimit(ctx, c, lease); err != nil && ctx.Err() == nil {
+		s.complain("at the memory limit, %v", err)
+	}
 	work.drain(ctx, "memory limit")
 	s.wait(ctx)
 	// Two more steps leave room for the workloads.
@@ -58,6 +62,37 @@ func stateLimit(ctx context.Context, s *Scene) error {
 		}
 	}
 	return nil
+}
+
+// coordinateAtLimit checks guarantee S8 in the namespace of the ballast, which is far from critical.
+func coordinateAtLimit(ctx context.Context, c *conclave.Client, lease conclave.LeaseID) error {
+	ctx, cancel := context.WithTimeout(ctx, drainBound)
+	defer cancel()
+	return script.Run(func() {
+		var check script.Checks
+		try := func(op conclave.Op) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Second) // see addBallast
+			defer cancel()
+			_, err := c.Txn().Then(op).Commit(ctx)
+			return err
+		}
+		// A move can take the namespace away from the full nodes.
+		full := func() bool {
+			return errors.Is(try(conclave.OpPut("probe", "", conclave.WithLease(lease))), conclave.ErrNoSpace)
+		}
+		check.Require("S8", !full() || try(conclave.OpEnqueue("q", nil)) != nil || !full(), "a job was accepted")
+		session, err := c.NewSession(ctx, conclave.WithTTL(time.Minute))
+		check.Accepted("S8", "a new session", err)
+		defer func() { _ = session.Close(ctx) }() // it would also expire
+		name := fmt.Sprint("at-limit-", session.ID())
+		_, err = session.Mutex(name).Lock(ctx)
+		check.Accepted("S8", "a lock", err)
+		check.Accepted("S8", "a campaign", session.Election(name).Lead(ctx, "", func(context.Context, *conclave.Term) error { return nil }))
+		_, err = session.Register(ctx, conclave.Instance{Service: name, ID: "i", Address: "127.0.0.1:1"})
+		check.Accepted("S8", "a registration", err)
+		_, err = c.Counter(name).Add(ctx, 1)
+		check.Accepted("S8", "a new counter", err)
+	})
 }
 
 func ballast(step int) string { return fmt.Sprintf("ballast/%d/", step) }

@@ -27,4 +27,29 @@ var scripted = []Plant{
 		Fault: "F39", Workloads: "harness", Checker: "R2, C4",
 		Package: "./cluster", Test: "TestForcedNodeGoesOn",
 	},
+	{
+		Name: "mutant_155", Bug: "the memory limit rejects locks",
+		Fault: "F34", Workloads: "Counters; the harness", Checker: "S8",
+		Package: "./cluster/internal/admission", Test: "TestEveryCommandUnderEveryLimit",
+	},
+	{
+		Name: "mutant_156", Bug: "done jobs are removed in the order of their IDs",
+		Fault: "F01", Workloads: "queues", Checker: "Q23",
+		Package: "./recipes", Test: "TestTranscripts",
+	},
+	{
+		Name: "mutant_157", Bug: "each session of a process runs a suspect",
+		Fault: "F01", Workloads: "queues", Checker: "Q24",
+		Package: "./recipes", Test: "TestCrashingJobDiesAlone",
+	},
+	{
+		Name: "mutant_158", Bug: "an expired result looks like none",
+		Fault: "F01", Workloads: "queues", Checker: "Q25",
+		Package: "./recipes", Test: "TestTranscripts",
+	},
+	{
+		Name: "mutant_159", Bug: "the deletion of a prefix removes counters that have issued IDs",
+		Fault: "F01", Workloads: "recipe-scenarios", Checker: "C6",
+		Package: "./recipes", Test: "TestTranscripts",
+	},
 }

@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 )
 
 var counterScenarios = []Scenario{
-	{Name: "counter", Workload: history.RecipeScenarios, Proves: []string{"C1", "C2", "C3", "C4", "C5"}, run: counterRules},
+	{Name: "counter", Workload: history.RecipeScenarios, Proves: []string{"C1", "C2", "C3", "C4", "C5", "C6"}, run: counterRules},
 	{Name: "rate", Workload: history.RecipeScenarios, Proves: []string{"B2", "B3", "B4", "B5", "B6", "B7"}, run: rateRules},
 }
 
@@ -62,6 +63,25 @@ func counterRules(t *trial) {
 	t.Equal(manual, "a closed gate", must(t.sdk.Counter("gate").Info(ctx)).Value, 0)
 	t.OK(last.Close(ctx))
 	t.Equal("C5", "the waits after their session", waiters(), 0)
+
+	for _, name := range []string{"m", "n/1", "n/2", "o"} {
+		must(t.sdk.Counter(name).Add(ctx, 1))
+	}
+	deletes := func(which conclave.CounterDeletion, want string) {
+		deleted, kept, err := t.sdk.DeleteCounters(ctx, which)
+		t.OK(err)
+		var left []string
+		for _, c := range collect(t.sdk.Counters(ctx, "")) {
+			left = append(left, c.Name)
+		}
+		t.Equal("C6", fmt.Sprintf("the deleted, kept and remaining counters of %+v", which), []any{deleted, kept, left}, want)
+	}
+	deletes(conclave.CounterDeletion{Name: "n"}, "[0 1 [m n n/1 n/2 o]]")
+	deletes(conclave.CounterDeletion{Name: "n/1"}, "[1 0 [m n n/2 o]]")
+	deletes(conclave.CounterDeletion{Name: "n", Prefix: true}, "[1 1 [m n o]]")
+	t.Equal("C6", "the next ID of a kept counter", must(n.Take(ctx, 1)).First, next+1)
+	deletes(conclave.CounterDeletion{Name: "n", Prefix: true, Force: true}, "[1 0 [m o]]")
+	t.Equal("C6", "an add to a deleted counter", must(n.Add(ctx, 1)), 1)
 }
 
 // rateRules uses one token in eight hours, so that the refill during a trial is negligible.

@@ -45,6 +45,10 @@ var guardedCalls = []guardedCall{
 	{"a queue limit", "queue", "admin", "read,write", func(r requester) error { return r.Queue("x").Set(r.ctx, conclave.MaxRunning(9)) }},
 	{"an add", "counter", "write", "read", func(r requester) error { return errOf(r.Counter("x").Add(r.ctx, 1)) }},
 	{"a take of IDs", "counter", "write", "read", func(r requester) error { return errOf(r.Counter("x").Take(r.ctx, 1)) }},
+	{"a forced deletion of a counter", "counter", "admin", "read,write", func(r requester) error {
+		_, _, err := r.DeleteCounters(r.ctx, conclave.CounterDeletion{Name: "x", Force: true})
+		return err
+	}},
 	{"a round", "barrier", "write", "read", func(r requester) error {
 		return r.session.Barrier("x", 1).Do(r.ctx, func(context.Context, *conclave.Round) error { return nil })
 	}},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -16,7 +17,9 @@ var queueScenarios = []Scenario{
 	{Name: "queue", Workload: history.Queues, Random: true, Every: 5 * time.Second, run: walkQueue,
 		Proves: []string{"Q1", "Q2", "Q3", "Q4", "Q5", "Q6", "Q7", "Q10", "Q13", "Q14", "Q16", "Q18"}},
 	{Name: "queue-waits", Workload: history.Queues, Proves: []string{"Q8", "Q11", "Q12", "Q17", "Q18", "Q19"}, run: queueWaits},
-	{Name: "job-waits", Workload: history.Queues, Proves: []string{"Q21"}, run: jobWaits},
+	{Name: "job-waits", Workload: history.Queues, Proves: []string{"Q21", "Q25"}, run: jobWaits},
+	{Name: "job-eviction", Workload: history.Queues, Proves: []string{"Q23", "Q25"}, run: jobEviction},
+	{Name: "job-crashes", Workload: history.Queues, Every: 20 * time.Second, Proves: []string{"Q24"}, run: jobCrashes},
 	{Name: "queue-removal", Workload: history.Queues, Every: time.Minute, Proves: []string{"Q14", "Q15", "Q22"}, run: queueRemoval},
 }
 
@@ -105,8 +108,9 @@ func jobWaits(t *trial) {
 	last := must(q.Enqueue(ctx, nil, conclave.WithDedup("last"), conclave.WithRetain(time.Hour)))
 	t.sleep(t.between(0, time.Second))
 	t.OK(jobs[0].Ack(ctx, conclave.WithResult([]byte("result"))))
-	if _, err := q.Get(ctx, ids[0]); errors.Is(err, conclave.ErrJobNotFound) {
-		t.OK(errAbandoned) // a storage limit has dropped the result
+	if must(waits[0]()).ResultLoss == conclave.ResultDropped {
+		t.metDiskLimit("Q25: the result of job %d was dropped", ids[0])
+		t.OK(errAbandoned)
 	}
 	ends(waits[0], ids[0], conclave.OutcomeDone, "result")
 	t.OK(jobs[1].Bury(ctx, "buried"))
@@ -115,6 +119,117 @@ func jobWaits(t *trial) {
 	ends(waits[2], ids[2], conclave.OutcomeCanceled, "unwanted")
 	t.OK(must(worker.Claim(ctx, 1))[0].Ack(ctx))
 	ends(expected, last, conclave.OutcomeDone, "")
+
+	read := func(id conclave.JobID) error { return errOf(must(q.Wait(ctx, id)).ReadResult()) }
+	t.Accepted("Q25", "reading a retained result", read(ids[0]))
+	t.OK(errors.Join(q.Cancel(ctx, ids[0], ""), q.Cancel(ctx, last, "")))
+	t.Rejected("Q25", "reading the result of a removed job", read(ids[0]), conclave.ErrResultExpired)
+	t.Accepted("Q25", "reading the result of a removed job that had none", read(last))
+}
+
+// hasJob reports whether a queue has a job.
+func (t *trial) hasJob(q *conclave.Queue, id conclave.JobID) bool {
+	_, err := q.Get(t.ctx, id)
+	if !errors.Is(err, conclave.ErrJobNotFound) {
+		t.OK(err)
+	}
+	return err == nil
+}
+
+// jobEviction adds jobs above a size quota, until they have replaced the done jobs of two queues. A new leader
+// enforces the quota only after it has measured the namespace, so not every enqueue removes a job.
+func jobEviction(t *trial) {
+	type queued struct {
+		*conclave.Job
+		q *conclave.Queue
+	}
+	ctx, session, q := t.ctx, t.session("worker"), t.sdk.Queue("q")
+	var jobs []queued
+	for range 7 {
+		name := anyOf(t, "q", "other")
+		must(t.sdk.Queue(name).Enqueue(ctx, []byte("body"), conclave.WithRetain(time.Hour)))
+		jobs = append(jobs, queued{must(session.Worker(name, conclave.WithClaimFor(time.Hour)).Claim(ctx, 1))[0], t.sdk.Queue(name)})
+	}
+	t.rand.Shuffle(len(jobs), func(i, j int) { jobs[i], jobs[j] = jobs[j], jobs[i] })
+	dead, claimed, done := jobs[0], jobs[1], jobs[2:]
+	t.OK(dead.Bury(ctx, "buried"))
+	for _, j := range done {
+		t.sleep(10 * time.Millisecond) // the order of acks has a resolution of a millisecond
+		t.OK(j.Ack(ctx))
+	}
+	must(t.sdk.SetQuota(ctx, t.name, conclave.QuotaChange{MaxBytes: new(int64(1))}))
+	overQuota := func(op conclave.Op) bool {
+		// After an unknown outcome, the SDK resends a rejected request for as long as the limit lasts.
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		return errors.Is(errOf(t.sdk.Txn().Then(op).Commit(ctx)), conclave.ErrQuotaExceeded)
+	}
+	t.until(func() bool { return overQuota(conclave.OpPut("probe", "")) })
+
+	others := []queued{dead, claimed}
+	removed := func(j queued) bool { return !t.hasJob(j.q, j.ID) }
+	t.eventually("Q23", "the removal of the done jobs", func() bool {
+		id, err := q.Enqueue(ctx, nil)
+		if errors.Is(err, conclave.ErrQuotaExceeded) {
+			t.metDiskLimit("Q23: an enqueue was rejected despite %d done jobs", len(done)) // a node is using its reserve
+			t.OK(errAbandoned)
+		}
+		others = append(others, queued{&conclave.Job{ID: must(id, err)}, q})
+		for len(done) > 0 && removed(done[0]) {
+			done = done[1:]
+		}
+		t.Require("Q23", !slices.ContainsFunc(done, removed), "a done job was removed before an older one")
+		return len(done) == 0
+	})
+	t.eventually("Q23", "a rejection without done jobs", func() bool { return overQuota(conclave.OpEnqueue("q", nil)) })
+	t.Require("Q23", !slices.ContainsFunc(others, removed), "a job that is not done was removed")
+
+	t.OK(claimed.Ack(ctx, conclave.WithResult([]byte("result"))))
+	result, err := must(claimed.q.Wait(ctx, claimed.ID)).ReadResult()
+	t.Require("Q25", string(result) == "result" || errors.Is(err, conclave.ErrResultDropped), "at a quota, the result is %q with the error %v", result, err)
+}
+
+// jobCrashes runs a process with two sessions, which crashes whenever it has one particular job.
+func jobCrashes(t *trial) {
+	ctx, q, attempts := t.ctx, t.sdk.Queue("q"), 2+t.rand.IntN(2)
+	enqueue := func() conclave.JobID { return must(q.Enqueue(ctx, nil, conclave.WithMaxAttempts(attempts))) }
+	ids := []conclave.JobID{enqueue(), enqueue(), enqueue()}
+	crasher := anyOf(t, ids...)
+	var sessions []*conclave.Session
+	t.until(func() bool {
+		var fresh conclave.JobID
+		if sessions == nil {
+			sessions, fresh = []*conclave.Session{t.session("a", conclave.WithTTL(2*time.Second)), t.session("b", conclave.WithTTL(2*time.Second))}, enqueue()
+		}
+		var jobs []*conclave.Job
+		for turn := 0; turn == len(jobs); turn++ { // until a claim gets nothing
+			jobs = append(jobs, must(sessions[turn%2].Worker("q", conclave.WithClaimFor(time.Hour)).TryClaim(ctx, 1))...)
+		}
+		has := func(id conclave.JobID) bool {
+			return slices.ContainsFunc(jobs, func(j *conclave.Job) bool { return j.ID == id })
+		}
+		// All earlier attempts have lost their worker, so a job is a suspect in its last one.
+		suspects := slices.DeleteFunc(slices.Clone(jobs), func(j *conclave.Job) bool { return j.Attempt < attempts })
+		t.Require("Q24", len(suspects) <= 1, "a process runs %d suspects", len(suspects))
+		t.Require("Q24", fresh == 0 || has(fresh), "the new job %d waits behind suspects", fresh)
+		if has(crasher) {
+			for _, s := range sessions {
+				s.Detach()
+			}
+			sessions = nil
+			t.until(func() bool { return must(q.Stats(ctx)).Claimed == 0 })
+		} else {
+			for _, job := range jobs {
+				t.OK(job.Ack(ctx))
+			}
+		}
+		s := must(q.Stats(ctx))
+		return s.Ready+s.Delayed+s.Claimed == 0
+	})
+	dead := collect(q.Peek(ctx, conclave.JobDead))
+	t.Require("Q24", len(dead) == 1 && dead[0].ID == crasher, "%d jobs are dead, and only job %d has crashed its workers", len(dead), crasher)
+	reason := dead[0].History[len(dead[0].History)-1].Reason
+	t.Require("Q24", strings.Contains(reason, "may crash its workers"), "the last attempt of the dead job has the reason %q", reason)
 }
 
 // queueRemoval purges and deletes a queue. One of the two may take several steps.

@@ -95,6 +95,12 @@ func (w *queueWalk) enqueue() {
 		j.ID, w.jobs = result.Job, append(w.jobs, j)
 	}
 	w.Equal("Q5", "the duplicates", got, want)
+	for _, j := range w.in(conclave.JobDone) {
+		if !w.hasJob(w.q, j.ID) {
+			w.metDiskLimit("Q23: the done job %d was removed", j.ID)
+			w.remove(j)
+		}
+	}
 }
 
 func (w *queueWalk) claim() {
