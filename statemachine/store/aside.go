@@ -32,8 +32,8 @@ func (d *DB) insertAside(c *commitment) {
 	}()
 }
 
-// settle waits until Pebble has all commits, and returns the error of the last one. Whoever reads
-// from Pebble or flushes calls it before.
+// settle waits until Pebble has all commits, and returns the error of the last one. It precedes
+// each flush, and each read from Pebble that the last commit may affect.
 func (d *DB) settle() error {
 	c := d.underway.Load()
 	if c == nil {

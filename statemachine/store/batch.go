@@ -82,7 +82,10 @@ func (b *Batch) Get(key []byte) []byte {
 	if bytes.Equal(key, b.lastRead.key) {
 		return b.lastRead.value
 	}
-	b.fail(b.db.settle())
+	// Waiting for every new key, such as the next record of a client's responses, would end the overlap with the insert.
+	if c := b.db.underway.Load(); c != nil && b.db.recent.mayLack(view(key), c.number) {
+		b.fail(b.db.settle())
+	}
 	value, err := get(b.db.pebble, key)
 	b.fail(err)
 	b.lastRead.key, b.lastRead.value = append(b.lastRead.key[:0], key...), value

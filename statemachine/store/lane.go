@@ -80,6 +80,10 @@ func (l *lane) removeLast() {
 
 // get returns the changed value of a key, if it was changed.
 func (l *lane) get(key string) (value []byte, changed bool) {
+	// Consecutive commands mostly change the same queue and the same client, which then needs no index.
+	if n := len(l.writes); n > 0 && l.writes[n-1].key == key {
+		return l.writes[n-1].value, true
+	}
 	l.makeIndex()
 	if i, ok := l.index[key]; ok {
 		return l.writes[i].value, true
@@ -158,7 +162,7 @@ func (l *lane) each(visit func(w *write) error) error {
 		l.makeIndex()
 	}
 	for i := range l.writes {
-		if l.writes[i].superseded {
+		if l.writes[i].superseded || i+1 < len(l.writes) && l.writes[i+1].key == l.writes[i].key {
 			continue
 		}
 		if err := visit(&l.writes[i]); err != nil {

@@ -42,7 +42,7 @@ func (m model) deleteRange(from, to string) {
 	maps.DeleteFunc(m, func(key, _ string) bool { return key >= from && key < to })
 }
 
-var testTables = []keys.Table{keys.Meta, keys.Lease, keys.Timer, keys.DerivedTimer, keys.Latest, keys.Revisions, keys.Job, keys.JobState}
+var testTables = []keys.Table{keys.Meta, keys.Lease, keys.Timer, keys.DerivedTimer, keys.Latest, keys.Revisions, keys.Job, keys.JobState, keys.Queue, keys.DedupeResults}
 
 // randomKey returns one of a few keys, so that operations affect each other.
 func randomKey(rng *rand.Rand) []byte {
@@ -65,7 +65,7 @@ type harness struct {
 
 func (h *harness) open() {
 	h.t.Helper()
-	db, err := Open("db", Options{FS: h.fs, MemTableBytes: 64 << 10, aside: h.rng.Uint32N(3) * 8})
+	db, err := Open("db", Options{FS: h.fs, MemTableBytes: 64 << 10, RecentBytes: h.rng.IntN(2) << 15, aside: h.rng.Uint32N(3) * 8})
 	if err != nil {
 		h.t.Fatal(err)
 	}

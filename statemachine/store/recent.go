@@ -56,7 +56,7 @@ func newRecent(bytes int) *recent {
 // one by one, or are in memory anyway.
 func keptInRecent(key string) bool {
 	switch keys.Table(key[keys.HeaderLen-1]) {
-	case keys.Latest, keys.Meta, keys.Queue, keys.Counter:
+	case keys.Latest, keys.Meta, keys.Queue, keys.Counter, keys.DedupeResults:
 		return true
 	}
 	return usedOnce(key)
@@ -65,7 +65,7 @@ func keptInRecent(key string) bool {
 // usedOnce reports whether a key is of a cached table whose keys are seldom read after their deletion.
 func usedOnce(key string) bool {
 	switch keys.Table(key[keys.HeaderLen-1]) {
-	case keys.Job, keys.JobBody, keys.JobDedup, keys.Ticket, keys.DedupeClient, keys.DedupeLarge, keys.DedupeResults:
+	case keys.Job, keys.JobBody, keys.JobDedup, keys.Ticket, keys.DedupeClient, keys.DedupeLarge:
 		return true
 	}
 	return false
@@ -85,6 +85,17 @@ func (r *recent) get(key string, at uint64) (value []byte, known bool) {
 	defer s.mu.Unlock()
 	value, since, known := s.records.get(hash, key)
 	return value, known && since <= at
+}
+
+// mayLack reports whether a commit may have changed a record that get does not know.
+func (r *recent) mayLack(key string, commit uint64) bool {
+	if !keptInRecent(key) || usedOnce(key) {
+		return true
+	}
+	s, _ := r.shard(key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.records.dropped >= commit
 }
 
 // put adds a record that the next commit writes.
@@ -123,7 +134,7 @@ func (r *recent) forget(ranges []keyRange, commit uint64) {
 		s := &r.shards[i]
 		s.mu.Lock()
 		s.records.clear()
-		s.written = commit
+		s.written, s.records.dropped = commit, commit
 		s.mu.Unlock()
 	}
 }

@@ -168,3 +168,29 @@ func watchMoments(t *testing.T, db *DB, key func(int) []byte, spread int, random
 		last = one
 	}
 }
+
+// A read may pass a commit that is on its way into Pebble only if the cache has all of that commit's changes.
+func TestRecentKnowsWhenItLacksAChange(t *testing.T) {
+	key := func(table keys.Table, n int) string { return string(keys.U64(keys.Prefix(1, table), uint64(n))) }
+	for name, commit := range map[string]func(r *recent) (changed string){
+		"evicted": func(r *recent) string {
+			for n := range 10_000 {
+				r.put(key(keys.Queue, n), []byte("v"), 2)
+			}
+			return key(keys.Queue, 0)
+		},
+		"too large":  func(r *recent) string { r.put(key(keys.Queue, 0), make([]byte, 1<<20), 2); return key(keys.Queue, 0) },
+		"deleted":    func(r *recent) string { r.put(key(keys.Job, 0), nil, 2); return key(keys.Job, 0) },
+		"not cached": func(r *recent) string { r.put(key(keys.JobEnd, 0), []byte("v"), 2); return key(keys.JobEnd, 0) },
+		"in a range": func(r *recent) string { r.forget([]keyRange{{"\x00", "\xff"}}, 2); return key(keys.Queue, 0) },
+	} {
+		r := newRecent(64 << 10)
+		changed := commit(r)
+		if _, known := r.get(changed, newest); known || !r.mayLack(changed, 2) {
+			t.Errorf("%s: known is %t, and mayLack %t", name, known, r.mayLack(changed, 2))
+		}
+		if r.mayLack(key(keys.Queue, 0), 3) {
+			t.Errorf("%s: a commit without changes may be lacking", name)
+		}
+	}
+}
