@@ -17,11 +17,11 @@ func (j *job) doneKey(r Reader, queue string) []byte {
 }
 
 // evictFor removes the oldest done jobs of the namespace, as far as the leader has asked for that.
-// Near a limit, it frees as much as the new job takes, and at the limit twice as much.
+// It frees twice as much as the new job takes, so that the size falls although other data grows.
 func evictFor(tx Tx, cmd *logv1.Enqueue) *logv1.Refusal {
-	size, factor, newest := int64(cmd.SizeVT()), int64(1), tx.Clock()-freshResult
+	size, newest := int64(cmd.SizeVT()), tx.Clock()-freshResult
 	if cmd.GetAtLimit() {
-		factor, newest = 2, tx.Clock()+1
+		newest = tx.Clock() + 1
 	}
 	type doneJob struct {
 		queue string
@@ -38,8 +38,8 @@ func evictFor(tx Tx, cmd *logv1.Enqueue) *logv1.Refusal {
 		queue, id := timerJob(entry.columns)
 		j := mustJob(tx, queue, id)
 		oldest, freed = append(oldest, doneJob{queue, j}), freed+j.rec.BodyBytes+int64(len(queue)+j.rec.SizeVT())
-		// Counting jobs too keeps their number level if results are much larger than bodies.
-		return len(oldest) < int(cmd.GetEvict()) && (freed < factor*size || int64(len(oldest)) < factor)
+		// Counting jobs too lowers their number if results are much larger than bodies.
+		return len(oldest) < int(cmd.GetEvict()) && (freed < 2*size || len(oldest) < 2)
 	})
 	if cmd.GetAtLimit() && freed <= size {
 		return &logv1.Refusal{Reason: logv1.Reason_REASON_NO_SPACE}

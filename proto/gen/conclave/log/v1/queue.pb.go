@@ -222,9 +222,9 @@ type Enqueue struct {
 	// The time limit of each attempt; 0: that of the queue's policy.
 	TimeoutMs int64 `protobuf:"varint,14,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// Set by the leader near a disk limit or size quota: how many of the namespace's oldest done jobs may be
-	// removed to free the space that this job takes.
+	// removed to free twice the space that this job takes.
 	Evict int32 `protobuf:"varint,15,opt,name=evict,proto3" json:"evict,omitempty"`
-	// With evict, at the limit: free twice that space, and reject the job unless its own space is freed.
+	// With evict, at the limit: also remove recent jobs, and reject the job unless its own space is freed.
 	AtLimit       bool `protobuf:"varint,16,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
