@@ -89,10 +89,10 @@ func (m *Monitor) checkDisk(ctx context.Context) error {
 	return nil
 }
 
-// reserve adds the free space at which a node that is short resumes writes, as in Measurement.next.
+// reserve adds the free space below which a node reclaims space. It begins to remove done jobs a little below that.
 func reserve(reserves map[string]int64, dir string, least, pending int64) {
 	if id := fileutil.DiskID(dir); id != "" {
-		reserves[id] = max(reserves[id], least+least/4+pending)
+		reserves[id] = max(reserves[id], 2*least+pending)
 	}
 }
 
