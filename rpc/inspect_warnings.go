@@ -95,6 +95,8 @@ func (w *warnings) addMember(m cluster.Member) {
 	}
 	if limit := status.GetQuotaBytes(); limit > 0 && state > limit/100*nearPercent && !status.GetNoSpace() {
 		w.add("members near their quota: {}; compact and defragment, or raise --quota-backend-bytes", name)
+	} else if status.GetNearNoSpace() && !status.GetNoSpace() {
+		w.add("members with little free disk space: {}; new jobs replace done ones, so free some space", name)
 	}
 	if limit := status.GetMemoryLimitBytes(); limit > 0 && memory > limit/100*nearPercent && status.GetMemoryPressure() == 0 {
 		w.add("members near their memory limit: {}; "+cluster.MemoryAdvice(status.GetMostMemory()), name)
