@@ -43,7 +43,7 @@ func (n *Node) metricsHandler(registry *prometheus.Registry) http.Handler {
 		}
 		recipes := prometheus.NewRegistry()
 		recipes.MustRegister(recipeMetrics{n.sampler.Latest().Restrict(sees)}, tenantMetrics{n.cluster.TenantStats(), sees})
-		recipes.MustRegister(clientMetrics{n.cluster.ClientCertificates(), seesUser})
+		recipes.MustRegister(clientMetrics{n.cluster.ClientCertificates(), seesUser}, largestMemory{n.cluster, sees})
 		promhttp.HandlerFor(prometheus.Gatherers{registry, recipes}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 	})
 }

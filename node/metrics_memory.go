@@ -21,25 +21,32 @@ func registerMemory(registry *prometheus.Registry, n *Node) {
 	state := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "conclave_memory_state_bytes", Help: "Estimated size of the state that must stay in memory, such as jobs, sessions and locks.",
 	}, func() float64 { return float64(n.cluster.StateMemory()) })
-	registry.MustRegister(limit, parts, state, largestMemory{n.cluster})
+	registry.MustRegister(limit, parts, state)
 }
 
 // largestSeries is the number of series of largestMemory.
 const largestSeries = 10
 
 var largestMemoryDesc = prometheus.NewDesc("conclave_memory_state_largest_bytes",
-	"The ten largest parts of conclave_memory_state_bytes, by namespace and kind of record. The cluster's own records have no namespace.",
+	"The ten largest parts of conclave_memory_state_bytes, by namespace and kind of record. The cluster's own records, and those that the caller may not see, have no namespace.",
 	[]string{"namespace", "kind"}, nil)
 
 // largestMemory collects what takes the most of the in-memory state.
-type largestMemory struct{ cluster *cluster.Cluster }
+type largestMemory struct {
+	cluster *cluster.Cluster
+	sees    func(namespace uint32) bool
+}
 
 func (largestMemory) Describe(to chan<- *prometheus.Desc) { to <- largestMemoryDesc }
 
 func (l largestMemory) Collect(to chan<- prometheus.Metric) {
 	sums := make(map[[2]string]int64) // namespaces that are being deleted have no name either
 	for _, use := range l.cluster.MostMemory(largestSeries) {
-		sums[[2]string{use.GetNamespace(), use.GetKind()}] += use.GetBytes()
+		namespace := use.GetNamespace()
+		if !l.sees(use.GetNamespaceId()) {
+			namespace = ""
+		}
+		sums[[2]string{namespace, use.GetKind()}] += use.GetBytes()
 	}
 	for labels, bytes := range sums {
 		to <- prometheus.MustNewConstMetric(largestMemoryDesc, prometheus.GaugeValue, float64(bytes), labels[:]...)
