@@ -197,6 +197,7 @@ func TestExpiryIsBounded(t *testing.T) {
 			if touched > most {
 				t.Errorf("one command touches %d records", touched)
 			}
+			s.expire(120_000) // the outcomes of the waits
 			for _, table := range []keys.Table{keys.LeaseOwns, keys.Mutex, keys.MutexWaiter, keys.QueueWaiter, keys.Meta} {
 				if left := len(s.state.Records(1, table)); left > 0 {
 					t.Errorf("table %x has %d records left", table, left)

@@ -33,7 +33,9 @@ type simJob struct {
 	retain      int64
 	receipt     int64
 	lease       int64
-	ended       int // attempts that ended
+	ended       int  // attempts that ended
+	losses      int  // of those, the last ones that expired
+	isolated    bool // it was claimed as a suspect
 }
 
 type simWaiter struct {
@@ -159,39 +161,63 @@ func (q *simQueue) release(j *simJob) {
 }
 
 func (q *simQueue) claim(lease int64, most int, waitMS int64) (taken []*simJob, ticket int64) {
-	if len(q.line()) == 0 {
-		if waitMS == 0 {
-			return nil, 0
-		}
-		q.revision++
-		w := &simWaiter{ticket: q.revision, lease: lease, max: most}
-		if waitMS > 0 {
-			w.due = q.clock + waitMS
-		}
-		q.waiters = append(q.waiters, w)
-		return nil, w.ticket
+	if len(q.line()) == 0 && waitMS == 0 {
+		return nil, 0
 	}
 	q.revision++
-	return q.take(lease, most), 0
+	if taken = q.take(lease, most, false); len(taken) > 0 || waitMS == 0 {
+		return taken, 0
+	}
+	w := &simWaiter{ticket: q.revision, lease: lease, max: most}
+	if waitMS > 0 {
+		w.due = q.clock + waitMS
+	}
+	q.waiters = append(q.waiters, w)
+	return nil, w.ticket
 }
 
-func (q *simQueue) take(lease int64, most int) []*simJob {
-	line := q.line()
-	line = line[:min(most, len(line))]
-	for _, j := range line {
-		j.state, j.lease, j.receipt, j.due = claimed, lease, q.revision, q.clock+simClaimMS
-		j.attempt++
+// take claims jobs for a session. If other workers wait, it leaves them a suspect that the session cannot take.
+func (q *simQueue) take(lease int64, most int, othersWait bool) (taken []*simJob) {
+	for len(taken) < most && len(q.line()) > 0 {
+		switch j := q.line()[0]; {
+		case !q.excluded(j, lease):
+			j.state, j.lease, j.receipt, j.due, j.isolated = claimed, lease, q.revision, q.clock+simClaimMS, j.suspect()
+			j.attempt++
+			taken = append(taken, j)
+		case othersWait:
+			return taken
+		default:
+			q.postpone(j)
+		}
 	}
-	return line
+	return taken
 }
 
 func (q *simQueue) serve() {
 	for len(q.waiters) > 0 && len(q.line()) > 0 {
-		w := q.waiters[0]
-		q.waiters = q.waiters[1:]
-		q.take(w.lease, w.max)
+		j := q.line()[0]
+		i := slices.IndexFunc(q.waiters, func(w *simWaiter) bool { return !q.excluded(j, w.lease) })
+		if i < 0 {
+			q.postpone(j)
+			continue
+		}
+		w := q.waiters[i]
+		q.waiters = slices.Delete(q.waiters, i, i+1)
+		q.take(w.lease, w.max, len(q.waiters) > 0)
 	}
 }
+
+// suspect is the definition of Q24.
+func (j *simJob) suspect() bool {
+	return j.losses >= 2 || j.losses == 1 && j.attempt+1 >= j.maxAttempts
+}
+
+// excluded reports whether a job is a suspect, and a session has one already.
+func (q *simQueue) excluded(j *simJob, lease int64) bool {
+	return j.suspect() && slices.ContainsFunc(q.in(claimed), func(other *simJob) bool { return other.lease == lease && other.isolated })
+}
+
+func (q *simQueue) postpone(j *simJob) { q.lineUp(j, q.clock+500+int64(j.id*61%1000)) }
 
 func (q *simQueue) ack(j *simJob) {
 	q.revision++
@@ -207,7 +233,7 @@ func (q *simQueue) ack(j *simJob) {
 
 // fail ends an attempt. A delay below 0 means the back-off.
 func (q *simQueue) fail(j *simJob, delay int64) {
-	j.ended++
+	j.ended, j.losses = j.ended+1, 0
 	if j.attempt >= j.maxAttempts {
 		j.state, j.due = dead, 0
 		q.release(j)
@@ -228,7 +254,7 @@ func (q *simQueue) nack(j *simJob, delay int64) {
 
 func (q *simQueue) bury(j *simJob) {
 	q.revision++
-	j.ended++
+	j.ended, j.losses = j.ended+1, 0
 	j.state, j.due = dead, 0
 	q.release(j)
 	q.serve()
@@ -311,7 +337,9 @@ func (q *simQueue) pass(ms int64) {
 				if still() {
 					changed()
 					q.expired++
+					losses := j.losses + 1
 					q.fail(j, -1)
+					j.losses = losses
 					q.serve()
 				}
 			}})

@@ -144,6 +144,7 @@ var pruneCases = map[string]func(*pruner, *conclave.Session){
 	},
 	"concurrent prunes and holders": func(p *pruner, session *conclave.Session) {
 		pruning, done := context.WithCancel(p.Context())
+		defer done()
 		var prunes, holders errgroup.Group
 		for range 2 {
 			prunes.Go(func() error {
