@@ -153,3 +153,25 @@ func TestBacklogStopsNoLock(t *testing.T) {
 	blue.must(&logv1.Command{Body: &logv1.Command_PurgeQueue{PurgeQueue: &logv1.PurgeQueue{Queue: "q"}}})
 	testkit.Eventually(t, patience, func(context.Context) error { return enqueue() })
 }
+
+// Guarantee S8: no limit stops delayed jobs from becoming ready, so they must not take more memory then.
+func TestDueJobsTakeNoMoreMemory(t *testing.T) {
+	testtier.Timed(t)
+	blue := newTenant(t, cluster.NamespaceOptions{})
+	const jobs = 20
+	for i := range jobs {
+		name := fmt.Sprint("tenant-", i)
+		blue.must(&logv1.Command{Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: "q", Lane: name, Group: name, AnyOrder: true, DelayMs: 3_600_000}}})
+	}
+	memory := func() int64 {
+		testkit.Must(t, blue.ReadShards(within(t), cluster.ReadOptions{}))
+		return blue.StateMemory()
+	}
+	delayed := memory()
+	blue.must(&logv1.Command{Body: &logv1.Command_KickSelectedJobs{KickSelectedJobs: &logv1.KickSelectedJobs{
+		Queue: "q", State: logv1.JobState_JOB_STATE_DELAYED, Limit: jobs,
+	}}})
+	if ready := memory(); ready > delayed || ready < jobs*600 {
+		t.Errorf("%d jobs take %d bytes while delayed, and %d when ready", jobs, delayed, ready)
+	}
+}

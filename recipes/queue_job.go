@@ -48,7 +48,7 @@ func (q *openQueue) setState(j *job, state logv1.JobState, due Clock) {
 	case logv1.JobState_JOB_STATE_READY:
 		q.tx.Set(j.readyKey(q.tx, q.name), keys.I64(nil, int64(q.tx.Clock())))
 	case logv1.JobState_JOB_STATE_DELAYED:
-		setTimer(q.tx, due, timerJobReady, jobColumns(q.name, j.id))
+		q.tx.Set(timerKey(q.tx, due, timerJobReady, jobColumns(q.name, j.id)), j.growth(q.tx))
 	case logv1.JobState_JOB_STATE_CLAIMED:
 		setTimer(q.tx, due, timerClaim, jobColumns(q.name, j.id))
 		own(q.tx, j.rec.LeaseId, ownedClaim, jobColumns(q.name, j.id))
@@ -174,4 +174,21 @@ func (q *openQueue) erase(j *job, end jobEnd) {
 // completionKey orders done jobs by their acks, the latest first.
 func completionKey(r Reader, queue string, completion uint64) []byte {
 	return numberedKey(r, keys.JobCompletion, queue, ^completion)
+}
+
+// growth returns the value of a delayed job's timer. If the job will have several hot records once it is
+// ready, that is their largest number, followed by the names in them. They then count against the memory limit
+// from the start, so a backlog that becomes due does not exceed it.
+func (j *job) growth(tx Tx) []byte {
+	records := byte(1)
+	if j.rec.Lane != "" {
+		records += 3 // LaneJob, Lane and LaneOrder
+	}
+	if j.rec.AnyOrder {
+		records++ // JobGroupTurn
+	}
+	if records == 1 || !since(tx, format16) {
+		return []byte{}
+	}
+	return append([]byte{records}, j.rec.Lane+j.rec.Group...)
 }

@@ -78,12 +78,17 @@ func (d *DB) HotBytes() int64 { return d.hotUse.total.Load() }
 // tree, and the allocator's rounding.
 const hotOverhead = 112
 
-// hotSize estimates the memory of a hot record; a nil value means that there is none.
+// hotSize estimates the memory of a hot record; a nil value means that there is none. A timer with a value
+// counts as the records that will replace it.
 func hotSize(key string, value []byte) int64 {
 	if value == nil {
 		return 0
 	}
-	return HotMemory(1, int64(len(key)+len(value)))
+	size := HotMemory(1, int64(len(key)+len(value)))
+	if len(value) > 0 && keys.TableOf(bytesOf(key)) == keys.Timer { // no limit can stop a timer from firing
+		return int64(value[0]) * size
+	}
+	return size
 }
 
 // HotMemory estimates the memory of hot records from their number and the total size of their keys and values.
