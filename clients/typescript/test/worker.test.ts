@@ -157,8 +157,8 @@ test("a job that crashes its workers does not dead-letter those behind it", asyn
     assert.equal(signal, "SIGKILL", String(stderr));
     await until(async () => (await queue.stats()).claimed === 0);
   }
-  const { dead, ready } = await queue.stats();
-  assert.deepEqual([dead, ready], [1, 4]);
+  const { dead, ready, delayed } = await queue.stats();
+  assert.deepEqual([dead, ready + delayed], [1, 4]); // suspects take turns (Q24)
 });
 
 test("a finished job's signal has a reason, and other errors keep their stack traces", async () => {

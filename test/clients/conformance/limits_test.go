@@ -33,7 +33,8 @@ var limitCases = map[string]func(*rig){
 			r.do("finish", fields{"of": work, "job": work.event("job").Job})
 			r.jobIn(id, conclave.JobDone)
 		}
-		r.require(r.overQuota(), "the namespace is no longer over its quota")
+		_, err := r.root.Put(r.brief(), "k", "v") // a new job would replace the done ones
+		r.require(errors.Is(err, conclave.ErrQuotaExceeded), "the namespace is no longer over its quota: %v", err)
 	},
 
 	// The server trims the report, so clients need no rule for this.

@@ -131,7 +131,7 @@ func TestRelayFindings(t *testing.T) {
 	if code, err := relay.End(syscall.SIGTERM); code != 0 || err != nil {
 		t.Errorf("the relay ended with %d: %v", code, err)
 	}
-	p.says(0, "conclave outbox forget "+name, "status")
+	p.says(0, "conclave -n default outbox forget "+name, "status")
 	p.says(0, "may be waiting in outbox", "why", p.queue)
 	p.says(0, "forgot", "outbox", "forget", name)
 	p.awaitFindings("")
