@@ -84,6 +84,7 @@ func (p *proposal) deliver(outcomes []cluster.Outcome) {
 		default:
 			p.withhold(&o)
 			p.withholdCycle(&o)
+			p.withholdMemory(&o)
 			if o.Result != nil && p.released[p.cmds[o.Index]] {
 				o.Result = releaseResult(o.Result)
 			}

@@ -191,7 +191,7 @@ func (h *inspectHandler) Explain(ctx context.Context, req *conclavev1.ExplainReq
 	}
 	return share(ctx, h, s, req, func() (*conclavev1.ExplainResponse, error) {
 		out, err := (&explain.Explainer{Reader: s.Reader, Viewer: s.Viewer, Now: s.Now, Schedule: s.Schedule}).Explain(req)
-		limits := h.reachedLimits(s)
+		limits := h.reachedLimits(ctx, s)
 		if len(out.Sentences) == 0 && len(limits) > 0 {
 			out.Sentences = append(out.Sentences, sentence.New("no holders or waiters found"))
 		}

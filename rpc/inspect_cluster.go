@@ -48,7 +48,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	if err != nil {
 		return nil, err
 	}
-	status := h.cluster.Status()
+	status := h.rights.StatusFor(ctx, h.cluster.Status())
 	out := &conclavev1.GetClusterViewResponse{
 		Now: timestamppb.New(h.now()), Node: status.Name, ClusterId: status.ClusterID,
 		Shards: translate.Each(status.Shards, shardStatus), Problems: append(h.health(status), alarms(status)...),
@@ -70,7 +70,9 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	out.LastBackup, out.LastBackupKnown = translate.Timestamp(backupMs), reported
 	var voters, reached int32
 	placement := h.placement()
-	out.Warnings = clusterWarnings(members, placement, h.rights.QuotaAlarms(viewer))
+	out.Warnings = clusterWarnings(members, placement, h.rights.QuotaAlarms(viewer), func(m cluster.Member) string {
+		return cluster.MemoryAdvice(h.rights.MemoryUse(ctx, m.Status.GetMostMemory()))
+	})
 	out.Warnings = append(out.Warnings, clientWarnings(h.rights.DueCertificates(viewer))...)
 	for _, m := range members {
 		view := &conclavev1.MemberView{Member: member(m, leader, placement), Shards: translate.Each(m.Shards, shardStatus), FreeBytes: m.FreeBytes}

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -41,13 +42,13 @@ func (h *inspectHandler) quotaFindings(s *overview.Scan) (found []*conclavev1.Fi
 }
 
 // reachedLimits returns a sentence for each limit that rejects writes in a scan's namespace.
-func (h *inspectHandler) reachedLimits(s *overview.Scan) (limits []*conclavev1.Sentence) {
+func (h *inspectHandler) reachedLimits(ctx context.Context, s *overview.Scan) (limits []*conclavev1.Sentence) {
 	for _, f := range h.quotaFindings(s) {
 		if f.GetCritical() || f.GetKind() == conclavev1.Finding_KIND_WRITE_QUOTA {
 			limits = append(limits, f.GetSummary())
 		}
 	}
-	status := h.cluster.Status()
+	status := h.rights.StatusFor(ctx, h.cluster.Status())
 	if len(status.NoSpace)+len(status.NoMemory) == 0 {
 		return limits
 	}

@@ -34,11 +34,11 @@ func (w *warnings) add(message string, subject any) {
 }
 
 // clusterWarnings returns what needs attention although the cluster still serves.
-func clusterWarnings(members []cluster.Member, placement cluster.Placement, alarms []cluster.QuotaAlarm) (lines []string) {
+func clusterWarnings(members []cluster.Member, placement cluster.Placement, alarms []cluster.QuotaAlarm, memoryAdvice func(cluster.Member) string) (lines []string) {
 	w := warnings{subjects: make(map[string][]string)}
 	var versions []string
 	for _, m := range members {
-		w.addMember(m)
+		w.addMember(m, memoryAdvice(m))
 		if version := m.Node.GetVersion(); version != "" && !slices.Contains(versions, version) {
 			versions = append(versions, version)
 		}
@@ -67,7 +67,7 @@ func clusterWarnings(members []cluster.Member, placement cluster.Placement, alar
 	return append(lines, placement.Warnings...)
 }
 
-func (w *warnings) addMember(m cluster.Member) {
+func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 	name, status := m.Node.GetName(), m.Status
 	if !m.Reachable {
 		w.add("members that do not respond: {}", name)
@@ -99,7 +99,7 @@ func (w *warnings) addMember(m cluster.Member) {
 		w.add("members with little free disk space: {}; new jobs replace done ones, so free some space", name)
 	}
 	if limit := status.GetMemoryLimitBytes(); limit > 0 && memory > limit/100*nearPercent && status.GetMemoryPressure() == 0 {
-		w.add("members near their memory limit: {}; "+cluster.MemoryAdvice(status.GetMostMemory()), name)
+		w.add("members near their memory limit: {}; "+memoryAdvice, name)
 	}
 	w.addExpiry("certificate", name, status.GetCertificateExpiresMs(), certificateNotice)
 	w.addExpiry("CA certificate", name, status.GetCaExpiresMs(), caNotice)

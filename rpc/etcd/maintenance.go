@@ -68,7 +68,7 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	for _, alarm := range m.allAlarms(where, u) {
 		res.Errors = append(res.Errors, alarm.String())
 	}
-	now := m.cluster.Status()
+	now := m.config.Rights.StatusFor(ctx, m.cluster.Status())
 	for _, node := range now.NoMemory {
 		res.Errors = append(res.Errors, (&cluster.MemoryError{Node: node, Most: now.MostMemory[node]}).Error())
 	}

@@ -46,8 +46,10 @@ func MemoryAdvice(most *peerv1.MemoryUse) string {
 	switch {
 	case most == nil:
 		return "finish or purge jobs, close sessions, or " + raise
-	case !known || most.GetNamespace() == "":
+	case !known || most.GetNamespaceId() == 0 && most.GetNamespace() == "":
 		return "records that cannot be removed, such as those of users and namespaces, take the most; " + raise
+	case most.GetNamespace() == "":
+		return kind.records + " in a namespace that is hidden from this user, or is being deleted, take the most; ask an administrator to run `conclave status`"
 	}
 	return fmt.Sprintf("%s in the namespace %q take the most (%.1f MiB); %s, or %s", kind.records, most.GetNamespace(),
 		float64(most.GetBytes())/(1<<20), strings.ReplaceAll(kind.remedy, "NS", most.GetNamespace()), raise)
