@@ -2,6 +2,7 @@ package admission
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
@@ -35,6 +36,10 @@ const (
 	liveLimits = allLimits &^ memoryLimit
 	coldLimits = allLimits &^ memoryLimits
 )
+
+// liveTTL is the longest TTL that is usual for a session, and the default of etcd's. Longer leases mostly
+// give single keys a lifetime, so they accumulate.
+const liveTTL = time.Minute
 
 // classify returns the limits that apply to a command: those of its kind, and those that depend on the state.
 func (b *batch) classify(c *candidate, reached limits) (apply limits) {
@@ -117,7 +122,12 @@ func (b *batch) classifyGrowing(command *logv1.Command) limits {
 	switch body := command.GetBody().(type) {
 	case *logv1.Command_Put, *logv1.Command_Txn:
 		return b.classifyWrites(command)
-	case *logv1.Command_GrantLease, *logv1.Command_AcquireMutex, *logv1.Command_AcquireLocks, *logv1.Command_Campaign,
+	case *logv1.Command_GrantLease:
+		if body.GrantLease.GetTtlMs() > liveTTL.Milliseconds() && b.fills(command, keys.KindSessions, keys.KindLeasedKeys) {
+			return allLimits
+		}
+		return liveLimits
+	case *logv1.Command_AcquireMutex, *logv1.Command_AcquireLocks, *logv1.Command_Campaign,
 		*logv1.Command_Proclaim, *logv1.Command_RegisterInstance, *logv1.Command_AwaitCounter, *logv1.Command_EnterBarrier,
 		*logv1.Command_JoinGroup:
 		return liveLimits
@@ -190,15 +200,22 @@ func addsMetadata(update *logv1.UpdateInstance) bool {
 // classifyWrites returns the limits that apply to a put, or to both branches of a transaction. Leased keys are
 // the locks, terms and instances of etcd's clients, unless they are what fills the memory.
 func (b *batch) classifyWrites(command *logv1.Command) limits {
-	apply, most := coldLimits, b.nodes.most
+	apply := coldLimits
 	eachOperation(command, func(op operation) {
 		switch leased := op.GetPut().GetLeaseId() != 0; {
 		case op.GetEnqueue() != nil,
-			leased && (most == nil || most.GetKind() == keys.KindLeasedKeys.String() && most.GetNamespaceId() == command.GetNamespaceId()):
+			leased && (b.nodes.most == nil || b.fills(command, keys.KindLeasedKeys)):
 			apply = allLimits
 		case leased:
 			apply |= liveLimits
 		}
 	})
 	return apply
+}
+
+// fills reports whether records of one of some kinds, in a command's namespace, take the most memory.
+func (b *batch) fills(command *logv1.Command, kinds ...keys.Kind) bool {
+	most := b.nodes.most
+	return most.GetNamespaceId() == command.GetNamespaceId() &&
+		slices.ContainsFunc(kinds, func(kind keys.Kind) bool { return kind.String() == most.GetKind() })
 }

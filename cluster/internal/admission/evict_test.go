@@ -66,3 +66,25 @@ func TestLeasedKeysAtTheMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+// Guarantee S8: a lease for each key accumulates, so it is rejected before the locks of other namespaces.
+func TestLongLeasesAtTheMemoryLimit(t *testing.T) {
+	for _, c := range []struct {
+		namespace uint32
+		kind      keys.Kind
+		ttlMS     int64
+		rejected  bool
+	}{
+		{1, keys.KindSessions, 3_600_000, true},
+		{1, keys.KindLeasedKeys, 3_600_000, true},
+		{1, keys.KindSessions, 60_000, false},
+		{1, keys.KindJobs, 3_600_000, false},
+		{2, keys.KindSessions, 3_600_000, false},
+	} {
+		b := &batch{nodes: nodes{most: &peerv1.MemoryUse{NamespaceId: c.namespace, Kind: c.kind.String()}}}
+		command := &logv1.Command{NamespaceId: 1, Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{TtlMs: c.ttlMS}}}
+		if got := b.classifyGrowing(command); (got&memoryLimit != 0) != c.rejected {
+			t.Errorf("%+v: the limits are %b", c, got)
+		}
+	}
+}
