@@ -84,6 +84,9 @@ func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *
 		t.size.crowded.Store(false)
 		return local != nil && usage == nil
 	}
+	if usage.GetBytes() > (crowdedAt(limit)+limit)/2 { // a reclaim can take longer than the rest lasts
+		t.size.crowded.Store(true)
+	}
 	if t.size.reclaiming.TryLock() {
 		reclaims.Go(func() {
 			defer t.size.reclaiming.Unlock()
