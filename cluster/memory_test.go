@@ -163,15 +163,35 @@ func TestDueJobsTakeNoMoreMemory(t *testing.T) {
 		name := fmt.Sprint("tenant-", i)
 		blue.must(&logv1.Command{Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: "q", Lane: name, Group: name, AnyOrder: true, DelayMs: 3_600_000}}})
 	}
-	memory := func() int64 {
-		testkit.Must(t, blue.ReadShards(within(t), cluster.ReadOptions{}))
-		return blue.StateMemory()
-	}
-	delayed := memory()
+	delayed := blue.memory()
 	blue.must(&logv1.Command{Body: &logv1.Command_KickSelectedJobs{KickSelectedJobs: &logv1.KickSelectedJobs{
 		Queue: "q", State: logv1.JobState_JOB_STATE_DELAYED, Limit: jobs,
 	}}})
-	if ready := memory(); ready > delayed || ready < jobs*600 {
+	if ready := blue.memory(); ready > delayed || ready < jobs*600 {
 		t.Errorf("%d jobs take %d bytes while delayed, and %d when ready", jobs, delayed, ready)
 	}
+}
+
+// Guarantee S8: no limit stops a retry either.
+func TestRetriesTakeNoMoreMemory(t *testing.T) {
+	testtier.Timed(t)
+	blue := newTenant(t, cluster.NamespaceOptions{})
+	const jobs = 100
+	blue.must(&logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: 7, TtlMs: 600_000}}})
+	for range jobs {
+		blue.must(&logv1.Command{Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: "q", Lane: "tenant"}}})
+	}
+	ready := blue.memory()
+	for _, j := range blue.must(&logv1.Command{Body: &logv1.Command_ClaimJobs{ClaimJobs: &logv1.ClaimJobs{Queue: "q", LeaseId: 7, Max: jobs}}}).GetClaimJobs().GetJobs() {
+		blue.must(&logv1.Command{Body: &logv1.Command_NackJob{NackJob: &logv1.NackJob{Queue: "q", JobId: j.GetJobId(), Receipt: j.GetReceipt(), DelayMs: 3_600_000}}})
+	}
+	if delayed := blue.memory(); delayed > ready+ready/16 || delayed < ready-ready/16 { // an eighth more is critical
+		t.Errorf("%d jobs take %d bytes when ready, and %d before their retry", jobs, ready, delayed)
+	}
+}
+
+// memory returns the node's StateMemory once it has applied all writes.
+func (b tenant) memory() int64 {
+	testkit.Must(b.rig.t, b.ReadShards(within(b.rig.t), cluster.ReadOptions{}))
+	return b.StateMemory()
 }

@@ -48,7 +48,7 @@ func (q *openQueue) setState(j *job, state logv1.JobState, due Clock) {
 	case logv1.JobState_JOB_STATE_READY:
 		q.tx.Set(j.readyKey(q.tx, q.name), keys.I64(nil, int64(q.tx.Clock())))
 	case logv1.JobState_JOB_STATE_DELAYED:
-		q.tx.Set(timerKey(q.tx, due, timerJobReady, jobColumns(q.name, j.id)), j.growth(q.tx))
+		q.tx.Set(timerKey(q.tx, due, timerJobReady, jobColumns(q.name, j.id)), q.growth(j))
 	case logv1.JobState_JOB_STATE_CLAIMED:
 		setTimer(q.tx, due, timerClaim, jobColumns(q.name, j.id))
 		own(q.tx, j.rec.LeaseId, ownedClaim, jobColumns(q.name, j.id))
@@ -177,17 +177,22 @@ func completionKey(r Reader, queue string, completion uint64) []byte {
 }
 
 // growth returns the value of a delayed job's timer. If the job will have several hot records once it is
-// ready, that is their largest number, followed by the names in them. They then count against the memory limit
+// ready, that is their number, followed by the names in them. They then count against the memory limit
 // from the start, so a backlog that becomes due does not exceed it.
-func (j *job) growth(tx Tx) []byte {
-	records := byte(1)
+//
+// A new job counts as if it were alone in its lane and its group. No limit stops a retry, so that counts only what it has freed.
+func (q *openQueue) growth(j *job) []byte {
+	records, isNew := byte(1), len(j.rec.History) == 0
 	if j.rec.Lane != "" {
-		records += 3 // LaneJob, Lane and LaneOrder
+		records++ // LaneJob
+		if isNew || q.tx.Get(laneKey(q.tx, q.name, j.rec.Lane)) == nil {
+			records += 2 // Lane and LaneOrder
+		}
 	}
-	if j.rec.AnyOrder {
+	if j.rec.AnyOrder && isNew {
 		records++ // JobGroupTurn
 	}
-	if records == 1 || !since(tx, format16) {
+	if records == 1 || !since(q.tx, format16) {
 		return []byte{}
 	}
 	return append([]byte{records}, j.rec.Lane+j.rec.Group...)
