@@ -61,7 +61,7 @@ func TestBackupsLeaveTheReserveFree(t *testing.T) {
 	n.on(t, keep...).refused(t, "does not fit")
 
 	reserveWith(backupBytes / 2)
-	file, recipient := filepath.Join(dir, "one"), testkit.Value(age.GenerateX25519Identity())(t).Recipient().String()
+	file, recipient := filepath.Join(dir, "one"), testkit.Value(age.GenerateHybridIdentity())(t).Recipient().String()
 	for _, flags := range [][]string{nil, {"--all"}, {"--format=keys"}, {"--format=etcd"}, {"--all", "--encrypt-to", recipient}} {
 		n.on(t, append([]string{"snapshot", "save", file}, flags...)...).refused(t, "does not fit")
 	}
