@@ -123,7 +123,7 @@ func (b *batch) classifyGrowing(command *logv1.Command) limits {
 	case *logv1.Command_Put, *logv1.Command_Txn:
 		return b.classifyWrites(command)
 	case *logv1.Command_GrantLease:
-		if body.GrantLease.GetTtlMs() > liveTTL.Milliseconds() && b.fills(command, keys.KindSessions, keys.KindLeasedKeys) {
+		if body.GrantLease.GetTtlMs() > liveTTL.Milliseconds() && (b.nodes.nearCritical || b.fills(command, keys.KindSessions, keys.KindLeasedKeys)) {
 			return allLimits
 		}
 		return liveLimits

@@ -86,5 +86,8 @@ func TestLongLeasesAtTheMemoryLimit(t *testing.T) {
 		if got := b.classifyGrowing(command); (got&memoryLimit != 0) != c.rejected {
 			t.Errorf("%+v: the limits are %b", c, got)
 		}
+		if b.nodes.nearCritical = true; (b.classifyGrowing(command)&memoryLimit != 0) != (c.ttlMS > 60_000) {
+			t.Errorf("%+v: the limits are wrong halfway to critical", c)
+		}
 	}
 }

@@ -58,9 +58,9 @@ type Gate struct {
 	sessions, waits, queues reserve
 	// dropped logs dropped results, and evicting that done jobs are removed early.
 	dropped, evicting zerolog.Logger
-	// lastUsed is the last measurement of the memory, grew when that last rose quickly, and attributed when
-	// most was updated. They belong to Run.
-	lastUsed         int64
+	// used is the last measurement of the memory.
+	used atomic.Int64
+	// grew is when that last rose quickly, and attributed when most was updated. They belong to Run.
 	grew, attributed time.Time
 }
 

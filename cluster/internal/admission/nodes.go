@@ -34,6 +34,8 @@ type nodes struct {
 	// fullest is the node with the highest memory pressure, and most what takes the most memory there.
 	fullest string
 	most    *peerv1.MemoryUse
+	// nearCritical is set if a node's memory is halfway from its limit to critical.
+	nearCritical bool
 	// near and reserveUsed are as in diskspace.Measurement.
 	near, reserveUsed bool
 	// tight is set if a command could delete more than spare, the bytes that may move to the history.
@@ -47,11 +49,14 @@ func (g *Gate) nodesOf(shard uint64) nodes {
 	// No delete moves more than the whole state. Twice that also covers the writes until the next measurement.
 	tight := func(spare *int64) bool { return spare != nil && (disk.State == 0 || *spare < 2*disk.State) }
 	worst, highest := nodes{spare: math.MaxInt64}, none
-	add := func(name string, s *peerv1.StatusResponse) {
+	add := func(name string, s *peerv1.StatusResponse, memory int64) {
 		if s.NoSpace {
 			worst.reached |= diskLimit
 		}
 		worst.near, worst.reserveUsed = worst.near || s.NearNoSpace, worst.reserveUsed || s.ReserveUsed
+		if limit := s.MemoryLimitBytes; s.MemoryPressure != none && limit > 0 && memory >= limit+limit/16 {
+			worst.nearCritical = true
+		}
 		if s.MemoryPressure > highest {
 			worst.fullest, worst.most, highest = name, s.MostMemory, s.MemoryPressure
 		}
@@ -61,11 +66,12 @@ func (g *Gate) nodesOf(shard uint64) nodes {
 	}
 	add(g.opts.Name, &peerv1.StatusResponse{
 		NoSpace: disk.Short, NearNoSpace: disk.Near, ReserveUsed: disk.ReserveUsed, SpareBytes: disk.Spare,
-		MemoryPressure: g.Pressure(), MostMemory: g.most.Load(),
-	})
+		MemoryPressure: g.Pressure(), MostMemory: g.most.Load(), MemoryLimitBytes: g.opts.MemoryLimit,
+	}, g.used.Load())
 	for _, r := range g.opts.Reports() {
 		if s := r.Status; (s.NoSpace || s.NearNoSpace || s.MemoryPressure != none || tight(s.SpareBytes)) && g.binding(r) && g.opts.Hosts(r.Node, shard) {
-			add(r.Node, s)
+			_, memory := peers.Totals(s)
+			add(r.Node, s, memory)
 		}
 	}
 	if highest >= critical {
@@ -163,10 +169,9 @@ func (g *Gate) measureMemory() {
 		return
 	}
 	before, now, used := g.Pressure(), none, g.opts.MemoryUsed()
-	if used-g.lastUsed > limit/64 {
+	if used-g.used.Swap(used) > limit/64 {
 		g.grew = time.Now()
 	}
-	g.lastUsed = used
 	switch excess, slack := limit/8, limit/16; {
 	case used >= limit+excess, before == critical && used >= limit+excess-slack:
 		now = critical

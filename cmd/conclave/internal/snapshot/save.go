@@ -43,8 +43,8 @@ interrupted. --keep deletes all but the newest files; without --every it adds on
 use with cron. Files of another cluster, namespace, format, interval or set of recipients
 are never deleted.
 
-On a disk that a node uses, a save leaves the node's --min-free-space free. With --keep, it
-deletes the oldest files early if necessary, but never the newest. Otherwise it fails.
+On a disk that a node uses, a save leaves twice the node's --min-free-space free. With --keep,
+it deletes the oldest files early if necessary, but never the newest. Otherwise it fails.
 
 --rescue saves a namespace whose shard has lost its quorum from a running survivor. The
 system shard must still have its quorum.
