@@ -14,6 +14,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/failover"
+	"github.com/conclavehq/conclave/cluster/internal/fitness"
 	"github.com/conclavehq/conclave/cluster/internal/governor"
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
 	"github.com/conclavehq/conclave/cluster/internal/locator"
@@ -62,6 +63,7 @@ type Cluster struct {
 	router     *router.Router
 	leadership *leadership.Transfers
 	failover   *failover.Monitor
+	fitness    *fitness.Monitor
 
 	started   time.Time
 	members   *membership.Controller
@@ -125,7 +127,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		Str("peer_url", c.cfg.AdvertisePeerURL).Msg("node started")
 	c.cfg.Clock.join(c.replicas)
 	c.life.run(c.keepTime, c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run, c.quota.Run, c.upgrade.Run, c.repairer.Run)
-	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.gate.Run, c.failover.Run)
+	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.gate.Run, c.failover.Run, c.fitness.Run)
 	return nil
 }
 

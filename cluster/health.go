@@ -3,7 +3,10 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
 
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/internal/condition"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -27,6 +30,25 @@ func (c *Cluster) Healthy() error {
 	}
 	return nil
 }
+
+// Condition returns whether this node is slow or aside. It takes no lock.
+func (c *Cluster) Condition() condition.Condition { return c.fitness.Condition() }
+
+// Conditions returns the condition of each reachable member that is unwell, without asking them.
+func (c *Cluster) Conditions() map[string]condition.Condition {
+	all := map[string]condition.Condition{c.id.Name: c.Condition()}
+	for _, r := range c.peers.Reports() {
+		if r.Node != c.id.Name && r.Current(peers.ReportLasts) {
+			all[r.Node] = peers.Condition(r.Status)
+		}
+	}
+	maps.DeleteFunc(all, func(_ string, c condition.Condition) bool { return c == condition.Well })
+	return all
+}
+
+// Stale reports whether this node has a replica of a shard that has been unable for 3 s to confirm that it
+// is current. Its waits and watches may then miss commits, even if it knows a leader.
+func (c *Cluster) Stale(shard uint64) bool { return c.fitness.Stale(shard) }
 
 // Works returns nil if this node does its own part in every shard, and an error if one of
 // its replicas is still unresponsive when ctx is done, which a restart of the process may fix. What

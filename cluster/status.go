@@ -55,19 +55,22 @@ func (c *Cluster) Status() Status {
 
 // report returns this node's status for the other nodes and for the planner.
 func (c *Cluster) report() *peerv1.StatusResponse {
-	disk := c.disk.Last()
+	disk := c.fitness.Disk()
 	status := &peerv1.StatusResponse{
 		Name: c.id.Name, Version: c.cfg.Version, Binary: c.registrar.Binary(), UptimeMs: time.Since(c.started).Milliseconds(),
 		EtcdUrls: c.cfg.EtcdURLs, EtcdNamespace: c.cfg.EtcdNamespace, Shards: c.peers.Report(), Clocks: c.time.Report(),
 		NoSpace: disk.Short, SpareBytes: disk.Spare, MinFreeBytes: disk.Least, QuotaBytes: max(0, c.cfg.Quota),
 		MemoryPressure: c.gate.Pressure(), MemoryLimitBytes: c.cfg.StateMemory, MostMemory: c.gate.OwnMostMemory(),
-		NearNoSpace: disk.Near, ReserveUsed: disk.ReserveUsed,
+		NearNoSpace: disk.Near, ReserveUsed: disk.ReserveUsed, Fitness: c.fitness.Report(),
 		Damage: c.repairer.Report(), RecentRebuilds: uint32(c.repairer.Stats().RecentRebuilds),
 		LastBackupMs: new(c.backups.Confirmed().Cluster.Load() * 1000),
 	}
 	status.DiskReserves = c.disk.Reserves()
-	if disk.Spare != nil {
+	if disk.Least > 0 {
 		status.FreeBytes = new(disk.Free)
+	}
+	for _, shard := range status.Shards {
+		shard.Stale = c.fitness.Stale(shard.GetShardId())
 	}
 	alarms := c.quota.Report()
 	status.QuotaAlarms = alarms[:min(len(alarms), maxReportedAlarms)]

@@ -13,6 +13,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/failover"
+	"github.com/conclavehq/conclave/cluster/internal/fitness"
 	"github.com/conclavehq/conclave/cluster/internal/governor"
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
 	"github.com/conclavehq/conclave/cluster/internal/locator"
@@ -63,12 +64,16 @@ func (c *Cluster) assemble(tolerate bool) {
 	c.reader = reader.New(stopping, c.life.running, c.replicas, c.catalog, c.locator, cfg.Log)
 	c.disk = diskspace.New(cfg.diskspace(stopping), c.replicas, c.catalog, c.peers)
 	c.quota = quota.New(c.replicas, c.catalog)
+	c.leadership = leadership.New(c.replicas, c.catalog, c.peers, c.locator)
+	c.fitness = fitness.New(fitness.Options{
+		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Leadership: c.leadership, Disk: c.disk.Last, Log: cfg.Log,
+	})
 	c.gate = admission.New(admission.Options{
 		Name: cfg.Name, MemoryLimit: cfg.StateMemory, MemoryUsed: c.replicas.StateMemory, MostMemory: c.MostMemory,
-		Disk: c.disk.Last, Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Format: c.CommandFormat, Log: cfg.Log,
+		Disk: c.fitness.Disk, Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Format: c.CommandFormat, Log: cfg.Log,
+		Learner: func(node string) bool { return catalog.IsLearner(c.catalog.Node(node)) },
 	})
 	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, c.gate)
-	c.leadership = leadership.New(c.replicas, c.catalog, c.peers, c.locator)
 	electionTimeout := cfg.electionTimeout()
 	c.failover = failover.New(failover.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Connected: c.port.Mux().Connected,

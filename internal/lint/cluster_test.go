@@ -32,6 +32,7 @@ var clusterOrder = []struct {
 	{"router", "api replica catalog peers locator reader admission"},
 	{"leadership", "api replica catalog peers locator"},
 	{"failover", "replica catalog peers"},
+	{"fitness", "replica catalog peers diskspace leadership"},
 	{"membership", "api replica catalog peers locator reader router leadership"},
 	{"reconciler", "datadir replica catalog peers router leadership membership"},
 	{"governor", "api replica catalog peers locator reader router leadership planner"},

@@ -34,6 +34,8 @@ type Options struct {
 	Tenant  func(namespace uint32) *quota.Tenant
 	// Hosts reports whether a node has a replica of a shard.
 	Hosts func(node string, shard uint64) bool
+	// Learner reports whether a node has no vote. It may be nil.
+	Learner func(node string) bool
 	// Format returns the active command format. It may be nil.
 	Format func() uint32
 	Log    zerolog.Logger

@@ -92,9 +92,9 @@ func (g *Gate) LacksSpace(shard uint64, namespace uint32) bool {
 	return g.nodesOf(shard).reached != 0 || g.opts.Tenant(namespace).OverSize()
 }
 
-// binding reports whether a status is a current one of another node.
+// binding reports whether a status is a current one of another node that votes.
 func (g *Gate) binding(r peers.NodeStatus) bool {
-	return r.Node != g.opts.Name && r.Current(peers.ReportLasts)
+	return r.Node != g.opts.Name && r.Current(peers.ReportLasts) && (g.opts.Learner == nil || !g.opts.Learner(r.Node))
 }
 
 // Alarms returns the sorted names of the nodes that are low on disk space or over their quota, and of

@@ -32,10 +32,18 @@ type Measurement struct {
 	// space that must stay free, or if removing records would not help.
 	Near, ReserveUsed bool
 
-	// lowOnDisk is set if the node is short for another reason than its quota. lacked is when it last
-	// had too little.
-	lowOnDisk bool
+	// LowOnDisk is set if the node is short for another reason than its quota.
+	LowOnDisk bool
+
+	// lacked is when it last had too little.
 	lacked    time.Time
+	nearQuota bool
+}
+
+// QuotaOnly returns the measurement as if the disk had ample space.
+func (m *Measurement) QuotaOnly() *Measurement {
+	usage := Usage{Free: m.Free, Least: m.Least, OverQuota: m.OverQuota, Short: m.OverQuota}
+	return &Measurement{Usage: usage, Alarm: m.OverQuota, State: m.State, Near: m.OverQuota || m.nearQuota}
 }
 
 // next returns the measurement that follows this one, and decides whether the node is short:
@@ -43,11 +51,11 @@ type Measurement struct {
 //	normal ──free < least──▶ short ──free ≥ 5/4 least, for a second──▶ normal
 func (m *Measurement) next(u Usage, state int64, now time.Time) *Measurement {
 	next := &Measurement{Usage: u, State: state, lacked: m.lacked}
-	if u.LogFull || u.Free < u.Least || m.lowOnDisk && u.Free < u.Least+u.Least/4 {
+	if u.LogFull || u.Free < u.Least || m.LowOnDisk && u.Free < u.Least+u.Least/4 {
 		next.lacked = now
 	}
-	next.lowOnDisk = now.Sub(next.lacked) < freeLasts
-	next.Short = next.lowOnDisk || u.OverQuota
+	next.LowOnDisk = now.Sub(next.lacked) < freeLasts
+	next.Short = next.LowOnDisk || u.OverQuota
 	next.Alarm = next.Short
 	next.Near, next.ReserveUsed = next.Short || u.Free < u.Least+u.Least/2, u.LogFull || u.Free < u.Least-u.Least/4
 	if u.Least > 0 { // half, because compactions write new tables before they remove the old ones

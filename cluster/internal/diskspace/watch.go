@@ -117,7 +117,8 @@ func (m *Monitor) pending() (bytes int64) {
 func (m *Monitor) record(ctx context.Context, usage Usage) {
 	last := m.Last()
 	own := last.next(usage, m.state.Load(), time.Now())
-	own.Near = own.Near || m.nearQuota.Load()
+	own.nearQuota = m.nearQuota.Load()
+	own.Near = own.Near || own.nearQuota
 	if last.Short && !own.Short { // the leaders must accept writes by the time that this node lists no alarm
 		ending := *own
 		ending.Alarm = true
@@ -133,10 +134,10 @@ func (m *Monitor) record(ctx context.Context, usage Usage) {
 			Msg("the state has reached the quota: the cluster rejects writes that grow the state until it is smaller; compact the history, delete keys, or raise --quota-backend-bytes")
 	case own.LogFull:
 		m.log.Error().Str("dir", m.opts.WALDir).
-			Msg("the disk of the Raft log is nearly full: the cluster rejects writes that grow the state until space is freed")
+			Msg("the disk of the Raft log is nearly full: unless this node can step aside, the cluster rejects writes that grow the state until space is freed")
 	default:
 		m.log.Error().Int64("free_bytes", own.Free).Int64("least_bytes", own.Least).Str("dir", string(m.opts.Dir)).
-			Msg("the disk is nearly full: the cluster rejects writes that grow the state until space is freed; reads and releases still work, and so do deletes that fit")
+			Msg("the disk is nearly full: unless this node can step aside, the cluster rejects writes that grow the state until space is freed; reads and releases still work, and so do deletes that fit")
 	}
 }
 

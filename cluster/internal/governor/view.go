@@ -8,6 +8,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/planner"
+	"github.com/conclavehq/conclave/internal/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
@@ -62,7 +63,7 @@ func (g *Governor) node(record *logv1.Node) (planner.Node, *peerv1.StatusRespons
 		status, silent = g.Status(), 0
 	}
 	node.Silent, node.Uptime = silent, time.Duration(status.GetUptimeMs())*time.Millisecond
-	node.AtLimit = peers.OverLimit(status)
+	node.AtLimit, node.Unwell = peers.OverLimit(status), peers.Condition(status) != condition.Well
 	node.State.Limit, node.Memory.Limit = status.GetQuotaBytes(), status.GetMemoryLimitBytes()
 	node.State.Used, node.Memory.Used = peers.Totals(status)
 	if !node.AtLimit && (status.GetNoSpace() || status.GetMemoryPressure() != 0) { // an older version

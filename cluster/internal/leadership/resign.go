@@ -3,11 +3,14 @@ package leadership
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"sync"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/internal/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -45,7 +48,7 @@ func (t *Transfers) Resign(ctx context.Context, s *replica.Replica) error {
 }
 
 // successors returns the other nodes that vote in a shard and respond. Those that lead the fewest
-// shards come first, unless they are far behind.
+// shards come first, unless they are far behind or unwell.
 func (t *Transfers) successors(ctx context.Context, s *replica.Replica) []*logv1.Node {
 	lag, leads := make(map[string]uint64), make(map[string]int)
 	var nodes []*logv1.Node
@@ -66,6 +69,9 @@ func (t *Transfers) successors(ctx context.Context, s *replica.Replica) []*logv1
 			if theirs.Shard == s.Shard() {
 				lag[name], nodes = (own-min(own, theirs.Applied))/smallLag, append(nodes, node)
 			}
+		}
+		if peers.Condition(t.peers.Reports().Of(name).Status) != condition.Well {
+			lag[name] = math.MaxUint64
 		}
 	}
 	if len(nodes) > 0 { // shards that resign together must not all choose the same node

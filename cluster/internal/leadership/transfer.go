@@ -60,6 +60,9 @@ func (t *Transfers) Transfer(ctx context.Context, shard uint64, node string) err
 	if !votes(record) {
 		return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q does not vote in every shard, so it cannot lead", node)
 	}
+	if c := peers.Condition(t.peers.Reports().Of(node).Status); c.Aside() {
+		return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q has stepped aside (%s), so it cannot lead; see `conclave status`", node, c)
+	}
 	shards := []uint64{shard}
 	if shard == 0 {
 		shards = slices.DeleteFunc(t.catalog.Shards(), func(id uint64) bool { return t.catalog.Voter(node, id) == nil })
@@ -149,7 +152,12 @@ func (t *Transfers) Move(ctx context.Context, shard uint64, to *logv1.Node) erro
 // election timeout. So Yield commits the log clock, then proposes nothing more, and waits
 // until the other node has caught up.
 func (t *Transfers) Yield(ctx context.Context, s *replica.Replica, to *logv1.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, yieldTimeout)
+	return t.YieldWithin(ctx, s, to, yieldTimeout)
+}
+
+// YieldWithin is Yield with another timeout.
+func (t *Transfers) YieldWithin(ctx context.Context, s *replica.Replica, to *logv1.Node, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	s.Leader().CommitClock(ctx)
 	s.Leader().Hold(true)

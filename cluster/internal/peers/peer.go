@@ -26,6 +26,7 @@ type Peer struct {
 	// that failed or may have come from another process.
 	uptime    atomic.Int64
 	disturbed chan struct{}
+	roundTrip atomic.Int64
 	// idleReads has the open streams that no read uses.
 	idleReads chan *readStream
 	// stop ends running, and with it the goroutines and streams of this peer.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/condition"
 	"github.com/conclavehq/conclave/internal/pause"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
@@ -68,10 +69,18 @@ const pollPause = 500 * time.Millisecond
 
 // poll keeps the peer's status current until ctx is done.
 func (p *Peer) poll(ctx context.Context) {
+	var trips [4]time.Duration
 	for pause.For(ctx, pollPause) {
+		asked := time.Now()
 		_ = p.Refresh(ctx) // readers see a failure as the age of the status
+		copy(trips[1:], trips[:])
+		trips[0] = time.Since(asked)
+		p.roundTrip.Store(int64(slices.Sorted(slices.Values(trips[:]))[1]))
 	}
 }
+
+// RoundTrip returns the second shortest of the last four polls. Load delays single polls, and a slow link all.
+func (p *Peer) RoundTrip() time.Duration { return time.Duration(p.roundTrip.Load()) }
 
 // Refresh updates the peer's status in the pool.
 func (p *Peer) Refresh(ctx context.Context) error {
@@ -121,13 +130,19 @@ func Totals(node *peerv1.StatusResponse) (bytes, memoryBytes int64) {
 	return bytes, memoryBytes
 }
 
+// Condition returns the condition that a node reports.
+func Condition(node *peerv1.StatusResponse) condition.Condition {
+	return condition.Condition(node.GetFitness().GetCondition())
+}
+
 // OverLimit reports whether a node rejects writes, or is about to. It is false for a node before 0.4.0: that
 // reports no limits, so a copy that was canceled would be planned again.
 func OverLimit(node *peerv1.StatusResponse) bool {
 	over := func(used, limit int64) bool { return limit > 0 && used > limit }
 	bytes, memory := Totals(node)
 	return node.GetBinary() != nil &&
-		(node.GetNoSpace() || node.GetMemoryPressure() != 0 || over(bytes, node.GetQuotaBytes()) || over(memory, node.GetMemoryLimitBytes()))
+		(node.GetNoSpace() || Condition(node) == condition.LowDisk || node.GetMemoryPressure() != 0 ||
+			over(bytes, node.GetQuotaBytes()) || over(memory, node.GetMemoryLimitBytes()))
 }
 
 // Quarantined reports whether a node has quarantined its replica of a shard.

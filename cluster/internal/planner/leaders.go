@@ -87,7 +87,7 @@ func (st *state) seats() (seats []*seat, movable []*leadership, low int) {
 	return seats, movable, len(st.shards)/max(ready, 1) - 1
 }
 
-func (n *node) mayLead() bool { return n.available() && n.Uptime >= leadAfter }
+func (n *node) mayLead() bool { return n.available() && !n.Unwell && n.Uptime >= leadAfter }
 
 // findChain searches breadth first for a node with at least two leaders fewer than from. If there is
 // none, it marks all nodes that it has reached as done.

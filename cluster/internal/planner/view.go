@@ -34,6 +34,8 @@ type Node struct {
 	State, Memory Usage
 	// AtLimit is set while it rejects writes for lack of disk space or memory.
 	AtLimit bool
+	// Unwell is set while it is slow or aside.
+	Unwell bool
 }
 
 // Usage is a number of bytes and their limit, which is 0 if there is none.

@@ -21,6 +21,8 @@ func openDefault(config.NodeHostConfig, config.LogDBCallback, []string, []string
 type Factory struct {
 	// Durable, if set, tracks what the store has written.
 	Durable *Durable
+	// Timing, if set, measures the writes.
+	Timing *Timing
 	// Saved, if set, is called with each update once its entries are durable. It must not block, nor
 	// change or retain the update.
 	Saved func(*pb.Update)
@@ -41,7 +43,7 @@ func (f Factory) Create(host config.NodeHostConfig, busy config.LogDBCallback, d
 		return nil, errors.Join(err, db.Close())
 	}
 	s := wrap(db, host.Expert.Engine.ExecShards)
-	s.durable, s.saved = cmp.Or(f.Durable, s.durable), f.Saved
+	s.durable, s.timing, s.saved = cmp.Or(f.Durable, s.durable), cmp.Or(f.Timing, s.timing), f.Saved
 	if f.Opened != nil {
 		*f.Opened = s
 	}

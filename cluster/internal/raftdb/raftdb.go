@@ -26,8 +26,9 @@ type store struct {
 	raftio.ILogDB
 	// workers is indexed by the ID of Dragonboat's step worker, minus 1.
 	workers []worker
-	// durable and saved are those of Factory.
+	// durable, timing and saved are those of Factory.
 	durable *Durable
+	timing  *Timing
 	saved   func(*pb.Update)
 }
 
@@ -44,7 +45,7 @@ type worker struct {
 }
 
 func wrap(db raftio.ILogDB, workers uint64) *store {
-	s := &store{ILogDB: db, workers: make([]worker, workers), durable: new(Durable)}
+	s := &store{ILogDB: db, workers: make([]worker, workers), durable: new(Durable), timing: new(Timing)}
 	for i := range s.workers {
 		s.workers[i].latest, s.workers[i].deferred = make(map[raftio.NodeInfo]pb.State), make(map[raftio.NodeInfo]bool)
 	}
@@ -108,6 +109,8 @@ func (s *store) write(w *worker, workerID uint64, updates []pb.Update) error {
 		w.batch = append(w.batch, pb.Update{ShardID: replica.ShardID, ReplicaID: replica.ReplicaID, State: w.latest[replica]})
 	}
 	clear(w.deferred)
+	s.timing.begin(workerID)
+	defer s.timing.end(workerID)
 	return s.ILogDB.SaveRaftState(w.batch, workerID)
 }
 

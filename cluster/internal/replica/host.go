@@ -62,6 +62,7 @@ type Host struct {
 	store   raftio.ILogDB
 	onBatch raftio.MessageHandler
 	durable raftdb.Durable
+	timing  raftdb.Timing
 	// oldTables has the tables of the log from before Open, which deletes the unfinished ones.
 	oldTables []string
 	// failedTable is the last table that the log store could not read.
@@ -69,6 +70,7 @@ type Host struct {
 	// replicas is replaced as a whole, never changed, so readers need no lock.
 	replicas atomic.Pointer[[]*Replica]
 	alone    atomic.Bool
+	dropping atomic.Bool
 
 	// changing is held while replicas is replaced, and protects saved, the identity on disk.
 	changing sync.Mutex
@@ -135,7 +137,7 @@ func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *t
 		config := HostConfig(h.opts.Dir, h.opts.Identity, h.opts.PeerURL, h.opts.Tick)
 		h.opts.Memory.apply(&config)
 		config.RaftEventListener = leaderEvents{h}
-		config.Expert.LogDBFactory = raftdb.Factory{Durable: &h.durable, Saved: h.updateSaved, Opened: &h.store}
+		config.Expert.LogDBFactory = raftdb.Factory{Durable: &h.durable, Timing: &h.timing, Saved: h.updateSaved, Opened: &h.store}
 		config.Expert.TransportFactory, config.Expert.NodeRegistryFactory = hostTransports{factory, h}, hostRegistry{registry, h}
 		return dragonboat.NewNodeHost(config)
 	})

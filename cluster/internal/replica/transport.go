@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"time"
 
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
@@ -21,8 +22,19 @@ type hostTransports struct {
 // Create implements config.TransportFactory.
 func (f hostTransports) Create(c config.NodeHostConfig, onBatch raftio.MessageHandler, onChunk raftio.ChunkHandler) raftio.ITransport {
 	f.host.onBatch = onBatch
-	return durableTransport{f.TransportFactory.Create(c, onBatch, onChunk), &f.host.durable}
+	receive := func(batch pb.MessageBatch) {
+		if !f.host.dropping.Load() {
+			onBatch(batch)
+		}
+	}
+	return durableTransport{f.TransportFactory.Create(c, receive, onChunk), &f.host.durable}
 }
+
+// DropMessages sets whether the replicas ignore the Raft messages of other nodes, so that their logs do not grow.
+func (h *Host) DropMessages(drop bool) { h.dropping.Store(drop) }
+
+// LogWriteTime returns how long a write to the Raft log takes at present.
+func (h *Host) LogWriteTime() time.Duration { return h.timing.WriteTime() }
 
 // durableTransport delays messages until the log is durable. Snapshots need no delay: they contain
 // applied entries, and Dragonboat applies only saved ones.

@@ -206,7 +206,7 @@ ListKeysResponse = TypedDict("ListKeysResponse", {"readAt": Timestamp, "folders"
 GetKeyHistoryRequest = TypedDict("GetKeyHistoryRequest", {"namespace": str, "key": str, "keyBytes": Base64, "beforeRevision": Int64, "limit": int, "valueLimit": int}, total=False)
 GetKeyHistoryResponse = TypedDict("GetKeyHistoryResponse", {"revision": Int64, "versions": list[KeyVersion], "more": bool, "compactedRevision": Int64}, total=False)
 GetClusterViewRequest = TypedDict("GetClusterViewRequest", {}, total=False)
-MemberView = TypedDict("MemberView", {"member": Member, "shards": list[ShardStatus], "lag": Int64, "uptime": Duration, "freeBytes": Int64, "availableMemoryBytes": Int64, "availableDiskBytes": Int64}, total=False)
+MemberView = TypedDict("MemberView", {"member": Member, "shards": list[ShardStatus], "lag": Int64, "uptime": Duration, "freeBytes": Int64, "availableMemoryBytes": Int64, "availableDiskBytes": Int64, "condition": str}, total=False)
 GetClusterViewResponse = TypedDict("GetClusterViewResponse", {"now": Timestamp, "node": str, "clusterId": Int64, "members": list[MemberView], "shards": list[ShardStatus], "hasQuorum": bool, "toleratedFailures": int, "problems": list[str], "warnings": list[str], "lastBackup": Timestamp, "lastBackupKnown": bool, "diskReserves": dict[str, Int64]}, total=False)
 GetPermissionsRequest = TypedDict("GetPermissionsRequest", {}, total=False)
 GetPermissionsResponse = TypedDict("GetPermissionsResponse", {"authEnabled": bool, "user": str, "roles": list[str], "root": bool, "permissions": list[Permission]}, total=False)

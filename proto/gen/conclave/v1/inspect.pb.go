@@ -3536,8 +3536,11 @@ type MemberView struct {
 	// How much its state may grow in memory and on disk before it rejects writes. Absent without a limit.
 	AvailableMemoryBytes *int64 `protobuf:"varint,6,opt,name=available_memory_bytes,json=availableMemoryBytes,proto3,oneof" json:"available_memory_bytes,omitempty"`
 	AvailableDiskBytes   *int64 `protobuf:"varint,7,opt,name=available_disk_bytes,json=availableDiskBytes,proto3,oneof" json:"available_disk_bytes,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// Empty if the member is well. With "slow_disk", "slow_cpu" or "slow_network", it leads no shard. With
+	// "stale" or "low_disk", it has also sent its clients to the other members, and counts as failed.
+	Condition     string `protobuf:"bytes,8,opt,name=condition,proto3" json:"condition,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MemberView) Reset() {
@@ -3617,6 +3620,13 @@ func (x *MemberView) GetAvailableDiskBytes() int64 {
 		return *x.AvailableDiskBytes
 	}
 	return 0
+}
+
+func (x *MemberView) GetCondition() string {
+	if x != nil {
+		return x.Condition
+	}
+	return ""
 }
 
 type GetPermissionsRequest struct {
@@ -4022,7 +4032,7 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\rdisk_reserves\x18\f \x03(\v25.conclave.v1.GetClusterViewResponse.DiskReservesEntryR\fdiskReserves\x1a?\n" +
 	"\x11DiskReservesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x89\x03\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa7\x03\n" +
 	"\n" +
 	"MemberView\x12+\n" +
 	"\x06member\x18\x01 \x01(\v2\x13.conclave.v1.MemberR\x06member\x120\n" +
@@ -4032,7 +4042,8 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\x05 \x01(\x03H\x00R\tfreeBytes\x88\x01\x01\x129\n" +
 	"\x16available_memory_bytes\x18\x06 \x01(\x03H\x01R\x14availableMemoryBytes\x88\x01\x01\x125\n" +
-	"\x14available_disk_bytes\x18\a \x01(\x03H\x02R\x12availableDiskBytes\x88\x01\x01B\r\n" +
+	"\x14available_disk_bytes\x18\a \x01(\x03H\x02R\x12availableDiskBytes\x88\x01\x01\x12\x1c\n" +
+	"\tcondition\x18\b \x01(\tR\tconditionB\r\n" +
 	"\v_free_bytesB\x19\n" +
 	"\x17_available_memory_bytesB\x17\n" +
 	"\x15_available_disk_bytes\"\x17\n" +

@@ -1160,7 +1160,9 @@ type StatusResponse struct {
 	// The node is near its limit of disk space or its quota, or at it.
 	NearNoSpace bool `protobuf:"varint,56,opt,name=near_no_space,json=nearNoSpace,proto3" json:"near_no_space,omitempty"`
 	// The node has too little disk space left to replace done jobs by new ones.
-	ReserveUsed   bool `protobuf:"varint,57,opt,name=reserve_used,json=reserveUsed,proto3" json:"reserve_used,omitempty"`
+	ReserveUsed bool `protobuf:"varint,57,opt,name=reserve_used,json=reserveUsed,proto3" json:"reserve_used,omitempty"`
+	// Absent if the node's version is 0.5.0 or older.
+	Fitness       *Fitness `protobuf:"bytes,58,opt,name=fitness,proto3" json:"fitness,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1391,6 +1393,77 @@ func (x *StatusResponse) GetReserveUsed() bool {
 	return false
 }
 
+func (x *StatusResponse) GetFitness() *Fitness {
+	if x != nil {
+		return x.Fitness
+	}
+	return nil
+}
+
+// How a node compares with the others.
+type Fitness struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A value of package condition; empty if the node is well. While it is "low_disk", the node's disk does not
+	// limit the cluster, and no_space, spare_bytes, near_no_space and reserve_used describe only its quota.
+	Condition string `protobuf:"bytes,1,opt,name=condition,proto3" json:"condition,omitempty"`
+	// What the node adds to a commit as a follower, and what a commit takes if it leads.
+	DelayUs       int64 `protobuf:"varint,2,opt,name=delay_us,json=delayUs,proto3" json:"delay_us,omitempty"`
+	CostUs        int64 `protobuf:"varint,3,opt,name=cost_us,json=costUs,proto3" json:"cost_us,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fitness) Reset() {
+	*x = Fitness{}
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fitness) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fitness) ProtoMessage() {}
+
+func (x *Fitness) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fitness.ProtoReflect.Descriptor instead.
+func (*Fitness) Descriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Fitness) GetCondition() string {
+	if x != nil {
+		return x.Condition
+	}
+	return ""
+}
+
+func (x *Fitness) GetDelayUs() int64 {
+	if x != nil {
+		return x.DelayUs
+	}
+	return 0
+}
+
+func (x *Fitness) GetCostUs() int64 {
+	if x != nil {
+		return x.CostUs
+	}
+	return 0
+}
+
 // MemoryUse is the memory that one kind of record takes in one namespace.
 type MemoryUse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -1406,7 +1479,7 @@ type MemoryUse struct {
 
 func (x *MemoryUse) Reset() {
 	*x = MemoryUse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1491,7 @@ func (x *MemoryUse) String() string {
 func (*MemoryUse) ProtoMessage() {}
 
 func (x *MemoryUse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1504,7 @@ func (x *MemoryUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUse.ProtoReflect.Descriptor instead.
 func (*MemoryUse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MemoryUse) GetNamespaceId() uint32 {
@@ -1477,7 +1550,7 @@ type ClientCertificate struct {
 
 func (x *ClientCertificate) Reset() {
 	*x = ClientCertificate{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1489,7 +1562,7 @@ func (x *ClientCertificate) String() string {
 func (*ClientCertificate) ProtoMessage() {}
 
 func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1502,7 +1575,7 @@ func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientCertificate.ProtoReflect.Descriptor instead.
 func (*ClientCertificate) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ClientCertificate) GetUser() string {
@@ -1545,7 +1618,7 @@ type Clocks struct {
 
 func (x *Clocks) Reset() {
 	*x = Clocks{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1557,7 +1630,7 @@ func (x *Clocks) String() string {
 func (*Clocks) ProtoMessage() {}
 
 func (x *Clocks) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1570,7 +1643,7 @@ func (x *Clocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Clocks.ProtoReflect.Descriptor instead.
 func (*Clocks) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Clocks) GetSystemUs() int64 {
@@ -1604,7 +1677,7 @@ type Damage struct {
 
 func (x *Damage) Reset() {
 	*x = Damage{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +1689,7 @@ func (x *Damage) String() string {
 func (*Damage) ProtoMessage() {}
 
 func (x *Damage) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +1702,7 @@ func (x *Damage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damage.ProtoReflect.Descriptor instead.
 func (*Damage) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Damage) GetNode() string {
@@ -1673,7 +1746,7 @@ type QuotaAlarm struct {
 
 func (x *QuotaAlarm) Reset() {
 	*x = QuotaAlarm{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1685,7 +1758,7 @@ func (x *QuotaAlarm) String() string {
 func (*QuotaAlarm) ProtoMessage() {}
 
 func (x *QuotaAlarm) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1698,7 +1771,7 @@ func (x *QuotaAlarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAlarm.ProtoReflect.Descriptor instead.
 func (*QuotaAlarm) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *QuotaAlarm) GetNamespaceId() uint32 {
@@ -1737,7 +1810,7 @@ type Binary struct {
 
 func (x *Binary) Reset() {
 	*x = Binary{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +1822,7 @@ func (x *Binary) String() string {
 func (*Binary) ProtoMessage() {}
 
 func (x *Binary) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +1835,7 @@ func (x *Binary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Binary.ProtoReflect.Descriptor instead.
 func (*Binary) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Binary) GetFormat() uint32 {
@@ -1799,14 +1872,16 @@ type ShardStatus struct {
 	// The node leads at an operator's request, so balancing leaves the shard alone.
 	Pinned bool `protobuf:"varint,8,opt,name=pinned,proto3" json:"pinned,omitempty"`
 	// The size of the state that must stay in memory.
-	MemoryBytes   int64 `protobuf:"varint,9,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	MemoryBytes int64 `protobuf:"varint,9,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	// The replica has not been able to confirm for some seconds that it is current.
+	Stale         bool `protobuf:"varint,10,opt,name=stale,proto3" json:"stale,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1818,7 +1893,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1831,7 +1906,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ShardStatus) GetShardId() uint64 {
@@ -1897,6 +1972,13 @@ func (x *ShardStatus) GetMemoryBytes() int64 {
 	return 0
 }
 
+func (x *ShardStatus) GetStale() bool {
+	if x != nil {
+		return x.Stale
+	}
+	return false
+}
+
 type TransferLeaderRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ShardId     uint64                 `protobuf:"varint,1,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
@@ -1909,7 +1991,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1921,7 +2003,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1934,7 +2016,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TransferLeaderRequest) GetShardId() uint64 {
@@ -1966,7 +2048,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1978,7 +2060,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1991,7 +2073,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 var File_conclave_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -2094,8 +2176,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xed\n" +
-	"\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xa2\v\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -2129,13 +2210,18 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\vmost_memory\x187 \x01(\v2\x1b.conclave.peer.v1.MemoryUseR\n" +
 	"mostMemory\x12\"\n" +
 	"\rnear_no_space\x188 \x01(\bR\vnearNoSpace\x12!\n" +
-	"\freserve_used\x189 \x01(\bR\vreserveUsed\x1a?\n" +
+	"\freserve_used\x189 \x01(\bR\vreserveUsed\x123\n" +
+	"\afitness\x18: \x01(\v2\x19.conclave.peer.v1.FitnessR\afitness\x1a?\n" +
 	"\x11DiskReservesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x0e\n" +
 	"\f_spare_bytesB\r\n" +
 	"\v_free_bytesB\x11\n" +
-	"\x0f_last_backup_ms\"v\n" +
+	"\x0f_last_backup_ms\"[\n" +
+	"\aFitness\x12\x1c\n" +
+	"\tcondition\x18\x01 \x01(\tR\tcondition\x12\x19\n" +
+	"\bdelay_us\x18\x02 \x01(\x03R\adelayUs\x12\x17\n" +
+	"\acost_us\x18\x03 \x01(\x03R\x06costUs\"v\n" +
 	"\tMemoryUse\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -2166,7 +2252,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x04R\x05start\x12)\n" +
 	"\x0efinalize_in_ms\x18\x03 \x01(\x03H\x00R\ffinalizeInMs\x88\x01\x01B\x11\n" +
-	"\x0f_finalize_in_ms\"\xa5\x02\n" +
+	"\x0f_finalize_in_ms\"\xbb\x02\n" +
 	"\vShardStatus\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x12\n" +
@@ -2178,7 +2264,9 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\vstate_bytes\x18\a \x01(\x03R\n" +
 	"stateBytes\x12\x16\n" +
 	"\x06pinned\x18\b \x01(\bR\x06pinned\x12!\n" +
-	"\fmemory_bytes\x18\t \x01(\x03R\vmemoryBytes\"p\n" +
+	"\fmemory_bytes\x18\t \x01(\x03R\vmemoryBytes\x12\x14\n" +
+	"\x05stale\x18\n" +
+	" \x01(\bR\x05stale\"p\n" +
 	"\x15TransferLeaderRequest\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\"\n" +
 	"\rto_replica_id\x18\x02 \x01(\x04R\vtoReplicaId\x12\x18\n" +
@@ -2211,7 +2299,7 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
 	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
@@ -2229,51 +2317,53 @@ var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(*HashResponse)(nil),           // 13: conclave.peer.v1.HashResponse
 	(*StatusRequest)(nil),          // 14: conclave.peer.v1.StatusRequest
 	(*StatusResponse)(nil),         // 15: conclave.peer.v1.StatusResponse
-	(*MemoryUse)(nil),              // 16: conclave.peer.v1.MemoryUse
-	(*ClientCertificate)(nil),      // 17: conclave.peer.v1.ClientCertificate
-	(*Clocks)(nil),                 // 18: conclave.peer.v1.Clocks
-	(*Damage)(nil),                 // 19: conclave.peer.v1.Damage
-	(*QuotaAlarm)(nil),             // 20: conclave.peer.v1.QuotaAlarm
-	(*Binary)(nil),                 // 21: conclave.peer.v1.Binary
-	(*ShardStatus)(nil),            // 22: conclave.peer.v1.ShardStatus
-	(*TransferLeaderRequest)(nil),  // 23: conclave.peer.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil), // 24: conclave.peer.v1.TransferLeaderResponse
-	nil,                            // 25: conclave.peer.v1.StatusResponse.DiskReservesEntry
+	(*Fitness)(nil),                // 16: conclave.peer.v1.Fitness
+	(*MemoryUse)(nil),              // 17: conclave.peer.v1.MemoryUse
+	(*ClientCertificate)(nil),      // 18: conclave.peer.v1.ClientCertificate
+	(*Clocks)(nil),                 // 19: conclave.peer.v1.Clocks
+	(*Damage)(nil),                 // 20: conclave.peer.v1.Damage
+	(*QuotaAlarm)(nil),             // 21: conclave.peer.v1.QuotaAlarm
+	(*Binary)(nil),                 // 22: conclave.peer.v1.Binary
+	(*ShardStatus)(nil),            // 23: conclave.peer.v1.ShardStatus
+	(*TransferLeaderRequest)(nil),  // 24: conclave.peer.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil), // 25: conclave.peer.v1.TransferLeaderResponse
+	nil,                            // 26: conclave.peer.v1.StatusResponse.DiskReservesEntry
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
 	6,  // 1: conclave.peer.v1.ProposeRequest.proposals:type_name -> conclave.peer.v1.Proposal
 	8,  // 2: conclave.peer.v1.ProposeResponse.outcomes:type_name -> conclave.peer.v1.Outcome
 	1,  // 3: conclave.peer.v1.Outcome.status:type_name -> conclave.peer.v1.Outcome.Status
-	16, // 4: conclave.peer.v1.Outcome.most_memory:type_name -> conclave.peer.v1.MemoryUse
+	17, // 4: conclave.peer.v1.Outcome.most_memory:type_name -> conclave.peer.v1.MemoryUse
 	11, // 5: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
 	11, // 6: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
-	22, // 7: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
+	23, // 7: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
 	0,  // 8: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
-	21, // 9: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
-	20, // 10: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
-	25, // 11: conclave.peer.v1.StatusResponse.disk_reserves:type_name -> conclave.peer.v1.StatusResponse.DiskReservesEntry
-	17, // 12: conclave.peer.v1.StatusResponse.client_certificates:type_name -> conclave.peer.v1.ClientCertificate
-	19, // 13: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
-	18, // 14: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
-	16, // 15: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
-	5,  // 16: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	9,  // 17: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	12, // 18: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	14, // 19: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	23, // 20: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	2,  // 21: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
-	7,  // 22: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	10, // 23: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	13, // 24: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	15, // 25: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	24, // 26: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	3,  // 27: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
-	22, // [22:28] is the sub-list for method output_type
-	16, // [16:22] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	22, // 9: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
+	21, // 10: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
+	26, // 11: conclave.peer.v1.StatusResponse.disk_reserves:type_name -> conclave.peer.v1.StatusResponse.DiskReservesEntry
+	18, // 12: conclave.peer.v1.StatusResponse.client_certificates:type_name -> conclave.peer.v1.ClientCertificate
+	20, // 13: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
+	19, // 14: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
+	17, // 15: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
+	16, // 16: conclave.peer.v1.StatusResponse.fitness:type_name -> conclave.peer.v1.Fitness
+	5,  // 17: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	9,  // 18: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	12, // 19: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	14, // 20: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	24, // 21: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	2,  // 22: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
+	7,  // 23: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	10, // 24: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	13, // 25: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	15, // 26: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	25, // 27: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	3,  // 28: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
+	23, // [23:29] is the sub-list for method output_type
+	17, // [17:23] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -2282,14 +2372,14 @@ func file_conclave_peer_v1_peer_proto_init() {
 		return
 	}
 	file_conclave_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{}
-	file_conclave_peer_v1_peer_proto_msgTypes[19].OneofWrappers = []any{}
+	file_conclave_peer_v1_peer_proto_msgTypes[20].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

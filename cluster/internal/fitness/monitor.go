@@ -1,0 +1,103 @@
+package fitness
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/leadership"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/internal/condition"
+	"github.com/conclavehq/conclave/internal/pause"
+)
+
+const (
+	// step is the time between two verdicts.
+	step = 250 * time.Millisecond
+	// handoverSteps is how long a leader that has used its reserve of disk space may take to hand over.
+	handoverSteps = 8
+)
+
+// Options has the components that a Monitor uses.
+type Options struct {
+	Replicas   *replica.Host
+	Catalog    *catalog.Catalog
+	Peers      *peers.Pool
+	Leadership *leadership.Transfers
+	Disk       func() *diskspace.Measurement
+	Log        zerolog.Logger
+}
+
+// Monitor is safe for concurrent use.
+type Monitor struct {
+	opts    Options
+	reads   confirmations
+	verdict atomic.Pointer[verdict]
+}
+
+// New returns a monitor that reports a node that is well until Run.
+func New(opts Options) *Monitor {
+	m := &Monitor{opts: opts, reads: confirmations{pending: make(map[*replica.Replica]time.Time)}}
+	m.verdict.Store(new(verdict))
+	return m
+}
+
+// Run judges this node until ctx is done.
+func (m *Monitor) Run(ctx context.Context) {
+	var work sync.WaitGroup
+	defer work.Wait()
+	var j judge
+	handovers := handovers{Monitor: m, work: &work}
+	for exhausted := 0; ; {
+		changed := m.opts.Catalog.Changed()
+		if m.opts.Catalog.OnlyEverOne() && m.opts.Catalog.Alone() { // there is nobody to compare with
+			pause.Unless(ctx, changed, time.Second)
+		}
+		due := time.Now().Add(step)
+		if !pause.For(ctx, step) {
+			return
+		}
+		v := j.next(m.observe(time.Since(due)))
+		m.log(m.verdict.Swap(&v).condition, v)
+		if j.steps%confirmSteps == 0 {
+			m.reads.begin(ctx, &work, m.opts.Replicas.All())
+		}
+		handovers.next(ctx, v)
+
+		// The rest of the reserve keeps the process alive until there is room again.
+		if exhausted++; v.condition != condition.LowDisk || !m.opts.Disk().ReserveUsed {
+			exhausted = 0
+		}
+		leads := slices.ContainsFunc(m.opts.Replicas.All(), (*replica.Replica).Leads)
+		m.opts.Replicas.DropMessages(exhausted > 0 && !leads || exhausted > handoverSteps)
+	}
+}
+
+func (m *Monitor) log(before condition.Condition, v verdict) {
+	switch {
+	case v.condition == before:
+	case v.condition == condition.Well:
+		m.opts.Log.Info().Str("condition", string(before)).Msg("this node is no longer slow or aside")
+	case v.condition.Aside():
+		m.opts.Log.Error().Str("condition", string(v.condition)).Msg("this node steps aside: the other nodes serve its clients until it recovers")
+	default:
+		m.opts.Log.Warn().Str("condition", string(v.condition)).Dur("commit", v.cost).
+			Msg("this node is much slower than the others, and leads no shard until it recovers")
+	}
+}
+
+// Disk returns the state of this node's disk as far as it limits the cluster's writes. It takes no lock.
+func (m *Monitor) Disk() *diskspace.Measurement {
+	disk := m.opts.Disk()
+	if disk.LowOnDisk && m.verdict.Load().excused {
+		return disk.QuotaOnly()
+	}
+	return disk
+}

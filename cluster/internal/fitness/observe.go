@@ -1,0 +1,95 @@
+package fitness
+
+import (
+	"slices"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/internal/condition"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+const (
+	// reportLasts is how long a report shows that its node works. A node that is aside for its disk returns
+	// this long after another one fails.
+	reportLasts = 2 * time.Second
+	// assumedCost is that of a node before 0.6.0, which reports none. It is that of a slow disk.
+	assumedCost = 50 * time.Millisecond
+	// A node has ample disk space with ampleFactor times its minimum. Equal disks that the cluster
+	// fills by itself never differ by that much.
+	ampleFactor = 3
+)
+
+// observe collects the measurements of this node and the reports of the others.
+func (m *Monitor) observe(late time.Duration) observation {
+	self, voters := m.opts.Catalog.Identity().Name, m.opts.Catalog.Voters()
+	o := observation{
+		write: m.opts.Replicas.LogWriteTime(), late: late, quorum: len(voters)/2 + 1,
+		learner: catalog.IsLearner(m.opts.Catalog.Node(self)), lowDisk: m.opts.Disk().LowOnDisk, spared: true, roomy: true,
+	}
+	reports := m.present()
+	for _, name := range voters {
+		status, peer := reports[name], m.opts.Peers.Get(name)
+		if status == nil || peer == nil {
+			continue
+		}
+		other := voter{path: peer.RoundTrip() + micros(status.GetFitness().GetDelayUs()), cost: assumedCost, slow: peers.Condition(status).Slow()}
+		if status.GetFitness() != nil {
+			other.cost = micros(status.GetFitness().GetCostUs())
+		}
+		o.others = append(o.others, other)
+	}
+	for _, r := range m.opts.Replicas.All() {
+		working, quorum := m.working(r.Shard(), reports)
+		o.stale = o.stale || len(working) >= quorum && m.Stale(r.Shard())
+		o.spared = o.spared && len(working) >= quorum
+		o.roomy = o.roomy && len(slices.DeleteFunc(working, cramped)) >= quorum
+	}
+	return o
+}
+
+// present returns the current reports of the other nodes that are not aside.
+func (m *Monitor) present() map[string]*peerv1.StatusResponse {
+	reports := make(map[string]*peerv1.StatusResponse)
+	for _, r := range m.opts.Peers.Reports() {
+		if r.Node != m.opts.Catalog.Identity().Name && r.Current(reportLasts) && !peers.Condition(r.Status).Aside() {
+			reports[r.Node] = r.Status
+		}
+	}
+	return reports
+}
+
+// working returns those of the reports whose nodes vote in a shard and are current in it, and the size of its quorum.
+func (m *Monitor) working(shard uint64, reports map[string]*peerv1.StatusResponse) (working []*peerv1.StatusResponse, quorum int) {
+	voters := 0
+	for _, r := range m.opts.Catalog.Table().Row(shard).GetReplicas() {
+		if r.GetRole() == logv1.Replica_ROLE_JOINING || catalog.IsLearner(m.opts.Catalog.Node(r.GetNode())) {
+			continue
+		}
+		voters++
+		status := reports[r.GetNode()]
+		// A node before 0.6.0 does not confirm its replicas.
+		if s := peers.ShardOf(status, shard); s != nil && !s.GetStale() && (status.GetFitness() != nil || s.GetLeaderReplicaId() != 0) {
+			working = append(working, status)
+		}
+	}
+	return working, voters/2 + 1
+}
+
+// cramped reports whether a node's disk lacks ample space.
+func cramped(status *peerv1.StatusResponse) bool {
+	return status.FreeBytes != nil && status.GetFreeBytes() < ampleFactor*status.GetMinFreeBytes() || status.GetReserveUsed()
+}
+
+// Report returns this node's fitness for the other nodes.
+func (m *Monitor) Report() *peerv1.Fitness {
+	v := m.verdict.Load()
+	return &peerv1.Fitness{Condition: string(v.condition), DelayUs: v.delay.Microseconds(), CostUs: v.cost.Microseconds()}
+}
+
+// Condition returns this node's condition.
+func (m *Monitor) Condition() condition.Condition { return m.verdict.Load().condition }
+
+func micros(us int64) time.Duration { return time.Duration(us) * time.Microsecond }
