@@ -39,6 +39,7 @@ func (p *etcdPort) open(n *Node, opts Options) (err error) {
 	p.api, err = etcd.New(etcd.Config{
 		Cluster:   c,
 		Rights:    c,
+		Condition: n.cluster.Condition,
 		Namespace: opts.Settings.EtcdNamespace,
 		Log:       opts.Log,
 
@@ -57,6 +58,7 @@ func (p *etcdPort) open(n *Node, opts Options) (err error) {
 	p.older = etcdv2.New(etcdv2.Config{
 		Cluster:   c,
 		Rights:    c,
+		Condition: n.cluster.Condition,
 		Guarded:   c.Enabled,
 		Namespace: opts.Settings.EtcdNamespace,
 		Log:       opts.Log,

@@ -185,6 +185,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		Limits:   n.buffers.nativeLimits(),
 		Probes:   rpc.Probes{Read: n.probeRead, ReadSystem: n.probeSystem, Corrupt: n.quarantined, UnreadyLearner: n.asEtcd},
 
+		Condition:     n.cluster.Condition,
 		AnsweredHosts: opts.Settings.AnsweredHosts(),
 		Origins:       config.URLs(opts.Settings.CORS),
 

@@ -44,6 +44,9 @@ func (g *Guard) EtcdURLs(node *logv1.Node) []string { return g.cluster.EtcdURLs(
 // Standing returns this node's view of a shard.
 func (g *Guard) Standing(shard uint64) cluster.Standing { return g.cluster.Standing(shard) }
 
+// Stale reports whether this node cannot confirm that its replica of a shard is current.
+func (g *Guard) Stale(shard uint64) bool { return g.cluster.Stale(shard) }
+
 // Status returns this node's view of the cluster. It asks nobody, and has no caller.
 func (g *Guard) Status() cluster.Status { return g.cluster.Status() }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/conclavehq/conclave/internal/oidc"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/edge"
 )
 
 func (h authHandler) Login(ctx context.Context, req *conclavev1.LoginRequest) (*conclavev1.LoginResponse, error) {
@@ -25,6 +26,8 @@ func (h authHandler) Login(ctx context.Context, req *conclavev1.LoginRequest) (*
 	if err := c.done(); err != nil {
 		return nil, err
 	}
+	ctx, done := edge.EndedWith(ctx, h.leaders.Lost(systemShard), apierror.ErrLeaderless) // it needs the latest users
+	defer done()
 	token, expires, err := h.logIn(ctx, req)
 	if errors.Is(err, oidc.ErrUnavailable) {
 		f := apierror.New(conclavev1.ErrorReason_ERROR_REASON_UNSPECIFIED, "%s", err)

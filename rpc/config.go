@@ -6,12 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"connectrpc.com/grpchealth"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/inspect"
+	"github.com/conclavehq/conclave/internal/condition"
 	"github.com/conclavehq/conclave/internal/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rights"
@@ -75,6 +77,9 @@ type Config struct {
 	// nil.
 	Problems func() []string
 
+	// Condition returns the node's condition. While that is aside, clients are sent to other nodes. It may be nil.
+	Condition func() condition.Condition
+
 	// Probes has the checks behind /livez and /readyz.
 	Probes Probes
 
@@ -108,6 +113,13 @@ var holderCalls = []string{
 	procedures.LeaveGroup.Path, procedures.YieldPartitions.Path, procedures.UpdateInstance.Path, procedures.DeregisterInstance.Path,
 	procedures.CancelAcquire.Path, procedures.CancelLocks.Path, procedures.CancelCampaign.Path, procedures.CancelClaim.Path,
 	procedures.CancelAwait.Path, procedures.CancelBarrier.Path, procedures.CancelRate.Path,
+}
+
+// servedAside are the calls with which operators inspect a node that is aside.
+var servedAside = []string{
+	procedures.GetStatus.Path, procedures.ListMembers.Path, procedures.GetClusterView.Path, procedures.GetPlacement.Path,
+	procedures.GetUpgrade.Path, procedures.Login.Path, procedures.GetAuth.Path, procedures.GetPermissions.Path,
+	"/" + grpchealth.HealthV1ServiceName + "/Check",
 }
 
 // isHolderTxn reports whether a request is a transaction that ends a claim, a hold or a term in any branch.

@@ -40,4 +40,7 @@
 // Server.Drain ends streams and waits at once with reason SHUTTING_DOWN, so
 // that clients move to another node. Short calls are served until the HTTP
 // server stops.
+//
+// While Config.Condition is aside, the server does the same, and also rejects new calls
+// except those in servedAside. It serves again when the condition ends.
 package rpc

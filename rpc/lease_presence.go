@@ -107,8 +107,8 @@ func (w *leaseWatch) confirm() error {
 }
 
 // closedByClient reports whether the client's side has ended the stream. It has not if this node is
-// stopping, has no leader, or has timed out the request or the connection.
+// stopping or aside, has no leader, or has timed out the request or the connection.
 func (w *leaseWatch) closedByClient(ctx context.Context) bool {
 	cause := context.Cause(ctx)
-	return (errors.Is(cause, context.Canceled) || cause == nil && w.sendFailed) && connectionOf(ctx).EndedByPeer()
+	return (errors.Is(cause, context.Canceled) || cause == nil && w.sendFailed) && connectionOf(ctx).EndedByPeer() && w.edge.Aside() == nil
 }

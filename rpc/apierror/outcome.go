@@ -22,6 +22,12 @@ var (
 	ErrLoginExpired = errors.New("rpc: the login has expired")
 )
 
+// AsideError is ErrDraining at a node that has stepped aside. Its value is the node's condition.
+type AsideError string
+
+func (e AsideError) Error() string { return "this node has stepped aside (" + string(e) + ")" }
+func (e AsideError) Unwrap() error { return ErrDraining }
+
 // Decided returns the result of a proposed command, or an error if it was refused.
 func Decided(ctx context.Context, result *logv1.Result, err error) (*logv1.Result, error) {
 	if err != nil {

@@ -5,6 +5,7 @@ package edge
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -14,14 +15,19 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/budget"
+	"github.com/conclavehq/conclave/internal/condition"
 	"github.com/conclavehq/conclave/internal/wire"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/internal/serving"
 )
 
 // Edge is the edge of one server. It is safe for concurrent use.
 type Edge struct {
 	draining context.Context
-	unary    *budget.Budget
+	serving  *serving.Gate
+	// servedAside are the unary procedures that a node serves while it is aside.
+	servedAside []string
+	unary       *budget.Budget
 	// separate has the budgets that replace unary, by procedure.
 	separate map[string]*budget.Budget
 	// selected replaces unary for the requests that selects accepts, if that is set.
@@ -36,7 +42,13 @@ var _ connect.Interceptor = (*Edge)(nil)
 // New returns the edge of a server that drains once draining is done. unary limits the
 // unary calls over Connect. registry may be nil.
 func New(draining context.Context, unary *budget.Budget, registry prometheus.Registerer, log zerolog.Logger) *Edge {
-	return &Edge{draining: draining, unary: unary, metrics: newMetrics(registry), log: log}
+	return &Edge{draining: draining, serving: serving.NewGate(draining, nil), unary: unary, metrics: newMetrics(registry), log: log}
+}
+
+// StepAside makes the edge reject all calls but some while a condition is aside, and end streams and waits
+// as in a drain. It must be called before the edge is used.
+func (e *Edge) StepAside(current func() condition.Condition, served ...string) {
+	e.serving, e.servedAside = serving.NewGate(e.draining, current), served
 }
 
 // Separate counts the unary calls of some procedures against a budget of their own. It must be
@@ -70,6 +82,9 @@ func (e *Edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			err = e.leave(procedure, apierror.Recovered(recover(), err))
 			e.Answered(procedure, began, codeName(err))
 		}()
+		if aside := e.Aside(); aside != nil && !slices.Contains(e.servedAside, procedure) {
+			return nil, aside
+		}
 		message, _ := req.Any().(proto.Message)
 		if received, ok := req.Any().(*wire.Received); ok {
 			message = received.Request
@@ -97,7 +112,12 @@ func namespaceOf(request proto.Message) string {
 func (e *Edge) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
 		conn.ResponseHeader().Set("X-Accel-Buffering", "no") // nginx would hold back the messages
-		return e.Stream(ctx, conn.Spec().Procedure, func(ctx context.Context) error { return next(ctx, conn) })
+		return e.Stream(ctx, conn.Spec().Procedure, func(ctx context.Context) error {
+			if aside := e.Aside(); aside != nil {
+				return aside
+			}
+			return next(ctx, conn)
+		})
 	}
 }
 
@@ -106,7 +126,7 @@ func (e *Edge) WrapStreamingClient(next connect.StreamingClientFunc) connect.Str
 	return next
 }
 
-// Stream runs a stream, which ends when the server drains.
+// Stream runs a stream, which ends when the server drains or the node steps aside.
 func (e *Edge) Stream(ctx context.Context, procedure string, next func(context.Context) error) (err error) {
 	ended := e.StreamBegan(procedure)
 	ctx, done := e.UntilDrained(ctx)

@@ -1,10 +1,12 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/internal/serving"
 )
 
 // answerTime is the most time that is reserved for the response.
@@ -26,10 +28,19 @@ func LeavingTime(d time.Duration) time.Duration { return d - min(d/10, answerTim
 // Draining reports whether the server drains.
 func (e *Edge) Draining() bool { return e.draining.Err() != nil }
 
-// UntilDrained returns a context that is also done when the server drains. The caller
-// must call done.
+// Aside returns why the node is aside, or nil if it is not.
+func (e *Edge) Aside() error { return e.serving.Aside() }
+
+// UntilDrained returns a context that is also done when the server drains or the node steps aside.
+// The caller must call done.
 func (e *Edge) UntilDrained(ctx context.Context) (_ context.Context, done func()) {
-	return EndedWith(ctx, e.draining, apierror.ErrDraining)
+	ctx, cancel := context.WithCancelCause(ctx)
+	period := e.serving.Period()
+	stop := context.AfterFunc(period, func() { cancel(cmp.Or(serving.Aside(period), apierror.ErrDraining)) })
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
 }
 
 // Waiting is UntilDrained for a call that waits, which is counted until done.

@@ -136,7 +136,7 @@ func (e connectEdge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		}
 		defer done()
 		ctx = metadata.NewIncomingContext(ctx, headers(req.Header()))
-		if err := e.server.admit(ctx); err != nil {
+		if err := e.server.admit(ctx, req.Spec().Procedure); err != nil {
 			return nil, connectError(err)
 		}
 		res, err := next(ctx, req)
@@ -154,7 +154,7 @@ func (e connectEdge) WrapStreamingHandler(next connect.StreamingHandlerFunc) con
 		}
 		defer done()
 		ctx = metadata.NewIncomingContext(ctx, headers(conn.RequestHeader()))
-		if err := e.server.admit(ctx); err != nil {
+		if err := e.server.admit(ctx, conn.Spec().Procedure); err != nil {
 			return connectError(err)
 		}
 		return connectError(next(ctx, conn))

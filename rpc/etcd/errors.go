@@ -18,6 +18,10 @@ import (
 // errDraining is the cause of contexts that Drain canceled.
 var errDraining = errors.New("etcd: draining")
 
+// errNotSent rejects a call before it has any effect. Only with this text does etcd's Go client retry a
+// mutation at its next endpoint.
+var errNotSent = status.Error(codes.Unavailable, "there is no connection available")
+
 // errRootNotFound stands for two errors of etcd's, which AuthEnable tells apart.
 var errRootNotFound = rpctypes.ErrGRPCRootUserNotExist
 

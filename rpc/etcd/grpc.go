@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"math"
+	"strings"
 	"unicode/utf8"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -77,7 +78,7 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 		return nil, err
 	}
 	defer done()
-	if err := s.admit(ctx); err != nil {
+	if err := s.admit(ctx, info.FullMethod); err != nil {
 		return nil, err
 	}
 	if read, ok := req.(*pb.RangeRequest); ok && encodable(read) {
@@ -95,14 +96,17 @@ func (s *Server) stream(srv any, stream grpc.ServerStream, info *grpc.StreamServ
 		return err
 	}
 	defer done()
-	if err := s.admit(known.Context()); err != nil {
+	if err := s.admit(known.Context(), info.FullMethod); err != nil {
 		return err
 	}
 	return handler(srv, known)
 }
 
-// admit returns an error if the client requires a leader and this node knows none.
-func (s *Server) admit(ctx context.Context) error {
+// admit returns an error if this node is aside, or if the client requires a leader and this node knows none.
+func (s *Server) admit(ctx context.Context, method string) error {
+	if s.serving.Aside() != nil && !servedAside(method) {
+		return errNotSent
+	}
 	version := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)
 	if len(version) > 0 && !utf8.ValidString(version[0]) {
 		return rpctypes.ErrGRPCInvalidClientAPIVersion
@@ -118,6 +122,12 @@ func (s *Server) admit(ctx context.Context) error {
 		return rpctypes.ErrGRPCNoLeader
 	}
 	return nil
+}
+
+// servedAside reports whether a method concerns this node itself, or is left to the native API.
+func servedAside(method string) bool {
+	return strings.HasPrefix(method, "/"+nativePackage+".") || method == pb.Maintenance_Status_FullMethodName ||
+		method == pb.Maintenance_Defragment_FullMethodName || method == pb.Maintenance_Alarm_FullMethodName
 }
 
 // wantsLeader reports whether a client requires a leader.

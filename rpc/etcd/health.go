@@ -32,7 +32,9 @@ func (s *Server) healthPage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	answer, code := healthAnswer{Health: "true"}, http.StatusOK
-	if !slices.Contains(r.URL.Query()["exclude"], "NOSPACE") && s.full(r.Context()) {
+	if aside := s.serving.Aside(); aside != nil && r.URL.Query().Get("serializable") != "true" { // that is a liveness probe
+		answer, code = healthAnswer{Health: "false", Reason: aside.Error()}, http.StatusServiceUnavailable
+	} else if !slices.Contains(r.URL.Query()["exclude"], "NOSPACE") && s.full(r.Context()) {
 		answer, code = healthAnswer{Health: "false", Reason: "ALARM NOSPACE"}, http.StatusServiceUnavailable
 	} else if reason := s.unhealthy(r.Context(), r.URL.Query().Get("serializable") == "true"); reason != "" {
 		answer, code = healthAnswer{Health: "false", Reason: reason}, http.StatusServiceUnavailable

@@ -20,7 +20,7 @@ import (
 //
 //	join ──▶ waiting ──the key before is deleted──▶ is there another before? ──▶ first
 //	            │
-//	            └─ the caller goes, the server drains ──▶ withdraw
+//	            └─ the caller goes or is sent away ──▶ withdraw
 //
 // Calls with the same lease share a key, and a withdrawal can be delayed without limit by a
 // partition. So each call writes the key, succeeds only while its write is the latest, and withdraws
@@ -186,7 +186,7 @@ func (p *place) reclaim(ctx context.Context) (revision int64, err error) {
 
 // withdraw deletes a place that the caller does not get, even if the caller has gone:
 // otherwise its session could hold a lock without knowing. It has no effect once another
-// call has adopted the key. It retries until there is a quorum or the server ends.
+// call has adopted the key. It retries in the background until there is a quorum or the server ends.
 func (p *place) withdraw(ctx context.Context, why error) {
 	command := &logv1.Command{NamespaceId: p.where.ID}
 	switch {
@@ -204,17 +204,26 @@ func (p *place) withdraw(ctx context.Context, why error) {
 	}
 	// The caller may have lost the right to the place, so it is given up by the node.
 	ctx = rights.Node(context.WithoutCancel(ctx))
-	for {
-		last := p.draining.Err() != nil
-		ctx, cancel := context.WithTimeout(ctx, withdrawTimeout)
-		_, err := p.cluster.Propose(ctx, p.where.Shard, command)
-		cancel()
-		if err == nil || last || errors.Is(err, cluster.ErrStopped) {
-			return
-		}
-		p.config.Log.Debug().Err(err).Msg("cannot delete the key of an abandoned Lock or Campaign call yet")
-		pause.For(p.draining, withdrawPause)
+	if p.tryWithdraw(ctx, command) {
+		return
 	}
+	p.background.Go(func() { // the caller must learn that it should use another node
+		for done := false; !done; done = p.tryWithdraw(ctx, command) {
+			pause.For(p.draining, withdrawPause)
+		}
+	})
+}
+
+// tryWithdraw makes one attempt, and reports whether it was the last.
+func (p *place) tryWithdraw(ctx context.Context, command *logv1.Command) bool {
+	last := p.draining.Err() != nil
+	ctx, cancel := context.WithTimeout(ctx, withdrawTimeout)
+	defer cancel()
+	_, err := p.cluster.Propose(ctx, p.where.Shard, command)
+	if err != nil {
+		p.config.Log.Debug().Err(err).Msg("cannot delete the key of an abandoned Lock or Campaign call yet")
+	}
+	return err == nil || last || errors.Is(err, cluster.ErrStopped)
 }
 
 // linePrefix returns the prefix of a line's keys.

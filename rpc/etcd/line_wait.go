@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -31,6 +33,7 @@ func (p *place) wait(ctx context.Context) (revision int64, err error) {
 		return p.seen, ctx.Err()
 	}
 	waiting, cancel := context.WithCancelCause(ctx)
+	defer context.AfterFunc(p.leaders.Lost(p.where.Shard), func() { cancel(rpctypes.ErrGRPCUnhealthy) })()
 	var beside sync.WaitGroup
 	beside.Go(func() {
 		if p.untilDeleted(waiting, p.key, p.created, p.seen) == nil {

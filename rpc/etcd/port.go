@@ -15,6 +15,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/listener"
 	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/rpc/internal/serving"
 )
 
 // preface is how every gRPC connection without TLS begins, and no HTTP/1.1 request.
@@ -32,7 +33,7 @@ const (
 func (s *Server) Serve(l net.Listener, gate secure.Gate, web *http.Server) error {
 	s.served(l)
 	s.web.Store(web)
-	p := &port{Listener: l, gate: gate, undecided: listener.NewPending(maxUndecided)}
+	p := &port{Listener: l, gate: gate, serving: s.serving, undecided: listener.NewPending(maxUndecided)}
 	p.open, p.cancel = context.WithCancel(context.Background())
 	native, plain := &branch{port: p, conns: make(chan net.Conn)}, &branch{port: p, conns: make(chan net.Conn)}
 	var serving sync.WaitGroup
@@ -56,6 +57,7 @@ func (s *Server) Serve(l net.Listener, gate secure.Gate, web *http.Server) error
 type port struct {
 	net.Listener
 	gate      secure.Gate
+	serving   *serving.Gate
 	undecided *listener.Pending
 	deciding  sync.WaitGroup
 	once      sync.Once
@@ -92,11 +94,17 @@ func (p *port) admit(conn net.Conn, native, plain *branch) {
 			return
 		}
 		leave()
-		if grpc {
-			native.deliver(&routedConn{Conn: ready, move: plain.deliver})
-		} else {
+		if !grpc {
 			plain.deliver(ready)
+			return
 		}
+		routed, period := &routedConn{Conn: ready, move: plain.deliver}, p.serving.Period()
+		if serving.Aside(period) != nil {
+			routed.refuse()
+			return
+		}
+		routed.leaveAfter(period)
+		native.deliver(routed)
 	})
 }
 

@@ -30,6 +30,7 @@ type routedConn struct {
 	net.Conn
 	move         func(net.Conn)
 	stays, moved atomic.Bool
+	release      func() bool // undoes leaveAfter
 
 	// Used only by Read:
 	framer  *http2.Framer    // nil until the preface is read
@@ -42,6 +43,8 @@ type routedConn struct {
 	written  frameFilter
 	acksSent int    // settings of the client that grpc-go has acknowledged
 	ping     []byte // the client's last ping, until grpc-go has acknowledged it
+	greeted  bool   // grpc-go has written its settings
+	leaving  bool   // a GOAWAY is due
 }
 
 // Read passes frames to grpc-go one at a time until the connection is routed.
@@ -130,11 +133,8 @@ func (c *routedConn) detach() net.Conn {
 	return moved
 }
 
-// Write tracks what grpc-go has acknowledged until the connection is routed.
+// Write tracks where grpc-go's frames end, and what it has acknowledged.
 func (c *routedConn) Write(p []byte) (int, error) {
-	if c.stays.Load() {
-		return c.Conn.Write(p)
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.moved.Load() {
@@ -149,12 +149,14 @@ func (c *routedConn) Write(p []byte) (int, error) {
 		}
 		return false
 	})
+	c.greeted = true
+	defer c.goAwayLocked()
 	return c.Conn.Write(p)
 }
 
 // Close closes the connection unless it has moved.
 func (c *routedConn) Close() error {
-	if c.moved.Load() {
+	if c.release(); c.moved.Load() {
 		return nil
 	}
 	return c.Conn.Close()

@@ -138,8 +138,15 @@ func (s *site) start(peers []cluster.Peer, name, base string, l net.Listener) {
 // serve lets a server answer on two ports.
 func (s *site) serve() {
 	s.t.Helper()
+	s.serveConfig(etcd.Config{Cluster: s})
+}
+
+// serveConfig is serve with a configuration, to which it adds the rights.
+func (s *site) serveConfig(config etcd.Config) {
+	s.t.Helper()
+	config.Rights = rights.NewGuard(s.Cluster, rights.Config{Log: zerolog.Nop()})
 	var err error
-	if s.api, err = etcd.New(etcd.Config{Cluster: s, Rights: rights.NewGuard(s.Cluster, rights.Config{Log: zerolog.Nop()})}); err != nil {
+	if s.api, err = etcd.New(config); err != nil {
 		s.t.Fatal(err)
 	}
 	mux := http.NewServeMux()

@@ -15,8 +15,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/internal/serving"
 	"github.com/conclavehq/conclave/rpc/leaders"
 )
 
@@ -48,6 +50,8 @@ type Config struct {
 	// Scratch makes a directory for a snapshot of a state of so many bytes, which the caller
 	// removes. It fails if there is no room. Default: one for temporary files.
 	Scratch func(bytes int64) (dir string, err error)
+	// Condition returns the node's condition. While that is aside, clients are sent to other nodes. It may be nil.
+	Condition func() condition.Condition
 	// Tuning has etcd's own settings for its clients.
 	Tuning Tuning
 	// Limits bound the calls of all clients together.
@@ -63,13 +67,15 @@ type Server struct {
 	draining context.Context
 	drain    context.CancelFunc
 	leaders  *leaders.Leaders
-	looking  sync.WaitGroup
+	serving  *serving.Gate
 	native   *grpc.Server
 	gateway  gateway
 	open     inProgress
 	metrics  *metrics
 	safe     safeVersions
 	ports    sync.Map // the numbers of the ports that Serve serves
+	// background has the goroutines that end when the server drains.
+	background sync.WaitGroup
 	// web is the server that Serve was given, which has the native API.
 	web atomic.Pointer[http.Server]
 }
@@ -88,8 +94,9 @@ func New(config Config) (*Server, error) {
 	config.Tuning.fill()
 	s := &Server{config: config, cluster: config.Cluster, open: newInProgress(config.Limits), metrics: newMetrics()}
 	s.draining, s.drain = context.WithCancel(context.Background())
+	s.serving = serving.NewGate(s.draining, config.Condition)
 	s.leaders = leaders.New(s.cluster, true)
-	s.looking.Go(func() { s.leaders.Run(s.draining) })
+	s.background.Go(func() { s.leaders.Run(s.draining) })
 	s.native = s.newNative()
 	for _, service := range s.Services() {
 		s.metrics.addMethods(service, s.native.GetServiceInfo()[service].Methods)
@@ -125,7 +132,7 @@ func (s *Server) Close() {
 	s.drain()
 	s.native.Stop()
 	s.gateway.close()
-	s.looking.Wait()
+	s.background.Wait()
 }
 
 // where finds the caller's namespace: the one that its user is mapped to, or else the node's.
@@ -140,11 +147,11 @@ func (s *Server) where(ctx context.Context) (cluster.Namespace, error) {
 	return where, err
 }
 
-// untilDrained returns a context that is also done when the server drains. The caller must
-// call done.
+// untilDrained returns a context that is also done when the server drains or the node steps aside.
+// The caller must call done.
 func (s *Server) untilDrained(ctx context.Context) (_ context.Context, done func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(s.draining, func() { cancel(errDraining) })
+	stop := context.AfterFunc(s.serving.Period(), func() { cancel(errDraining) })
 	return ctx, func() {
 		stop()
 		cancel(nil)

@@ -11,22 +11,23 @@ import (
 )
 
 // streaming returns the namespace and the context of a stream. The context is also done
-// when the server drains and when this node has known no leader for long. Its cause is then
-// etcd's error for clients that require a leader, and for others one that makes them use
-// another node. It is also done when the user is mapped to another namespace. The caller
-// must call done.
+// when the server drains, the node steps aside, or the shard is stale or has long had no leader.
+// Its cause then makes clients use another node, except that those that require a leader get
+// etcd's error if there is none. It is also done when the user is mapped to another namespace.
+// The caller must call done.
 func (s *Server) streaming(ctx context.Context) (_ context.Context, _ cluster.Namespace, done func(), _ error) {
 	where, err := s.where(ctx)
 	if err != nil {
 		return nil, where, nil, s.explain(ctx, err)
 	}
-	leaderless := rpctypes.ErrGRPCUnhealthy
-	if wantsLeader(ctx) {
-		leaderless = rpctypes.ErrGRPCNoLeader
-	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	led := context.AfterFunc(s.leaders.Lost(where.Shard), func() { cancel(leaderless) })
-	serving := context.AfterFunc(s.draining, func() { cancel(rpctypes.ErrGRPCStopped) })
+	led := context.AfterFunc(s.leaders.Lost(where.Shard), func() {
+		if wantsLeader(ctx) && s.cluster.Standing(where.Shard).LeaderID == 0 {
+			cancel(rpctypes.ErrGRPCNoLeader) // etcd's client does not resume a watch after this
+		}
+		cancel(rpctypes.ErrGRPCUnhealthy)
+	})
+	serving := context.AfterFunc(s.serving.Period(), func() { cancel(rpctypes.ErrGRPCStopped) })
 	if s.config.Rights != nil {
 		go func() { // ends with ctx
 			if s.config.Rights.Remapped(ctx) != nil {

@@ -108,7 +108,7 @@ func TestRequiredLeaderIsAwaitedOncePerOutage(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
 			began := time.Now()
-			err := s.admit(metadata.NewIncomingContext(ctx, metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)))
+			err := s.admit(metadata.NewIncomingContext(ctx, metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)), pb.KV_Put_FullMethodName)
 			if took := time.Since(began); !errors.Is(err, want) || took != after {
 				t.Errorf("%s: %v after %v, want %v after %v", name, err, took, want, after)
 			}

@@ -10,7 +10,10 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/conclavehq/conclave/internal/condition"
 	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/internal/serving"
+	"github.com/conclavehq/conclave/rpc/leaders"
 )
 
 // requestTimeout bounds what does not wait for changes. It is etcd's.
@@ -29,6 +32,8 @@ type Config struct {
 	OnEtcdPort func(context.Context) bool
 	// Guarded reports whether users are enabled. Nil means that they are not.
 	Guarded func() bool
+	// Condition returns the node's condition. While that is aside, clients are sent to other nodes. It may be nil.
+	Condition func() condition.Condition
 	// Log receives failures of the server itself. The zero value drops them.
 	Log zerolog.Logger
 }
@@ -39,6 +44,8 @@ type Server struct {
 	started  time.Time
 	draining context.Context
 	drain    context.CancelFunc
+	serving  *serving.Gate
+	leaders  *leaders.Leaders
 	lines    lines
 	handler  http.Handler
 }
@@ -47,6 +54,8 @@ type Server struct {
 func New(config Config) *Server {
 	s := &Server{config: config, started: time.Now(), lines: newLines()}
 	s.draining, s.drain = context.WithCancel(context.Background())
+	s.serving, s.leaders = serving.NewGate(s.draining, config.Condition), leaders.New(config.Cluster, true)
+	go s.leaders.Run(s.draining)
 	mux := http.NewServeMux()
 	mux.HandleFunc(keysPrefix, s.serveKeys)
 	mux.HandleFunc(keysPrefix+"/", s.serveKeys)
@@ -77,6 +86,10 @@ func (s *Server) serveKeys(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.nameCluster(w)
+	if aside := s.serving.Aside(); aside != nil { // after status 500, clients try their next endpoint
+		fail(codeRaftInternal, "conclave: "+aside.Error(), 0).write(w)
+		return
+	}
 	req, wrong := parse(r)
 	if wrong != nil {
 		wrong.write(w)

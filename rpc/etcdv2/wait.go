@@ -15,12 +15,12 @@ import (
 
 // wait answers a GET with wait=true: with the next change, or with all that come
 // if it is a stream. It begins its answer at once. If it cannot go on, e.g. because the
-// server drains, it breaks the connection off: an answer that ended would be a complete one
+// server drains or is stale, it breaks the connection off: an answer that ended would be a complete one
 // without a change.
 func (s *Server) wait(w http.ResponseWriter, r *http.Request, req *request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(s.draining, cancel)()
+	defer context.AfterFunc(s.serving.Period(), cancel)()
 	if s.draining.Err() != nil {
 		s.explain(ctx, cluster.ErrStopped).write(w)
 		return
@@ -31,6 +31,7 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request, req *request) {
 		return
 	}
 	defer watcher.Close()
+	defer context.AfterFunc(s.leaders.Lost(in.where.Shard), cancel)()
 	if s.config.Rights != nil {
 		go func() { // ends with ctx
 			if s.config.Rights.Remapped(ctx) != nil {

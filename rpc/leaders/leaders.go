@@ -1,5 +1,5 @@
-// Package leaders ends waits and streams at a node that has known no leader for long.
-// Such a node is cut off from the majority, so its clients would miss new commits.
+// Package leaders ends waits and streams at a node that has known no leader for long, or whose
+// replica is stale. Such a node is partitioned or hangs, so its clients would miss new commits.
 // It also lets calls that require a leader wait for a leadership transfer.
 package leaders
 
@@ -41,7 +41,7 @@ type shard struct {
 	graceEnd time.Time // when calls of Await stop waiting; zero while there is a leader
 }
 
-// Cluster reports the leader that a node knows.
+// Cluster reports the leader that a node knows. It may also have the method Stale of cluster.Cluster.
 type Cluster interface {
 	Standing(shard uint64) cluster.Standing
 }
@@ -72,12 +72,12 @@ func (l *Leaders) look(now time.Time) {
 	defer l.mu.Unlock()
 	for id, s := range l.shards {
 		switch {
-		case l.cluster.Standing(id).LeaderID != 0:
+		case l.led(id):
 			s.gone, s.graceEnd = time.Time{}, time.Time{}
 			if s.over.Err() != nil {
 				s.begin()
 			}
-		case s.gone.IsZero():
+		case s.gone.IsZero() && !l.stale(id): // a stale replica has already waited for Patience
 			s.gone = now
 		case now.Sub(s.gone) >= Patience:
 			s.end()
@@ -89,9 +89,17 @@ func (l *Leaders) look(now time.Time) {
 	}
 }
 
+// led reports whether a shard has a leader whose commits reach this node.
+func (l *Leaders) led(id uint64) bool { return l.cluster.Standing(id).LeaderID != 0 && !l.stale(id) }
+
+func (l *Leaders) stale(id uint64) bool {
+	c, ok := l.cluster.(interface{ Stale(shard uint64) bool })
+	return ok && c.Stale(id)
+}
+
 func (s *shard) begin() { s.over, s.end = context.WithCancel(context.Background()) }
 
-// Lost returns a context that is done once a shard has had no leader for long.
+// Lost returns a context that is done once a shard has had no leader for long, or is stale.
 func (l *Leaders) Lost(id uint64) context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,7 +109,7 @@ func (l *Leaders) Lost(id uint64) context.Context {
 // Await reports whether a shard has a leader. Balancing and moves transfer the leadership in a healthy
 // cluster, so it waits briefly for one: in one period per outage, and for at most half of ctx's timeout.
 func (l *Leaders) Await(ctx context.Context, id uint64) bool {
-	if l.cluster.Standing(id).LeaderID != 0 {
+	if l.led(id) {
 		return true
 	}
 	l.mu.Lock()
@@ -116,7 +124,7 @@ func (l *Leaders) Await(ctx context.Context, id uint64) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	for l.cluster.Standing(id).LeaderID == 0 {
+	for !l.led(id) {
 		if !pause.For(ctx, transferCheck) {
 			return false
 		}

@@ -30,6 +30,7 @@ const (
 
 // fakeCluster has the namespaces default (1) and eu (2), and a real feed. It is also the viewer.
 type fakeCluster struct {
+	testkit.Fitness
 	feed *feed.Feed
 	// loaded, if set, is the result of Ready.
 	loaded chan struct{}

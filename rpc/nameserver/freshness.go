@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/condition"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -27,6 +28,7 @@ const (
 
 var (
 	errNotLoaded = errors.New("this node has not caught up with the cluster since it started")
+	errAside     = errors.New("this node has stepped aside")
 	errTooStale  = errors.New("this node's state is older than --dns-max-stale")
 )
 
@@ -109,6 +111,9 @@ func recent(at *time.Time) bool { return at != nil && time.Since(*at) < transfer
 // check returns an error if the local state must not be served. If complete is false, the node has
 // restarted without a quorum: its records may be served, but it may lack others.
 func (f *freshness) check() (complete bool, err error) {
+	if c, ok := f.cluster.(interface{ Condition() condition.Condition }); ok && c.Condition().Aside() {
+		return false, errAside
+	}
 	return f.judge(f.confirmed.Load(), func() bool { return errors.Is(f.cluster.Healthy(), cluster.ErrNoLeader) })
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/condition"
 	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -283,5 +284,20 @@ func TestBlockedElections(t *testing.T) {
 		if took := time.Since(began); took != electionTimeout {
 			t.Errorf("the queries took %s", took)
 		}
+	})
+}
+
+// Resolvers try their next server after SERVFAIL.
+func TestNodeAsideServesNoRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := detached(t, Config{})
+		f.put(1, web("10.0.0.1"))
+		f.attach()
+		synctest.Wait()
+		f.want(webA, "NOERROR, 10.0.0.1")
+		f.Set(condition.Stale)
+		f.want(webA, "SERVFAIL")
+		f.Set(condition.SlowDisk)
+		f.want(webA, "NOERROR, 10.0.0.1")
 	})
 }

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -122,9 +123,9 @@ func (p *pipe) refuse(calls []*conclavev1.Call, why error) {
 
 // turnAway answers calls that arrived after the end.
 func (p *pipe) turnAway(calls []*conclavev1.Call) {
-	answers := p.answers(time.Now(), len(calls))
+	answers, why := p.answers(time.Now(), len(calls)), cmp.Or(p.Edge.Aside(), apierror.ErrDraining)
 	for _, call := range calls {
-		answers.fail(p.procedures.find(call.GetProcedure()), call.GetCallId(), len(call.GetRequest()), apierror.ErrDraining)
+		answers.fail(p.procedures.find(call.GetProcedure()), call.GetCallId(), len(call.GetRequest()), why)
 	}
 	p.put(answers)
 }

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -132,13 +133,14 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request) {
 	s.upgrades.add(stream.Conn)
 	defer s.upgrades.remove(stream.Conn)
 	_ = s.Edge.Stream(r.Context(), conclavev1connect.PipelineServicePipelineProcedure, func(ctx context.Context) error {
-		if s.Edge.Draining() { // who is not greeted keeps its calls
-			if stream.SendAfter([]byte(preface), farewell(apierror.ErrDraining)) == nil {
+		if aside := s.Edge.Aside(); aside != nil || s.Edge.Draining() { // who is not greeted keeps its calls
+			err := cmp.Or(aside, apierror.ErrDraining)
+			if stream.SendAfter([]byte(preface), farewell(err)) == nil {
 				over := make(chan struct{})
 				close(over) // nobody receives
 				stream.Leave(over, lastWords)
 			}
-			return apierror.ErrDraining
+			return err
 		}
 		if err := stream.SendAfter([]byte(preface), &conclavev1.PipelineResponse{}); err != nil {
 			return goneError(err)
