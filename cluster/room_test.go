@@ -20,12 +20,12 @@ type disks map[string]*atomic.Int64
 // least is what must stay free on each disk: much more than replicas have in memory.
 const least = 1 << 40
 
-// watched returns disks with room for the named nodes.
+// watched returns disks for the named nodes. They have room, but too little for another node to step aside.
 func watched(names ...string) (disks, func(*cluster.Config)) {
 	d := make(disks)
 	for _, name := range names {
 		d[name] = new(atomic.Int64)
-		d[name].Store(1 << 50)
+		d[name].Store(3*least - 1)
 	}
 	return d, func(c *cluster.Config) {
 		free := d[c.Name]

@@ -66,6 +66,9 @@ var (
 		"Free bytes on the data directory's disk, minus buffered writes. Absent with --min-free-space 0.", nil, nil)
 	diskLeastDesc = prometheus.NewDesc("conclave_disk_least_bytes",
 		"Minimum free disk space in bytes (--min-free-space). Absent if 0.", nil, nil)
+	unwellDesc = prometheus.NewDesc("conclave_member_unwell",
+		"1 for each reachable node that is slow (slow_disk, slow_cpu, slow_network) or has stepped aside (stale, low_disk). Absent for the others.",
+		[]string{"member", "condition"}, nil)
 	noSpaceDesc = prometheus.NewDesc("conclave_no_space",
 		"1 for each node that is low on disk space or over its quota; its shards reject writes that grow their state.", []string{"member"}, nil)
 	noMemoryDesc = prometheus.NewDesc("conclave_no_memory",
@@ -82,7 +85,7 @@ var (
 
 // Describe sends the descriptions of all metrics.
 func (m shardMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{appliedDesc, termDesc, leadsDesc, hasLeaderDesc, diskFreeDesc, diskLeastDesc, noSpaceDesc, noMemoryDesc, successorDesc, conflictsDesc, keysDesc, historyDesc} {
+	for _, desc := range []*prometheus.Desc{appliedDesc, termDesc, leadsDesc, hasLeaderDesc, diskFreeDesc, diskLeastDesc, unwellDesc, noSpaceDesc, noMemoryDesc, successorDesc, conflictsDesc, keysDesc, historyDesc} {
 		descs <- desc
 	}
 }
@@ -98,6 +101,9 @@ func (m shardMetrics) Collect(metrics chan<- prometheus.Metric) {
 	metrics <- prometheus.MustNewConstMetric(conflictsDesc, prometheus.GaugeValue, float64(len(status.Conflicts)))
 	metrics <- prometheus.MustNewConstMetric(keysDesc, prometheus.GaugeValue, float64(status.Keys))
 	metrics <- prometheus.MustNewConstMetric(historyDesc, prometheus.GaugeValue, float64(status.History))
+	for member, condition := range m.cluster.Conditions() {
+		metrics <- prometheus.MustNewConstMetric(unwellDesc, prometheus.GaugeValue, 1, member, string(condition))
+	}
 	for _, node := range status.Members {
 		short := slices.Contains(status.NoSpace, node.GetName())
 		metrics <- prometheus.MustNewConstMetric(noSpaceDesc, prometheus.GaugeValue, truth(short), node.GetName())

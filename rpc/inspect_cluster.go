@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -69,6 +70,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	}
 	out.LastBackup, out.LastBackupKnown = translate.Timestamp(backupMs), reported
 	var voters, reached int32
+	aside := make(map[string]bool)
 	placement := h.placement()
 	out.Warnings = clusterWarnings(members, placement, h.rights.QuotaAlarms(viewer), func(m cluster.Member) string {
 		return cluster.MemoryAdvice(h.rights.MemoryUse(ctx, m.Status.GetMostMemory()))
@@ -76,6 +78,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	out.Warnings = append(out.Warnings, clientWarnings(h.rights.DueCertificates(viewer))...)
 	for _, m := range members {
 		view := &conclavev1.MemberView{Member: member(m, leader, placement), Shards: translate.Each(m.Shards, shardStatus), FreeBytes: m.FreeBytes}
+		view.Condition, aside[m.Node.GetName()] = string(conditionOf(m)), conditionOf(m).Aside()
 		view.AvailableMemoryBytes, view.AvailableDiskBytes = available(m)
 		if m.Uptime > 0 {
 			view.Uptime = durationpb.New(m.Uptime.Truncate(time.Millisecond))
@@ -88,7 +91,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 		if out.Members = append(out.Members, view); m.Node.GetLearner() || m.Node.GetStage() == logv1.Node_STAGE_ADDING {
 			continue
 		}
-		if voters++; m.Reachable {
+		if voters++; m.Reachable && !conditionOf(m).Aside() {
 			reached++
 		}
 	}
@@ -102,7 +105,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	}
 	if status.Placed {
 		for _, shard := range placement.Shards {
-			out.ToleratedFailures = min(out.ToleratedFailures, spareVoters(shard))
+			out.ToleratedFailures = min(out.ToleratedFailures, spareVoters(shard, aside))
 		}
 	} else {
 		for _, lost := range quarantined {
@@ -110,6 +113,10 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 		}
 	}
 	return out, nil
+}
+
+func conditionOf(m cluster.Member) condition.Condition {
+	return condition.Condition(m.Status.GetFitness().GetCondition())
 }
 
 // available returns how much a member's state may grow in memory and on disk, nil without a known limit.
@@ -132,13 +139,13 @@ func available(m cluster.Member) (memory, disk *int64) {
 }
 
 // spareVoters returns how many more voters of a shard may fail without it losing its quorum.
-func spareVoters(shard cluster.PlacedShard) int32 {
+func spareVoters(shard cluster.PlacedShard, aside map[string]bool) int32 {
 	var voters, reached int32
 	for _, r := range shard.Replicas {
 		if r.Role != "voting" {
 			continue
 		}
-		if voters++; r.Reachable {
+		if voters++; r.Reachable && !aside[r.Node] {
 			reached++
 		}
 	}

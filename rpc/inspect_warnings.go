@@ -1,13 +1,16 @@
 package rpc
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/condition"
 	"github.com/conclavehq/conclave/internal/names"
 	"github.com/conclavehq/conclave/internal/secure"
 )
@@ -18,6 +21,15 @@ const (
 	caNotice          = 30 * 24 * time.Hour
 	nearPercent       = 80
 )
+
+// unwell has the warning for each condition of a member.
+var unwell = map[condition.Condition]string{
+	condition.SlowDisk:    "members whose disk is much slower than the others': {}; they give up their shards, so check their disks",
+	condition.SlowCPU:     "members that wait for a CPU much longer than the others: {}; they give up their shards, so check their CPU limits and other processes",
+	condition.SlowNetwork: "members that are much farther from a quorum than the others: {}; they give up their shards, so check their network unless that is intended",
+	condition.Stale:       "members that have stepped aside because they cannot keep up: {}; check their disks and peer connections",
+	condition.LowDisk:     "members that have stepped aside because they are low on disk space: {}; free space there, and they return by themselves",
+}
 
 // warnings collects the subjects of each message, so that many nodes or shards share a line.
 type warnings struct {
@@ -43,6 +55,7 @@ func clusterWarnings(members []cluster.Member, placement cluster.Placement, alar
 			versions = append(versions, version)
 		}
 	}
+	w.addSmallLimits(members)
 	if len(versions) > 1 {
 		w.add("the members run different versions: {}; finish the upgrade, or roll it back", strings.Join(versions, ", "))
 	}
@@ -71,6 +84,12 @@ func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 	name, status := m.Node.GetName(), m.Status
 	if !m.Reachable {
 		w.add("members that do not respond: {}", name)
+	}
+	if c := conditionOf(m); c != condition.Well {
+		w.add(cmp.Or(unwell[c], "members that are unwell: {}"), name)
+	}
+	if m.Node.GetLearner() && (status.GetNoSpace() || status.GetMemoryPressure() != 0) {
+		w.add("learners at their limit of memory, disk space or quota: {}; writes continue, so raise the limit before they fail", name)
 	}
 	if m.Node.GetDraining() {
 		w.add("drained members: {}; remove them, or run `conclave member drain NAME --undo`", name)
@@ -103,6 +122,21 @@ func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 	}
 	w.addExpiry("certificate", name, status.GetCertificateExpiresMs(), certificateNotice)
 	w.addExpiry("CA certificate", name, status.GetCaExpiresMs(), caNotice)
+}
+
+// addSmallLimits names the members that would reach their memory limit long before another one does.
+func (w *warnings) addSmallLimits(members []cluster.Member) {
+	var largest int64
+	for _, m := range members {
+		if m.Status.GetBinary() != nil && !m.Node.GetLearner() { // older versions report no limit
+			largest = max(largest, cmp.Or(m.Status.GetMemoryLimitBytes(), math.MaxInt64))
+		}
+	}
+	for _, m := range members {
+		if limit := m.Status.GetMemoryLimitBytes(); limit > 0 && limit < largest/100*nearPercent {
+			w.add("members with a lower memory limit than others: {}; the lowest limit of a voter applies to its shards, so give all nodes the same", m.Node.GetName())
+		}
+	}
 }
 
 func (w *warnings) addExpiry(what, member string, ms int64, notice time.Duration) {

@@ -169,6 +169,9 @@ type MemberView struct {
 	// AvailableMemory and AvailableDisk are the bytes by which its state may grow before it rejects writes.
 	// They are nil without a known limit.
 	AvailableMemory, AvailableDisk *int64
+	// Condition is empty if the member is well. Otherwise it is slow ("slow_disk", "slow_cpu", "slow_network"),
+	// or has stepped aside ("stale", "low_disk").
+	Condition string
 }
 
 // ClusterView returns the view of any node that responds. It needs no quorum.
@@ -184,7 +187,7 @@ func (c *Client) ClusterView(ctx context.Context) (*ClusterView, error) {
 		Members: each(res.GetMembers(), func(m *conclavev1.MemberView) MemberView {
 			return MemberView{
 				Member: memberFrom(m.GetMember()), Lag: m.GetLag(), Uptime: m.GetUptime().AsDuration(), FreeBytes: m.FreeBytes,
-				AvailableMemory: m.AvailableMemoryBytes, AvailableDisk: m.AvailableDiskBytes,
+				AvailableMemory: m.AvailableMemoryBytes, AvailableDisk: m.AvailableDiskBytes, Condition: m.GetCondition(),
 			}
 		}),
 	}, nil

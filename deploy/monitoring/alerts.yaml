@@ -11,6 +11,22 @@ groups:
           summary: "{{ $labels.instance }} does not respond."
           description: "Restart the node, or replace it."
           manual: docs/operations.md#replacing-a-node
+      - alert: ConclaveNodeSlow
+        expr: max by (job, member, condition) (conclave_member_unwell{condition=~"slow_.*"}) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.member }} is much slower than the other nodes ({{ $labels.condition }})."
+          description: "Check its disk, CPU or network. The other nodes lead meanwhile."
+          manual: docs/unwell.md#repair-a-node
+      - alert: ConclaveNodeAside
+        expr: max by (job, member, condition) (conclave_member_unwell{condition!~"slow_.*"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.member }} has stepped aside ({{ $labels.condition }}), and counts as failed."
+          description: "Free disk space there, or check its disk and peer connections. It returns by itself."
+          manual: docs/unwell.md#repair-a-node
       - alert: ConclaveNoLeader
         expr: conclave_shard_has_leader == 0
         for: 1m

@@ -3,6 +3,7 @@ package fitness
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +20,7 @@ const (
 	handoverCommits                        = 8
 	minHandoverTimeout, maxHandoverTimeout = time.Second, 5 * time.Second
 	// A shard accepts no write during a handover, so one that failed is repeated only after
-	// retryFactor times its duration.
+	// retryFactor times its timeout.
 	retryFactor = 4
 )
 
@@ -52,14 +53,17 @@ func (h *handovers) next(ctx context.Context, v verdict) {
 	if h.chosen = chosen; v.condition == condition.Well || h.running.Load() > 0 {
 		return
 	}
-	reports, planned := h.present(), make(map[string]int)
+	reports, planned, timeout := h.present(), make(map[string]int), minHandoverTimeout
+	if v.condition != condition.Stale {
+		timeout = min(timeout+handoverCommits*v.cost, maxHandoverTimeout)
+	}
 	for _, r := range due {
 		if to := h.successor(r.Shard(), reports, planned); to != "" {
 			planned[to]++
 			h.running.Add(1)
 			h.work.Go(func() {
 				defer h.running.Add(-1)
-				h.handOver(ctx, r, to, min(minHandoverTimeout+handoverCommits*v.cost, maxHandoverTimeout))
+				h.handOver(ctx, r, to, timeout)
 			})
 		}
 	}
@@ -87,15 +91,19 @@ func (h *handovers) successor(shard uint64, reports map[string]*peerv1.StatusRes
 	return name
 }
 
+// handOver transfers a shard: without interrupting a command if that is possible within the timeout.
 func (h *handovers) handOver(ctx context.Context, r *replica.Replica, name string, timeout time.Duration) {
-	to, began := h.opts.Catalog.Voter(name, r.Shard()), time.Now()
+	to := h.opts.Catalog.Voter(name, r.Shard())
 	if to == nil {
 		return
 	}
-	if err := h.opts.Leadership.YieldWithin(ctx, r, to, timeout); err != nil && ctx.Err() == nil {
-		r.Log().Warn().Err(err).Str("peer", name).Msg("this node is unwell, and cannot transfer the leadership yet")
-		pause.For(ctx, max(step, retryFactor*time.Since(began)))
-	} else if err == nil {
+	err := h.opts.Leadership.YieldWithin(ctx, r, to, timeout)
+	if err == nil {
 		r.Log().Info().Str("peer", name).Msg("transferred the leadership, because this node is unwell")
+	} else if ctx.Err() == nil {
+		// A replica that cannot apply never finishes its commands, but Raft can still transfer.
+		err = errors.Join(err, r.TransferLeadership(to.GetReplicaId()))
+		r.Log().Warn().Err(err).Str("peer", name).Msg("this node is unwell, and cannot hand over in time; requested an immediate transfer")
+		pause.For(ctx, retryFactor*timeout)
 	}
 }

@@ -12,8 +12,17 @@ import { dash, Link, optional, Text } from "../ui/text";
 /** A busy member shows this much lag only because the members are not asked at the same instant. */
 const inSyncLag = 100n;
 
-function stateOf({ member, lag }: MemberView): [Tone, string] {
+const conditions: Record<string, [Tone, string]> = {
+  slow_disk: ["amber", "Slow disk"],
+  slow_cpu: ["amber", "Slow CPU"],
+  slow_network: ["amber", "Slow network"],
+  stale: ["red", "Aside: cannot keep up"],
+  low_disk: ["red", "Aside: low on disk space"],
+};
+
+function stateOf({ member, lag, condition }: MemberView): [Tone, string] {
   if (member?.status !== "started") return [member?.status === "unreachable" ? "red" : "amber", capitalize(member?.status ?? "")];
+  if (condition) return conditions[condition] ?? ["amber", "Unwell"];
   return lag > inSyncLag ? ["amber", `${plural(lag, "entry", "entries")} behind`] : ["green", "In sync"];
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/condition"
 	"github.com/conclavehq/conclave/internal/names"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -114,6 +115,8 @@ type member struct {
 	Lag       uint64          `json:"lag"`
 	Uptime    output.Duration `json:"uptime,omitempty"`
 	FreeBytes *int64          `json:"free_bytes,omitempty"`
+
+	Condition condition.Condition `json:"condition,omitempty"`
 }
 
 type finding struct {
@@ -135,7 +138,7 @@ func newStatus(view *conclave.ClusterView, namespace string) *status {
 	}
 	for _, m := range view.Members {
 		s.Members = append(s.Members, member{
-			Name: m.Name, Status: m.Status, Version: m.Version,
+			Name: m.Name, Status: m.Status, Version: m.Version, Condition: condition.Condition(m.Condition),
 			IsLeader: m.IsLeader, Lag: m.Lag, Uptime: output.Duration(m.Uptime.Round(time.Second)), FreeBytes: m.FreeBytes,
 		})
 	}
@@ -331,10 +334,15 @@ func (m member) describe() string {
 	}
 	parts := []string{"in sync"}
 	switch {
+	case m.Condition.Aside():
+		parts[0] = "stepped aside"
 	case m.IsLeader:
 		parts[0] = "leader"
 	case m.Lag > inSyncLag:
 		parts[0] = fmt.Sprintf("%d entries behind", m.Lag)
+	}
+	if m.Condition != condition.Well {
+		parts = append(parts, output.Printable(strings.ReplaceAll(string(m.Condition), "_", " ")))
 	}
 	if m.Uptime > 0 {
 		parts = append(parts, "up "+output.FormatDuration(time.Duration(m.Uptime)))
