@@ -44,6 +44,7 @@ func (f Factory) Create(host config.NodeHostConfig, busy config.LogDBCallback, d
 	}
 	s := wrap(db, host.Expert.Engine.ExecShards)
 	s.durable, s.timing, s.saved = cmp.Or(f.Durable, s.durable), cmp.Or(f.Timing, s.timing), f.Saved
+	s.stepBytes = host.MaxSendQueueSize // the send queue would drop more
 	if f.Opened != nil {
 		*f.Opened = s
 	}

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lni/dragonboat/v4/raftio"
@@ -30,10 +31,15 @@ type store struct {
 	durable *Durable
 	timing  *Timing
 	saved   func(*pb.Update)
+	// stepBytes limits the entries that one step of a worker reads for followers. 0 means no limit.
+	stepBytes uint64
 }
 
 // worker has the state of the replicas of one step worker.
 type worker struct {
+	// step is nil until the current step reads entries for a follower.
+	step atomic.Pointer[step]
+
 	// mu is held during a write, because the wrapped store has one buffer per worker.
 	mu sync.Mutex
 	// latest has the last state of each replica, whose term and vote are durable.
@@ -53,8 +59,9 @@ func wrap(db raftio.ILogDB, workers uint64) *store {
 }
 
 // SaveRaftState makes the updates durable, unless they change only commit indexes. Dragonboat calls it
-// at every tick, even without updates.
+// at the end of each step, and so at every tick, even without updates.
 func (s *store) SaveRaftState(updates []pb.Update, workerID uint64) error {
+	s.workers[workerID-1].step.Store(nil)
 	if err := s.save(updates, workerID); err != nil {
 		return err
 	}

@@ -1,10 +1,14 @@
 package replica
 
-import _ "unsafe" // for go:linkname
+import (
+	_ "unsafe" // for go:linkname
 
-// maxEntriesBytes limits the log entries in one message to a follower, and in one read for apply. A
-// larger entry goes by itself. Dragonboat's default is 64 MiB, of which a follower that catches up
-// holds several copies.
+	"github.com/conclavehq/conclave/cluster/internal/raftdb"
+)
+
+// maxEntriesBytes limits the log entries in one read for apply, as raftdb.ReplicateBytes does in one
+// message to a follower. A larger entry goes by itself. Dragonboat's default is 64 MiB, of which a
+// follower that catches up holds several copies.
 const maxEntriesBytes = 4 << 20
 
 // Dragonboat allocates a new slice for its unapplied entries whenever it has applied nearly all, which
@@ -39,7 +43,7 @@ var entryLimits = []struct {
 	variable        *uint64
 	value, original uint64
 }{
-	{variable: &maxReplicateBytes, value: maxEntriesBytes}, {variable: &maxApplyBytes, value: maxEntriesBytes},
+	{variable: &maxReplicateBytes, value: raftdb.ReplicateBytes}, {variable: &maxApplyBytes, value: maxEntriesBytes},
 	{variable: &entrySliceSize, value: entriesCapacity}, {variable: &minEntrySliceSize, value: minFreeEntries},
 	{variable: &taskBatchSize, value: batchCapacity},
 }
