@@ -30,6 +30,10 @@ type endpoints struct {
 // that a client uses may have different ones.
 const followPause = time.Second
 
+// avoidFailedFor is how long a configured node is not followed after a failure: it may lead, yet be
+// unreachable from here or about to stop.
+const avoidFailedFor = 30 * time.Second
+
 // newEndpoints starts at a random node, so that clients with the same list spread
 // over the nodes.
 func newEndpoints(urls []string, dial func(url string) *node) *endpoints {
@@ -77,7 +81,7 @@ func (e *endpoints) attach(ctx context.Context) (at *node, attached context.Cont
 // pings find out when it is gone.
 func (e *endpoints) failOver(failed *node) {
 	if failed.hinted {
-		failed.avoid()
+		failed.avoid(avoidHintFor)
 		if e.direct.CompareAndSwap(failed, nil) {
 			failed.evictAll()
 		}
@@ -87,6 +91,7 @@ func (e *endpoints) failOver(failed *node) {
 	if i < 0 {
 		return
 	}
+	failed.avoid(avoidFailedFor)
 	if len(e.nodes) > 1 && e.current.CompareAndSwap(i, (i+1)%int64(len(e.nodes))) {
 		failed.evictAll()
 	}
@@ -106,23 +111,30 @@ func (e *endpoints) doubt(at *node) {
 	}
 }
 
-// follow makes the leader current if the node in use names it. What is attached
-// to a node stays: a node that does not lead serves waits and watches just as
-// well. It returns true if it would have followed, but the leader is not configured.
+// follow makes the leader current if the node in use names it, unless it has failed
+// recently. What is attached to a node stays: a node that does not lead serves waits
+// and watches just as well. It returns true if it would have followed, but the leader
+// is not configured.
 func (e *endpoints) follow(at *node, leader []string) (unknown bool) {
 	i := e.current.Load()
 	now, last := time.Now().UnixNano(), e.followed.Load()
 	if at != e.pick() || now-last < int64(followPause) || !e.followed.CompareAndSwap(last, now) {
 		return false
 	}
+	unknown = true
 	for _, url := range leader {
-		if j := int64(slices.Index(e.nodes, e.find(url))); j >= 0 {
-			e.current.CompareAndSwap(i, j)
+		n := e.find(url)
+		if n == nil {
+			continue
+		}
+		if !n.avoided() {
+			e.current.CompareAndSwap(i, int64(slices.Index(e.nodes, n)))
 			e.direct.Store(nil)
 			return false
 		}
+		unknown = false
 	}
-	return true
+	return unknown
 }
 
 // find returns the node with that URL, or nil.

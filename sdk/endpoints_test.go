@@ -1,6 +1,10 @@
 package conclave
 
-import "testing"
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
 
 // A client moves to the leader that its current node names, if it knows that
 // node, and not too often. It ignores nodes that it has left.
@@ -28,4 +32,22 @@ func TestFollowTheLeader(t *testing.T) {
 			t.Errorf("after %s told of %v: at %s, want %s", step.at.url, step.leader, got.url, step.want.url)
 		}
 	}
+}
+
+// A leader that has failed is followed again only after a while, and is not checked as a hint meanwhile.
+func TestFailedLeaderIsAvoided(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newEndpoints([]string{"http://a", "http://b"}, func(url string) *node { return &node{url: url} })
+		a, b := e.nodes[0], e.nodes[1]
+		e.current.Store(0)
+		e.failOver(a)
+		<-time.After(avoidFailedFor - followPause)
+		if unknown := e.follow(b, []string{"http://x", a.url}); unknown || e.pick() != b {
+			t.Errorf("soon after the failure: at %s, and the leader is unknown: %t", e.pick().url, unknown)
+		}
+		<-time.After(followPause)
+		if e.follow(b, []string{a.url}); e.pick() != a {
+			t.Errorf("%v after the failure: at %s", avoidFailedFor, e.pick().url)
+		}
+	})
 }

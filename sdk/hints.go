@@ -35,7 +35,7 @@ type hints struct {
 	ignoreUntil time.Time
 }
 
-func (n *node) avoid() { n.avoidUntil.Store(time.Now().Add(avoidHintFor).UnixNano()) }
+func (n *node) avoid(d time.Duration) { n.avoidUntil.Store(time.Now().Add(d).UnixNano()) }
 
 func (n *node) avoided() bool { return time.Now().UnixNano() < n.avoidUntil.Load() }
 
@@ -81,7 +81,7 @@ func (c *Client) adopt(from *node, urls []string) {
 		status, err := connection.CallAlone(c.ctx, c.requestTimeout, n.quick, procedures.GetStatus, &conclavev1.GetStatusRequest{})
 		if err != nil || status.GetClusterId() != c.hints.clusterID {
 			c.log.Debug("ignoring a leader hint", "endpoint", n.url, "cluster", status.GetClusterId(), "error", err)
-			n.avoid()
+			n.avoid(avoidHintFor)
 			continue
 		}
 		if c.endpoints.pick() == from {

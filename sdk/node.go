@@ -27,7 +27,7 @@ type node struct {
 	address string
 	// hinted is set if the node is not among the configured endpoints, but was named as a leader.
 	hinted bool
-	// avoidUntil is when a hinted node may be tried again after a failure, in Unix nanoseconds.
+	// avoidUntil is when the node may be followed again after a failure, in Unix nanoseconds.
 	avoidUntil atomic.Int64
 
 	quick *connection.Services

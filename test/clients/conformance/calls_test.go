@@ -23,6 +23,32 @@ func noQuorum(c *proxy.Call) {
 	c.Reject(connect.CodeUnavailable, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_NO_QUORUM})
 }
 
+// avoidsFailedLeader checks that a client does not return to a node with a fault, although the other nodes
+// name it as the leader. The Go SDK reads such names only from pipelines, which the proxy rejects, so it also
+// has TestFailedLeaderIsAvoided.
+func avoidsFailedLeader(fault proxy.Handler) func(*rig) {
+	return func(r *rig) {
+		var leader, faults atomic.Int64
+		leader.Store(-1)
+		r.Handle("AddCounter", func(c *proxy.Call) {
+			leader.CompareAndSwap(-1, int64(c.Node))
+			if int64(c.Node) == leader.Load() {
+				faults.Add(1)
+				fault(c)
+				return
+			}
+			res := c.Fetch()
+			res.NameLeader(r.URLs[leader.Load()])
+			c.Reply(res)
+		})
+		for range 4 {
+			r.do("add", fields{"name": "c", "timeout_ms": 6 * time.Second})
+			r.elapse(time.Second / 2)
+		}
+		r.require(faults.Load() == 1, "the failed leader got %d calls, want 1", faults.Load())
+	}
+}
+
 // callCases are about request IDs, retries, logins and namespaces.
 var callCases = map[string]func(*rig){
 	"LostResponse": func(r *rig) {
@@ -102,6 +128,9 @@ var callCases = map[string]func(*rig){
 		}
 		r.counted(3)
 	},
+
+	"SilentLeader":   avoidsFailedLeader((*proxy.Call).Hang),
+	"StoppingLeader": avoidsFailedLeader(shuttingDown),
 
 	"RejectedHost": func(r *rig) {
 		r.do("add", fields{"name": "c"})

@@ -68,6 +68,8 @@ var notForWrapper = map[string]string{
 	"ReplacedCertificates":                   oneCall,
 	"BrokenHoldCommitsNoBranch":              noCommit,
 	"AckInATransaction":                      "the CLI's transactions have only keys",
+	"SilentLeader":                           oneCall,
+	"StoppingLeader":                         oneCall,
 	"DoneBelow":                              oneCall,
 	"OpenRequestIsNotDone":                   oneCall,
 	"IDToken/BackgroundLogin":                oneCall,

@@ -177,6 +177,9 @@ type Response struct {
 	body   []byte
 }
 
+// NameLeader makes the response name the node at a URL as the leader.
+func (r *Response) NameLeader(url string) { r.header.Set("Conclave-Leader", url) }
+
 // Fetch forwards a unary request, even if the client has hung up, and returns the response.
 func (c *Call) Fetch() *Response { return c.fetch(c.proxy.ctx) }
 
