@@ -64,10 +64,10 @@ func (s *Server) Follow(ctx context.Context, stream *connect.BidiStream[peerv1.F
 	}
 }
 
-// isolated reports whether a replica has known no leader for so long that the others may have one.
+// isolated reports whether a replica is stale, or has known no leader for so long that the others may have one.
 func (s *Server) isolated(r *replica.Replica) bool {
 	info, _ := r.Leadership()
-	return info.Leader == 0 && time.Since(r.LeaderLost()) > 2*s.ElectionTimeout
+	return info.Leader == 0 && time.Since(r.LeaderLost()) > 2*s.ElectionTimeout || s.Stale(r.Shard())
 }
 
 // Stream is the events of another node's replica.

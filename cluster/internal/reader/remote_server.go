@@ -22,6 +22,8 @@ type Server struct {
 	ElectionTimeout time.Duration
 	// Stopping is done when the node begins to reject calls.
 	Stopping context.Context
+	// Stale reports whether this node cannot confirm that its replica of a shard is current.
+	Stale func(shard uint64) bool
 	// Format returns the active command format.
 	Format func() uint32
 	// Rescue writes a namespace as of the end of a replica's log.
