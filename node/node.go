@@ -53,21 +53,22 @@ type Options struct {
 
 // Node is a running node. It is safe for concurrent use.
 type Node struct {
-	log     zerolog.Logger
-	urls    []string
-	cluster *cluster.Cluster
-	rights  rightsOf
-	api     *rpc.Server
-	http    *http.Server
-	etcd    etcdPort
-	limiter *connlimit.Limiter
-	debug   debugPort
-	monitor monitorPort
-	dns     dnsPort
-	buffers *buffers
-	sampler *inspect.Sampler
-	series  *inspect.Series
-	keys    *inspect.KeyCounter
+	log      zerolog.Logger
+	urls     []string
+	cluster  *cluster.Cluster
+	rights   rightsOf
+	api      *rpc.Server
+	http     *http.Server
+	etcd     etcdPort
+	limiter  *connlimit.Limiter
+	debug    debugPort
+	monitor  monitorPort
+	dns      dnsPort
+	liveness liveness
+	buffers  *buffers
+	sampler  *inspect.Sampler
+	series   *inspect.Series
+	keys     *inspect.KeyCounter
 	// secure is the TLS of the ports for clients, nil without.
 	secure *secure.Port
 	// handshakes logs those that failed. expired has its own limit, so that port scans do not hide those.
@@ -183,7 +184,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		Also:     n.etcd.mount,
 		Problems: n.problems,
 		Limits:   n.buffers.nativeLimits(),
-		Probes:   rpc.Probes{Read: n.probeRead, ReadSystem: n.probeSystem, Corrupt: n.quarantined, UnreadyLearner: n.asEtcd},
+		Probes:   rpc.Probes{Read: n.probeRead, ReadSystem: n.probeSystem, Responsive: n.liveness.err, Corrupt: n.quarantined, UnreadyLearner: n.asEtcd},
 
 		Condition:     n.cluster.Condition,
 		AnsweredHosts: opts.Settings.AnsweredHosts(),

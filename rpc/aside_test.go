@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/condition"
 	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/rpc"
@@ -35,7 +36,15 @@ func (s *site) awaitPage(path string, want int, text string) {
 func TestNodeStepsAsideAndReturns(t *testing.T) {
 	t.Parallel()
 	well, fitness := newSite(t), new(testkit.Fitness)
-	s := serveConfig(t, well.node, rpc.Config{Cluster: well.node, Condition: fitness.Condition})
+	s := serveConfig(t, well.node, rpc.Config{Cluster: well.node, Condition: fitness.Condition, Probes: rpc.Probes{
+		Responsive: func() error { return nil },
+		Read: func(context.Context, cluster.ReadOptions) error {
+			if fitness.Condition().Aside() {
+				return context.DeadlineExceeded // the disk hangs
+			}
+			return nil
+		},
+	}})
 	dial := func(urls ...string) *conclave.Client {
 		client, err := conclave.Dial(t.Context(), urls, conclave.WithFixedEndpoints())
 		testkit.Must(t, err)

@@ -20,6 +20,9 @@ type Probes struct {
 	// ReadSystem reads linearizably from the system shard only. With placement, it replaces the
 	// linearizable Read except for /readyz?shards.
 	ReadSystem func(ctx context.Context) error
+	// Responsive returns an error if a replica has been unresponsive for long. While the node is aside, it
+	// replaces the serializable Read, which may or may not block on a disk that hangs.
+	Responsive func() error
 	// Corrupt reports whether a replica of this node is quarantined.
 	Corrupt func() bool
 	// UnreadyLearner makes /readyz fail on a learner, as in etcd. Otherwise only
@@ -83,6 +86,9 @@ func (s *Server) checkCorruption(context.Context, cluster.Status) []string {
 
 // checkLocalRead passes while the node stops, so that a liveness probe does not interrupt that.
 func (s *Server) checkLocalRead(ctx context.Context, _ cluster.Status) []string {
+	if responsive := s.config.Probes.Responsive; responsive != nil && s.nodes.edge.Aside() != nil {
+		return readFailure(responsive())
+	}
 	if problems := s.read(ctx, cluster.ReadOptions{Serializable: true}); !s.nodes.edge.Draining() {
 		return problems
 	}
