@@ -137,6 +137,7 @@ namespace. Otherwise the revision is that of the default namespace, and the Raft
 is that of the system shard, which stores the members and namespaces.`,
 		Args: cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			a.Inspect()
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
 				targets, err := listTargets(ctx, a, c, cluster)
 				if err != nil {

@@ -32,6 +32,8 @@ type App struct {
 	timeout     time.Duration
 	dialTimeout time.Duration
 	login       login
+	// inspects is set by Inspect.
+	inspects bool
 
 	client *conclave.Client
 }
@@ -89,6 +91,17 @@ func (a *App) DialNamespace(ctx context.Context, namespace string) (*conclave.Cl
 	return a.dial(ctx, user, namespace)
 }
 
+// Inspect makes later clients work without a pipeline, which a node that has stepped aside rejects.
+func (a *App) Inspect() { a.inspects = true }
+
+// DialEndpoint returns a new client for the endpoint with an index. The caller must close it.
+func (a *App) DialEndpoint(ctx context.Context, index int) (*conclave.Client, error) {
+	all := a.endpoints
+	defer func() { a.endpoints = all }()
+	a.endpoints = all[index : index+1]
+	return a.DialNamespace(ctx, a.namespace)
+}
+
 func (a *App) dial(ctx context.Context, user conclave.Option, namespace string) (*conclave.Client, error) {
 	security, endpoints, err := a.tls.secure(a.endpoints)
 	if err != nil {
@@ -96,6 +109,9 @@ func (a *App) dial(ctx context.Context, user conclave.Option, namespace string) 
 	}
 	a.endpoints = endpoints
 	options := []conclave.Option{conclave.WithDialTimeout(a.dialTimeout), conclave.WithLogger(a.clientLogger())}
+	if a.inspects {
+		options = append(options, conclave.WithoutPipeline())
+	}
 	if security != nil {
 		options = append(options, security)
 	}

@@ -37,14 +37,19 @@ Without --namespace or CONCLAVE_NAMESPACE, this covers all namespaces that you m
 as far as --timeout permits, and lists what it has not examined. In JSON, they are under
 all_namespaces, and the counts and findings at the top level are those of default.
 
-Findings do not change the exit code. Without a quorum, this omits the unavailable
-namespaces, and exits with code 3. A login with --user needs a quorum.`,
+Findings do not change the exit code. If a node sees no quorum or has stepped aside, the
+other endpoints are asked. If none serves, this omits the unavailable namespaces, and
+exits with code 3. A login with --user needs a quorum.`,
 		Args: cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			a.Inspect()
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
 				view, err := c.ClusterView(ctx)
 				if err != nil {
 					return err
+				}
+				if !serves(view) && len(a.Endpoints()) > 1 {
+					c, view = askEach(ctx, a, c, view)
 				}
 				s := newStatus(view, a.NamespaceName())
 				switch upgrade, err := c.Upgrade(ctx); {
@@ -53,12 +58,14 @@ namespaces, and exits with code 3. A login with --user needs a quorum.`,
 				case !errors.Is(err, conclave.ErrNotUpgraded):
 					return err
 				}
-				if a.Namespace() == "" && (view.HasQuorum || slices.ContainsFunc(s.Members, func(m member) bool { return m.IsLeader })) {
+				if a.Namespace() == "" && !isAside(view) && (view.HasQuorum || slices.ContainsFunc(s.Members, func(m member) bool { return m.IsLeader })) {
 					s.All = examineAll(ctx, a, c) // this needs only the system shard
 				}
 				// If the namespace is unavailable, the cluster's status may say why.
 				failed := cli.Exit(cli.ExitUnavailable, "the cluster has no quorum; start the unreachable members")
-				if view.HasQuorum {
+				if isAside(view) {
+					failed = cli.Exit(cli.ExitUnavailable, view.Node+" has stepped aside; add the other nodes to --endpoints")
+				} else if view.HasQuorum {
 					var overview *conclave.Overview
 					if overview, failed = c.Overview(ctx); failed == nil {
 						s.add(s.Namespace, a.CommandPrefix(), overview)
