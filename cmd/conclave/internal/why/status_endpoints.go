@@ -3,11 +3,11 @@ package why
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/internal/condition"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -15,7 +15,9 @@ import (
 const askEachTimeout = 2 * time.Second
 
 func isAside(view *conclave.ClusterView) bool {
-	return slices.ContainsFunc(view.Problems, func(p string) bool { return strings.HasPrefix(p, "this node has stepped aside") })
+	return slices.ContainsFunc(view.Members, func(m conclave.MemberView) bool {
+		return m.Name == view.Node && condition.Condition(m.Condition).Aside()
+	})
 }
 
 func serves(view *conclave.ClusterView) bool { return view.HasQuorum && !isAside(view) }

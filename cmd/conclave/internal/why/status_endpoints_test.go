@@ -16,7 +16,6 @@ import (
 	"github.com/conclavehq/conclave/internal/procedures"
 	"github.com/conclavehq/conclave/internal/testkit"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rpc/apierror"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -36,7 +35,9 @@ func viewing(t *testing.T, view *conclavev1.GetClusterViewResponse) string {
 
 func TestStatusPrefersANodeThatServes(t *testing.T) {
 	partitioned := viewing(t, &conclavev1.GetClusterViewResponse{Node: "partitioned"})
-	aside := viewing(t, &conclavev1.GetClusterViewResponse{Node: "aside", HasQuorum: true, Problems: []string{apierror.AsideError("stale").Error()}})
+	aside := viewing(t, &conclavev1.GetClusterViewResponse{Node: "aside", HasQuorum: true, Members: []*conclavev1.MemberView{
+		{Member: &conclavev1.Member{Name: "aside"}, Condition: "stale"},
+	}})
 	well := viewing(t, &conclavev1.GetClusterViewResponse{Node: "well", HasQuorum: true})
 	for want, endpoints := range map[string][]string{"well": {partitioned, aside, well}, "first": {partitioned, aside}} {
 		a, root := cli.New(nil, io.Discard, io.Discard, nil), new(cobra.Command)
