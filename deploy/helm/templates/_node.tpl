@@ -77,6 +77,7 @@ spec:
         periodSeconds: 2
         timeoutSeconds: 5
         failureThreshold: 1800
+      # A node that has stepped aside is not ready, but alive unless a replica hangs.
       livenessProbe:
         httpGet: {path: /livez, port: metrics}
         initialDelaySeconds: 30
