@@ -56,6 +56,16 @@ func (s *core) whileLed(ctx context.Context, shard uint64) (_ context.Context, d
 	}
 }
 
+// whileWatched is whileLed for a watch, which a slow node also ends.
+func (s *core) whileWatched(ctx context.Context, shard uint64) (_ context.Context, done func()) {
+	ctx, led := s.whileLed(ctx, shard)
+	ctx, fast := s.edge.UntilSlow(ctx)
+	return ctx, func() {
+		fast()
+		led()
+	}
+}
+
 // mutation has the fields that all mutating requests share.
 type mutation interface {
 	GetNamespace() string

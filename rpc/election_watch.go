@@ -39,7 +39,7 @@ func (h electionHandler) observe(ctx context.Context, req *conclavev1.ObserveEle
 	if err != nil {
 		return apierror.Unanswered(ctx, err)
 	}
-	ctx, done := h.whileLed(ctx, where.Shard)
+	ctx, done := h.whileWatched(ctx, where.Shard)
 	defer done()
 	sub, err := h.cluster.Subscribe(ctx, where.Shard, feed.Election(where.ID, req.GetName()))
 	if err != nil {

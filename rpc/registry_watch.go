@@ -54,7 +54,7 @@ func (h registryHandler) watchInstances(ctx context.Context, req *conclavev1.Wat
 	if err != nil {
 		return apierror.Unanswered(ctx, err)
 	}
-	ctx, done := h.whileLed(ctx, where.Shard)
+	ctx, done := h.whileWatched(ctx, where.Shard)
 	defer done()
 	sub, err := h.cluster.Subscribe(ctx, where.Shard, instanceFilter(where.ID, req.GetService()))
 	if err != nil {

@@ -94,6 +94,8 @@ func From(err error) *Error {
 		return explainRefusal(&logv1.Refusal{Reason: logv1.Reason_REASON_COMPACTED, Revision: compacted.Revision})
 	case errors.Is(err, feed.ErrNamespaceDropped):
 		return explainRefusal(&logv1.Refusal{Reason: logv1.Reason_REASON_NAMESPACE_NOT_FOUND})
+	case errors.Is(err, ErrSlow):
+		return New(conclavev1.ErrorReason_ERROR_REASON_SHUTTING_DOWN, "%s; resume the watch, preferably at another node", err)
 	case errors.As(err, &aside):
 		return New(conclavev1.ErrorReason_ERROR_REASON_SHUTTING_DOWN, "%s; send the request to another node", aside)
 	case errors.Is(err, ErrDraining), errors.Is(err, cluster.ErrStopped), errors.Is(err, feed.ErrClosed):

@@ -18,6 +18,8 @@ var (
 	ErrDraining = errors.New("rpc: draining")
 	// ErrLeaderless means that the shard has had no leader for too long.
 	ErrLeaderless = errors.New("rpc: the shard has no leader")
+	// ErrSlow means that the node has ended a watch because it is slow.
+	ErrSlow = errors.New("this node is much slower than the others")
 	// ErrLoginExpired means that the caller's login with an ID token has expired.
 	ErrLoginExpired = errors.New("rpc: the login has expired")
 )

@@ -43,6 +43,11 @@ func (e *Edge) UntilDrained(ctx context.Context) (_ context.Context, done func()
 	}
 }
 
+// UntilSlow returns a context that is also done when the node ends its watches because it is slow. The caller must call done.
+func (e *Edge) UntilSlow(ctx context.Context) (_ context.Context, done func()) {
+	return EndedWith(ctx, e.serving.Turn(), apierror.ErrSlow)
+}
+
 // Waiting is UntilDrained for a call that waits, which is counted until done.
 func (e *Edge) Waiting(ctx context.Context) (_ context.Context, done func()) {
 	ctx, end := e.UntilDrained(ctx)

@@ -103,6 +103,30 @@ func TestClientLeavesNodeThatIsAside(t *testing.T) {
 	}
 }
 
+// A slow node ends a watch with the error after which clients resume it, and accepts it again.
+func TestSlowNodeEndsWatches(t *testing.T) {
+	t.Parallel()
+	well := newSite(t)
+	s, fitness := unwellTwin(well)
+	watch := func() pb.Watch_WatchClient {
+		stream := testkit.Value(pb.NewWatchClient(s.ports()["native"]).Watch(within(t)))(t)
+		create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("watched")}}
+		testkit.Must(t, stream.Send(&pb.WatchRequest{RequestUnion: create}))
+		testkit.Value(stream.Recv())(t)
+		return stream
+	}
+	first := watch()
+	fitness.Set(condition.SlowDisk)
+	if _, err := first.Recv(); !errors.Is(rpctypes.Error(err), rpctypes.ErrStopped) {
+		t.Errorf("the watch ended with %v", err)
+	}
+	second := watch()
+	well.put("watched", "1")
+	if res, err := second.Recv(); len(res.GetEvents()) != 1 {
+		t.Errorf("the second watch got %v, %v", res, err)
+	}
+}
+
 // Other clients than etcd's own for Go leave a node only if their connection ends, and the next one fails.
 func TestGRPCConnectionsFailWhileAside(t *testing.T) {
 	t.Parallel()

@@ -13,28 +13,40 @@ import (
 	"github.com/conclavehq/conclave/rpc/apierror"
 )
 
-// check is how often the node's condition is read.
-const check = 250 * time.Millisecond
+const (
+	// check is how often the node's condition is read.
+	check = 250 * time.Millisecond
+	// turnLasts is how often a slow node ends its watches.
+	turnLasts = 30 * time.Second
+)
 
 // Gate follows the condition of a node. It is safe for concurrent use.
 type Gate struct {
-	period atomic.Pointer[context.Context]
+	period, turn atomic.Pointer[context.Context]
 }
 
 // NewGate returns a gate that follows a condition until draining is done. With nil, the node is never aside.
 func NewGate(draining context.Context, current func() condition.Condition) *Gate {
 	g := new(Gate)
-	if g.period.Store(&draining); current != nil {
-		go g.follow(draining, current, g.open(draining))
+	end, endTurn := open(draining, &g.period), open(context.WithoutCancel(draining), &g.turn)
+	if current != nil {
+		go g.follow(draining, current, end, endTurn)
 	}
 	return g
 }
 
-func (g *Gate) follow(draining context.Context, current func() condition.Condition, end context.CancelCauseFunc) {
+func (g *Gate) follow(draining context.Context, current func() condition.Condition, end, endTurn context.CancelCauseFunc) {
+	var turned time.Time
 	for last := condition.Well; pause.For(draining, check); {
 		now := current()
+		// A distant node keeps its watches, because its clients may be distant too.
+		if (now == condition.SlowDisk || now == condition.SlowCPU) && time.Since(turned) >= turnLasts {
+			ended := endTurn
+			endTurn, turned = open(context.WithoutCancel(draining), &g.turn), time.Now()
+			ended(nil)
+		}
 		if last.Aside() && !now.Aside() {
-			end = g.open(draining)
+			end = open(draining, &g.period)
 		} else if now.Aside() {
 			end(apierror.AsideError(now))
 		}
@@ -42,11 +54,15 @@ func (g *Gate) follow(draining context.Context, current func() condition.Conditi
 	}
 }
 
-func (g *Gate) open(draining context.Context) context.CancelCauseFunc {
-	period, end := context.WithCancelCause(draining)
-	g.period.Store(&period)
+func open(parent context.Context, current *atomic.Pointer[context.Context]) context.CancelCauseFunc {
+	next, end := context.WithCancelCause(parent)
+	current.Store(&next)
 	return end
 }
+
+// Turn returns a context that is done when a slow node ends its watches. Clients resume them at another
+// node or, if they know none, at this one.
+func (g *Gate) Turn() context.Context { return *g.turn.Load() }
 
 // Period returns a context that is done when the server drains or the node steps aside. After the node has
 // returned, it is a new one.
