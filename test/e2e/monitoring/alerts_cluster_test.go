@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/internal/keys"
 	"github.com/conclavehq/conclave/internal/oidc/oidctest"
+	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -73,6 +75,32 @@ func TestOutageAlerts(t *testing.T) {
 	}
 	p.fires("ConclaveSplitBrain")
 	p.fires("ConclavePeerConflict")
+}
+
+// A node runs only a tenth of the time, and then lacks disk space.
+func TestUnwellAlerts(t *testing.T) {
+	t.Parallel()
+	c := profile.ForTest(t, profile.Config{Flags: []string{"--min-free-space=1MiB"}})
+	p, n := startPrometheus(t, c), c.Nodes[2]
+	ctx, cure := context.WithCancel(t.Context())
+	var throttling errgroup.Group
+	throttling.Go(func() (err error) {
+		for err == nil && pause.For(ctx, 70*time.Millisecond) {
+			err = n.Signal(syscall.SIGSTOP)
+			pause.For(ctx, 630*time.Millisecond)
+			err = errors.Join(err, n.Signal(syscall.SIGCONT))
+		}
+		return err
+	})
+	p.fires("ConclaveNodeSlow", `member="n3"`)
+	wantWarnings(t, c, "n3; they give up their shards")
+	cure()
+	testkit.Must(t, throttling.Wait())
+
+	n.Flags = []string{fmt.Sprintf("--min-free-space=%.0f", scrape(t, c, n).value("conclave_disk_free_bytes")*1.02)}
+	testkit.Must(t, n.Restart())
+	p.fires("ConclaveNodeAside", `member="n3"`, `condition="low_disk"`)
+	wantWarnings(t, c, "low on disk space: n3")
 }
 
 // A node of three fails, and no other can take its replicas.

@@ -104,11 +104,10 @@ func TestNoSpace(t *testing.T) {
 	}
 }
 
-// The disk of a follower becomes so small that it is nearly full. It does not end;
-// the cluster refuses writes through every node until there is room, and so it does
-// deletes that this disk has no room for.
+// The disk of a follower becomes nearly full, so it steps aside. Once the quorum needs it, the cluster
+// rejects writes through every node until there is space, and also deletes that do not fit on this disk.
 //
-// Promise S5
+// Guarantees N1, S5
 func TestNoSpaceOfAFollower(t *testing.T) {
 	t.Parallel()
 	disk := smallDisk(t, roomyBytes)
@@ -126,7 +125,16 @@ func TestNoSpaceOfAFollower(t *testing.T) {
 	leave(t, disk, 70<<20)
 	awaitRest(t, disk)
 	makeRoom := keepFull(t, disk, 16<<20)
-	for _, n := range three.nodes {
+	roomy := dial(t, three.nodes[0].ClientURL)
+	testkit.Eventually(t, patience, func(ctx context.Context) error {
+		if !strings.Contains(three.nodes[2].Output(), "this node steps aside") {
+			return errors.New("the follower has not stepped aside")
+		}
+		return second(roomy.Put(ctx, "k", "v"))
+	})
+	three.nodes[1].stop()
+	running := []*node{three.nodes[0], three.nodes[2]}
+	for _, n := range running {
 		client := dial(t, n.ClientURL)
 		testkit.Eventually(t, patience, func(ctx context.Context) error {
 			if _, err := client.Put(ctx, "k", "v"); !errors.Is(err, conclave.ErrNoSpace) {
@@ -144,7 +152,7 @@ func TestNoSpaceOfAFollower(t *testing.T) {
 	}
 	makeRoom()
 	resize(t, disk, roomyBytes)
-	for _, n := range three.nodes {
+	for _, n := range running {
 		client := dial(t, n.ClientURL)
 		testkit.Eventually(t, patience, func(ctx context.Context) error {
 			return second(client.Put(ctx, "k", n.Name))
