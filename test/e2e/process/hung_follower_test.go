@@ -12,11 +12,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
 	"github.com/conclavehq/conclave/internal/testkit"
+	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -39,7 +41,7 @@ func TestHungFollower(t *testing.T) {
 	holder := testkit.Value(dial(t, leader.ClientURL).NewSession(ctx))(t)
 	held := testkit.Value(holder.Mutex("job").Lock(ctx))(t)
 	native := dial(t, c.endpoints()...)
-	waiter := testkit.Value(native.NewSession(ctx))(t)
+	waiter := testkit.Value(native.NewSession(ctx, conclave.WithReleaseOnDisconnect(time.Second)))(t)
 	granted := make(chan error, 1)
 	go func() {
 		_, err := waiter.Mutex("job").Lock(ctx)
@@ -86,6 +88,7 @@ func TestHungFollower(t *testing.T) {
 
 	heal()
 	hung.awaitPage("/readyz", http.StatusOK, "ok")
+	testkit.Must(t, context.Cause(waiter.Context())) // the end of its presence stream was not a disconnect
 	etcd.SetEndpoints(hung.EtcdURL)
 	testkit.Value(etcd.Put(ctx, "k", "v"))(t)
 	testkit.Value(dial(t, hung.ClientURL).Get(ctx, "k"))(t)
