@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/rpc/leaders"
 )
 
 // streaming returns the namespace and the context of a stream. The context is also done
@@ -21,8 +22,9 @@ func (s *Server) streaming(ctx context.Context) (_ context.Context, _ cluster.Na
 		return nil, where, nil, s.explain(ctx, err)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	led := context.AfterFunc(s.leaders.Lost(where.Shard), func() {
-		if wantsLeader(ctx) && s.cluster.Standing(where.Shard).LeaderID == 0 {
+	lost := s.leaders.Lost(where.Shard)
+	led := context.AfterFunc(lost, func() {
+		if wantsLeader(ctx) && !errors.Is(context.Cause(lost), leaders.ErrStale) {
 			cancel(rpctypes.ErrGRPCNoLeader) // etcd's client does not resume a watch after this
 		}
 		cancel(rpctypes.ErrGRPCUnhealthy)

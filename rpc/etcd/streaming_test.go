@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/rpc/leaders"
 )
 
@@ -98,6 +99,27 @@ func TestLeaderless(t *testing.T) {
 		case err := <-again:
 			t.Errorf("ended with %v although there is a leader", err)
 		case <-time.After(time.Hour):
+		}
+	})
+}
+
+// A client that requires a leader may resume at the same stale node. It is told that there is no leader only
+// if the node stays stale without stepping aside, as a partitioned learner does.
+func TestStaleNodeReportsNoLeaderLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fitness := new(testkit.Fitness)
+		s := testkit.Value(New(Config{Cluster: struct {
+			*fake
+			*testkit.Fitness
+		}{newFake(0), fitness}}))(t)
+		defer s.Close()
+		fitness.SetStale(true)
+		if err := <-s.watch(t.Context(), true); !errors.Is(err, rpctypes.ErrGRPCUnhealthy) {
+			t.Errorf("the first watch ended with %v", err)
+		}
+		began := time.Now()
+		if err := <-s.watch(t.Context(), true); !errors.Is(err, rpctypes.ErrGRPCNoLeader) || time.Since(began) != leaders.Patience {
+			t.Errorf("the second watch ended with %v after %v", err, time.Since(began))
 		}
 	})
 }

@@ -5,6 +5,7 @@ package leaders
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -24,6 +25,9 @@ const (
 	transferCheck = 10 * time.Millisecond
 )
 
+// ErrStale is the cause of Lost when a replica has just become stale. Other nodes may still have a leader.
+var ErrStale = errors.New("leaders: the replica is stale")
+
 // Leaders records how long shards have had no leader.
 type Leaders struct {
 	cluster Cluster
@@ -36,7 +40,7 @@ type Leaders struct {
 type shard struct {
 	gone time.Time // when the leader was first missed; zero while there is one
 	over context.Context
-	end  context.CancelFunc
+	end  context.CancelCauseFunc
 
 	graceEnd time.Time // when calls of Await stop waiting; zero while there is a leader
 }
@@ -71,33 +75,35 @@ func (l *Leaders) look(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id, s := range l.shards {
-		switch {
-		case l.led(id):
+		switch stale := l.stale(id); {
+		case l.cluster.Standing(id).LeaderID != 0 && !stale:
 			s.gone, s.graceEnd = time.Time{}, time.Time{}
 			if s.over.Err() != nil {
 				s.begin()
 			}
-		case s.gone.IsZero() && !l.stale(id): // a stale replica has already waited for Patience
+		case s.gone.IsZero() && !stale:
 			s.gone = now
+		case s.gone.IsZero(): // a stale replica has already waited for Patience
+			l.end(s, now, ErrStale)
 		case now.Sub(s.gone) >= Patience:
-			s.end()
-			if l.renew {
-				s.begin()
-				s.gone = now
-			}
+			l.end(s, now, nil)
 		}
 	}
 }
 
-// led reports whether a shard has a leader whose commits reach this node.
-func (l *Leaders) led(id uint64) bool { return l.cluster.Standing(id).LeaderID != 0 && !l.stale(id) }
+func (l *Leaders) end(s *shard, now time.Time, cause error) {
+	if s.end(cause); l.renew {
+		s.begin()
+		s.gone = now
+	}
+}
 
 func (l *Leaders) stale(id uint64) bool {
 	c, ok := l.cluster.(interface{ Stale(shard uint64) bool })
 	return ok && c.Stale(id)
 }
 
-func (s *shard) begin() { s.over, s.end = context.WithCancel(context.Background()) }
+func (s *shard) begin() { s.over, s.end = context.WithCancelCause(context.Background()) }
 
 // Lost returns a context that is done once a shard has had no leader for long, or is stale.
 func (l *Leaders) Lost(id uint64) context.Context {
@@ -109,7 +115,7 @@ func (l *Leaders) Lost(id uint64) context.Context {
 // Await reports whether a shard has a leader. Balancing and moves transfer the leadership in a healthy
 // cluster, so it waits briefly for one: in one period per outage, and for at most half of ctx's timeout.
 func (l *Leaders) Await(ctx context.Context, id uint64) bool {
-	if l.led(id) {
+	if l.cluster.Standing(id).LeaderID != 0 {
 		return true
 	}
 	l.mu.Lock()
@@ -124,7 +130,7 @@ func (l *Leaders) Await(ctx context.Context, id uint64) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	for !l.led(id) {
+	for l.cluster.Standing(id).LeaderID == 0 {
 		if !pause.For(ctx, transferCheck) {
 			return false
 		}
