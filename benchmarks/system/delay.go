@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -12,7 +13,7 @@ import (
 // delayProxy is a TCP proxy that delays both directions. Timers add up to a millisecond to each.
 type delayProxy struct {
 	target string
-	delay  time.Duration
+	delay  atomic.Int64 // nanoseconds
 	stop   context.CancelFunc
 	work   sync.WaitGroup
 }
@@ -34,7 +35,8 @@ func startDelayProxy(address, target string, delay time.Duration) (*delayProxy, 
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	context.AfterFunc(ctx, func() { _ = listener.Close() })
-	p := &delayProxy{target: target, delay: delay, stop: stop}
+	p := &delayProxy{target: target, stop: stop}
+	p.delay.Store(int64(delay))
 	p.work.Go(func() {
 		for {
 			conn, err := listener.Accept()
@@ -82,7 +84,7 @@ func (p *delayProxy) read(ctx context.Context, from net.Conn, chunks chan<- chun
 		var n int
 		n, err = from.Read(buffer)
 		select {
-		case chunks <- chunk{data: append([]byte(nil), buffer[:n]...), due: time.Now().Add(p.delay)}:
+		case chunks <- chunk{data: append([]byte(nil), buffer[:n]...), due: time.Now().Add(time.Duration(p.delay.Load()))}:
 		case <-ctx.Done():
 			return
 		}

@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,7 +41,7 @@ func network() []Workload {
 		})
 	}
 	all = append(all, saturated(), handOff(2), handOff(20), manyClients(), kubernetes())
-	all = append(all, failovers()...)
+	all = slices.Concat(all, failovers(), unwellNodes())
 	for i := range all {
 		all[i].Group, all[i].Nodes = "network", max(all[i].Nodes, 3)
 	}
