@@ -22,6 +22,7 @@
 //	router        commands to their leader
 //	leadership    leadership transfers
 //	failover      early elections after a leader's process has ended
+//	fitness       whether this node is slow or steps aside, and its handovers
 //	membership    adding, removing and replacing members
 //	reconciler    replicas and Raft memberships that agree with the shard table
 //	governor      changes of the shard table, and the balance of leaders

@@ -35,7 +35,9 @@ func (m *Monitor) observe(late time.Duration) observation {
 		if status == nil || peer == nil {
 			continue
 		}
-		other := voter{path: peer.RoundTrip() + micros(status.GetFitness().GetDelayUs()), cost: assumedCost, slow: peers.Condition(status).Slow()}
+		// Each node sends on connections of its own, and a proxy can delay those of one side only.
+		roundTrip := max(peer.RoundTrip(), micros(status.GetFitness().GetRoundTripsUs()[self]))
+		other := voter{path: roundTrip + micros(status.GetFitness().GetDelayUs()), cost: assumedCost, slow: peers.Condition(status).Slow()}
 		if status.GetFitness() != nil {
 			other.cost = micros(status.GetFitness().GetCostUs())
 		}
@@ -85,8 +87,13 @@ func cramped(status *peerv1.StatusResponse) bool {
 
 // Report returns this node's fitness for the other nodes.
 func (m *Monitor) Report() *peerv1.Fitness {
-	v := m.verdict.Load()
-	return &peerv1.Fitness{Condition: string(v.condition), DelayUs: v.delay.Microseconds(), CostUs: v.cost.Microseconds()}
+	v, roundTrips := m.verdict.Load(), make(map[string]int64)
+	for _, name := range m.opts.Peers.Names() {
+		if peer := m.opts.Peers.Get(name); peer != nil {
+			roundTrips[name] = peer.RoundTrip().Microseconds()
+		}
+	}
+	return &peerv1.Fitness{Condition: string(v.condition), DelayUs: v.delay.Microseconds(), CostUs: v.cost.Microseconds(), RoundTripsUs: roundTrips}
 }
 
 // Condition returns this node's condition.

@@ -1407,8 +1407,10 @@ type Fitness struct {
 	// limit the cluster, and no_space, spare_bytes, near_no_space and reserve_used describe only its quota.
 	Condition string `protobuf:"bytes,1,opt,name=condition,proto3" json:"condition,omitempty"`
 	// What the node adds to a commit as a follower, and what a commit takes if it leads.
-	DelayUs       int64 `protobuf:"varint,2,opt,name=delay_us,json=delayUs,proto3" json:"delay_us,omitempty"`
-	CostUs        int64 `protobuf:"varint,3,opt,name=cost_us,json=costUs,proto3" json:"cost_us,omitempty"`
+	DelayUs int64 `protobuf:"varint,2,opt,name=delay_us,json=delayUs,proto3" json:"delay_us,omitempty"`
+	CostUs  int64 `protobuf:"varint,3,opt,name=cost_us,json=costUs,proto3" json:"cost_us,omitempty"`
+	// How long its polls of the other nodes take, by name.
+	RoundTripsUs  map[string]int64 `protobuf:"bytes,4,rep,name=round_trips_us,json=roundTripsUs,proto3" json:"round_trips_us,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1462,6 +1464,13 @@ func (x *Fitness) GetCostUs() int64 {
 		return x.CostUs
 	}
 	return 0
+}
+
+func (x *Fitness) GetRoundTripsUs() map[string]int64 {
+	if x != nil {
+		return x.RoundTripsUs
+	}
+	return nil
 }
 
 // MemoryUse is the memory that one kind of record takes in one namespace.
@@ -2217,11 +2226,15 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x0e\n" +
 	"\f_spare_bytesB\r\n" +
 	"\v_free_bytesB\x11\n" +
-	"\x0f_last_backup_ms\"[\n" +
+	"\x0f_last_backup_ms\"\xef\x01\n" +
 	"\aFitness\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\tR\tcondition\x12\x19\n" +
 	"\bdelay_us\x18\x02 \x01(\x03R\adelayUs\x12\x17\n" +
-	"\acost_us\x18\x03 \x01(\x03R\x06costUs\"v\n" +
+	"\acost_us\x18\x03 \x01(\x03R\x06costUs\x12Q\n" +
+	"\x0eround_trips_us\x18\x04 \x03(\v2+.conclave.peer.v1.Fitness.RoundTripsUsEntryR\froundTripsUs\x1a?\n" +
+	"\x11RoundTripsUsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"v\n" +
 	"\tMemoryUse\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -2299,7 +2312,7 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
 	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
@@ -2328,6 +2341,7 @@ var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(*TransferLeaderRequest)(nil),  // 24: conclave.peer.v1.TransferLeaderRequest
 	(*TransferLeaderResponse)(nil), // 25: conclave.peer.v1.TransferLeaderResponse
 	nil,                            // 26: conclave.peer.v1.StatusResponse.DiskReservesEntry
+	nil,                            // 27: conclave.peer.v1.Fitness.RoundTripsUsEntry
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
@@ -2347,23 +2361,24 @@ var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	19, // 14: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
 	17, // 15: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
 	16, // 16: conclave.peer.v1.StatusResponse.fitness:type_name -> conclave.peer.v1.Fitness
-	5,  // 17: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	9,  // 18: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	12, // 19: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	14, // 20: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	24, // 21: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	2,  // 22: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
-	7,  // 23: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	10, // 24: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	13, // 25: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	15, // 26: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	25, // 27: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	3,  // 28: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
-	23, // [23:29] is the sub-list for method output_type
-	17, // [17:23] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	27, // 17: conclave.peer.v1.Fitness.round_trips_us:type_name -> conclave.peer.v1.Fitness.RoundTripsUsEntry
+	5,  // 18: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	9,  // 19: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	12, // 20: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	14, // 21: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	24, // 22: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	2,  // 23: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
+	7,  // 24: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	10, // 25: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	13, // 26: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	15, // 27: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	25, // 28: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	3,  // 29: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
+	24, // [24:30] is the sub-list for method output_type
+	18, // [18:24] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -2379,7 +2394,7 @@ func file_conclave_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
