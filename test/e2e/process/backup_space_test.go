@@ -60,11 +60,13 @@ func TestBackupsLeaveTheReserveFree(t *testing.T) {
 	reserveWith(-4 * backupBytes)
 	n.on(t, keep...).refused(t, "does not fit")
 
-	reserveWith(backupBytes / 2)
+	settle()
 	file, recipient := filepath.Join(dir, "one"), testkit.Value(age.GenerateHybridIdentity())(t).Recipient().String()
 	for _, flags := range [][]string{nil, {"--all"}, {"--format=keys"}, {"--format=etcd"}, {"--all", "--encrypt-to", recipient}} {
+		reserveWith(backupBytes / 2) // a save can make the node free some space
 		n.on(t, append([]string{"snapshot", "save", file}, flags...)...).refused(t, "does not fit")
 	}
+	reserveWith(backupBytes / 2)
 	redirected := exec.CommandContext(testkit.Within(t, patience), "sh", "-c", `"$0" --endpoints "$1" snapshot save --all - >"$2"`,
 		launch.Conclave.Path(t), n.ClientURL, file)
 	redirected.Env = launch.Environment()

@@ -36,6 +36,7 @@ var Simulated = []Fault{
 	drilled("F42", "time-drills", "separate clusters have wrong clocks, stall, stop for longer than a TTL, and convert an old schedule", drill.Time...),
 	drilled("F43", "login-drills", "separate clusters revoke tokens and JWTs, require logins with ID tokens, and isolate tenants", drill.Logins...),
 	drilled("F44", "etcd-drills", "separate clusters serve etcd's v2 API, watches, maintenance calls and member calls", drill.Etcd...),
+	drilled("F45", "unwell-drills", "separate clusters have a slow, a full and a hung node, and then lose another", drill.Unwell...),
 }
 
 // crashPoint is F33. Half of the time the node is down first, so that it needs a snapshot.

@@ -10,7 +10,7 @@ import (
 
 // Fault is one kind of harm.
 type Fault struct {
-	// ID is F01 to F44, Name a word or two for people and for specs.
+	// ID is F01 to F45, Name a word or two for people and for specs.
 	ID, Name string
 	// What says in one sentence what happens and what must hold.
 	What string

@@ -52,4 +52,19 @@ var scripted = []Plant{
 		Fault: "F01", Workloads: "recipe-scenarios", Checker: "C6",
 		Package: "./recipes", Test: "TestTranscripts",
 	},
+	{
+		Name: "mutant_160", Bug: "a stale node keeps its streams while it remembers a leader",
+		Fault: "F45", Workloads: "harness", Checker: "N2",
+		Package: "./rpc", Test: "TestUnwellNodeEndsWaitsAndWatches",
+	},
+	{
+		Name: "mutant_161", Bug: "a leader with a slow disk keeps its shards",
+		Fault: "F45", Workloads: "harness", Checker: "N1",
+		Package: "./cluster/internal/fitness", Test: "TestConditions",
+	},
+	{
+		Name: "mutant_162", Bug: "a node that is aside for its disk stops all writes",
+		Fault: "F45", Workloads: "harness", Checker: "N1",
+		Package: "./cluster", Test: "TestFullNodeStepsAside",
+	},
 }

@@ -71,7 +71,8 @@ func (c *cluster) checkUnwell(ill illness, leads bool) {
 	}
 	c.elapse(40 * time.Second) // balancing has begun
 	n := c.leader()
-	client := c.startingAt(n)
+	client, err := c.Dial(c.ctx) // it follows the leader
+	c.must(err)
 	probe := c.newProbe(client)
 	waiter, err := client.NewSession(c.ctx, conclave.WithTTL(10*time.Second))
 	c.must(err)
@@ -174,14 +175,6 @@ func TestChosenLeaderStays(t *testing.T) {
 			c.t.Errorf("%s leads in term %d, want %s in term %d", c.leader().Name(), c.term(), far.Name(), term)
 		}
 	})
-}
-
-// startingAt returns a client of all nodes that uses n first.
-func (c *cluster) startingAt(n *rig.Node) *conclave.Client {
-	others := slices.DeleteFunc(c.Endpoints(), func(url string) bool { return url == n.ClientURL() })
-	client, err := conclave.Dial(c.ctx, append([]string{n.ClientURL()}, others...))
-	c.must(err)
-	return client
 }
 
 // term returns the Raft term of the default shard.
