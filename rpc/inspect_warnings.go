@@ -27,8 +27,8 @@ var unwell = map[condition.Condition]string{
 	condition.SlowDisk:    "members whose disk is much slower than the others': {}; they give up their shards, so check their disks",
 	condition.SlowCPU:     "members that wait for a CPU much longer than the others: {}; they give up their shards, so check their CPU limits and other processes",
 	condition.SlowNetwork: "members that are much farther from a quorum than the others: {}; they give up their shards, so check their network unless that is intended",
-	condition.Stale:       "members that have stepped aside because they cannot keep up: {}; check their disks and peer connections",
-	condition.LowDisk:     "members that have stepped aside because they are low on disk space: {}; free space there, and they return by themselves",
+	condition.Stale:       "members that have stepped aside because they cannot keep up: {}; check their disks and peer connections, and restart no other node until they return",
+	condition.LowDisk:     "members that have stepped aside because they are low on disk space: {}; delete other files there or enlarge the disk, and restart no other node until they return",
 }
 
 // warnings collects the subjects of each message, so that many nodes or shards share a line.

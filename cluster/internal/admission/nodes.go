@@ -92,9 +92,11 @@ func (g *Gate) LacksSpace(shard uint64, namespace uint32) bool {
 	return g.nodesOf(shard).reached != 0 || g.opts.Tenant(namespace).OverSize()
 }
 
-// binding reports whether a status is a current one of another node that votes.
+// binding reports whether a status is a current one of another node that votes. A node that is aside applies
+// no deletes, so its alarms would never end.
 func (g *Gate) binding(r peers.NodeStatus) bool {
-	return r.Node != g.opts.Name && r.Current(peers.ReportLasts) && (g.opts.Learner == nil || !g.opts.Learner(r.Node))
+	return r.Node != g.opts.Name && r.Current(peers.ReportLasts) && !peers.Condition(r.Status).Aside() &&
+		(g.opts.Learner == nil || !g.opts.Learner(r.Node))
 }
 
 // Alarms returns the sorted names of the nodes that are low on disk space or over their quota, and of

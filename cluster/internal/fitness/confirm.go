@@ -2,6 +2,7 @@ package fitness
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -51,4 +52,8 @@ func (m *Monitor) Stale(shard uint64) bool {
 	defer m.reads.mu.Unlock()
 	since, reading := m.reads.pending[r]
 	return reading && time.Since(since) >= staleAfter
+}
+
+func (m *Monitor) anyStale() bool {
+	return slices.ContainsFunc(m.opts.Replicas.All(), func(r *replica.Replica) bool { return m.Stale(r.Shard()) })
 }

@@ -2,7 +2,6 @@ package fitness
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,12 +17,8 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
-const (
-	// step is the time between two verdicts.
-	step = 250 * time.Millisecond
-	// handoverSteps is how long a leader that has used its reserve of disk space may take to hand over.
-	handoverSteps = 8
-)
+// step is the time between two verdicts.
+const step = 250 * time.Millisecond
 
 // Options has the components that a Monitor uses.
 type Options struct {
@@ -55,7 +50,8 @@ func (m *Monitor) Run(ctx context.Context) {
 	defer work.Wait()
 	var j judge
 	handovers := handovers{Monitor: m, work: &work}
-	for exhausted := 0; ; {
+	intake := newIntake()
+	for {
 		changed := m.opts.Catalog.Changed()
 		if m.opts.Catalog.OnlyEverOne() && m.opts.Catalog.Alone() { // there is nobody to compare with
 			pause.Unless(ctx, changed, time.Second)
@@ -70,13 +66,7 @@ func (m *Monitor) Run(ctx context.Context) {
 			m.reads.begin(ctx, &work, m.opts.Replicas.All())
 		}
 		handovers.next(ctx, v)
-
-		// The rest of the reserve keeps the process alive until there is room again.
-		if exhausted++; v.condition != condition.LowDisk || !m.opts.Disk().ReserveUsed {
-			exhausted = 0
-		}
-		leads := slices.ContainsFunc(m.opts.Replicas.All(), (*replica.Replica).Leads)
-		m.opts.Replicas.DropMessages(exhausted > 0 && !leads || exhausted > handoverSteps)
+		intake.next(m.opts.Replicas, m.opts.Disk(), v, m.anyStale())
 	}
 }
 

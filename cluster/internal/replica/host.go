@@ -70,7 +70,7 @@ type Host struct {
 	// replicas is replaced as a whole, never changed, so readers need no lock.
 	replicas atomic.Pointer[[]*Replica]
 	alone    atomic.Bool
-	dropping atomic.Bool
+	intake   intake
 
 	// changing is held while replicas is replaced, and protects saved, the identity on disk.
 	changing sync.Mutex

@@ -23,15 +23,12 @@ type hostTransports struct {
 func (f hostTransports) Create(c config.NodeHostConfig, onBatch raftio.MessageHandler, onChunk raftio.ChunkHandler) raftio.ITransport {
 	f.host.onBatch = onBatch
 	receive := func(batch pb.MessageBatch) {
-		if !f.host.dropping.Load() {
+		if f.host.intake.admit(batch) {
 			onBatch(batch)
 		}
 	}
 	return durableTransport{f.TransportFactory.Create(c, receive, onChunk), &f.host.durable}
 }
-
-// DropMessages sets whether the replicas ignore the Raft messages of other nodes, so that their logs do not grow.
-func (h *Host) DropMessages(drop bool) { h.dropping.Store(drop) }
 
 // LogWriteTime returns how long a write to the Raft log takes at present.
 func (h *Host) LogWriteTime() time.Duration { return h.timing.WriteTime() }

@@ -122,7 +122,7 @@ func TestNoSpaceOfAFollower(t *testing.T) {
 	putLarge(t, dial(t, three.nodes[0].ClientURL), "many/", 512)
 	// In two steps, so that what is in memory still has room.
 	awaitRest(t, disk)
-	leave(t, disk, 70<<20)
+	leave(t, disk, 47<<20) // below twice the minimum, the node flushes
 	awaitRest(t, disk)
 	makeRoom := keepFull(t, disk, 16<<20)
 	roomy := dial(t, three.nodes[0].ClientURL)

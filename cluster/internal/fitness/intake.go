@@ -1,0 +1,43 @@
+package fitness
+
+import (
+	"slices"
+
+	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/internal/condition"
+)
+
+const (
+	// handoverSteps is how long a leader that has used its reserve of disk space may take to hand over.
+	handoverSteps = 8
+	// A node has caught up once it has not been stale for caughtUpSteps, which is longer than staleAfter.
+	caughtUpSteps = 20
+	// Until then, it accepts one part in spareShare of its spare disk space in each step. An entry takes
+	// space in the log and again in the state, and the measurement lags.
+	spareShare = 8
+	// leastIntake is accepted in each step even without spare space, so that a quorum of full nodes still renews leases.
+	leastIntake = 64 << 10
+)
+
+// intake keeps replication from filling this node's disk. Admission does that only for the nodes that keep up.
+type intake struct {
+	// exhausted counts the steps since the node, while aside, began to use its reserve.
+	exhausted int
+	behind    latch
+}
+
+// newIntake returns the intake of a node that has just started, and may have missed anything.
+func newIntake() intake { return intake{behind: latch{on: true}} }
+
+func (in *intake) next(replicas *replica.Host, disk *diskspace.Measurement, v verdict, stale bool) {
+	if v.condition != condition.LowDisk {
+		in.exhausted = 0
+	} else if disk.ReserveUsed || in.exhausted > 0 {
+		in.exhausted++
+	}
+	drop := in.exhausted > handoverSteps || in.exhausted > 0 && !slices.ContainsFunc(replicas.All(), (*replica.Replica).Leads)
+	in.behind.set(drop || stale, 1, caughtUpSteps)
+	replicas.LimitEntries(in.behind.on && disk.Least > 0, max(leastIntake, (disk.Free-disk.Least/2)/spareShare))
+	replicas.DropMessages(drop)
+}

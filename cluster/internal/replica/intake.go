@@ -1,0 +1,42 @@
+package replica
+
+import (
+	"sync/atomic"
+
+	pb "github.com/lni/dragonboat/v4/raftpb"
+)
+
+// intake limits what the replicas accept from other nodes, so that their logs do not fill the disk. Raft
+// sends again what was not accepted. The zero value has no limit.
+type intake struct {
+	closed, limited atomic.Bool
+	// left is how many bytes of entries are still accepted while limited is set.
+	left atomic.Int64
+}
+
+// DropMessages makes the replicas ignore all Raft messages of other nodes. A leader then sends only heartbeats.
+func (h *Host) DropMessages(drop bool) { h.intake.closed.Store(drop) }
+
+// LimitEntries makes the replicas accept at most some more bytes of entries, or any amount if limited is false.
+func (h *Host) LimitEntries(limited bool, bytes int64) {
+	h.intake.left.Store(bytes)
+	h.intake.limited.Store(limited)
+}
+
+// admit removes the entries beyond the limit from a batch, and reports whether to deliver it. Any prefix of a
+// message's entries is a valid message.
+func (in *intake) admit(batch pb.MessageBatch) bool {
+	if in.closed.Load() {
+		return false
+	}
+	for i := 0; in.limited.Load() && i < len(batch.Requests); i++ {
+		m := &batch.Requests[i]
+		for j := 0; m.Type == pb.Replicate && j < len(m.Entries); j++ {
+			if size := int64(len(m.Entries[j].Cmd)); in.left.Add(-size) < 0 {
+				in.left.Add(size)
+				m.Entries = m.Entries[:j]
+			}
+		}
+	}
+	return true
+}

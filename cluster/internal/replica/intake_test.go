@@ -1,0 +1,29 @@
+package replica
+
+import (
+	"testing"
+
+	pb "github.com/lni/dragonboat/v4/raftpb"
+)
+
+func TestIntakeKeepsAPrefixOfTheEntries(t *testing.T) {
+	var h Host
+	admitted := func(sizes ...int) int {
+		m := pb.Message{Type: pb.Replicate}
+		for _, size := range sizes {
+			m.Entries = append(m.Entries, pb.Entry{Cmd: make([]byte, size)})
+		}
+		batch := pb.MessageBatch{Requests: []pb.Message{m}}
+		if !h.intake.admit(batch) {
+			return -1
+		}
+		return len(batch.Requests[0].Entries)
+	}
+	unlimited := admitted(60, 60, 1)
+	h.LimitEntries(true, 100)
+	first, second := admitted(60, 60, 1), admitted(40, 1)
+	h.DropMessages(true)
+	if dropped := admitted(); unlimited != 3 || first != 1 || second != 1 || dropped != -1 {
+		t.Errorf("got %d entries without a limit, %d and %d with one, and %d while dropping", unlimited, first, second, dropped)
+	}
+}
