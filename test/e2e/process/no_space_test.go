@@ -111,7 +111,7 @@ func TestNoSpace(t *testing.T) {
 func TestNoSpaceOfAFollower(t *testing.T) {
 	t.Parallel()
 	disk := smallDisk(t, roomyBytes)
-	three := prepareCluster(t, 3, setting{"min-free-space", "24MiB"})
+	three := prepareCluster(t, 3, setting{"min-free-space", "96MiB"}) // enough for the compactions that a low disk starts
 	three.nodes[2].Dir = filepath.Join(disk, "n3")
 	three.start()
 	if three.leader(2) == three.nodes[2] {
@@ -122,9 +122,9 @@ func TestNoSpaceOfAFollower(t *testing.T) {
 	putLarge(t, dial(t, three.nodes[0].ClientURL), "many/", 512)
 	// In two steps, so that what is in memory still has room.
 	awaitRest(t, disk)
-	leave(t, disk, 47<<20) // below twice the minimum, the node flushes
+	leave(t, disk, 180<<20)
 	awaitRest(t, disk)
-	makeRoom := keepFull(t, disk, 16<<20)
+	makeRoom := keepFull(t, disk, 64<<20)
 	roomy := dial(t, three.nodes[0].ClientURL)
 	testkit.Eventually(t, patience, func(ctx context.Context) error {
 		if !strings.Contains(three.nodes[2].Output(), "this node steps aside") {
