@@ -14,7 +14,7 @@ import (
 // maxIDs bounds a block of IDs, so that a mistake does not use up those of years.
 const maxIDs = 1_000_000_000
 
-// counterCalls are the unary calls of CounterService.
+// counterCalls are the unary calls of CounterService and CounterAdminService.
 func counterCalls() []*procedure {
 	return []*procedure{
 		changing(procedures.AddCounter, planAddCounter),

@@ -98,11 +98,11 @@ var (
 	AddCounter         = Procedure[*conclavev1.AddCounterRequest, *conclavev1.AddCounterResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_ADD_COUNTER, conclavev1connect.CounterServiceAddCounterProcedure}
 	SetCounter         = Procedure[*conclavev1.SetCounterRequest, *conclavev1.SetCounterResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_SET_COUNTER, conclavev1connect.CounterServiceSetCounterProcedure}
 	TakeIds            = Procedure[*conclavev1.TakeIdsRequest, *conclavev1.TakeIdsResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_TAKE_IDS, conclavev1connect.CounterServiceTakeIdsProcedure}
-	DeleteCounters     = Procedure[*conclavev1.DeleteCountersRequest, *conclavev1.DeleteCountersResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_DELETE_COUNTERS, conclavev1connect.CounterServiceDeleteCountersProcedure}
 	AwaitCounter       = Procedure[*conclavev1.AwaitCounterRequest, *conclavev1.AwaitCounterResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_AWAIT_COUNTER, conclavev1connect.CounterServiceAwaitCounterProcedure}
 	CancelAwait        = Procedure[*conclavev1.CancelAwaitRequest, *conclavev1.CancelAwaitResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_CANCEL_AWAIT, conclavev1connect.CounterServiceCancelAwaitProcedure}
 	GetCounter         = Procedure[*conclavev1.GetCounterRequest, *conclavev1.GetCounterResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_GET_COUNTER, conclavev1connect.CounterServiceGetCounterProcedure}
 	ListCounters       = Procedure[*conclavev1.ListCountersRequest, *conclavev1.ListCountersResponse]{conclavev1.Procedure_PROCEDURE_COUNTER_LIST_COUNTERS, conclavev1connect.CounterServiceListCountersProcedure}
+	DeleteCounters     = Procedure[*conclavev1.DeleteCountersRequest, *conclavev1.DeleteCountersResponse]{conclavev1.Procedure_PROCEDURE_COUNTERADMIN_DELETE_COUNTERS, conclavev1connect.CounterAdminServiceDeleteCountersProcedure}
 	CreateSchedule     = Procedure[*conclavev1.CreateScheduleRequest, *conclavev1.CreateScheduleResponse]{conclavev1.Procedure_PROCEDURE_SCHEDULE_CREATE_SCHEDULE, conclavev1connect.ScheduleServiceCreateScheduleProcedure}
 	DeleteSchedule     = Procedure[*conclavev1.DeleteScheduleRequest, *conclavev1.DeleteScheduleResponse]{conclavev1.Procedure_PROCEDURE_SCHEDULE_DELETE_SCHEDULE, conclavev1connect.ScheduleServiceDeleteScheduleProcedure}
 	PauseSchedule      = Procedure[*conclavev1.PauseScheduleRequest, *conclavev1.PauseScheduleResponse]{conclavev1.Procedure_PROCEDURE_SCHEDULE_PAUSE_SCHEDULE, conclavev1connect.ScheduleServicePauseScheduleProcedure}

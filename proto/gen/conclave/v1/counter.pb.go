@@ -430,155 +430,6 @@ func (x *TakeIdsResponse) GetLast() int64 {
 	return 0
 }
 
-type DeleteCountersRequest struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	RequestId *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// Delete the counters whose names start with name, which may then be empty.
-	Prefix bool `protobuf:"varint,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// With prefix: the value of next in the previous response.
-	After string `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
-	// Also delete counters that have issued IDs, which then issue them again. This requires the admin permission.
-	Force         bool `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteCountersRequest) Reset() {
-	*x = DeleteCountersRequest{}
-	mi := &file_conclave_v1_counter_proto_msgTypes[6]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteCountersRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteCountersRequest) ProtoMessage() {}
-
-func (x *DeleteCountersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_counter_proto_msgTypes[6]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteCountersRequest.ProtoReflect.Descriptor instead.
-func (*DeleteCountersRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{6}
-}
-
-func (x *DeleteCountersRequest) GetNamespace() string {
-	if x != nil {
-		return x.Namespace
-	}
-	return ""
-}
-
-func (x *DeleteCountersRequest) GetRequestId() *RequestId {
-	if x != nil {
-		return x.RequestId
-	}
-	return nil
-}
-
-func (x *DeleteCountersRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *DeleteCountersRequest) GetPrefix() bool {
-	if x != nil {
-		return x.Prefix
-	}
-	return false
-}
-
-func (x *DeleteCountersRequest) GetAfter() string {
-	if x != nil {
-		return x.After
-	}
-	return ""
-}
-
-func (x *DeleteCountersRequest) GetForce() bool {
-	if x != nil {
-		return x.Force
-	}
-	return false
-}
-
-type DeleteCountersResponse struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Deleted int64                  `protobuf:"varint,1,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	// The number of counters that remain because they have issued IDs.
-	Kept int64 `protobuf:"varint,2,opt,name=kept,proto3" json:"kept,omitempty"`
-	// Empty if there are no further counters.
-	Next          string `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteCountersResponse) Reset() {
-	*x = DeleteCountersResponse{}
-	mi := &file_conclave_v1_counter_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteCountersResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteCountersResponse) ProtoMessage() {}
-
-func (x *DeleteCountersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_counter_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteCountersResponse.ProtoReflect.Descriptor instead.
-func (*DeleteCountersResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *DeleteCountersResponse) GetDeleted() int64 {
-	if x != nil {
-		return x.Deleted
-	}
-	return 0
-}
-
-func (x *DeleteCountersResponse) GetKept() int64 {
-	if x != nil {
-		return x.Kept
-	}
-	return 0
-}
-
-func (x *DeleteCountersResponse) GetNext() string {
-	if x != nil {
-		return x.Next
-	}
-	return ""
-}
-
 type AwaitCounterRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -598,7 +449,7 @@ type AwaitCounterRequest struct {
 
 func (x *AwaitCounterRequest) Reset() {
 	*x = AwaitCounterRequest{}
-	mi := &file_conclave_v1_counter_proto_msgTypes[8]
+	mi := &file_conclave_v1_counter_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -610,7 +461,7 @@ func (x *AwaitCounterRequest) String() string {
 func (*AwaitCounterRequest) ProtoMessage() {}
 
 func (x *AwaitCounterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_counter_proto_msgTypes[8]
+	mi := &file_conclave_v1_counter_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -623,7 +474,7 @@ func (x *AwaitCounterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitCounterRequest.ProtoReflect.Descriptor instead.
 func (*AwaitCounterRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{8}
+	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AwaitCounterRequest) GetNamespace() string {
@@ -692,7 +543,7 @@ type AwaitCounterResponse struct {
 
 func (x *AwaitCounterResponse) Reset() {
 	*x = AwaitCounterResponse{}
-	mi := &file_conclave_v1_counter_proto_msgTypes[9]
+	mi := &file_conclave_v1_counter_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -704,7 +555,7 @@ func (x *AwaitCounterResponse) String() string {
 func (*AwaitCounterResponse) ProtoMessage() {}
 
 func (x *AwaitCounterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_counter_proto_msgTypes[9]
+	mi := &file_conclave_v1_counter_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -717,7 +568,7 @@ func (x *AwaitCounterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitCounterResponse.ProtoReflect.Descriptor instead.
 func (*AwaitCounterResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{9}
+	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AwaitCounterResponse) GetValue() int64 {
@@ -740,7 +591,7 @@ type CancelAwaitRequest struct {
 
 func (x *CancelAwaitRequest) Reset() {
 	*x = CancelAwaitRequest{}
-	mi := &file_conclave_v1_counter_proto_msgTypes[10]
+	mi := &file_conclave_v1_counter_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -752,7 +603,7 @@ func (x *CancelAwaitRequest) String() string {
 func (*CancelAwaitRequest) ProtoMessage() {}
 
 func (x *CancelAwaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_counter_proto_msgTypes[10]
+	mi := &file_conclave_v1_counter_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -765,7 +616,7 @@ func (x *CancelAwaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelAwaitRequest.ProtoReflect.Descriptor instead.
 func (*CancelAwaitRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{10}
+	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CancelAwaitRequest) GetNamespace() string {
@@ -811,7 +662,7 @@ type CancelAwaitResponse struct {
 
 func (x *CancelAwaitResponse) Reset() {
 	*x = CancelAwaitResponse{}
-	mi := &file_conclave_v1_counter_proto_msgTypes[11]
+	mi := &file_conclave_v1_counter_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -823,7 +674,7 @@ func (x *CancelAwaitResponse) String() string {
 func (*CancelAwaitResponse) ProtoMessage() {}
 
 func (x *CancelAwaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_counter_proto_msgTypes[11]
+	mi := &file_conclave_v1_counter_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -836,7 +687,7 @@ func (x *CancelAwaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelAwaitResponse.ProtoReflect.Descriptor instead.
 func (*CancelAwaitResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{11}
+	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{9}
 }
 
 // CounterWaiter is a wait for a value.
@@ -851,7 +702,7 @@ type CounterWaiter struct {
 
 func (x *CounterWaiter) Reset() {
 	*x = CounterWaiter{}
-	mi := &file_conclave_v1_counter_proto_msgTypes[12]
+	mi := &file_conclave_v1_counter_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -863,7 +714,7 @@ func (x *CounterWaiter) String() string {
 func (*CounterWaiter) ProtoMessage() {}
 
 func (x *CounterWaiter) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_counter_proto_msgTypes[12]
+	mi := &file_conclave_v1_counter_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -876,7 +727,7 @@ func (x *CounterWaiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CounterWaiter.ProtoReflect.Descriptor instead.
 func (*CounterWaiter) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{12}
+	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CounterWaiter) GetAtLeast() int64 {
@@ -915,7 +766,7 @@ type Counter struct {
 
 func (x *Counter) Reset() {
 	*x = Counter{}
-	mi := &file_conclave_v1_counter_proto_msgTypes[13]
+	mi := &file_conclave_v1_counter_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -927,7 +778,7 @@ func (x *Counter) String() string {
 func (*Counter) ProtoMessage() {}
 
 func (x *Counter) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_counter_proto_msgTypes[13]
+	mi := &file_conclave_v1_counter_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -940,7 +791,7 @@ func (x *Counter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counter.ProtoReflect.Descriptor instead.
 func (*Counter) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{13}
+	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Counter) GetName() string {
@@ -983,7 +834,7 @@ type GetCounterRequest struct {
 
 func (x *GetCounterRequest) Reset() {
 	*x = GetCounterRequest{}
-	mi := &file_conclave_v1_counter_proto_msgTypes[14]
+	mi := &file_conclave_v1_counter_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +846,7 @@ func (x *GetCounterRequest) String() string {
 func (*GetCounterRequest) ProtoMessage() {}
 
 func (x *GetCounterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_counter_proto_msgTypes[14]
+	mi := &file_conclave_v1_counter_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +859,7 @@ func (x *GetCounterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCounterRequest.ProtoReflect.Descriptor instead.
 func (*GetCounterRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{14}
+	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetCounterRequest) GetNamespace() string {
@@ -1041,7 +892,7 @@ type GetCounterResponse struct {
 
 func (x *GetCounterResponse) Reset() {
 	*x = GetCounterResponse{}
-	mi := &file_conclave_v1_counter_proto_msgTypes[15]
+	mi := &file_conclave_v1_counter_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1053,7 +904,7 @@ func (x *GetCounterResponse) String() string {
 func (*GetCounterResponse) ProtoMessage() {}
 
 func (x *GetCounterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_counter_proto_msgTypes[15]
+	mi := &file_conclave_v1_counter_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1066,7 +917,7 @@ func (x *GetCounterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCounterResponse.ProtoReflect.Descriptor instead.
 func (*GetCounterResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{15}
+	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetCounterResponse) GetCounter() *Counter {
@@ -1088,7 +939,7 @@ type ListCountersRequest struct {
 
 func (x *ListCountersRequest) Reset() {
 	*x = ListCountersRequest{}
-	mi := &file_conclave_v1_counter_proto_msgTypes[16]
+	mi := &file_conclave_v1_counter_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1100,7 +951,7 @@ func (x *ListCountersRequest) String() string {
 func (*ListCountersRequest) ProtoMessage() {}
 
 func (x *ListCountersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_counter_proto_msgTypes[16]
+	mi := &file_conclave_v1_counter_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1113,7 +964,7 @@ func (x *ListCountersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCountersRequest.ProtoReflect.Descriptor instead.
 func (*ListCountersRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{16}
+	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListCountersRequest) GetNamespace() string {
@@ -1154,7 +1005,7 @@ type ListCountersResponse struct {
 
 func (x *ListCountersResponse) Reset() {
 	*x = ListCountersResponse{}
-	mi := &file_conclave_v1_counter_proto_msgTypes[17]
+	mi := &file_conclave_v1_counter_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1017,7 @@ func (x *ListCountersResponse) String() string {
 func (*ListCountersResponse) ProtoMessage() {}
 
 func (x *ListCountersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_counter_proto_msgTypes[17]
+	mi := &file_conclave_v1_counter_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1030,7 @@ func (x *ListCountersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCountersResponse.ProtoReflect.Descriptor instead.
 func (*ListCountersResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{17}
+	return file_conclave_v1_counter_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListCountersResponse) GetCounters() []*Counter {
@@ -1235,19 +1086,7 @@ const file_conclave_v1_counter_proto_rawDesc = "" +
 	"\x05count\x18\x04 \x01(\x03R\x05count\";\n" +
 	"\x0fTakeIdsResponse\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\x03R\x04last\"\xc4\x01\n" +
-	"\x15DeleteCountersRequest\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
-	"\n" +
-	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\bR\x06prefix\x12\x14\n" +
-	"\x05after\x18\x05 \x01(\tR\x05after\x12\x14\n" +
-	"\x05force\x18\x06 \x01(\bR\x05force\"Z\n" +
-	"\x16DeleteCountersResponse\x12\x18\n" +
-	"\adeleted\x18\x01 \x01(\x03R\adeleted\x12\x12\n" +
-	"\x04kept\x18\x02 \x01(\x03R\x04kept\x12\x12\n" +
-	"\x04next\x18\x03 \x01(\tR\x04next\"\xad\x02\n" +
+	"\x04last\x18\x02 \x01(\x03R\x04last\"\xad\x02\n" +
 	"\x13AwaitCounterRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1290,14 +1129,13 @@ const file_conclave_v1_counter_proto_rawDesc = "" +
 	"\x05limit\x18\x04 \x01(\x05R\x05limit\"\\\n" +
 	"\x14ListCountersResponse\x120\n" +
 	"\bcounters\x18\x01 \x03(\v2\x14.conclave.v1.CounterR\bcounters\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more2\xa4\x05\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more2\xc9\x04\n" +
 	"\x0eCounterService\x12M\n" +
 	"\n" +
 	"AddCounter\x12\x1e.conclave.v1.AddCounterRequest\x1a\x1f.conclave.v1.AddCounterResponse\x12M\n" +
 	"\n" +
 	"SetCounter\x12\x1e.conclave.v1.SetCounterRequest\x1a\x1f.conclave.v1.SetCounterResponse\x12D\n" +
-	"\aTakeIds\x12\x1b.conclave.v1.TakeIdsRequest\x1a\x1c.conclave.v1.TakeIdsResponse\x12Y\n" +
-	"\x0eDeleteCounters\x12\".conclave.v1.DeleteCountersRequest\x1a#.conclave.v1.DeleteCountersResponse\x12S\n" +
+	"\aTakeIds\x12\x1b.conclave.v1.TakeIdsRequest\x1a\x1c.conclave.v1.TakeIdsResponse\x12S\n" +
 	"\fAwaitCounter\x12 .conclave.v1.AwaitCounterRequest\x1a!.conclave.v1.AwaitCounterResponse\x12P\n" +
 	"\vCancelAwait\x12\x1f.conclave.v1.CancelAwaitRequest\x1a .conclave.v1.CancelAwaitResponse\x12R\n" +
 	"\n" +
@@ -1317,64 +1155,59 @@ func file_conclave_v1_counter_proto_rawDescGZIP() []byte {
 	return file_conclave_v1_counter_proto_rawDescData
 }
 
-var file_conclave_v1_counter_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_conclave_v1_counter_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_conclave_v1_counter_proto_goTypes = []any{
-	(*AddCounterRequest)(nil),      // 0: conclave.v1.AddCounterRequest
-	(*AddCounterResponse)(nil),     // 1: conclave.v1.AddCounterResponse
-	(*SetCounterRequest)(nil),      // 2: conclave.v1.SetCounterRequest
-	(*SetCounterResponse)(nil),     // 3: conclave.v1.SetCounterResponse
-	(*TakeIdsRequest)(nil),         // 4: conclave.v1.TakeIdsRequest
-	(*TakeIdsResponse)(nil),        // 5: conclave.v1.TakeIdsResponse
-	(*DeleteCountersRequest)(nil),  // 6: conclave.v1.DeleteCountersRequest
-	(*DeleteCountersResponse)(nil), // 7: conclave.v1.DeleteCountersResponse
-	(*AwaitCounterRequest)(nil),    // 8: conclave.v1.AwaitCounterRequest
-	(*AwaitCounterResponse)(nil),   // 9: conclave.v1.AwaitCounterResponse
-	(*CancelAwaitRequest)(nil),     // 10: conclave.v1.CancelAwaitRequest
-	(*CancelAwaitResponse)(nil),    // 11: conclave.v1.CancelAwaitResponse
-	(*CounterWaiter)(nil),          // 12: conclave.v1.CounterWaiter
-	(*Counter)(nil),                // 13: conclave.v1.Counter
-	(*GetCounterRequest)(nil),      // 14: conclave.v1.GetCounterRequest
-	(*GetCounterResponse)(nil),     // 15: conclave.v1.GetCounterResponse
-	(*ListCountersRequest)(nil),    // 16: conclave.v1.ListCountersRequest
-	(*ListCountersResponse)(nil),   // 17: conclave.v1.ListCountersResponse
-	(*RequestId)(nil),              // 18: conclave.v1.RequestId
-	(*durationpb.Duration)(nil),    // 19: google.protobuf.Duration
-	(*Card)(nil),                   // 20: conclave.v1.Card
+	(*AddCounterRequest)(nil),    // 0: conclave.v1.AddCounterRequest
+	(*AddCounterResponse)(nil),   // 1: conclave.v1.AddCounterResponse
+	(*SetCounterRequest)(nil),    // 2: conclave.v1.SetCounterRequest
+	(*SetCounterResponse)(nil),   // 3: conclave.v1.SetCounterResponse
+	(*TakeIdsRequest)(nil),       // 4: conclave.v1.TakeIdsRequest
+	(*TakeIdsResponse)(nil),      // 5: conclave.v1.TakeIdsResponse
+	(*AwaitCounterRequest)(nil),  // 6: conclave.v1.AwaitCounterRequest
+	(*AwaitCounterResponse)(nil), // 7: conclave.v1.AwaitCounterResponse
+	(*CancelAwaitRequest)(nil),   // 8: conclave.v1.CancelAwaitRequest
+	(*CancelAwaitResponse)(nil),  // 9: conclave.v1.CancelAwaitResponse
+	(*CounterWaiter)(nil),        // 10: conclave.v1.CounterWaiter
+	(*Counter)(nil),              // 11: conclave.v1.Counter
+	(*GetCounterRequest)(nil),    // 12: conclave.v1.GetCounterRequest
+	(*GetCounterResponse)(nil),   // 13: conclave.v1.GetCounterResponse
+	(*ListCountersRequest)(nil),  // 14: conclave.v1.ListCountersRequest
+	(*ListCountersResponse)(nil), // 15: conclave.v1.ListCountersResponse
+	(*RequestId)(nil),            // 16: conclave.v1.RequestId
+	(*durationpb.Duration)(nil),  // 17: google.protobuf.Duration
+	(*Card)(nil),                 // 18: conclave.v1.Card
 }
 var file_conclave_v1_counter_proto_depIdxs = []int32{
-	18, // 0: conclave.v1.AddCounterRequest.request_id:type_name -> conclave.v1.RequestId
-	18, // 1: conclave.v1.SetCounterRequest.request_id:type_name -> conclave.v1.RequestId
-	18, // 2: conclave.v1.TakeIdsRequest.request_id:type_name -> conclave.v1.RequestId
-	18, // 3: conclave.v1.DeleteCountersRequest.request_id:type_name -> conclave.v1.RequestId
-	18, // 4: conclave.v1.AwaitCounterRequest.request_id:type_name -> conclave.v1.RequestId
-	19, // 5: conclave.v1.AwaitCounterRequest.wait:type_name -> google.protobuf.Duration
-	20, // 6: conclave.v1.AwaitCounterRequest.card:type_name -> conclave.v1.Card
-	18, // 7: conclave.v1.CancelAwaitRequest.request_id:type_name -> conclave.v1.RequestId
-	20, // 8: conclave.v1.CounterWaiter.card:type_name -> conclave.v1.Card
-	12, // 9: conclave.v1.Counter.waiters:type_name -> conclave.v1.CounterWaiter
-	13, // 10: conclave.v1.GetCounterResponse.counter:type_name -> conclave.v1.Counter
-	13, // 11: conclave.v1.ListCountersResponse.counters:type_name -> conclave.v1.Counter
-	0,  // 12: conclave.v1.CounterService.AddCounter:input_type -> conclave.v1.AddCounterRequest
-	2,  // 13: conclave.v1.CounterService.SetCounter:input_type -> conclave.v1.SetCounterRequest
-	4,  // 14: conclave.v1.CounterService.TakeIds:input_type -> conclave.v1.TakeIdsRequest
-	6,  // 15: conclave.v1.CounterService.DeleteCounters:input_type -> conclave.v1.DeleteCountersRequest
-	8,  // 16: conclave.v1.CounterService.AwaitCounter:input_type -> conclave.v1.AwaitCounterRequest
-	10, // 17: conclave.v1.CounterService.CancelAwait:input_type -> conclave.v1.CancelAwaitRequest
-	14, // 18: conclave.v1.CounterService.GetCounter:input_type -> conclave.v1.GetCounterRequest
-	16, // 19: conclave.v1.CounterService.ListCounters:input_type -> conclave.v1.ListCountersRequest
-	1,  // 20: conclave.v1.CounterService.AddCounter:output_type -> conclave.v1.AddCounterResponse
-	3,  // 21: conclave.v1.CounterService.SetCounter:output_type -> conclave.v1.SetCounterResponse
-	5,  // 22: conclave.v1.CounterService.TakeIds:output_type -> conclave.v1.TakeIdsResponse
-	7,  // 23: conclave.v1.CounterService.DeleteCounters:output_type -> conclave.v1.DeleteCountersResponse
-	9,  // 24: conclave.v1.CounterService.AwaitCounter:output_type -> conclave.v1.AwaitCounterResponse
-	11, // 25: conclave.v1.CounterService.CancelAwait:output_type -> conclave.v1.CancelAwaitResponse
-	15, // 26: conclave.v1.CounterService.GetCounter:output_type -> conclave.v1.GetCounterResponse
-	17, // 27: conclave.v1.CounterService.ListCounters:output_type -> conclave.v1.ListCountersResponse
-	20, // [20:28] is the sub-list for method output_type
-	12, // [12:20] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	16, // 0: conclave.v1.AddCounterRequest.request_id:type_name -> conclave.v1.RequestId
+	16, // 1: conclave.v1.SetCounterRequest.request_id:type_name -> conclave.v1.RequestId
+	16, // 2: conclave.v1.TakeIdsRequest.request_id:type_name -> conclave.v1.RequestId
+	16, // 3: conclave.v1.AwaitCounterRequest.request_id:type_name -> conclave.v1.RequestId
+	17, // 4: conclave.v1.AwaitCounterRequest.wait:type_name -> google.protobuf.Duration
+	18, // 5: conclave.v1.AwaitCounterRequest.card:type_name -> conclave.v1.Card
+	16, // 6: conclave.v1.CancelAwaitRequest.request_id:type_name -> conclave.v1.RequestId
+	18, // 7: conclave.v1.CounterWaiter.card:type_name -> conclave.v1.Card
+	10, // 8: conclave.v1.Counter.waiters:type_name -> conclave.v1.CounterWaiter
+	11, // 9: conclave.v1.GetCounterResponse.counter:type_name -> conclave.v1.Counter
+	11, // 10: conclave.v1.ListCountersResponse.counters:type_name -> conclave.v1.Counter
+	0,  // 11: conclave.v1.CounterService.AddCounter:input_type -> conclave.v1.AddCounterRequest
+	2,  // 12: conclave.v1.CounterService.SetCounter:input_type -> conclave.v1.SetCounterRequest
+	4,  // 13: conclave.v1.CounterService.TakeIds:input_type -> conclave.v1.TakeIdsRequest
+	6,  // 14: conclave.v1.CounterService.AwaitCounter:input_type -> conclave.v1.AwaitCounterRequest
+	8,  // 15: conclave.v1.CounterService.CancelAwait:input_type -> conclave.v1.CancelAwaitRequest
+	12, // 16: conclave.v1.CounterService.GetCounter:input_type -> conclave.v1.GetCounterRequest
+	14, // 17: conclave.v1.CounterService.ListCounters:input_type -> conclave.v1.ListCountersRequest
+	1,  // 18: conclave.v1.CounterService.AddCounter:output_type -> conclave.v1.AddCounterResponse
+	3,  // 19: conclave.v1.CounterService.SetCounter:output_type -> conclave.v1.SetCounterResponse
+	5,  // 20: conclave.v1.CounterService.TakeIds:output_type -> conclave.v1.TakeIdsResponse
+	7,  // 21: conclave.v1.CounterService.AwaitCounter:output_type -> conclave.v1.AwaitCounterResponse
+	9,  // 22: conclave.v1.CounterService.CancelAwait:output_type -> conclave.v1.CancelAwaitResponse
+	13, // 23: conclave.v1.CounterService.GetCounter:output_type -> conclave.v1.GetCounterResponse
+	15, // 24: conclave.v1.CounterService.ListCounters:output_type -> conclave.v1.ListCountersResponse
+	18, // [18:25] is the sub-list for method output_type
+	11, // [11:18] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_counter_proto_init() }
@@ -1391,7 +1224,7 @@ func file_conclave_v1_counter_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_counter_proto_rawDesc), len(file_conclave_v1_counter_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -41,9 +41,6 @@ const (
 	CounterServiceSetCounterProcedure = "/conclave.v1.CounterService/SetCounter"
 	// CounterServiceTakeIdsProcedure is the fully-qualified name of the CounterService's TakeIds RPC.
 	CounterServiceTakeIdsProcedure = "/conclave.v1.CounterService/TakeIds"
-	// CounterServiceDeleteCountersProcedure is the fully-qualified name of the CounterService's
-	// DeleteCounters RPC.
-	CounterServiceDeleteCountersProcedure = "/conclave.v1.CounterService/DeleteCounters"
 	// CounterServiceAwaitCounterProcedure is the fully-qualified name of the CounterService's
 	// AwaitCounter RPC.
 	CounterServiceAwaitCounterProcedure = "/conclave.v1.CounterService/AwaitCounter"
@@ -66,8 +63,6 @@ type CounterServiceClient interface {
 	SetCounter(context.Context, *v1.SetCounterRequest) (*v1.SetCounterResponse, error)
 	// TakeIds takes the next numbers of a counter. Nobody gets them again.
 	TakeIds(context.Context, *v1.TakeIdsRequest) (*v1.TakeIdsResponse, error)
-	// DeleteCounters deletes one counter, or the next 1000 counters with a prefix.
-	DeleteCounters(context.Context, *v1.DeleteCountersRequest) (*v1.DeleteCountersResponse, error)
 	// AwaitCounter waits until a counter has at least a value.
 	AwaitCounter(context.Context, *v1.AwaitCounterRequest) (*v1.AwaitCounterResponse, error)
 	// CancelAwait ends a wait.
@@ -107,12 +102,6 @@ func NewCounterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(counterServiceMethods.ByName("TakeIds")),
 			connect.WithClientOptions(opts...),
 		),
-		deleteCounters: connect.NewClient[v1.DeleteCountersRequest, v1.DeleteCountersResponse](
-			httpClient,
-			baseURL+CounterServiceDeleteCountersProcedure,
-			connect.WithSchema(counterServiceMethods.ByName("DeleteCounters")),
-			connect.WithClientOptions(opts...),
-		),
 		awaitCounter: connect.NewClient[v1.AwaitCounterRequest, v1.AwaitCounterResponse](
 			httpClient,
 			baseURL+CounterServiceAwaitCounterProcedure,
@@ -144,14 +133,13 @@ func NewCounterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 
 // counterServiceClient implements CounterServiceClient.
 type counterServiceClient struct {
-	addCounter     *connect.Client[v1.AddCounterRequest, v1.AddCounterResponse]
-	setCounter     *connect.Client[v1.SetCounterRequest, v1.SetCounterResponse]
-	takeIds        *connect.Client[v1.TakeIdsRequest, v1.TakeIdsResponse]
-	deleteCounters *connect.Client[v1.DeleteCountersRequest, v1.DeleteCountersResponse]
-	awaitCounter   *connect.Client[v1.AwaitCounterRequest, v1.AwaitCounterResponse]
-	cancelAwait    *connect.Client[v1.CancelAwaitRequest, v1.CancelAwaitResponse]
-	getCounter     *connect.Client[v1.GetCounterRequest, v1.GetCounterResponse]
-	listCounters   *connect.Client[v1.ListCountersRequest, v1.ListCountersResponse]
+	addCounter   *connect.Client[v1.AddCounterRequest, v1.AddCounterResponse]
+	setCounter   *connect.Client[v1.SetCounterRequest, v1.SetCounterResponse]
+	takeIds      *connect.Client[v1.TakeIdsRequest, v1.TakeIdsResponse]
+	awaitCounter *connect.Client[v1.AwaitCounterRequest, v1.AwaitCounterResponse]
+	cancelAwait  *connect.Client[v1.CancelAwaitRequest, v1.CancelAwaitResponse]
+	getCounter   *connect.Client[v1.GetCounterRequest, v1.GetCounterResponse]
+	listCounters *connect.Client[v1.ListCountersRequest, v1.ListCountersResponse]
 }
 
 // AddCounter calls conclave.v1.CounterService.AddCounter.
@@ -175,15 +163,6 @@ func (c *counterServiceClient) SetCounter(ctx context.Context, req *v1.SetCounte
 // TakeIds calls conclave.v1.CounterService.TakeIds.
 func (c *counterServiceClient) TakeIds(ctx context.Context, req *v1.TakeIdsRequest) (*v1.TakeIdsResponse, error) {
 	response, err := c.takeIds.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// DeleteCounters calls conclave.v1.CounterService.DeleteCounters.
-func (c *counterServiceClient) DeleteCounters(ctx context.Context, req *v1.DeleteCountersRequest) (*v1.DeleteCountersResponse, error) {
-	response, err := c.deleteCounters.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -234,8 +213,6 @@ type CounterServiceHandler interface {
 	SetCounter(context.Context, *v1.SetCounterRequest) (*v1.SetCounterResponse, error)
 	// TakeIds takes the next numbers of a counter. Nobody gets them again.
 	TakeIds(context.Context, *v1.TakeIdsRequest) (*v1.TakeIdsResponse, error)
-	// DeleteCounters deletes one counter, or the next 1000 counters with a prefix.
-	DeleteCounters(context.Context, *v1.DeleteCountersRequest) (*v1.DeleteCountersResponse, error)
 	// AwaitCounter waits until a counter has at least a value.
 	AwaitCounter(context.Context, *v1.AwaitCounterRequest) (*v1.AwaitCounterResponse, error)
 	// CancelAwait ends a wait.
@@ -269,12 +246,6 @@ func NewCounterServiceHandler(svc CounterServiceHandler, opts ...connect.Handler
 		CounterServiceTakeIdsProcedure,
 		svc.TakeIds,
 		connect.WithSchema(counterServiceMethods.ByName("TakeIds")),
-		connect.WithHandlerOptions(opts...),
-	)
-	counterServiceDeleteCountersHandler := connect.NewUnaryHandlerSimple(
-		CounterServiceDeleteCountersProcedure,
-		svc.DeleteCounters,
-		connect.WithSchema(counterServiceMethods.ByName("DeleteCounters")),
 		connect.WithHandlerOptions(opts...),
 	)
 	counterServiceAwaitCounterHandler := connect.NewUnaryHandlerSimple(
@@ -311,8 +282,6 @@ func NewCounterServiceHandler(svc CounterServiceHandler, opts ...connect.Handler
 			counterServiceSetCounterHandler.ServeHTTP(w, r)
 		case CounterServiceTakeIdsProcedure:
 			counterServiceTakeIdsHandler.ServeHTTP(w, r)
-		case CounterServiceDeleteCountersProcedure:
-			counterServiceDeleteCountersHandler.ServeHTTP(w, r)
 		case CounterServiceAwaitCounterProcedure:
 			counterServiceAwaitCounterHandler.ServeHTTP(w, r)
 		case CounterServiceCancelAwaitProcedure:
@@ -340,10 +309,6 @@ func (UnimplementedCounterServiceHandler) SetCounter(context.Context, *v1.SetCou
 
 func (UnimplementedCounterServiceHandler) TakeIds(context.Context, *v1.TakeIdsRequest) (*v1.TakeIdsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.CounterService.TakeIds is not implemented"))
-}
-
-func (UnimplementedCounterServiceHandler) DeleteCounters(context.Context, *v1.DeleteCountersRequest) (*v1.DeleteCountersResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.CounterService.DeleteCounters is not implemented"))
 }
 
 func (UnimplementedCounterServiceHandler) AwaitCounter(context.Context, *v1.AwaitCounterRequest) (*v1.AwaitCounterResponse, error) {
