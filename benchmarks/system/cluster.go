@@ -24,6 +24,7 @@ type Cluster struct {
 	running []*process
 	proxies []*delayProxy
 	layout  Layout
+	mounts  []string
 }
 
 // Layout describes a cluster.
@@ -33,6 +34,8 @@ type Layout struct {
 	RoundTrip time.Duration
 	// RemoteClients adds the same to the traffic of clients.
 	RemoteClients bool
+	// OwnDisks gives each node a small file system in memory. It needs root.
+	OwnDisks bool
 	// Flags follow the system's arguments.
 	Flags []string
 }
@@ -150,7 +153,10 @@ func (c *Cluster) Stop() error {
 	for _, p := range c.proxies {
 		p.close()
 	}
-	c.running, c.proxies = nil, nil
+	for _, dir := range c.mounts {
+		failures = append(failures, run("umount", dir))
+	}
+	c.running, c.proxies, c.mounts = nil, nil, nil
 	return errors.Join(failures...)
 }
 
@@ -167,6 +173,11 @@ func (c *Cluster) start(ctx context.Context) error {
 				return err
 			}
 			c.proxies = append(c.proxies, proxy)
+		}
+		if c.layout.OwnDisks {
+			if err := c.mountDisk(n.Dir); err != nil {
+				return err
+			}
 		}
 		p, err := c.startNode(n)
 		if err != nil {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"syscall"
 	"time"
@@ -45,4 +47,37 @@ func (c *Cluster) DelayLinks(ctx context.Context, node int, delay time.Duration)
 		}
 	}
 	return errors.New("the node has no proxy")
+}
+
+// FillDisk writes a file that leaves so many bytes of a node's disk free. The layout must have OwnDisks.
+func (c *Cluster) FillDisk(ctx context.Context, node int, leave int64) error {
+	var disk syscall.Statfs_t
+	if err := syscall.Statfs(c.mounts[node], &disk); err != nil {
+		return err
+	}
+	file := filepath.Join(c.mounts[node], "other.log")
+	if err := run("fallocate", "-l", fmt.Sprint(int64(disk.Bavail)*int64(disk.Bsize)-leave), file); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	return os.Remove(file)
+}
+
+// mountDisk mounts a file system of 1 GiB, which Stop removes.
+func (c *Cluster) mountDisk(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if err := run("mount", "-t", "tmpfs", "-o", "size=1g,mode=700", "tmpfs", dir); err != nil {
+		return err
+	}
+	c.mounts = append(c.mounts, dir)
+	return nil
+}
+
+func run(program string, arguments ...string) error {
+	if out, err := exec.Command(program, arguments...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", program, err, out)
+	}
+	return nil
 }

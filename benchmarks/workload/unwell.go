@@ -15,69 +15,74 @@ import (
 )
 
 const (
-	// A fault is measured from unwellAfter, for unwellFor, with unwellRate puts a second that time out after unwellTimeout.
-	unwellAfter, unwellFor, unwellTimeout = 10 * time.Second, 5 * time.Second, 5 * time.Second
-	unwellRate                            = 50
+	// Puts are measured for unwellFor, from unwellAfter into a fault, or from stoppedAfter a kill.
+	unwellAfter, stoppedAfter, unwellFor = 10 * time.Second, 3 * time.Second, 4 * time.Second
+	// There are unwellRate puts a second, which time out after unwellTimeout.
+	unwellRate, unwellTimeout = 50, 5 * time.Second
 )
 
 // fault keeps a node unwell until ctx is done.
 type fault func(ctx context.Context, c *system.Cluster, node int) error
 
 func unwellNodes() (all []Workload) {
-	slower := []Figure{extra("unwell_ms", "median put", "ms"), extra("unwell_ratio", "÷ that with the node stopped", "")}
-	delaySyncs := func(delay time.Duration) fault {
-		return func(ctx context.Context, c *system.Cluster, node int) error { return c.DelaySyncs(ctx, node, delay) }
-	}
-	for _, f := range []struct {
-		name, title string
-		fault       fault
-	}{
-		{"disk", "fsync takes 300 ms", delaySyncs(300 * time.Millisecond)},
-		{"cpu", "10 % of a CPU", func(ctx context.Context, c *system.Cluster, node int) error { return c.Throttle(ctx, node) }},
-		{"links", "its links have 200 ms more", func(ctx context.Context, c *system.Cluster, node int) error {
-			return c.DelayLinks(ctx, node, 200*time.Millisecond)
-		}},
-		{"hung", "its disk hangs, etcd's client", delaySyncs(time.Hour)},
-	} {
+	// add adds a workload for the leader and one for a follower.
+	add := func(name, title string, w Workload, run func(context.Context, *Bench, fault, int) error, f fault) {
 		for next, role := range []string{"leader", "follower"} {
-			w := Workload{
-				Name: "unwell-" + f.name + "-" + role, Title: "One " + role + ": " + f.title, Nodes: 3, RoundTrip: 2 * time.Millisecond, Figures: slower,
-				Run: func(ctx context.Context, b *Bench) error { return runUnwell(ctx, b, f.fault, next) },
-			}
-			if f.name == "hung" {
-				w.EtcdClient, w.Figures = true, []Figure{extra("unwell_failed", "failed puts", "%")}
+			w.Name, w.Title, w.Nodes, w.RoundTrip = "unwell-"+name+"-"+role, "One "+role+": "+title, 3, 2*time.Millisecond
+			w.Run = func(ctx context.Context, b *Bench) error {
+				leader, err := b.Cluster.Leader(ctx)
+				if err != nil {
+					return err
+				}
+				return run(ctx, b, f, (leader+next)%3)
 			}
 			all = append(all, w)
 		}
 	}
+	delaySyncs := func(delay time.Duration) fault {
+		return func(ctx context.Context, c *system.Cluster, node int) error { return c.DelaySyncs(ctx, node, delay) }
+	}
+	slower := Workload{Figures: []Figure{extra("unwell_ms", "median put", "ms"), extra("unwell_ratio", "÷ that with the node stopped", "")}}
+	add("disk", "fsync takes 300 ms", slower, compareWithStopped, delaySyncs(300*time.Millisecond))
+	add("cpu", "10 % of a CPU", slower, compareWithStopped, func(ctx context.Context, c *system.Cluster, node int) error {
+		return c.Throttle(ctx, node)
+	})
+	add("links", "its links have 200 ms more", slower, compareWithStopped, func(ctx context.Context, c *system.Cluster, node int) error {
+		return c.DelayLinks(ctx, node, 200*time.Millisecond)
+	})
+	failed := []Figure{extra("unwell_failed", "failed puts", "%")}
+	add("space", "32 MiB of disk space left", Workload{Figures: failed, OwnDisks: true}, runUnwell, func(ctx context.Context, c *system.Cluster, node int) error {
+		return c.FillDisk(ctx, node, 32<<20)
+	})
+	add("hung", "its disk hangs, etcd's client", Workload{Figures: failed, EtcdClient: true}, runUnwell, delaySyncs(time.Hour))
 	return all
 }
 
-// runUnwell measures puts while a node is unwell, and then while it is stopped. That node is the leader, or the next one.
-func runUnwell(ctx context.Context, b *Bench, f fault, next int) error {
-	leader, err := b.Cluster.Leader(ctx)
-	if err != nil {
-		return err
-	}
-	node := (leader + next) % 3
+// runUnwell measures puts while a node is unwell.
+func runUnwell(ctx context.Context, b *Bench, f fault, node int) error {
 	faulty, cure := context.WithCancel(ctx)
 	var injecting errgroup.Group
 	injecting.Go(func() error { return f(faulty, b.Cluster, node) })
-	b.Extra["unwell_ms"], b.Extra["unwell_failed"] = putsAfterFault(ctx, b)
+	b.Extra["unwell_ms"], b.Extra["unwell_failed"] = putsAfter(ctx, b, unwellAfter)
 	cure()
-	if err := errors.Join(injecting.Wait(), b.Cluster.Kill(node)); err != nil {
+	return injecting.Wait()
+}
+
+// compareWithStopped is runUnwell, and then measures puts while the node is stopped.
+func compareWithStopped(ctx context.Context, b *Bench, f fault, node int) error {
+	if err := errors.Join(runUnwell(ctx, b, f, node), b.Cluster.Kill(node)); err != nil {
 		return err
 	}
-	stopped, _ := putsAfterFault(ctx, b)
+	stopped, _ := putsAfter(ctx, b, stoppedAfter)
 	b.Extra["unwell_ratio"] = b.Extra["unwell_ms"] / stopped
 	return b.Cluster.Revive(ctx, node)
 }
 
-// putsAfterFault returns the median latency in milliseconds, and the percentage of failed puts.
-func putsAfterFault(ctx context.Context, b *Bench) (median, failed float64) {
+// putsAfter returns the median latency in milliseconds, and the percentage of failed puts, of those that start after a warm-up.
+func putsAfter(ctx context.Context, b *Bench, warmup time.Duration) (median, failed float64) {
 	var mu sync.Mutex // protects latencies and failed
 	var latencies []float64
-	from := time.Now().Add(unwellAfter)
+	from := time.Now().Add(warmup)
 	stop := inBackground(ctx, unwellRate, func(n int) {
 		ctx, cancel := context.WithTimeout(ctx, unwellTimeout)
 		defer cancel()
@@ -91,7 +96,7 @@ func putsAfterFault(ctx context.Context, b *Bench) (median, failed float64) {
 			}
 		}
 	})
-	pause.For(ctx, unwellAfter+unwellFor)
+	pause.For(ctx, warmup+unwellFor)
 	if stop(); len(latencies) == 0 {
 		return math.NaN(), math.NaN()
 	}

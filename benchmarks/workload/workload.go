@@ -37,6 +37,8 @@ type Workload struct {
 	Production bool
 	// RemoteClients also puts RoundTrip between the clients and the nodes.
 	RemoteClients bool
+	// OwnDisks gives each node a small file system in memory.
+	OwnDisks bool
 	// Peer is the system that Conclave stands beside; empty: etcd. If its client is not a Go
 	// program, Recipe is what that goes through.
 	Peer, Recipe string
