@@ -5,7 +5,7 @@ package logfile
 import "github.com/cockroachdb/pebble/vfs"
 
 // reserve does nothing: the file grows as it is written.
-func reserve(uintptr, int64) {}
+func reserve(string, uintptr, int64) {}
 
 // beginWriting does nothing: the final sync takes longer.
 func beginWriting(uintptr) error { return nil }

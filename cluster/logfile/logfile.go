@@ -41,7 +41,7 @@ type fileSystem struct{ vfs.FS }
 func (f fileSystem) Create(name string) (vfs.File, error) {
 	file, err := f.FS.Create(name)
 	if open, ok := file.(interface{ Fd() uintptr }); ok && err == nil && isLog(name) {
-		reserve(open.Fd(), fileBytes)
+		reserve(name, open.Fd(), fileBytes)
 	}
 	return opened(name, file, err)
 }

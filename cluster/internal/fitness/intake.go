@@ -2,6 +2,9 @@ package fitness
 
 import (
 	"slices"
+	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
@@ -16,6 +19,8 @@ const (
 	// Until then, it accepts one part in spareShare of its spare disk space in each step. An entry takes
 	// space in the log and again in the state, and the measurement lags.
 	spareShare = 8
+	// Its spare space is what exceeds half of its minimum, or keptFree if that is less.
+	keptFree = 64 << 20
 	// leastIntake is accepted in each step even without spare space, so that a quorum of full nodes still renews leases.
 	leastIntake = 64 << 10
 )
@@ -25,10 +30,13 @@ type intake struct {
 	// exhausted counts the steps since the node, while aside, began to use its reserve.
 	exhausted int
 	behind    latch
+	log       zerolog.Logger
 }
 
 // newIntake returns the intake of a node that has just started, and may have missed anything.
-func newIntake() intake { return intake{behind: latch{on: true}} }
+func newIntake(log zerolog.Logger) intake {
+	return intake{behind: latch{on: true}, log: log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute})}
+}
 
 func (in *intake) next(replicas *replica.Host, disk *diskspace.Measurement, v verdict, stale bool) {
 	if v.condition != condition.LowDisk {
@@ -38,6 +46,10 @@ func (in *intake) next(replicas *replica.Host, disk *diskspace.Measurement, v ve
 	}
 	drop := in.exhausted > handoverSteps || in.exhausted > 0 && !slices.ContainsFunc(replicas.All(), (*replica.Replica).Leads)
 	in.behind.set(drop || stale, 1, caughtUpSteps)
-	replicas.LimitEntries(in.behind.on && disk.Least > 0, max(leastIntake, (disk.Free-disk.Least/2)/spareShare))
+	limited, share := in.behind.on && disk.Least > 0, (disk.Free-min(disk.Least/2, keptFree))/spareShare
+	if limited && stale && !drop && share < leastIntake {
+		in.log.Error().Int64("free_bytes", disk.Free).Msg("this node catches up very slowly, because its disk is almost full: free some space")
+	}
+	replicas.LimitEntries(limited, max(leastIntake, share))
 	replicas.DropMessages(drop)
 }

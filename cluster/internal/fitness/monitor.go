@@ -50,7 +50,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	defer work.Wait()
 	var j judge
 	handovers := handovers{Monitor: m, work: &work}
-	intake := newIntake()
+	intake := newIntake(m.opts.Log)
 	for {
 		changed := m.opts.Catalog.Changed()
 		if m.opts.Catalog.OnlyEverOne() && m.opts.Catalog.Alone() { // there is nobody to compare with

@@ -10,16 +10,16 @@ import (
 // sends again what was not accepted. The zero value has no limit.
 type intake struct {
 	closed, limited atomic.Bool
-	// left is how many bytes of entries are still accepted while limited is set.
+	// left is how many bytes of entries are still accepted while limited is set. The last entry can overdraw it.
 	left atomic.Int64
 }
 
 // DropMessages makes the replicas ignore all Raft messages of other nodes. A leader then sends only heartbeats.
 func (h *Host) DropMessages(drop bool) { h.intake.closed.Store(drop) }
 
-// LimitEntries makes the replicas accept at most some more bytes of entries, or any amount if limited is false.
+// LimitEntries makes the replicas accept some more bytes of entries, less what they have overdrawn, or any amount if limited is false.
 func (h *Host) LimitEntries(limited bool, bytes int64) {
-	h.intake.left.Store(bytes)
+	h.intake.left.Store(min(h.intake.left.Load(), 0) + bytes)
 	h.intake.limited.Store(limited)
 }
 
@@ -32,9 +32,10 @@ func (in *intake) admit(batch pb.MessageBatch) bool {
 	for i := 0; in.limited.Load() && i < len(batch.Requests); i++ {
 		m := &batch.Requests[i]
 		for j := 0; m.Type == pb.Replicate && j < len(m.Entries); j++ {
-			if size := int64(len(m.Entries[j].Cmd)); in.left.Add(-size) < 0 {
-				in.left.Add(size)
+			if in.left.Load() <= 0 {
 				m.Entries = m.Entries[:j]
+			} else {
+				in.left.Add(-int64(len(m.Entries[j].Cmd)))
 			}
 		}
 	}

@@ -21,9 +21,11 @@ func TestIntakeKeepsAPrefixOfTheEntries(t *testing.T) {
 	}
 	unlimited := admitted(60, 60, 1)
 	h.LimitEntries(true, 100)
-	first, second := admitted(60, 60, 1), admitted(40, 1)
+	first := admitted(60, 130, 1) // an entry can exceed any limit
+	h.LimitEntries(true, 100)
+	second := admitted(10, 1)
 	h.DropMessages(true)
-	if dropped := admitted(); unlimited != 3 || first != 1 || second != 1 || dropped != -1 {
+	if dropped := admitted(); unlimited != 3 || first != 2 || second != 1 || dropped != -1 {
 		t.Errorf("got %d entries without a limit, %d and %d with one, and %d while dropping", unlimited, first, second, dropped)
 	}
 }
