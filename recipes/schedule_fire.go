@@ -15,6 +15,7 @@ const (
 	// The headers of a job that a schedule made.
 	scheduleHeader = "schedule"
 	dueHeader      = "due-ms"
+	keyHeader      = "conclave-key"
 )
 
 // RunSchedule makes a job of a schedule now, unless that would break guarantee P4.
@@ -30,7 +31,7 @@ func RunSchedule(tx Tx, cmd *logv1.RunSchedule) (*logv1.RunScheduleResult, *logv
 				"schedule %q allows no overlap, and its job %d is unfinished; wait for that job, or cancel it", cmd.GetName(), s.Unfinished[0].GetJobId())
 		}
 	}
-	if refusal := makeJob(tx, cmd.GetName(), s, tx.WallMS()); refusal != nil {
+	if refusal := makeJob(tx, cmd.GetName(), s, tx.WallMS(), false); refusal != nil {
 		return nil, refusal
 	}
 	saveSchedule(tx, cmd.GetName(), s, s.WakeMs)
@@ -78,7 +79,7 @@ func FireSchedule(tx Tx, cmd *logv1.FireSchedule) (*logv1.FireScheduleResult, *l
 			s.Problem = fmt.Sprintf("the namespace is at a disk, memory or size limit, so the next job waits until job %d is removed", last.GetJobId())
 		}
 		if s.Problem == "" {
-			s.Problem = makeJob(tx, name, s, due).GetDetail()
+			s.Problem = makeJob(tx, name, s, due, true).GetDetail()
 		}
 		if s.Problem != "" {
 			s.DueMs = max(due, s.DueMs)
@@ -114,14 +115,17 @@ func convertSchedule(tx Tx, s *storagev1.ScheduleRecord, cmd *logv1.FireSchedule
 	return &logv1.FireScheduleResult{}, nil
 }
 
-// makeJob makes the job of a time.
-func makeJob(tx Tx, name string, s *storagev1.ScheduleRecord, due int64) *logv1.Refusal {
+// makeJob makes the job of a time. A scheduled time can repeat after a restore, so its job gets a key.
+func makeJob(tx Tx, name string, s *storagev1.ScheduleRecord, due int64, scheduled bool) *logv1.Refusal {
 	job := s.GetSchedule().GetJob().CloneVT()
 	headers := maps.Clone(job.GetHeaders())
 	if headers == nil {
 		headers = make(map[string]string, 2)
 	}
 	headers[scheduleHeader], headers[dueHeader] = name, strconv.FormatInt(due, 10)
+	if scheduled && since(tx, format16) {
+		headers[keyHeader] = "schedule/" + name + "/" + headers[dueHeader]
+	}
 	job.Headers = headers
 	if since(tx, format7) && serial(s) {
 		job.Group = serialGroup(name, s)
