@@ -83,3 +83,9 @@ func Append(all []Outbox, key string, value []byte) []Outbox {
 	o.Report = Report{max(o.Backlog, r.Backlog), max(o.Rejected, r.Rejected), max(o.OldestSeconds, r.OldestSeconds), cmp.Or(o.Error, r.Error)}
 	return all
 }
+
+// ReplayAdvice says how to get back the jobs that a cluster has lost since a time. The database's clock stamps
+// the kept rows, so the command begins a minute earlier.
+func ReplayAdvice(lost time.Time) string {
+	return "to enqueue an outbox's lost jobs again, run `conclave outbox replay --since " + lost.Add(-time.Minute).UTC().Format(time.RFC3339) + "`"
+}

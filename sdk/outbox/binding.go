@@ -57,6 +57,9 @@ func (c connection) propose(ctx context.Context, newOrigin, newKey string) (orig
 		_, err = c.list(ctx, 1, nil)
 	}
 	if err == nil {
+		_, err = c.prune(ctx)
+	}
+	if err == nil {
 		_, err = c.conn.ExecContext(ctx, "INSERT INTO conclave_outbox_relay (id, origin, relay_key) VALUES "+
 			c.pick("(1, $1, $2) ON CONFLICT (id) DO NOTHING", "(1, ?, ?) ON DUPLICATE KEY UPDATE id = id"), newOrigin, newKey)
 	}

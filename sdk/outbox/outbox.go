@@ -42,10 +42,10 @@ func WithJobHeaders(add func(ctx context.Context, headers map[string]string)) Op
 	return func(o *Outbox) { o.jobHeaders = add }
 }
 
-// New returns the outbox of db, which must connect to the primary. It sends nothing. Only Relay uses db, so
+// New returns the outbox of db, which must connect to the primary. It sends nothing. Add does not use db, so
 // it may be nil in a program that only adds jobs.
 func New(db *sql.DB, dialect sqlfence.Dialect, opts ...Option) *Outbox {
-	o := &Outbox{table: table{db, dialect}}
+	o := &Outbox{table: table{db: db, dialect: dialect}}
 	for _, opt := range opts {
 		opt(o)
 	}

@@ -46,6 +46,8 @@ type relay struct {
 	skipped map[string]skip
 	// checked is when the connection's settings were last correct.
 	checked time.Time
+	// pruning is set while kept rows may have expired.
+	pruning bool
 	// moved counts the enqueued rows.
 	moved int
 }
@@ -87,7 +89,12 @@ func (r *relay) round(ctx context.Context) (outcome, error) {
 			if err := c.checkSettings(ctx); err != nil {
 				return err
 			}
-			r.checked = time.Now()
+			r.checked, r.pruning = time.Now(), true
+		}
+		if r.pruning {
+			if r.pruning, err = c.prune(ctx); err != nil {
+				return err
+			}
 		}
 		if err = r.deleteEnqueued(ctx, c); err == nil {
 			rows, result, err = r.nextBatch(ctx, c)

@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -51,5 +52,11 @@ func (r row) op() (conclave.Op, error) {
 	if options.GetNamespace() != "" || options.GetRequestId() != nil || options.GetQueue() != "" || options.GetBody() != nil {
 		return conclave.Op{}, errors.New("invalid options: they cannot set the namespace, request ID, queue or body")
 	}
+	jobs.Hook(r.addKey).AddHeaders(context.Background(), &options)
 	return conclave.OpEnqueue(r.queue, r.body, jobs.Option(&options).(conclave.EnqueueOption)), nil
+}
+
+// addKey derives the job's key from the row's ID, which a replay keeps.
+func (r row) addKey(_ context.Context, headers map[string]string) {
+	headers[jobs.KeyHeader] = "outbox/" + r.uuid
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/conclavehq/conclave/sdk/sqlfence"
 )
@@ -16,6 +17,8 @@ import (
 type table struct {
 	db      *sql.DB
 	dialect sqlfence.Dialect
+	// keep is how long relayed rows stay in conclave_outbox_relayed. If it is 0, that table is not used.
+	keep time.Duration
 }
 
 func (t table) checkDialect() error {
@@ -118,10 +121,29 @@ func (c connection) read(ctx context.Context, ids []rowID) (found []row, err err
 // InnoDB would otherwise scan a small table, and wait for the uncommitted rows of the application.
 const byPrimaryKey = "conclave_outbox FORCE INDEX (PRIMARY)"
 
+// delete returns once a synchronous standby has the deletion too.
 func (c connection) delete(ctx context.Context, ids []rowID) error {
+	if err := c.keepRows(ctx, ids); err != nil {
+		return err
+	}
 	where, args := c.where(ids)
-	_, err := c.conn.ExecContext(ctx, c.pick("DELETE FROM conclave_outbox", "DELETE conclave_outbox FROM "+byPrimaryKey)+where, args...)
+	deleted, err := c.exec(ctx, c.pick("DELETE FROM conclave_outbox", "DELETE conclave_outbox FROM "+byPrimaryKey)+where, args...)
+	if err == nil && deleted == 0 {
+		// An interrupted deletion can be visible before the standby has it, and only a write waits for the standby.
+		// MariaDB and MySQL do not replicate an update that changes nothing.
+		_, err = c.exec(ctx, c.pick("UPDATE conclave_outbox_relay SET origin = origin",
+			"INSERT INTO conclave_outbox_relay (id, origin, relay_key) VALUES (2, '', uuid()) ON DUPLICATE KEY UPDATE relay_key = uuid()"))
+	}
 	return err
+}
+
+// exec returns the number of changed rows.
+func (c connection) exec(ctx context.Context, statement string, args ...any) (int64, error) {
+	result, err := c.conn.ExecContext(ctx, statement, args...)
+	if err != nil {
+		return 0, err
+	}
+	return result.RowsAffected()
 }
 
 // reject records why a row cannot be enqueued, which also hides it from list.

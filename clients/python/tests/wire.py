@@ -187,7 +187,7 @@ class Request:
     def emit_job(self, job):
         self.jobs[job.id] = job
         fields = {"job": job.id, "value": job.text, "attempt": job.attempt, "token": job.token}
-        emit(self.id, {"event": "job", **fields})
+        emit(self.id, {"event": "job", "key": job.key, "headers": job.headers, **fields})
 
     def emit_change(self, event):
         emit(self.id, {"event": "change", "key": event.key, "value": event.text, "revision": event.revision})

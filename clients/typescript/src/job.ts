@@ -46,6 +46,8 @@ export class Bury extends Error {
 /** A job that this process has claimed. The client extends the claim while the handler runs. */
 export class Job<T> implements Fence {
   readonly id: bigint;
+  /** For an idempotent handler. It stays the same when an outbox or a schedule repeats the job after a restore. */
+  readonly key: string;
   /** The fencing token: the receipt of this claim. Every later claim of the job has a higher one. */
   readonly token: bigint;
   readonly queue: string;
@@ -67,7 +69,9 @@ export class Job<T> implements Fence {
     this.maxAttempts = claim.job.maxAttempts;
     this.group = claim.job.group;
     this.lane = claim.job.lane;
-    this.headers = claim.job.headers;
+    const { "conclave-key": key, ...headers } = claim.job.headers;
+    this.key = key || String(this.id);
+    this.headers = headers;
     this.#claim = claim;
   }
 

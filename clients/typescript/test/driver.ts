@@ -228,7 +228,8 @@ const operations: Record<string, Operation> = {
             else resolve(undefined);
           };
           jobs.set(Number(job.id), { job, finish });
-          emit("job", { job: job.id, value: job.data, attempt: job.attempt, token: job.token });
+          const { attempt, token, key, headers } = job;
+          emit("job", { job: job.id, value: job.data, attempt, token, key, headers });
         }),
       { concurrency, claimMs: claim_ms, graceMs: grace_ms, ttlMs: ttl_ms, signal },
     );

@@ -34,6 +34,9 @@ spec:
             - --name={{ $outbox }}
             - --namespace={{ $relay.namespace | default "default" }}
             - {{ print "--database-url=" $relay.url | quote }}
+            {{- with $relay.keep }}
+            - --keep={{ . }}
+            {{- end }}
             {{- if $relay.passwordSecret }}
             - --database-password-file=/etc/database-password/password
             {{- end }}

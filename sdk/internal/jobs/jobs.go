@@ -10,6 +10,9 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
+// KeyHeader has the key of a job. Clients remove it from a job's headers, which a handler may pass to other jobs.
+const KeyHeader = "conclave-key"
+
 // The SDK sets these during initialization, because only it can implement or apply an EnqueueOption.
 var (
 	// Request returns the request for a job. opts is a []conclave.EnqueueOption.

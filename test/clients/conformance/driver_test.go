@@ -33,6 +33,7 @@ type message struct {
 	Attempt               int
 	Held, Ran, Completed  bool
 	IDs                   []string
+	Headers               map[string]string
 
 	arrived time.Time
 }

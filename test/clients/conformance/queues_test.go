@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -73,6 +74,17 @@ var queueCases = map[string]func(*rig){
 		token := r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": longTTL, "grace_ms": ttl}).event("job").Token
 		_, err = r.root.Txn().If(conclave.ClaimGuard("q", id, conclave.Token(token))).Commit(r.brief())
 		r.require(err == nil, "the job's token %d is not its receipt: %v", token, err)
+	},
+
+	"JobHasItsKey": func(r *rig) {
+		id := r.enqueue()
+		r.enqueue(conclave.WithHeaders(map[string]string{"conclave-key": "outbox/1", "trace": "t"}))
+		worker := r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": longTTL, "grace_ms": ttl})
+		first := worker.event("job")
+		r.do("finish", fields{"of": worker, "job": id})
+		second := worker.event("job")
+		r.require(first.Key == id.String() && second.Key == "outbox/1", "the jobs have the keys %q and %q", first.Key, second.Key)
+		r.require(maps.Equal(second.Headers, map[string]string{"trace": "t"}), "the handler has the headers %q", second.Headers)
 	},
 
 	"JobHeadersComeFromTheCaller": func(r *rig) {

@@ -170,10 +170,10 @@ func TestManualJobs(t *testing.T) {
 			if err := <-second; err == nil || !strings.Contains(strings.ToLower(err.Error()), "duplicate") {
 				t.Errorf("the second attempt got %v, want a duplicate key", err)
 			}
-			db.exec(t, "INSERT INTO finished_jobs VALUES ('emails', 1, CURRENT_TIMESTAMP - INTERVAL '31' DAY)")
+			db.exec(t, "INSERT INTO finished_jobs VALUES ('emails', '1', CURRENT_TIMESTAMP - INTERVAL '31' DAY)")
 			db.exec(t, blocks[2])
-			if left := db.number(t, "SELECT sum(job_id) FROM finished_jobs"); left != 17 {
-				t.Errorf("the IDs that are left add up to %d, want only the recent job", left)
+			if left := db.number(t, "SELECT sum(CASE job_key WHEN '1' THEN 10 ELSE 1 END) FROM finished_jobs"); left != 1 {
+				t.Errorf("the rows that are left add up to %d, want only the recent job", left)
 			}
 		})
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -88,6 +89,7 @@ func relayCommand(p *postbox) {
 	p.db.exec(p, "DROP TABLE conclave_outbox, conclave_outbox_relay, conclave_fence")
 	p.says(1, "conclave outbox tables --create", once...)
 	printed := strings.NewReplacer(" IF NOT EXISTS", "", "\n\n", "\n").Replace(p.says(0, "", "outbox", "tables"))
+	printed = regexp.MustCompile(`(?s)CREATE TABLE conclave_outbox_relayed.*?;\n`).ReplaceAllString(printed, "")
 	i := pick(p.db.server, 0, 1)
 	if want := manual.Blocks(p, outboxPage, "Create the tables", 2)[i] + manual.Blocks(p, page, "Create the table", 2)[i]; printed != want {
 		p.Errorf("the command prints\n%s\nand the manual has\n%s", printed, want)

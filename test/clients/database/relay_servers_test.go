@@ -63,12 +63,14 @@ func TestRelayWithOwnServers(t *testing.T) {
 			own := s.withTLS(t, files)
 			at := func(s *server) *postbox { return newPostbox(t, newSchema(t, s), sharedCluster(t)) }
 			relayCommand(at(own))
+			outboxReplay(at(own))
 			at(own).pauseAt(step{"DELETE", false})
 			relayWithCredentials(at(own), files)
 			relayLeavesADemotedServer(at(own), at(s))
 		})
 	}
 	t.Run("promotion", relayFollowsAPromotion)
+	t.Run("synchronous standby", relayFailsOverToASynchronousStandby)
 }
 
 func relayWithCredentials(p *postbox, files string) {
@@ -135,11 +137,7 @@ func relayFollowsAPromotion(t *testing.T) {
 	t.Parallel()
 	primary := postgres.another(t, postgres.commands)
 	p := newPostbox(t, newSchema(t, primary), sharedCluster(t))
-	standby := postgres.another(t, func(dir, port string) (initialize, serve []string) {
-		_, serve = postgres.commands(dir, port)
-		return []string{filepath.Dir(serve[0]) + "/pg_basebackup", "-d", p.databaseURL(), "-D", dir, "--write-recovery-conf", "--checkpoint=fast", "--no-sync"}, serve
-	})
-	standby.require(t)
+	standby := p.startStandby()
 	p.startRelay(fmt.Sprintf("--database-url=postgres://postgres@127.0.0.1:%d,127.0.0.1:%d/%s", standby.port, primary.port, p.db.database))
 	p.add("before")
 	p.awaitRows(0)
@@ -153,4 +151,13 @@ func relayFollowsAPromotion(t *testing.T) {
 	p.add("after")
 	p.awaitRows(0)
 	p.want("before", "after")
+}
+
+func (p *postbox) startStandby() *server {
+	standby := postgres.another(p, func(dir, port string) (initialize, serve []string) {
+		_, serve = postgres.commands(dir, port)
+		return []string{filepath.Dir(serve[0]) + "/pg_basebackup", "-d", p.databaseURL(), "-D", dir, "--write-recovery-conf", "--checkpoint=fast", "--no-sync"}, serve
+	})
+	standby.require(p)
+	return standby
 }

@@ -66,7 +66,9 @@ class Job(Fenced, Payload):
         self.id = grant.key.job
         self.queue = grant.key.name
         self.body = from_value(claimed.get("body"))
-        self.headers = claimed.get("headers", {})
+        self.headers = dict(claimed.get("headers", {}))
+        self.key = self.headers.pop("conclave-key", "") or str(self.id)
+        """For an idempotent handler. It stays the same when an outbox or a schedule repeats the job."""
         self.attempt = number(claimed, "attempt")
         """The number of this attempt, from 1."""
         self.max_attempts = number(claimed, "maxAttempts")

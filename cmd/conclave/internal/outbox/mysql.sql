@@ -10,6 +10,16 @@ CREATE TABLE IF NOT EXISTS conclave_outbox (
 CREATE TABLE IF NOT EXISTS conclave_outbox_relay (id int PRIMARY KEY, origin text NOT NULL, relay_key text NOT NULL)
   ENGINE = InnoDB COLLATE = utf8mb4_bin;
 
+CREATE TABLE IF NOT EXISTS conclave_outbox_relayed (
+  id         char(36) PRIMARY KEY,
+  seq        bigint   NOT NULL,
+  queue      text     NOT NULL,
+  body       longblob NOT NULL,
+  options    text     NOT NULL,
+  relayed_at datetime(6) NOT NULL,
+  INDEX (relayed_at, seq)
+) ENGINE = InnoDB COLLATE = utf8mb4_bin;
+
 CREATE TABLE IF NOT EXISTS conclave_fence (
   id     bigint PRIMARY KEY,
   name   text   NOT NULL,

@@ -23,7 +23,7 @@ const outboxExample = `  export DATABASE_URL=postgres://app@localhost/billing
 // Commands returns the commands outbox and fence.
 func Commands(a *cli.App) []*cobra.Command {
 	group := cli.NewGroup("outbox", "Relay jobs from a database's transactions", outboxHelp,
-		newRelayCommand(a), newTablesCommand(a, outboxSchema), newListCommand(a), newForgetCommand(a))
+		newRelayCommand(a), newReplayCommand(a), newTablesCommand(a, outboxSchema), newListCommand(a), newForgetCommand(a))
 	group.Example = outboxExample
 	return []*cobra.Command{group, newFenceCommand(a)}
 }

@@ -9,6 +9,16 @@ CREATE TABLE IF NOT EXISTS conclave_outbox (
 
 CREATE TABLE IF NOT EXISTS conclave_outbox_relay (id int PRIMARY KEY, origin text NOT NULL, relay_key text NOT NULL);
 
+CREATE TABLE IF NOT EXISTS conclave_outbox_relayed (
+  id         uuid   PRIMARY KEY,
+  seq        bigint NOT NULL,
+  queue      text   NOT NULL,
+  body       bytea  NOT NULL,
+  options    text   NOT NULL,
+  relayed_at timestamptz NOT NULL,
+  UNIQUE (relayed_at, seq, id)
+);
+
 CREATE TABLE IF NOT EXISTS conclave_fence (
   id     bigint PRIMARY KEY,
   name   text   NOT NULL,

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -29,6 +30,7 @@ type relayFlags struct {
 	database
 	name         string
 	once, rebind bool
+	keep         time.Duration
 }
 
 func newRelayCommand(a *cli.App) *cobra.Command {
@@ -41,12 +43,16 @@ func newRelayCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&f.name, "name", "default", "name of the outbox, which all relays of the database share")
 	cmd.Flags().BoolVar(&f.once, "once", false, "move the rows that are committed now, and exit; fail if rejected rows remain")
 	cmd.Flags().BoolVar(&f.rebind, "rebind", false, "take the table from relays of this name in another namespace, which must have stopped")
+	cmd.Flags().DurationVar(&f.keep, "keep", 0, "keep relayed rows for this long, such as 72h, for outbox replay; set it on all relays")
 	return cmd
 }
 
 func (f *relayFlags) run(ctx context.Context, a *cli.App) error {
 	if f.name == "" || strings.Contains(f.name, "/") || len(f.name) > maxNameBytes {
 		return cli.UsageErrorf("--name must be a word such as billing, without a slash and of at most %d bytes", maxNameBytes)
+	}
+	if f.keep < 0 {
+		return cli.UsageErrorf("--keep %s: must not be negative", f.keep)
 	}
 	db, err := f.open(ctx)
 	if err != nil {
@@ -62,7 +68,7 @@ func (f *relayFlags) run(ctx context.Context, a *cli.App) error {
 		return err
 	}
 	log := slog.New(slog.NewTextHandler(a.Stderr(), nil))
-	box := outbox.New(db, f.dialect, outbox.WithLogger(log))
+	box := outbox.New(db, f.dialect, outbox.WithLogger(log), outbox.WithKeep(f.keep))
 	if f.rebind {
 		if err := box.Rebind(ctx, client, f.name); err != nil {
 			return err

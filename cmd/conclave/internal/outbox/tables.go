@@ -35,7 +35,7 @@ type schema struct {
 var outboxSchema = schema{
 	short: "Print or create the tables of the outbox and the fence",
 	long:  "Print the SQL for the tables of the outbox and of the SQL fence, or run it with --create.",
-	done:  "the tables conclave_outbox, conclave_outbox_relay and conclave_fence exist",
+	done:  "the tables conclave_outbox, conclave_outbox_relay, conclave_outbox_relayed and conclave_fence exist",
 
 	postgres: postgresTables, mysql: mysqlTables, notify: notifyTrigger,
 }

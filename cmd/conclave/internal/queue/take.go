@@ -26,6 +26,7 @@ With a command, this runs it for one job at a time, until interrupted. The comma
 receives the body on standard input, and
   CONCLAVE_QUEUE     the name of the queue
   CONCLAVE_JOB_ID    the ID of the job
+  CONCLAVE_JOB_KEY   a key for idempotency, which also survives a restore
   CONCLAVE_RECEIPT   the fencing token of the claim
   CONCLAVE_ATTEMPT   the number of this attempt, starting at 1
   CONCLAVE_LANE      the job's lane, which may be empty

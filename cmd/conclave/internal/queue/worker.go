@@ -251,6 +251,7 @@ func (w *worker) execute(ctx context.Context, job *conclave.Job) (code int, inte
 	env := append(a.Environment(),
 		"CONCLAVE_QUEUE="+w.queue.Name(),
 		"CONCLAVE_JOB_ID="+job.ID.String(),
+		"CONCLAVE_JOB_KEY="+job.Key,
 		"CONCLAVE_RECEIPT="+job.Receipt.String(),
 		"CONCLAVE_LANE="+job.Lane,
 		fmt.Sprintf("CONCLAVE_ATTEMPT=%d", job.Attempt))

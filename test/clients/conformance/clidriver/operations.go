@@ -230,7 +230,10 @@ func (o *operation) lead(c *child) {
 func (o *operation) work(c *child) {
 	id := c.number("JOB_ID")
 	o.jobs.Store(id, c)
-	o.emit(fields{"event": "job", "job": id, "value": c.Input, "attempt": c.number("ATTEMPT"), "token": c.number("RECEIPT")}, nil)
+	o.emit(fields{
+		"event": "job", "job": id, "value": c.Input, "attempt": c.number("ATTEMPT"), "token": c.number("RECEIPT"),
+		"key": c.variable("JOB_KEY"), "headers": json.RawMessage(c.variable("HEADERS")),
+	}, nil)
 	if <-c.gone; o.jobs.CompareAndDelete(id, c) {
 		o.emit(fields{"event": "lost", "job": id}, errEnded)
 	}

@@ -236,7 +236,7 @@ func (o *operation) follow() (fields, error) {
 func (o *operation) handle(ctx context.Context, job *conclave.Job) error {
 	outcome := make(chan string, 1)
 	o.handlers.Store(job.ID, &handler{job, ctx, outcome})
-	o.emit(fields{"event": "job", "job": job.ID, "value": string(job.Body), "attempt": job.Attempt, "token": job.Receipt}, nil)
+	o.emit(fields{"event": "job", "job": job.ID, "value": string(job.Body), "attempt": job.Attempt, "token": job.Receipt, "key": job.Key, "headers": job.Headers}, nil)
 	select {
 	case failure := <-outcome:
 		switch failure {

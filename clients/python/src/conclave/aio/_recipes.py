@@ -22,6 +22,7 @@ class Job(Fenced[_job.Job], Payload):
     def __init__(self, core: Core, sync: _job.Job) -> None:
         super().__init__(core, sync)
         self.id = sync.id
+        self.key = sync.key
         self.queue = sync.queue
         self.body = sync.body
         self.headers = sync.headers
