@@ -30,11 +30,16 @@ func (c *Cluster) RescueNamespace(ctx context.Context, name string, out io.Write
 
 // ConfirmBackup records in Stats that a backup of the whole cluster, or of a namespace, is stored. It
 // rejects the ID of another cluster, unless that is 0.
-func (c *Cluster) ConfirmBackup(_ context.Context, clusterID uint64, all bool, made time.Time) error {
+func (c *Cluster) ConfirmBackup(ctx context.Context, clusterID uint64, all bool, made time.Time) error {
+	return c.ConfirmPeriodicBackup(ctx, clusterID, all, made, 0)
+}
+
+// ConfirmPeriodicBackup is ConfirmBackup with the time between two backups, or 0 if that is unknown.
+func (c *Cluster) ConfirmPeriodicBackup(_ context.Context, clusterID uint64, all bool, made time.Time, period time.Duration) error {
 	if clusterID != 0 && clusterID != c.id.ClusterID {
 		return api.Reject(logv1.Reason_REASON_INVALID_ARGUMENT, "the backup is of cluster %x, and this is cluster %x", clusterID, c.id.ClusterID)
 	}
-	c.backups.Confirm(all, made)
+	c.backups.Confirm(all, made, period)
 	return nil
 }
 

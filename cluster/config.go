@@ -163,7 +163,7 @@ type Config struct {
 
 	// ScrubInterval is the pause between two checks of this node's files and of the replicas' hashes. Default: none.
 	ScrubInterval time.Duration
-	// Rebuilding, if set, is called by Start before it waits for other nodes to rebuild damaged data.
+	// Rebuilding, if set, is called by Start before it waits for other nodes to rebuild damaged data, or because its cluster was replaced.
 	Rebuilding func()
 
 	// Fatal is called once if this node must stop, because its data does not match the

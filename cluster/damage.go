@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/repair"
 )
 
@@ -74,14 +75,11 @@ func (c *Cluster) openOrRebuild(ctx context.Context) error {
 }
 
 func (c *Cluster) rebuild(ctx context.Context, startup repair.Startup) (err error) {
-	cfg, caller := c.cfg, c.id
-	if cfg.Rebuilding != nil {
-		cfg.Rebuilding()
-	}
-	cfg.InitialCluster, caller.Seeded = cfg.knownPeers(c.id), false // so that the client accepts exactly these
-	client := cfg.startupClient(caller)
+	cfg := &c.cfg
+	cfg.waiting()
+	client, members := cfg.knownPeersClient(c.id)
 	defer client.Close()
-	startup.Local, startup.Identity, startup.Peers = c.repairs(client), c.id, cfg.InitialCluster
+	startup.Local, startup.Identity, startup.Peers = c.repairs(client), c.id, members
 	if c.id, err = startup.Rebuild(ctx); err != nil {
 		return err
 	}
@@ -93,6 +91,19 @@ func (c *Cluster) rebuild(ctx context.Context, startup repair.Startup) (err erro
 
 func (c *Config) knownPeers(id datadir.Identity) []Peer {
 	return repair.KnownPeers(c.dir(), id, c.InitialCluster)
+}
+
+// knownPeersClient returns the known peers, and a client that accepts exactly those.
+func (c Config) knownPeersClient(id datadir.Identity) (*peers.Client, []Peer) {
+	c.InitialCluster, id.Seeded = c.knownPeers(id), false
+	return c.startupClient(id), c.InitialCluster
+}
+
+// waiting announces that Start will take long.
+func (c *Config) waiting() {
+	if c.Rebuilding != nil {
+		c.Rebuilding()
+	}
 }
 
 // configuredPeers returns InitialCluster. That was not written for a node that has replaced itself, which

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/internal/condition"
@@ -49,6 +50,9 @@ func (c *Cluster) Conditions() map[string]condition.Condition {
 // Stale reports whether this node has a replica of a shard that has been unable for 3 s to confirm that it
 // is current. Its waits and watches may then miss commits, even if it knows a leader.
 func (c *Cluster) Stale(shard uint64) bool { return c.fitness.Stale(shard) }
+
+// Lag returns an age such that this node has every write that was acknowledged earlier, if it knows one.
+func (c *Cluster) Lag() (lag time.Duration, known bool) { return c.fitness.Lag() }
 
 // Works returns nil if this node does its own part in every shard, and an error if one of
 // its replicas is still unresponsive when ctx is done, which a restart of the process may fix. What

@@ -6,6 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/bootstrap"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 )
 
@@ -73,12 +74,22 @@ func (c *Cluster) resume(ctx context.Context, stored datadir.Identity) (datadir.
 	if err != nil {
 		return id, err
 	}
-	client := c.cfg.startupClient(id)
-	defer client.Close()
-	if err := bootstrap.CheckPeers(ctx, c.cfg.bootstrap(), id, client); err != nil {
-		return id, err
+	if id.ClusterID == stored.ClusterID { // otherwise Force has just asked the peers, which are down
+		if err := c.checkPeers(ctx, id, before); err != nil {
+			return id, err
+		}
 	}
 	return id, c.guard.Await(ctx, id, false)
+}
+
+// checkPeers returns when the peers have no objection to this node's start.
+func (c *Cluster) checkPeers(ctx context.Context, id datadir.Identity, configured *peers.Client) error {
+	if err := bootstrap.CheckPeers(ctx, c.cfg.bootstrap(), id, configured); err != nil {
+		return err
+	}
+	client, members := c.cfg.knownPeersClient(id)
+	defer client.Close()
+	return bootstrap.CheckSuccessor(ctx, c.cfg.Log, id, client, members, c.cfg.waiting)
 }
 
 // checkIdentity returns an error if an identity is not that of the configured node. The other

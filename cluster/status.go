@@ -116,6 +116,9 @@ func (c *Cluster) shards() []ShardStatus {
 	for _, id := range c.catalog.Shards() {
 		r, ok := c.replicas.Replica(id)
 		if i := slices.IndexFunc(local, func(s ShardStatus) bool { return s.Shard == id }); i >= 0 && ok && r.Serving() {
+			if c.catalog.Node(c.id.Name).GetLearner() && c.Stale(id) { // it never campaigns, so it would remember its leader forever
+				local[i].Leader = ""
+			}
 			all = append(all, local[i])
 			continue
 		}

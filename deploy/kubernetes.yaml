@@ -51,7 +51,7 @@ metadata:
   name: conclave
   labels: {app.kubernetes.io/name: conclave}
   annotations:
-    conclave/template: "7c7cc6f796c4bf18"
+    conclave/template: "09e9c9d4f843765d"
 spec:
   serviceName: conclave-nodes
   replicas: 3
@@ -206,7 +206,7 @@ spec:
           containers:
             - name: backup
               image: conclave:0.6.0-dev
-              command: [conclave, snapshot, save, --all, --keep=24, /backups]
+              command: [conclave, snapshot, save, --all, --keep=24, --period=1h, /backups]
               env:
                 - {name: CONCLAVE_ENDPOINTS, value: "https://conclave:7400"}
                 - {name: CONCLAVE_CACERT, value: /etc/conclave/ca.pem}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -69,6 +70,8 @@ var (
 	unwellDesc = prometheus.NewDesc("conclave_member_unwell",
 		"1 for each reachable node that is slow (slow_disk, slow_cpu, slow_network) or has stepped aside (stale, low_disk). Absent for the others.",
 		[]string{"member", "condition"}, nil)
+	lagDesc = prometheus.NewDesc("conclave_learner_lag_seconds",
+		"A learner has every write that was acknowledged before this age. +Inf if that is unknown. Absent on voters.", nil, nil)
 	noSpaceDesc = prometheus.NewDesc("conclave_no_space",
 		"1 for each node that is low on disk space or over its quota; its shards reject writes that grow their state.", []string{"member"}, nil)
 	noMemoryDesc = prometheus.NewDesc("conclave_no_memory",
@@ -85,7 +88,7 @@ var (
 
 // Describe sends the descriptions of all metrics.
 func (m shardMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{appliedDesc, termDesc, leadsDesc, hasLeaderDesc, diskFreeDesc, diskLeastDesc, unwellDesc, noSpaceDesc, noMemoryDesc, successorDesc, conflictsDesc, keysDesc, historyDesc} {
+	for _, desc := range []*prometheus.Desc{appliedDesc, termDesc, leadsDesc, hasLeaderDesc, diskFreeDesc, diskLeastDesc, unwellDesc, lagDesc, noSpaceDesc, noMemoryDesc, successorDesc, conflictsDesc, keysDesc, historyDesc} {
 		descs <- desc
 	}
 }
@@ -105,6 +108,13 @@ func (m shardMetrics) Collect(metrics chan<- prometheus.Metric) {
 		metrics <- prometheus.MustNewConstMetric(unwellDesc, prometheus.GaugeValue, 1, member, string(condition))
 	}
 	for _, node := range status.Members {
+		if node.GetName() == status.Name && node.GetLearner() {
+			seconds := math.Inf(1)
+			if lag, known := m.cluster.Lag(); known {
+				seconds = lag.Seconds()
+			}
+			metrics <- prometheus.MustNewConstMetric(lagDesc, prometheus.GaugeValue, seconds)
+		}
 		short := slices.Contains(status.NoSpace, node.GetName())
 		metrics <- prometheus.MustNewConstMetric(noSpaceDesc, prometheus.GaugeValue, truth(short), node.GetName())
 		full := slices.Contains(status.NoMemory, node.GetName())

@@ -25,6 +25,8 @@ var (
 		"Seconds until the CA of the node's certificate expires, by port: clients or peers. If the trusted file lacks that CA, until its last one expires.", []string{"port"}, nil)
 	backupDesc = prometheus.NewDesc("conclave_backup_last_success_timestamp_seconds",
 		"When the newest backup that a client confirmed to this node was taken, by scope: cluster or namespace. Absent if there is none.", []string{"scope"}, nil)
+	overdueDesc = prometheus.NewDesc("conclave_backup_overdue_timestamp_seconds",
+		"When the cluster backup that was last confirmed to this node is too old for its period. Absent if there is none.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.
@@ -32,6 +34,7 @@ func (upkeepMetrics) Describe(descs chan<- *prometheus.Desc) {
 	descs <- certificateDesc
 	descs <- caDesc
 	descs <- backupDesc
+	descs <- overdueDesc
 }
 
 // Collect implements prometheus.Collector.
@@ -49,6 +52,9 @@ func (m upkeepMetrics) Collect(metrics chan<- prometheus.Metric) {
 		if at != 0 {
 			metrics <- prometheus.MustNewConstMetric(backupDesc, prometheus.GaugeValue, float64(at), scope)
 		}
+	}
+	if at := m.backups.Overdue.Load(); at != 0 {
+		metrics <- prometheus.MustNewConstMetric(overdueDesc, prometheus.GaugeValue, float64(at))
 	}
 }
 

@@ -63,7 +63,7 @@ func (n *Node) answerUnavailable(sockets []socket) (stop func()) {
 				_, _ = io.WriteString(w, "ok\n")
 				return
 			}
-			http.Error(w, "this node is converting or rebuilding its data, or waiting for the other founding members of its cluster; see its log", http.StatusServiceUnavailable)
+			http.Error(w, "this node is converting or rebuilding its data, or waiting for the other founding members of its cluster, or that cluster was replaced; see its log", http.StatusServiceUnavailable)
 		}),
 	}
 	var serving sync.WaitGroup

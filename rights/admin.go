@@ -194,10 +194,15 @@ func (g *Guard) RescueNamespace(ctx context.Context, name string, out io.Writer)
 
 // ConfirmBackup records that the caller has stored a backup.
 func (g *Guard) ConfirmBackup(ctx context.Context, clusterID uint64, all bool, made time.Time) error {
+	return g.ConfirmPeriodicBackup(ctx, clusterID, all, made, 0)
+}
+
+// ConfirmPeriodicBackup is ConfirmBackup with the time between two backups.
+func (g *Guard) ConfirmPeriodicBackup(ctx context.Context, clusterID uint64, all bool, made time.Time, period time.Duration) error {
 	if _, err := g.require(ctx, saveBackups); err != nil {
 		return err
 	}
-	return g.cluster.ConfirmBackup(ctx, clusterID, all, made)
+	return g.cluster.ConfirmPeriodicBackup(ctx, clusterID, all, made, period)
 }
 
 // RestoreNamespace restores a backup of a namespace.

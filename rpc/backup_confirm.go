@@ -14,7 +14,7 @@ import (
 
 // backupKeeper has the methods for backups that the released interface Cluster lacks.
 type backupKeeper interface {
-	ConfirmBackup(ctx context.Context, clusterID uint64, all bool, made time.Time) error
+	ConfirmPeriodicBackup(ctx context.Context, clusterID uint64, all bool, made time.Time, period time.Duration) error
 	RescueNamespace(ctx context.Context, name string, out io.Writer) error
 }
 
@@ -41,7 +41,7 @@ func (h backupHandler) ConfirmBackup(ctx context.Context, req *conclavev1.Confir
 		}
 		made = req.GetMade().AsTime()
 	}
-	if err := keeper.ConfirmBackup(ctx, req.GetClusterId(), req.GetAll(), made); err != nil {
+	if err := keeper.ConfirmPeriodicBackup(ctx, req.GetClusterId(), req.GetAll(), made, req.GetPeriod().AsDuration()); err != nil {
 		return nil, apierror.Unanswered(ctx, err)
 	}
 	return &conclavev1.ConfirmBackupResponse{}, nil
@@ -51,6 +51,6 @@ func (h backupHandler) ConfirmBackup(ctx context.Context, req *conclavev1.Confir
 // clients would all be overdue.
 func (h clusterHandler) countSent(ctx context.Context, all bool) {
 	if keeper, ok := h.cluster.(backupKeeper); ok {
-		_ = keeper.ConfirmBackup(ctx, 0, all, time.Now()) // an uncounted backup is still complete
+		_ = keeper.ConfirmPeriodicBackup(ctx, 0, all, time.Now(), 0) // an uncounted backup is still complete
 	}
 }

@@ -111,9 +111,12 @@ func (h clusterHandler) AddMember(ctx context.Context, req *conclavev1.AddMember
 			peers = append(peers, node.GetName()+"="+node.GetPeerUrl())
 		}
 	}
-	all := strings.Join(peers, ",")
+	all, note := strings.Join(peers, ","), ""
+	if req.GetIsLearner() && status.Placed {
+		note = "with placement, a learner gets no data, so it cannot serve as a standby; "
+	}
 	return &conclavev1.AddMemberResponse{
-		Next: "start " + req.GetName() + " with an empty data directory, --initial-advertise-peer-urls " + req.GetPeerUrl() +
+		Next: note + "start " + req.GetName() + " with an empty data directory, --initial-advertise-peer-urls " + req.GetPeerUrl() +
 			" --initial-cluster-state existing --initial-cluster " + all,
 		InitialCluster: all,
 	}, nil

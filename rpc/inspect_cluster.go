@@ -80,6 +80,9 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 		view := &conclavev1.MemberView{Member: member(m, leader, placement), Shards: translate.Each(m.Shards, shardStatus), FreeBytes: m.FreeBytes}
 		view.Condition, aside[m.Node.GetName()] = string(conditionOf(m)), conditionOf(m).Aside()
 		view.AvailableMemoryBytes, view.AvailableDiskBytes = available(m)
+		if lag, known := lagOf(m); known && m.Node.GetLearner() {
+			view.LearnerLag = durationpb.New(lag)
+		}
 		if m.Uptime > 0 {
 			view.Uptime = durationpb.New(m.Uptime.Truncate(time.Millisecond))
 		}
@@ -117,6 +120,11 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 
 func conditionOf(m cluster.Member) condition.Condition {
 	return condition.Condition(m.Status.GetFitness().GetCondition())
+}
+
+func lagOf(m cluster.Member) (lag time.Duration, known bool) {
+	fitness := m.Status.GetFitness()
+	return time.Duration(fitness.GetLagUs()) * time.Microsecond, fitness != nil && fitness.LagUs != nil
 }
 
 // available returns how much a member's state may grow in memory and on disk, nil without a known limit.

@@ -22,6 +22,9 @@ const (
 	nearPercent       = 80
 )
 
+// lagNotice exceeds the lag of a learner that keeps up, even during an election.
+const lagNotice = 5 * time.Second
+
 // unwell has the warning for each condition of a member.
 var unwell = map[condition.Condition]string{
 	condition.SlowDisk:    "members whose disk is much slower than the others': {}; they give up their shards, so check their disks",
@@ -51,6 +54,13 @@ func clusterWarnings(members []cluster.Member, placement cluster.Placement, alar
 	var versions []string
 	for _, m := range members {
 		w.addMember(m, memoryAdvice(m))
+		switch lag, known := lagOf(m); {
+		case !m.Node.GetLearner():
+		case placement.Replicas > 0:
+			w.add("learners that get no data, because placement is enabled: {}; they cannot serve as a standby", m.Node.GetName())
+		case m.Status.GetFitness() != nil && (!known || lag > lagNotice):
+			w.add("learners that are behind or cut off: {}; check their link to the voters, or fail over as in docs/standby.md", m.Node.GetName())
+		}
 		if version := m.Node.GetVersion(); version != "" && !slices.Contains(versions, version) {
 			versions = append(versions, version)
 		}
@@ -85,7 +95,7 @@ func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 	if !m.Reachable {
 		w.add("members that do not respond: {}", name)
 	}
-	if c := conditionOf(m); c != condition.Well {
+	if c := conditionOf(m); c != condition.Well && (c != condition.Stale || !m.Node.GetLearner()) {
 		w.add(cmp.Or(unwell[c], "members that are unwell: {}"), name)
 	}
 	if m.Node.GetLearner() && (status.GetNoSpace() || status.GetMemoryPressure() != 0) {

@@ -2,9 +2,11 @@ package conclave
 
 import (
 	"context"
+	"errors"
 	"io"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/conclavehq/conclave/internal/procedures"
@@ -99,6 +101,8 @@ type StoredBackup struct {
 	ClusterID uint64
 	// Made is when it was taken; the zero time is now.
 	Made time.Time
+	// Period, unless it is 0, is the time between two backups. It decides when the next one is overdue.
+	Period time.Duration
 }
 
 // ConfirmBackup makes a backup count as a success in the cluster's metrics. It returns ErrNotUpgraded
@@ -108,7 +112,14 @@ func (c *Client) ConfirmBackup(ctx context.Context, stored StoredBackup) error {
 	if !stored.Made.IsZero() {
 		req.Made = timestamppb.New(stored.Made)
 	}
+	if stored.Period > 0 {
+		req.Period = durationpb.New(stored.Period)
+	}
 	// A repetition has no effect.
 	_, err := retry(ctx, &attempts{client: c, effect: reads, optional: true}, procedures.ConfirmBackup, req)
+	if errors.Is(err, ErrNotUpgraded) && stored.Period > 0 { // nodes before 0.6.0 reject the field
+		stored.Period = 0
+		return c.ConfirmBackup(ctx, stored)
+	}
 	return withOp(err, "confirm the backup")
 }

@@ -172,6 +172,8 @@ type MemberView struct {
 	// Condition is empty if the member is well. Otherwise it is slow ("slow_disk", "slow_cpu", "slow_network"),
 	// or has stepped aside ("stale", "low_disk").
 	Condition string
+	// LearnerLag is an age such that a learner has every write that was acknowledged earlier. It is 0 if unknown.
+	LearnerLag time.Duration
 }
 
 // ClusterView returns the view of any node that responds. It needs no quorum.
@@ -188,6 +190,7 @@ func (c *Client) ClusterView(ctx context.Context) (*ClusterView, error) {
 			return MemberView{
 				Member: memberFrom(m.GetMember()), Lag: m.GetLag(), Uptime: m.GetUptime().AsDuration(), FreeBytes: m.FreeBytes,
 				AvailableMemory: m.AvailableMemoryBytes, AvailableDisk: m.AvailableDiskBytes, Condition: m.GetCondition(),
+				LearnerLag: m.GetLearnerLag().AsDuration(),
 			}
 		}),
 	}, nil

@@ -34,6 +34,7 @@ outboxes: {}
 #    passwordSecret: billing-db # has the key "password"
 #    caSecret: billing-db-ca # has the key "ca.crt"; requires and verifies TLS
 #    namespace: default # in Conclave
+#    keep: 72h # for `conclave outbox replay`; default: no relayed row is kept
 #    replicas: 2
 #    resources: {} # default: backup.resources
 
@@ -120,8 +121,8 @@ backup:
   offsite:
     remote: "" # rclone's REMOTE:PATH; requires encryptTo
     secret: "" # has rclone.conf; default: NAME-rclone
-    image: rclone/rclone:1.73.3
-    resources:
+    image: rclone/rclone:1.73.3 # needs a shell and a static rclone, which the backup's container runs
+    resources: # with a remote, these apply to the backup
       requests: {cpu: 100m, memory: 128Mi}
       limits: {memory: 512Mi}
 

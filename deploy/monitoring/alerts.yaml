@@ -27,6 +27,14 @@ groups:
           summary: "{{ $labels.member }} has stepped aside ({{ $labels.condition }}), and counts as failed."
           description: "Free disk space there, or check its disk and peer connections. It returns by itself."
           manual: docs/unwell.md#repair-a-node
+      - alert: ConclaveStandbyBehind
+        expr: conclave_learner_lag_seconds > 0.5 * 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The learner {{ $labels.instance }} is {{ $value }} seconds behind, so a failover would lose those writes."
+          description: "Check its link to the voters, and its disk. If the voters are lost, fail over."
+          manual: docs/standby.md#watch-the-lag
       - alert: ConclaveNoLeader
         expr: conclave_shard_has_leader == 0
         for: 1m
@@ -233,18 +241,21 @@ groups:
           manual: docs/identity.md#outages-of-the-issuer
       - alert: ConclaveBackupOverdue
         # The range covers a node that is down or replaced. Without any backup, the age is counted from
-        # the earliest start of a node, which a restart does not reset.
+        # the earliest start of a node, which a restart does not reset. Nodes before 0.6.0 report no deadline.
         expr: |
+          time() - max by (job) (max_over_time(conclave_backup_last_success_timestamp_seconds{scope="cluster"}[7d]))
+            and on (job) max by (job) (max_over_time(conclave_backup_overdue_timestamp_seconds[7d])) < time()
+          or
           time() - (
             max by (job) (max_over_time(conclave_backup_last_success_timestamp_seconds{scope="cluster"}[7d]))
             or min by (job) (min_over_time(process_start_time_seconds{job=~".*conclave.*"}[7d]))
               and on (job) last_over_time(conclave_shard_has_leader{shard="1"}[1h])
-          ) > 26 * 3600
+          ) > 26 * 3600 unless on (job) max_over_time(conclave_backup_overdue_timestamp_seconds[7d])
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "No cluster backup was stored for {{ $value | humanizeDuration }}."
-          description: "Check the job that runs `conclave snapshot save --all`, or create one. A piped backup needs `snapshot status --confirm`."
+          description: "Check the job that runs `conclave snapshot save --all` and its off-site copy, or create one. A piped backup needs `snapshot status --confirm`."
           manual: docs/backup.md#scheduled-backups-and-retention
 
   # Every replica reports the same values for these, so the rules take the maximum.

@@ -90,5 +90,6 @@ type Operations struct {
 	Losses                      NewLosses
 }
 
-// Backups has the Unix times of the newest backups that were confirmed to a node, or 0.
-type Backups struct{ Cluster, Namespace atomic.Int64 }
+// Backups has the Unix times of the newest backups that were confirmed to a node, and the time at which the
+// next one of the cluster is overdue, or 0.
+type Backups struct{ Cluster, Namespace, Overdue atomic.Int64 }

@@ -2,6 +2,7 @@ package fitness
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -22,21 +23,29 @@ type confirmations struct {
 	mu sync.Mutex
 	// pending has when each unfinished read began.
 	pending map[*replica.Replica]time.Time
+	// confirmed has when the last successful read of each shard began.
+	confirmed map[uint64]time.Time
 }
 
 // begin starts a read of each replica that has none.
 func (c *confirmations) begin(ctx context.Context, work *sync.WaitGroup, replicas []*replica.Replica) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	maps.DeleteFunc(c.confirmed, func(shard uint64, _ time.Time) bool {
+		return !slices.ContainsFunc(replicas, func(r *replica.Replica) bool { return r.Shard() == shard && r.Serving() })
+	})
 	for _, r := range replicas {
 		if _, reading := c.pending[r]; reading || !r.Serving() || r.Current() {
 			continue
 		}
 		c.pending[r] = time.Now()
 		work.Go(func() {
-			_ = r.CatchUp(ctx) // it fails only when the replica or the node stops
+			err := r.CatchUp(ctx) // it fails only when the replica or the node stops
 			c.mu.Lock()
 			defer c.mu.Unlock()
+			if err == nil {
+				c.confirmed[r.Shard()] = c.pending[r]
+			}
 			delete(c.pending, r)
 		})
 	}
@@ -56,4 +65,19 @@ func (m *Monitor) Stale(shard uint64) bool {
 
 func (m *Monitor) anyStale() bool {
 	return slices.ContainsFunc(m.opts.Replicas.All(), func(r *replica.Replica) bool { return m.Stale(r.Shard()) })
+}
+
+// Lag returns an age such that this node has every write that was acknowledged earlier. That is unknown
+// if it lacks a shard, or has not confirmed one since its start.
+func (m *Monitor) Lag() (lag time.Duration, known bool) {
+	m.reads.mu.Lock()
+	defer m.reads.mu.Unlock()
+	for _, shard := range m.opts.Catalog.Shards() {
+		began, confirmed := m.reads.confirmed[shard]
+		if !confirmed {
+			return 0, false
+		}
+		lag = max(lag, time.Since(began))
+	}
+	return lag, true
 }

@@ -39,7 +39,7 @@ type Monitor struct {
 
 // New returns a monitor that reports a node that is well until Run.
 func New(opts Options) *Monitor {
-	m := &Monitor{opts: opts, reads: confirmations{pending: make(map[*replica.Replica]time.Time)}}
+	m := &Monitor{opts: opts, reads: confirmations{pending: make(map[*replica.Replica]time.Time), confirmed: make(map[uint64]time.Time)}}
 	m.verdict.Store(new(verdict))
 	return m
 }

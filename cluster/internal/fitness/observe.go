@@ -93,7 +93,11 @@ func (m *Monitor) Report() *peerv1.Fitness {
 			roundTrips[name] = peer.RoundTrip().Microseconds()
 		}
 	}
-	return &peerv1.Fitness{Condition: string(v.condition), DelayUs: v.delay.Microseconds(), CostUs: v.cost.Microseconds(), RoundTripsUs: roundTrips}
+	report := &peerv1.Fitness{Condition: string(v.condition), DelayUs: v.delay.Microseconds(), CostUs: v.cost.Microseconds(), RoundTripsUs: roundTrips}
+	if lag, known := m.Lag(); known {
+		report.LagUs = new(lag.Microseconds())
+	}
+	return report
 }
 
 // Condition returns this node's condition.

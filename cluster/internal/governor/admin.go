@@ -27,7 +27,8 @@ func (g *Governor) SetPlacement(ctx context.Context, change api.PlacementChange)
 		return effect, err
 	}
 	policy := &logv1.Placement{RepairAfterMs: defaultRepairAfter.Milliseconds()}
-	switch unstarted := g.Catalog.Unstarted(); {
+	nodes := g.Catalog.Nodes()
+	switch unstarted, learner := g.Catalog.Unstarted(), slices.IndexFunc(nodes, (*logv1.Node).GetLearner); {
 	case table.Stored():
 		policy = table.GetPlacement().CloneVT()
 	case change.Replicas <= 0:
@@ -35,6 +36,9 @@ func (g *Governor) SetPlacement(ctx context.Context, change api.PlacementChange)
 	case len(unstarted) > 0:
 		return effect, api.Reject(logv1.Reason_REASON_WRONG_STATE,
 			"node %q has never started; start it first, or run `conclave member remove %[1]s`", unstarted[0].GetName())
+	case learner >= 0:
+		return effect, api.Reject(logv1.Reason_REASON_WRONG_STATE,
+			"placement would delete the data of the learner %q, and cannot be combined with a standby; promote or remove that node first", nodes[learner].GetName())
 	}
 	policy.Replicas = cmp.Or(uint32(max(0, change.Replicas)), policy.GetReplicas())
 	policy.RepairAfterMs = cmp.Or(change.RepairAfter.Milliseconds(), policy.GetRepairAfterMs())

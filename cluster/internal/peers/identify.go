@@ -28,7 +28,12 @@ const IdentifyTimeout = time.Second
 
 // Identify asks the node at a URL who it is, and what it knows about this node.
 func (c *Client) Identify(ctx context.Context, url string) (*peerv1.IdentifyResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, IdentifyTimeout)
+	return c.IdentifyWithin(ctx, url, IdentifyTimeout)
+}
+
+// IdentifyWithin is Identify with another timeout.
+func (c *Client) IdentifyWithin(ctx context.Context, url string, timeout time.Duration) (*peerv1.IdentifyResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return c.service(url).Identify(ctx, &peerv1.IdentifyRequest{ClusterId: c.id.ClusterID, Name: c.id.Name})
 }

@@ -112,7 +112,7 @@ func (f *forcing) stage(ctx context.Context) (losses []string, err error) {
 		return nil, err
 	}
 	for _, id := range shards {
-		losses = append(losses, last.label(id)+" "+sources[id].lossBegins())
+		losses = append(losses, last.label(id)+" "+sources[id].lossBegins(id))
 	}
 	return losses, f.build(ctx, last, shards, sources)
 }

@@ -1,11 +1,13 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
@@ -85,17 +87,10 @@ func (f *forcing) checkLost(ctx context.Context, last tables) (running map[strin
 	running = make(map[string]string)
 	var reached []string
 	votes, all := 0, 0
-	for name, url := range urls {
-		answer := &peerv1.IdentifyResponse{ClusterId: f.id.ClusterID, Name: name}
-		if name != f.id.Name {
-			answer, err = f.client.Identify(ctx, url)
-			if other := f.opts.configuredURL(name); err != nil && !peers.Resuming(err) && other != "" {
-				url = other
-				answer, err = f.client.Identify(ctx, url)
-			}
-			if peers.Resuming(err) { // it has no vote, but may have writes
-				running[name] = url
-			}
+	for _, report := range f.probe(ctx, urls) {
+		name, url, answer := report.Peer.Name, report.Peer.URL, report.Response
+		if peers.Resuming(report.Err) { // it has no vote, but may have writes
+			running[name] = url
 		}
 		if answer.GetFormerClusterId() == f.id.ClusterID {
 			return nil, false, rejectForce("--force-new-cluster: node %q has already created a new cluster from this one: "+
@@ -126,4 +121,26 @@ func (f *forcing) checkLost(ctx context.Context, last tables) (running map[strin
 		}
 	}
 	return running, len(urls) == 1, nil
+}
+
+// probe asks all nodes at once who they are. One that does not respond is also tried at its configured URL.
+func (f *forcing) probe(ctx context.Context, urls map[string]string) []peers.Report {
+	reports := make([]peers.Report, len(urls))
+	var asking sync.WaitGroup
+	for i, name := range slices.Sorted(maps.Keys(urls)) {
+		r := &reports[i]
+		if r.Peer.Name = name; name == f.id.Name {
+			r.Response = &peerv1.IdentifyResponse{ClusterId: f.id.ClusterID, Name: name}
+			continue
+		}
+		asking.Go(func() {
+			for _, r.Peer.URL = range []string{urls[name], cmp.Or(f.opts.configuredURL(name), urls[name])} {
+				if r.Response, r.Err = f.client.Identify(ctx, r.Peer.URL); r.Err == nil || peers.Resuming(r.Err) {
+					return
+				}
+			}
+		})
+	}
+	asking.Wait()
+	return reports
 }

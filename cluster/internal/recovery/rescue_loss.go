@@ -54,7 +54,7 @@ func (req RescueRequest) report(all []*remains, last tables, sources map[uint64]
 		if s.log != s.state {
 			from = fmt.Sprintf("the state in %s and the log in %s", from, s.log.opts.Dir)
 		}
-		req.Warn("%s comes from %s, and may lack writes %s", last.label(shard), from, s.lossBegins())
+		req.Warn("%s comes from %s, and may lack writes %s", last.label(shard), from, s.lossBegins(shard))
 		for _, r := range all {
 			if other := r.shards[shard]; other != nil && other.log != nil && other.log.Commit > s.end.Index {
 				req.Warn("shard %d is saved up to entry %d, but the log in %s shows that entry %d was committed: acknowledged writes are missing",

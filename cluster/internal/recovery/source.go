@@ -12,8 +12,10 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
+	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/seed"
+	"github.com/conclavehq/conclave/internal/relays"
 )
 
 // readBytes is how much of the log is read at a time.
@@ -86,12 +88,16 @@ func (s *source) scan() error {
 	return nil
 }
 
-// lossBegins returns a phrase for the time from which the source may lack writes.
-func (s *source) lossBegins() string {
+// lossBegins returns the end of a sentence, with the time from which the source of a shard may lack writes.
+func (s *source) lossBegins(shard uint64) string {
 	if s.complete.IsZero() {
 		return "from an unknown time onward"
 	}
-	return "from " + s.complete.UTC().Format("2006-01-02 15:04:05 MST") + " onward"
+	text := "from " + s.complete.UTC().Format("2006-01-02 15:04:05 MST") + " onward"
+	if shard == api.SystemShard {
+		return text
+	}
+	return text + "; " + relays.ReplayAdvice(s.complete)
 }
 
 // origin returns what a new shard begins with. The caller reads all of the state.

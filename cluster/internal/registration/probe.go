@@ -111,6 +111,8 @@ func (r *Registrar) mismatch(name, url string, response *peerv1.IdentifyResponse
 	case response.GetName() != name:
 		return fmt.Sprintf("node %q of cluster %s is running at %s, the address of node %q: stop it or correct its --name, and start %s",
 			response.GetName(), api.FormatID(response.GetClusterId()), url, name, name)
+	case response.GetFormerClusterId() == r.id.ClusterID:
+		return fmt.Sprintf("node %q has left for the new cluster %s, which --force-new-cluster made from this one", name, api.FormatID(response.GetClusterId()))
 	case response.GetClusterId() != r.id.ClusterID:
 		return conflictWith(name, "belongs to another cluster, "+api.FormatID(response.GetClusterId()))
 	case record.GetIncarnation() != 0 && self.GetGeneration() == record.GetGeneration() && self.GetIncarnation() != record.GetIncarnation():

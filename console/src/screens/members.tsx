@@ -20,8 +20,13 @@ const conditions: Record<string, [Tone, string]> = {
   low_disk: ["red", "Aside: low on disk space"],
 };
 
-function stateOf({ member, lag, condition }: MemberView): [Tone, string] {
+/** A learner that keeps up is at most this many seconds behind. */
+const lagNotice = 5n;
+
+function stateOf({ member, lag, condition, learnerLag }: MemberView): [Tone, string] {
   if (member?.status !== "started") return [member?.status === "unreachable" ? "red" : "amber", capitalize(member?.status ?? "")];
+  if (member.isLearner && !learnerLag) return ["amber", "Lag unknown"];
+  if (learnerLag && learnerLag.seconds >= lagNotice) return ["amber", `${learnerLag.seconds} s behind`];
   if (condition) return conditions[condition] ?? ["amber", "Unwell"];
   return lag > inSyncLag ? ["amber", `${plural(lag, "entry", "entries")} behind`] : ["green", "In sync"];
 }

@@ -53,7 +53,7 @@ GrantPermissionRequest = TypedDict("GrantPermissionRequest", {"role": str, "perm
 GrantPermissionResponse = TypedDict("GrantPermissionResponse", {}, total=False)
 RevokePermissionRequest = TypedDict("RevokePermissionRequest", {"role": str, "permission": Permission}, total=False)
 RevokePermissionResponse = TypedDict("RevokePermissionResponse", {}, total=False)
-ConfirmBackupRequest = TypedDict("ConfirmBackupRequest", {"clusterId": Int64, "made": Timestamp, "all": bool}, total=False)
+ConfirmBackupRequest = TypedDict("ConfirmBackupRequest", {"clusterId": Int64, "made": Timestamp, "all": bool, "period": Duration}, total=False)
 ConfirmBackupResponse = TypedDict("ConfirmBackupResponse", {}, total=False)
 RequestId = TypedDict("RequestId", {"client": str, "sequence": Int64, "doneBelow": Int64}, total=False)
 OnLoss = Literal["ON_LOSS_UNSPECIFIED", "ON_LOSS_BREAK", "ON_LOSS_SHRINK"]
@@ -206,7 +206,7 @@ ListKeysResponse = TypedDict("ListKeysResponse", {"readAt": Timestamp, "folders"
 GetKeyHistoryRequest = TypedDict("GetKeyHistoryRequest", {"namespace": str, "key": str, "keyBytes": Base64, "beforeRevision": Int64, "limit": int, "valueLimit": int}, total=False)
 GetKeyHistoryResponse = TypedDict("GetKeyHistoryResponse", {"revision": Int64, "versions": list[KeyVersion], "more": bool, "compactedRevision": Int64}, total=False)
 GetClusterViewRequest = TypedDict("GetClusterViewRequest", {}, total=False)
-MemberView = TypedDict("MemberView", {"member": Member, "shards": list[ShardStatus], "lag": Int64, "uptime": Duration, "freeBytes": Int64, "availableMemoryBytes": Int64, "availableDiskBytes": Int64, "condition": str}, total=False)
+MemberView = TypedDict("MemberView", {"member": Member, "shards": list[ShardStatus], "lag": Int64, "uptime": Duration, "freeBytes": Int64, "availableMemoryBytes": Int64, "availableDiskBytes": Int64, "condition": str, "learnerLag": Duration}, total=False)
 GetClusterViewResponse = TypedDict("GetClusterViewResponse", {"now": Timestamp, "node": str, "clusterId": Int64, "members": list[MemberView], "shards": list[ShardStatus], "hasQuorum": bool, "toleratedFailures": int, "problems": list[str], "warnings": list[str], "lastBackup": Timestamp, "lastBackupKnown": bool, "diskReserves": dict[str, Int64]}, total=False)
 GetPermissionsRequest = TypedDict("GetPermissionsRequest", {}, total=False)
 GetPermissionsResponse = TypedDict("GetPermissionsResponse", {"authEnabled": bool, "user": str, "roles": list[str], "root": bool, "permissions": list[Permission]}, total=False)

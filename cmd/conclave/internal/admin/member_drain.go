@@ -93,8 +93,8 @@ func awaitDrain(ctx context.Context, a *cli.App, name string) error {
 	})
 }
 
-// removeMember removes a node. With placement its replicas move first, which can take longer than
-// one request may, so the request is repeated while the cluster has a quorum.
+// removeMember removes a node. That can take longer than one request may, with placement, many shards or distant
+// nodes, so the request is repeated while the cluster has a quorum.
 func removeMember(ctx context.Context, a *cli.App, name string) error {
 	show := a.NewProgress()
 	defer show.End()
@@ -113,11 +113,15 @@ func removeMember(ctx context.Context, a *cli.App, name string) error {
 			return false, err
 		}
 		p, failed := getPlacement(ctx, a)
-		if failed != nil || p.Replicas == 0 || !mostAreReachable(p.Nodes) {
+		if failed != nil || !mostAreReachable(p.Nodes) {
 			return false, err
 		}
 		repeated = true
-		showRemaining(show, "removing "+name, shardsOn(p, name))
+		if p.Replicas > 0 {
+			showRemaining(show, "removing "+name, shardsOn(p, name))
+		} else {
+			a.Notef("the removal of %s is still in progress", name)
+		}
 		return false, nil
 	})
 }

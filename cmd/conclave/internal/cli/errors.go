@@ -22,6 +22,8 @@ const (
 	ExitLost        = 4 // a hold or session was lost
 	ExitRemoved     = 5 // this node was removed from its cluster
 
+	ExitCommandFailed = 6 // a snapshot is saved, but the command for it has failed
+
 	ExitCannotStart = 127 // the command to run cannot be started, as in a shell
 )
 

@@ -68,8 +68,10 @@ func saveNext(ctx context.Context, a *cli.App, client *conclave.Client, s *savin
 		s.reserve.expendable = earlier[:max(0, len(earlier)-1)] // the save may fail
 	}
 	saved, err := save(ctx, a, client, s, filepath.Join(dir, name))
-	if err != nil {
+	if _, missing := os.Stat(filepath.Join(dir, name)); missing != nil && err != nil {
 		return err
+	} else if err != nil { // only the command has failed, which must not fill the disk
+		return errors.Join(err, series.prune(dir, name, s.keep))
 	}
 	return errors.Join(a.Print(saved), series.prune(dir, name, s.keep))
 }

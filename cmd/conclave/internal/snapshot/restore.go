@@ -143,7 +143,7 @@ func (r *restoring) restoreBackup(cmd *cobra.Command, a *cli.App, in *input) err
 		if cmd.Flags().Changed("bump-revision") {
 			a.Warnf("--bump-revision has no effect with --data-dir")
 		}
-		return restoreAll(cmd.Context(), a, in, r.node)
+		return restoreAll(cmd.Context(), a, in, r.node, start.Header().Made)
 	case r.node.dir != "":
 		return notWholeError(in)
 	case whole && !namesNamespace(cmd, a):

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log"
 	"strings"
+	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/spf13/pflag"
@@ -17,6 +18,7 @@ import (
 	"github.com/conclavehq/conclave/internal/backup"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
+	"github.com/conclavehq/conclave/internal/relays"
 	"github.com/conclavehq/conclave/node"
 )
 
@@ -51,7 +53,7 @@ func (n *newNode) settings() (config.Server, error) {
 }
 
 // restoreAll makes a data directory from a backup. It needs no cluster.
-func restoreAll(ctx context.Context, a *cli.App, in *input, n newNode) error {
+func restoreAll(ctx context.Context, a *cli.App, in *input, n newNode, made time.Time) error {
 	settings, err := n.settings()
 	if err != nil {
 		return cli.AsUsage(err)
@@ -65,6 +67,7 @@ func restoreAll(ctx context.Context, a *cli.App, in *input, n newNode) error {
 	case err != nil:
 		return err
 	}
+	a.Notef("%s", relays.ReplayAdvice(made))
 	return printRestored(a, n)
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
@@ -43,6 +44,10 @@ interrupted. --keep deletes all but the newest files; without --every it adds on
 use with cron. Files of another cluster, namespace, format, interval or set of recipients
 are never deleted.
 
+COMMAND runs for each finished file, for example to copy it off-site, with its path in place
+of {}. The backup counts for monitoring only if that succeeds. With --every, it is killed after
+that interval, or after a minute if that is longer. Without it, a failure has exit code 6.
+
 On a disk that a node uses, a save leaves twice the node's --min-free-space free. With --keep,
 it deletes the oldest files early if necessary, but never the newest. Otherwise it fails.
 
@@ -53,7 +58,7 @@ recover from quorum loss. It needs --namespace or --all, and must run as their o
 
 const snapshotSaveExample = `  conclave snapshot save --all backup.conclave
   conclave snapshot save --all --encrypt-to "$RECIPIENT" backup.age
-  conclave snapshot save --all --every 1h --keep 24 /backups
+  conclave snapshot save --all --every 1h --keep 24 /backups -- rclone copy {} offsite:backups
   conclave snapshot save --rescue --namespace blue blue.conclave`
 
 // The values of --format.
@@ -69,9 +74,13 @@ type saving struct {
 	all    bool
 	from   int64
 	every  time.Duration
-	keep   int
-	dirs   []string
-	rescue bool
+	// period is the time between two snapshots, also if another program starts them.
+	period time.Duration
+	// command runs for each finished file.
+	command []string
+	keep    int
+	dirs    []string
+	rescue  bool
 	// recipients are the parsed values of encryptTo.
 	encryptTo  []string
 	recipients []age.Recipient
@@ -86,13 +95,19 @@ type saving struct {
 func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 	s := saving{reserve: reserve{app: a}}
 	cmd := &cobra.Command{
-		Use:     "save FILE",
+		Use:     "save FILE [-- COMMAND [ARG]...]",
 		Short:   "Save a namespace or the whole cluster to a file",
 		Long:    snapshotSaveHelp,
 		Example: snapshotSaveExample,
-		Args:    cli.Args("FILE"),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 { // also after --
+				return cli.Args("FILE")(cmd, args)
+			}
+			return cli.ArgsWithCommand("FILE")(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.check(cmd); err != nil {
+			s.command = args[1:]
+			if err := s.check(cmd, args[0]); err != nil {
 				return err
 			}
 			if len(s.dirs) > 0 {
@@ -121,6 +136,7 @@ func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 	set.Int64Var(&s.from, "from-revision", 0, "save the key history starting at this revision (default: all history)")
 	set.StringVar(&s.format, "format", formatAll, "file format: conclave (all state), keys (keys, leases, counters and rate limits) or etcd (for etcdutl)")
 	set.DurationVar(&s.every, "every", 0, "save a new file in the directory at this interval")
+	set.DurationVar(&s.period, "period", 0, "how often cron or a timer runs this, for the alert on overdue backups (default: --every)")
 	set.IntVar(&s.keep, "keep", 0, "save a new file in the directory and keep this many (default with --every: all)")
 	set.StringArrayVar(&s.dirs, "data-dir", nil, "read this data directory of a stopped node; may be repeated")
 	set.BoolVar(&s.dropLost, "drop-lost", false, "with --all and --data-dir: omit the data shards that no directory has intact, and their namespaces")
@@ -130,7 +146,7 @@ func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func (s *saving) check(cmd *cobra.Command) (err error) {
+func (s *saving) check(cmd *cobra.Command, path string) (err error) {
 	switch {
 	case s.dropLost && (!s.all || len(s.dirs) == 0):
 		return cli.UsageErrorf("--drop-lost needs --all and --data-dir")
@@ -142,12 +158,21 @@ func (s *saving) check(cmd *cobra.Command) (err error) {
 		return cli.UsageErrorf("--from-revision %d: must be at least 1, and cannot be combined with --all or --format", s.from)
 	case cmd.Flags().Changed("every") && s.every < time.Second:
 		return cli.UsageErrorf("--every %s: must be at least 1s", s.every)
+	case s.period < 0:
+		return cli.UsageErrorf("--period %s: must not be negative", s.period)
+	case len(s.command) > 0 && (path == "-" || len(s.dirs) > 0):
+		return cli.UsageErrorf("a command cannot be combined with standard output or --data-dir")
 	case cmd.Flags().Changed("keep") && s.keep < 1:
 		return cli.UsageErrorf("--keep %d: must be at least 1", s.keep)
 	case s.rescue && (s.format != formatAll || slices.ContainsFunc([]string{"all", "from-revision", "every", "keep", "data-dir"}, cmd.Flags().Changed)):
 		return cli.UsageErrorf("--rescue saves one namespace once: it cannot be combined with --all, --format, --from-revision, --every, --keep or --data-dir")
 	case len(s.encryptTo) > 0 && s.format == formatEtcd:
 		return cli.UsageErrorf("--encrypt-to and --format etcd cannot both be set: that format is built in an unencrypted temporary file; use --all, or pipe the output into age")
+	}
+	if len(s.command) > 0 {
+		if _, err := exec.LookPath(s.command[0]); err != nil {
+			return cli.Exit(cli.ExitCannotStart, err.Error())
+		}
 	}
 	s.recipients, err = parseRecipients(s.encryptTo)
 	return err
@@ -194,6 +219,7 @@ func save(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, p
 	}
 	if err == nil {
 		warnOmitted(a, s, scope.omitted)
+		err = s.runCommand(ctx, a, path)
 	}
 	text := fmt.Sprintf("saved %d keys and %d leases of namespace %s at revision %d to %s (%s)",
 		saved.Keys, saved.Leases, saved.Namespace, saved.Revision, path, output.FormatSize(saved.Size))

@@ -27,6 +27,9 @@ const (
 // saveBackup saves a namespace or the whole cluster, and confirms the backup once it is stored.
 func saveBackup(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, path string) (output.Result, error) {
 	saved, err := fetchFromAnyNode(ctx, a, client, s, path)
+	if err == nil {
+		err = s.runCommand(ctx, a, path)
+	}
 	if err != nil {
 		return output.Result{}, err
 	}
@@ -34,7 +37,7 @@ func saveBackup(ctx context.Context, a *cli.App, client *conclave.Client, s *sav
 		if s.all {
 			a.Notef("a piped backup counts for monitoring only after `conclave snapshot status --confirm` has read the stored copy")
 		}
-	} else if err := saved.confirm(ctx, a); err != nil {
+	} else if err := saved.confirm(ctx, a, cmp.Or(s.period, s.every)); err != nil {
 		a.Warnf("the backup is stored, but does not count for monitoring: %v", err)
 	}
 	switch ns := saved.header.Namespace; {

@@ -46,7 +46,7 @@ func newSnapshotStatusCommand(a *cli.App) *cobra.Command {
 			if err := showBackup(a, found); err != nil || !confirm {
 				return err
 			}
-			return found.confirm(cmd.Context(), a)
+			return found.confirm(cmd.Context(), a, 0)
 		},
 	}
 	identityFlag(cmd, &identities)

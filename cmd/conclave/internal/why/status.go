@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -123,7 +124,9 @@ type member struct {
 	Uptime    output.Duration `json:"uptime,omitempty"`
 	FreeBytes *int64          `json:"free_bytes,omitempty"`
 
-	Condition condition.Condition `json:"condition,omitempty"`
+	Condition  condition.Condition `json:"condition,omitempty"`
+	IsLearner  bool                `json:"is_learner,omitempty"`
+	LearnerLag output.Duration     `json:"learner_lag,omitempty"`
 }
 
 type finding struct {
@@ -147,6 +150,7 @@ func newStatus(view *conclave.ClusterView, namespace string) *status {
 		s.Members = append(s.Members, member{
 			Name: m.Name, Status: m.Status, Version: m.Version, Condition: condition.Condition(m.Condition),
 			IsLeader: m.IsLeader, Lag: m.Lag, Uptime: output.Duration(m.Uptime.Round(time.Second)), FreeBytes: m.FreeBytes,
+			IsLearner: m.IsLearner, LearnerLag: output.Duration(m.LearnerLag),
 		})
 	}
 	return s
@@ -341,6 +345,10 @@ func (m member) describe() string {
 	}
 	parts := []string{"in sync"}
 	switch {
+	case m.IsLearner && m.LearnerLag == 0:
+		parts[0] = "learner, lag unknown"
+	case m.IsLearner:
+		parts[0] = fmt.Sprintf("learner, at most %.0f s behind", math.Ceil(time.Duration(m.LearnerLag).Seconds()))
 	case m.Condition.Aside():
 		parts[0] = "stepped aside"
 	case m.IsLeader:

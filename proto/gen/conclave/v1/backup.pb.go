@@ -9,6 +9,7 @@ package conclavev1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -29,7 +30,9 @@ type ConfirmBackupRequest struct {
 	// When the backup was taken. Absent or in the future: now.
 	Made *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=made,proto3" json:"made,omitempty"`
 	// The backup has the whole cluster, not one namespace.
-	All           bool `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`
+	All bool `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`
+	// The time between two backups of the cluster, which decides when the next one is overdue. Absent: about a day.
+	Period        *durationpb.Duration `protobuf:"bytes,4,opt,name=period,proto3" json:"period,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -85,6 +88,13 @@ func (x *ConfirmBackupRequest) GetAll() bool {
 	return false
 }
 
+func (x *ConfirmBackupRequest) GetPeriod() *durationpb.Duration {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
 type ConfirmBackupResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -125,12 +135,13 @@ var File_conclave_v1_backup_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x18conclave/v1/backup.proto\x12\vconclave.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"w\n" +
+	"\x18conclave/v1/backup.proto\x12\vconclave.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaa\x01\n" +
 	"\x14ConfirmBackupRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12.\n" +
 	"\x04made\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04made\x12\x10\n" +
-	"\x03all\x18\x03 \x01(\bR\x03all\"\x17\n" +
+	"\x03all\x18\x03 \x01(\bR\x03all\x121\n" +
+	"\x06period\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06period\"\x17\n" +
 	"\x15ConfirmBackupResponse2g\n" +
 	"\rBackupService\x12V\n" +
 	"\rConfirmBackup\x12!.conclave.v1.ConfirmBackupRequest\x1a\".conclave.v1.ConfirmBackupResponseB\xac\x01\n" +
@@ -153,16 +164,18 @@ var file_conclave_v1_backup_proto_goTypes = []any{
 	(*ConfirmBackupRequest)(nil),  // 0: conclave.v1.ConfirmBackupRequest
 	(*ConfirmBackupResponse)(nil), // 1: conclave.v1.ConfirmBackupResponse
 	(*timestamppb.Timestamp)(nil), // 2: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 3: google.protobuf.Duration
 }
 var file_conclave_v1_backup_proto_depIdxs = []int32{
 	2, // 0: conclave.v1.ConfirmBackupRequest.made:type_name -> google.protobuf.Timestamp
-	0, // 1: conclave.v1.BackupService.ConfirmBackup:input_type -> conclave.v1.ConfirmBackupRequest
-	1, // 2: conclave.v1.BackupService.ConfirmBackup:output_type -> conclave.v1.ConfirmBackupResponse
-	2, // [2:3] is the sub-list for method output_type
-	1, // [1:2] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	3, // 1: conclave.v1.ConfirmBackupRequest.period:type_name -> google.protobuf.Duration
+	0, // 2: conclave.v1.BackupService.ConfirmBackup:input_type -> conclave.v1.ConfirmBackupRequest
+	1, // 3: conclave.v1.BackupService.ConfirmBackup:output_type -> conclave.v1.ConfirmBackupResponse
+	3, // [3:4] is the sub-list for method output_type
+	2, // [2:3] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_backup_proto_init() }

@@ -3538,7 +3538,9 @@ type MemberView struct {
 	AvailableDiskBytes   *int64 `protobuf:"varint,7,opt,name=available_disk_bytes,json=availableDiskBytes,proto3,oneof" json:"available_disk_bytes,omitempty"`
 	// Empty if the member is well. With "slow_disk", "slow_cpu" or "slow_network", it leads no shard. With
 	// "stale" or "low_disk", it has also sent its clients to the other members, and counts as failed.
-	Condition     string `protobuf:"bytes,8,opt,name=condition,proto3" json:"condition,omitempty"`
+	Condition string `protobuf:"bytes,8,opt,name=condition,proto3" json:"condition,omitempty"`
+	// A learner has every write that was acknowledged before this age. Absent if that is unknown.
+	LearnerLag    *durationpb.Duration `protobuf:"bytes,9,opt,name=learner_lag,json=learnerLag,proto3" json:"learner_lag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3627,6 +3629,13 @@ func (x *MemberView) GetCondition() string {
 		return x.Condition
 	}
 	return ""
+}
+
+func (x *MemberView) GetLearnerLag() *durationpb.Duration {
+	if x != nil {
+		return x.LearnerLag
+	}
+	return nil
 }
 
 type GetPermissionsRequest struct {
@@ -4032,7 +4041,7 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\rdisk_reserves\x18\f \x03(\v25.conclave.v1.GetClusterViewResponse.DiskReservesEntryR\fdiskReserves\x1a?\n" +
 	"\x11DiskReservesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa7\x03\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xe3\x03\n" +
 	"\n" +
 	"MemberView\x12+\n" +
 	"\x06member\x18\x01 \x01(\v2\x13.conclave.v1.MemberR\x06member\x120\n" +
@@ -4043,7 +4052,9 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"free_bytes\x18\x05 \x01(\x03H\x00R\tfreeBytes\x88\x01\x01\x129\n" +
 	"\x16available_memory_bytes\x18\x06 \x01(\x03H\x01R\x14availableMemoryBytes\x88\x01\x01\x125\n" +
 	"\x14available_disk_bytes\x18\a \x01(\x03H\x02R\x12availableDiskBytes\x88\x01\x01\x12\x1c\n" +
-	"\tcondition\x18\b \x01(\tR\tconditionB\r\n" +
+	"\tcondition\x18\b \x01(\tR\tcondition\x12:\n" +
+	"\vlearner_lag\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"learnerLagB\r\n" +
 	"\v_free_bytesB\x19\n" +
 	"\x17_available_memory_bytesB\x17\n" +
 	"\x15_available_disk_bytes\"\x17\n" +
@@ -4253,38 +4264,39 @@ var file_conclave_v1_inspect_proto_depIdxs = []int32{
 	67, // 75: conclave.v1.MemberView.member:type_name -> conclave.v1.Member
 	66, // 76: conclave.v1.MemberView.shards:type_name -> conclave.v1.ShardStatus
 	60, // 77: conclave.v1.MemberView.uptime:type_name -> google.protobuf.Duration
-	68, // 78: conclave.v1.GetPermissionsResponse.permissions:type_name -> conclave.v1.Permission
-	9,  // 79: conclave.v1.InspectService.GetOverview:input_type -> conclave.v1.GetOverviewRequest
-	13, // 80: conclave.v1.InspectService.SearchResources:input_type -> conclave.v1.SearchResourcesRequest
-	15, // 81: conclave.v1.InspectService.Explain:input_type -> conclave.v1.ExplainRequest
-	19, // 82: conclave.v1.InspectService.ListHolds:input_type -> conclave.v1.ListHoldsRequest
-	22, // 83: conclave.v1.InspectService.ListPossessions:input_type -> conclave.v1.ListPossessionsRequest
-	25, // 84: conclave.v1.InspectService.GetSeries:input_type -> conclave.v1.GetSeriesRequest
-	29, // 85: conclave.v1.InspectService.SearchJobs:input_type -> conclave.v1.SearchJobsRequest
-	31, // 86: conclave.v1.InspectService.GroupDeadJobs:input_type -> conclave.v1.GroupDeadJobsRequest
-	34, // 87: conclave.v1.InspectService.ListWorkers:input_type -> conclave.v1.ListWorkersRequest
-	37, // 88: conclave.v1.InspectService.ListKeys:input_type -> conclave.v1.ListKeysRequest
-	40, // 89: conclave.v1.InspectService.GetKeyHistory:input_type -> conclave.v1.GetKeyHistoryRequest
-	42, // 90: conclave.v1.InspectService.GetClusterView:input_type -> conclave.v1.GetClusterViewRequest
-	45, // 91: conclave.v1.InspectService.GetPermissions:input_type -> conclave.v1.GetPermissionsRequest
-	10, // 92: conclave.v1.InspectService.GetOverview:output_type -> conclave.v1.GetOverviewResponse
-	14, // 93: conclave.v1.InspectService.SearchResources:output_type -> conclave.v1.SearchResourcesResponse
-	16, // 94: conclave.v1.InspectService.Explain:output_type -> conclave.v1.ExplainResponse
-	20, // 95: conclave.v1.InspectService.ListHolds:output_type -> conclave.v1.ListHoldsResponse
-	23, // 96: conclave.v1.InspectService.ListPossessions:output_type -> conclave.v1.ListPossessionsResponse
-	26, // 97: conclave.v1.InspectService.GetSeries:output_type -> conclave.v1.GetSeriesResponse
-	30, // 98: conclave.v1.InspectService.SearchJobs:output_type -> conclave.v1.SearchJobsResponse
-	32, // 99: conclave.v1.InspectService.GroupDeadJobs:output_type -> conclave.v1.GroupDeadJobsResponse
-	35, // 100: conclave.v1.InspectService.ListWorkers:output_type -> conclave.v1.ListWorkersResponse
-	38, // 101: conclave.v1.InspectService.ListKeys:output_type -> conclave.v1.ListKeysResponse
-	41, // 102: conclave.v1.InspectService.GetKeyHistory:output_type -> conclave.v1.GetKeyHistoryResponse
-	43, // 103: conclave.v1.InspectService.GetClusterView:output_type -> conclave.v1.GetClusterViewResponse
-	46, // 104: conclave.v1.InspectService.GetPermissions:output_type -> conclave.v1.GetPermissionsResponse
-	92, // [92:105] is the sub-list for method output_type
-	79, // [79:92] is the sub-list for method input_type
-	79, // [79:79] is the sub-list for extension type_name
-	79, // [79:79] is the sub-list for extension extendee
-	0,  // [0:79] is the sub-list for field type_name
+	60, // 78: conclave.v1.MemberView.learner_lag:type_name -> google.protobuf.Duration
+	68, // 79: conclave.v1.GetPermissionsResponse.permissions:type_name -> conclave.v1.Permission
+	9,  // 80: conclave.v1.InspectService.GetOverview:input_type -> conclave.v1.GetOverviewRequest
+	13, // 81: conclave.v1.InspectService.SearchResources:input_type -> conclave.v1.SearchResourcesRequest
+	15, // 82: conclave.v1.InspectService.Explain:input_type -> conclave.v1.ExplainRequest
+	19, // 83: conclave.v1.InspectService.ListHolds:input_type -> conclave.v1.ListHoldsRequest
+	22, // 84: conclave.v1.InspectService.ListPossessions:input_type -> conclave.v1.ListPossessionsRequest
+	25, // 85: conclave.v1.InspectService.GetSeries:input_type -> conclave.v1.GetSeriesRequest
+	29, // 86: conclave.v1.InspectService.SearchJobs:input_type -> conclave.v1.SearchJobsRequest
+	31, // 87: conclave.v1.InspectService.GroupDeadJobs:input_type -> conclave.v1.GroupDeadJobsRequest
+	34, // 88: conclave.v1.InspectService.ListWorkers:input_type -> conclave.v1.ListWorkersRequest
+	37, // 89: conclave.v1.InspectService.ListKeys:input_type -> conclave.v1.ListKeysRequest
+	40, // 90: conclave.v1.InspectService.GetKeyHistory:input_type -> conclave.v1.GetKeyHistoryRequest
+	42, // 91: conclave.v1.InspectService.GetClusterView:input_type -> conclave.v1.GetClusterViewRequest
+	45, // 92: conclave.v1.InspectService.GetPermissions:input_type -> conclave.v1.GetPermissionsRequest
+	10, // 93: conclave.v1.InspectService.GetOverview:output_type -> conclave.v1.GetOverviewResponse
+	14, // 94: conclave.v1.InspectService.SearchResources:output_type -> conclave.v1.SearchResourcesResponse
+	16, // 95: conclave.v1.InspectService.Explain:output_type -> conclave.v1.ExplainResponse
+	20, // 96: conclave.v1.InspectService.ListHolds:output_type -> conclave.v1.ListHoldsResponse
+	23, // 97: conclave.v1.InspectService.ListPossessions:output_type -> conclave.v1.ListPossessionsResponse
+	26, // 98: conclave.v1.InspectService.GetSeries:output_type -> conclave.v1.GetSeriesResponse
+	30, // 99: conclave.v1.InspectService.SearchJobs:output_type -> conclave.v1.SearchJobsResponse
+	32, // 100: conclave.v1.InspectService.GroupDeadJobs:output_type -> conclave.v1.GroupDeadJobsResponse
+	35, // 101: conclave.v1.InspectService.ListWorkers:output_type -> conclave.v1.ListWorkersResponse
+	38, // 102: conclave.v1.InspectService.ListKeys:output_type -> conclave.v1.ListKeysResponse
+	41, // 103: conclave.v1.InspectService.GetKeyHistory:output_type -> conclave.v1.GetKeyHistoryResponse
+	43, // 104: conclave.v1.InspectService.GetClusterView:output_type -> conclave.v1.GetClusterViewResponse
+	46, // 105: conclave.v1.InspectService.GetPermissions:output_type -> conclave.v1.GetPermissionsResponse
+	93, // [93:106] is the sub-list for method output_type
+	80, // [80:93] is the sub-list for method input_type
+	80, // [80:80] is the sub-list for extension type_name
+	80, // [80:80] is the sub-list for extension extendee
+	0,  // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_inspect_proto_init() }

@@ -1410,7 +1410,9 @@ type Fitness struct {
 	DelayUs int64 `protobuf:"varint,2,opt,name=delay_us,json=delayUs,proto3" json:"delay_us,omitempty"`
 	CostUs  int64 `protobuf:"varint,3,opt,name=cost_us,json=costUs,proto3" json:"cost_us,omitempty"`
 	// How long its polls of the other nodes take, by name.
-	RoundTripsUs  map[string]int64 `protobuf:"bytes,4,rep,name=round_trips_us,json=roundTripsUs,proto3" json:"round_trips_us,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	RoundTripsUs map[string]int64 `protobuf:"bytes,4,rep,name=round_trips_us,json=roundTripsUs,proto3" json:"round_trips_us,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The node has every write that was acknowledged before this age. Absent if that is unknown.
+	LagUs         *int64 `protobuf:"varint,5,opt,name=lag_us,json=lagUs,proto3,oneof" json:"lag_us,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1471,6 +1473,13 @@ func (x *Fitness) GetRoundTripsUs() map[string]int64 {
 		return x.RoundTripsUs
 	}
 	return nil
+}
+
+func (x *Fitness) GetLagUs() int64 {
+	if x != nil && x.LagUs != nil {
+		return *x.LagUs
+	}
+	return 0
 }
 
 // MemoryUse is the memory that one kind of record takes in one namespace.
@@ -2226,15 +2235,17 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x0e\n" +
 	"\f_spare_bytesB\r\n" +
 	"\v_free_bytesB\x11\n" +
-	"\x0f_last_backup_ms\"\xef\x01\n" +
+	"\x0f_last_backup_ms\"\x96\x02\n" +
 	"\aFitness\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\tR\tcondition\x12\x19\n" +
 	"\bdelay_us\x18\x02 \x01(\x03R\adelayUs\x12\x17\n" +
 	"\acost_us\x18\x03 \x01(\x03R\x06costUs\x12Q\n" +
-	"\x0eround_trips_us\x18\x04 \x03(\v2+.conclave.peer.v1.Fitness.RoundTripsUsEntryR\froundTripsUs\x1a?\n" +
+	"\x0eround_trips_us\x18\x04 \x03(\v2+.conclave.peer.v1.Fitness.RoundTripsUsEntryR\froundTripsUs\x12\x1a\n" +
+	"\x06lag_us\x18\x05 \x01(\x03H\x00R\x05lagUs\x88\x01\x01\x1a?\n" +
 	"\x11RoundTripsUsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"v\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\t\n" +
+	"\a_lag_us\"v\n" +
 	"\tMemoryUse\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -2387,6 +2398,7 @@ func file_conclave_peer_v1_peer_proto_init() {
 		return
 	}
 	file_conclave_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{}
+	file_conclave_peer_v1_peer_proto_msgTypes[14].OneofWrappers = []any{}
 	file_conclave_peer_v1_peer_proto_msgTypes[20].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
