@@ -29,6 +29,7 @@ func (s *site) backUpOffsite() {
 	s.step(steps[1])
 	s.step(strings.Replace(steps[0], "=offsite:", "=unknown:", 1))
 	s.step(strings.Replace(steps[1], "=Complete", "=Failed", 1))
+	s.step("ls claims/*/*.age | wc -l", `^1\n$`) // the Job has not saved again
 	s.step("kubectl delete secret conclave-rclone\n" + steps[0])
 	s.step(s.cli(0, "put greeting saved"))
 	s.step(steps[1])

@@ -113,6 +113,9 @@ func (s *site) command(p *pod, c container) (*exec.Cmd, error) {
 		}
 	}
 	cmd := &exec.Cmd{Path: s.images[c.Image], Env: env, Dir: root}
+	if c.Command[0] == "sh" { // rclone's image has a shell
+		cmd.Path, cmd.Env = "/bin/sh", append(env, "PATH="+filepath.Dir(cmd.Path)+":/usr/bin:/bin")
+	}
 	for _, word := range c.Command {
 		cmd.Args = append(cmd.Args, expand(word))
 	}

@@ -72,4 +72,13 @@ func TestFromNothingToARestoredBackup(t *testing.T) {
 	s.Workstation.Run("mv whole.age latest.age; conclave endpoint health; conclave -n app queue purge mail")
 	s.Follow("Restore the backup", 2)
 	s.wantClosed()
+
+	// The off-site copy is enough for three empty machines.
+	for i, h := range s.Nodes {
+		h.PowerOff()
+		s.Nodes[i] = s.NewNode(i+1, launch.Conclave.Path(t))
+	}
+	s.Workstation.Run("bash fetch.sh")
+	s.Follow("Restore the backup", 2)
+	s.wantClosed()
 }

@@ -103,6 +103,27 @@ func TestUnwellAlerts(t *testing.T) {
 	wantWarnings(t, c, "low on disk space: n3")
 }
 
+// A standby loses its voters, and then restarts.
+func TestStandbyAlerts(t *testing.T) {
+	t.Parallel()
+	c := profile.ForTest(t, profile.Config{Size: 1})
+	standby := addLearner(t, c)
+	p := startPrometheus(t, c)
+	p.await("conclave_learner_lag_seconds < 3")
+	c.Nodes[0].Kill()
+	p.await("conclave_learner_lag_seconds > 5 < Inf")
+	p.fires("ConclaveStandbyBehind")
+	p.fires("ConclaveNoLeader")
+	standby.Kill()
+	testkit.Must(t, standby.Start())
+	p.await("conclave_learner_lag_seconds == Inf")
+	p.fires("ConclaveStandbyBehind")
+}
+
+func addLearner(t *testing.T, c *profile.Cluster) *profile.Node {
+	return testkit.Value(c.Join(c.Nodes[0].Binary, func(name, url string) { testkit.Value(c.Root.AddLearner(t.Context(), name, url))(t) }))(t)
+}
+
 // A node of three fails, and no other can take its replicas.
 func TestPlacementAlerts(t *testing.T) {
 	t.Parallel()

@@ -78,6 +78,8 @@ func TestMetricReference(t *testing.T) {
 	await(t, c, n, 1, "conclave_queue_jobs")
 	await(t, c, n, 1, "etcd_debugging_mvcc_keys_total")
 	text := awaitNativeCalls(t, c, n)
+	learner := addLearner(t, c)
+	text += regexp.MustCompile(`(?m)^(# \w+ conclave_learner_.*\n)+`).FindString(fetch(t, c, metricsRequest(t, learner)))
 	req := metricsRequest(t, n)
 	req.SetBasicAuth(profile.Root().Name, profile.Root().Password)
 	for began := time.Now(); !strings.Contains(text, "conclave_namespace_used_bytes") && time.Since(began) < launch.Patience; {

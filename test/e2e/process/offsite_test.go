@@ -82,10 +82,10 @@ func TestOffSiteBackups(t *testing.T) {
 	save, offsite := manual.Blocks(t, "backup.md", "Encryption", 1)[0], manual.Blocks(t, "backup.md", "Off-site copies", 2)
 
 	run(profile.Root(), "mkdir local; conclave namespace create billing; echo "+key.String()+" >backup.key")
-	run(operator, save+"touch -d '2 hours ago' local/*")
+	run(operator, save)
+	run(operator, strings.Replace(offsite[0], "rclone copy", `sh -c 'touch -d "2 hours ago" "$1"; rclone copy "$@"' sh`, 1))
 	run(profile.Root(), "conclave put -n billing color ultramarine")
-	run(operator, save+"touch local/unfinished.snapshot.age.part-1\n"+offsite[0])
-	run(operator, "rm local/*\n"+offsite[0]) // the loss of the local files does not spread
+	run(operator, offsite[0]+"rm local/*")
 	run(operator, `[ "$(rclone lsf offsite:backups/prod | wc -l)" = 2 ]; rclone cat offsite:backups/prod >both; ! grep ultramarine both`)
 	run(operator, "conclave namespace delete billing\n"+offsite[1])
 	run(profile.Root(), "conclave get -n billing color | grep ultramarine")

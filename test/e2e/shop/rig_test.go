@@ -1,3 +1,5 @@
+//go:build linux
+
 package shop
 
 import (
@@ -50,16 +52,25 @@ func open(t *testing.T) *shop {
 	s.Workstation.Run(install(t))
 	s.startDatabases()
 	s.Workstation.Run(readme(t, "Set it up", 1)[0])
+	s.startPrograms()
+	manual.Expect(t, s.Workstation.Until(s.commands[2]), s.commands[3])
+	s.Workstation.Run("echo 'first|ada|500' >confirmed")
+	s.startCustomers()
+	return s
+}
+
+func (s *shop) startPrograms() {
 	for program := range s.programs {
 		s.start(program, 0)
 		s.start(program, 1)
 	}
-	manual.Expect(t, s.Workstation.Until(s.commands[2]), s.commands[3])
-	s.Workstation.Run("echo 'first|ada|500' >confirmed")
-	for i := range 3 {
-		s.customers = append(s.customers, s.Start(fmt.Sprintf(customer, i)))
+}
+
+func (s *shop) startCustomers() {
+	s.Workstation.Run("rm -f closed")
+	for range 3 {
+		s.customers = append(s.customers, s.Start(fmt.Sprintf(customer, len(s.customers))))
 	}
-	return s
 }
 
 // customer pays until the file "closed" exists. It repeats each request until it is confirmed.

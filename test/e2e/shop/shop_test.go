@@ -1,3 +1,5 @@
+//go:build linux
+
 package shop
 
 import (
@@ -25,7 +27,13 @@ func TestShop(t *testing.T) {
 	s.switchDatabase()
 	s.upgrade(next)
 	s.damageReplica()
-	s.reconcile()
+	s.reconcile(`stats=$(conclave -n shop queue stats receipts); echo "$stats"; grep " $payments enqueued, $payments acked" <<<"$stats"`)
+
+	s.startPrograms()
+	s.startCustomers()
+	s.restoreOffsite()
+	s.failOver()
+	s.reconcile(sql("SELECT count(*) FROM receipts") + " | grep -x $payments") // a replay also repeats jobs
 }
 
 // killPrograms kills one instance of each program, and then the other, so that it also kills the leader.
@@ -85,7 +93,8 @@ systemctl start conclave`)
 	s.Nodes[2].Run("ls -d /var/lib/conclave/damaged/*")
 }
 
-func (s *shop) reconcile() {
+// reconcile closes the shop, waits until a command says that all $payments are processed, and compares the tables.
+func (s *shop) reconcile(processed string) {
 	s.Workstation.Run("touch closed")
 	for _, process := range s.customers {
 		if code, err := process.Wait(); code != 0 || err != nil {
@@ -95,7 +104,7 @@ func (s *shop) reconcile() {
 	s.stop(scheduler)
 	s.stop(web)
 	payments := strings.TrimSpace(s.Workstation.Run(sql("SELECT count(*) FROM payments")))
-	s.Workstation.Until(fmt.Sprintf(`stats=$(conclave -n shop queue stats receipts); echo "$stats"; grep ' %[1]s enqueued, %[1]s acked' <<<"$stats"`, payments))
+	s.Workstation.Until("payments=" + payments + "; " + processed)
 	s.stop(worker)
 	s.stop(relay)
 	for _, pair := range [][2]string{

@@ -83,9 +83,7 @@ func hungNode(s *site) {
 		cure = s.delaySyncs(n, 3*givesWayWithin)
 		s.OK(s.retry(func() error { return errOf(writer.Put(s.ctx, "k", "hangs")) }))
 		s.sleep(100 * time.Millisecond)
-		for _, other := range others {
-			s.OK(s.Network().SetAll(map[link.Way]link.Rule{{From: n.Name(), To: other.Name()}: {Cut: true}, {From: other.Name(), To: n.Name()}: {Cut: true}}))
-		}
+		s.linkTo(n, link.Rule{Cut: true})
 		s.OK(s.retry(func() error { return errOf(writer.Put(s.ctx, "k", "last")) }))
 	}
 	s.Require("N2", cure != nil && ctx.Err() == nil, "a watch at a hung node has stayed silent")

@@ -30,7 +30,7 @@ var Simulated = []Fault{
 		Proves: []string{"S7"},
 		Flags:  []string{"--corrupt-check-time", "3s", "--snapshot-catchup-entries", "1000"}, // the intact replica may lag
 		What:   "a shard's state is damaged on several nodes, or while others are down: it must recover from the remaining replica"},
-	drilled("F39", "recovery-drills", "separate clusters are restored from a backup and from stopped nodes, and forced from a survivor", drill.Recovery...),
+	drilled("F39", "recovery-drills", "separate clusters are restored from a backup and from stopped nodes, and forced from a survivor or a standby", drill.Recovery...),
 	drilled("F40", "placement-drills", "separate clusters drain a node, repair the replicas of a lost one, and rescue a shard", drill.Placement...),
 	drilled("F41", "storage-drills", "separate clusters finalize an upgrade, delete a large range, and rebuild a replica that has diverged", drill.Storage...),
 	drilled("F42", "time-drills", "separate clusters have wrong clocks, stall, stop for longer than a TTL, and convert an old schedule", drill.Time...),

@@ -36,9 +36,18 @@ func (s *Site) Deploy() {
 	start, want := s.Configure()
 	manual.Expect(s.t, s.Workstation.Run(start), want)
 	s.Follow("Configure users and limits", 2)
+	s.Workstation.Run(`mkdir offsite; printf '[offsite]\ntype = webdav\nurl = http://10.0.0.100:8000\n' >rclone.conf`)
+	s.Start("exec rclone serve webdav --addr 10.0.0.100:8000 offsite")
+	s.Workstation.Until("curl -fsS http://10.0.0.100:8000")
 	backups := s.Blocks("Take backups", 3)
 	s.Workstation.Run(backups[0])
 	manual.Expect(s.t, s.Workstation.Until(backups[1]), backups[2])
+}
+
+// Standby returns the blocks of a section of docs/standby.md.
+func (s *Site) Standby(heading string, count int) []string {
+	s.t.Helper()
+	return manual.Blocks(s.t, "standby.md", heading, count)
 }
 
 // AwaitVoters waits until so many members vote, and their replicas are equal.

@@ -1,7 +1,7 @@
 // Package site provides the machines of docs/production.md, so that tests run the manual's commands unchanged.
 //
 // Each host has its own network, mounts and processes, with the manual's address and the package's files and
-// user. The network has no route to the outside. Two scripts stand in for ssh and systemctl. It needs root.
+// user. The network has no route to the outside. Scripts stand in for ssh, systemctl and journalctl. It needs root.
 package site
 
 import (
@@ -28,6 +28,8 @@ type Site struct {
 	t     *testing.T
 	dir   string
 	links int
+	// regions is set if the nodes from n4 on are in a second region.
+	regions bool
 }
 
 // New returns a site whose hosts have a program installed, but nothing configured. The workstation has the current one.
@@ -50,8 +52,12 @@ func (s *Site) NewNode(number int, program string) *Host {
 	h := s.boot(fmt.Sprint("n", number), program, "--pid", "--fork", "--kill-child", "--mount-proc")
 	s.links++
 	h.link = fmt.Sprint("port", s.links)
-	s.Workstation.Run(fmt.Sprintf(`ip link add %[1]s up master switch type veth peer name eth0 address 02:00:00:00:00:0%[3]d netns %[2]s
-echo %[2]s >"$SITE/10.0.0.%[3]d.pid"`, h.link, h.pid, number))
+	bridge := "switch"
+	if s.regions && number > 3 {
+		bridge = "far"
+	}
+	s.Workstation.Run(fmt.Sprintf(`ip link add %[1]s up master %[4]s type veth peer name eth0 address 02:00:00:00:00:0%[3]d netns %[2]s
+echo %[2]s >"$SITE/10.0.0.%[3]d.pid"`, h.link, h.pid, number, bridge))
 	h.Run(fmt.Sprintf("ip address add 10.0.0.%d/24 dev eth0; ip link set eth0 up", number))
 	return h
 }
@@ -63,7 +69,7 @@ for dir in /etc /usr/bin; do
   mount -t overlay -o lowerdir=$dir,upperdir=$PWD/upper$dir,workdir=$PWD/work$dir overlay $dir
 done
 for dir in /var/lib /var/log /var/backups; do install -d .$dir; mount --bind .$dir $dir; done
-install "$0"/test/rig/site/{ssh,systemctl} /usr/bin
+install "$0"/test/rig/site/{ssh,systemctl,journalctl} /usr/bin
 sh "$0"/deploy/package/preinstall.sh
 install -D -m 644 "$0"/deploy/package/conclave.service /etc/systemd/system/conclave.service
 install -D -m 640 -g conclave "$0"/deploy/package/conclave.yaml /etc/conclave/conclave.yaml

@@ -18,20 +18,32 @@ tests:
       - {series: 'conclave_shard_has_leader{job="conclave-hourly", shard="1"}', values: '1+0x50'}
       - {series: 'process_start_time_seconds{job="conclave-hourly"}', values: '0+0x50'}
       - {series: 'conclave_backup_last_success_timestamp_seconds{job="conclave-hourly", scope="cluster"}', values: '0+3600x50'}
+      # Hourly backups that report their period, and stop at 20h.
+      - {series: 'conclave_backup_last_success_timestamp_seconds{job="conclave-stopped", scope="cluster"}', values: '0+3600x20 72000+0x29'}
+      - {series: 'conclave_backup_overdue_timestamp_seconds{job="conclave-stopped"}', values: '8100+3600x20 80100+0x29'}
+      # Weekly backups that report their period.
+      - {series: 'conclave_backup_last_success_timestamp_seconds{job="conclave-weekly", scope="cluster"}', values: '0+0x50'}
+      - {series: 'conclave_backup_overdue_timestamp_seconds{job="conclave-weekly"}', values: '1210500+0x50'}
       # An application that is not a cluster.
       - {series: 'process_start_time_seconds{job="conclave-worker"}', values: '0+0x50'}
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertname="ConclaveBackupOverdue", alertstate="firing"})
-        eval_time: 25h
+        eval_time: 22h
         exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="ConclaveBackupOverdue", alertstate="firing"})
+        eval_time: 25h
+        exp_samples:
+          - {labels: '{job="conclave-stopped"}', value: 1}
       - expr: count by (job) (ALERTS{alertname="ConclaveBackupOverdue", alertstate="firing"})
         eval_time: 29h
         exp_samples:
           - {labels: '{job="conclave-never"}', value: 1}
           - {labels: '{job="conclave-partial"}', value: 1}
+          - {labels: '{job="conclave-stopped"}', value: 1}
       - expr: count by (job) (ALERTS{alertname="ConclaveBackupOverdue", alertstate="firing"})
         eval_time: 49h
         exp_samples:
           - {labels: '{job="conclave-never"}', value: 1}
           - {labels: '{job="conclave-partial"}', value: 1}
+          - {labels: '{job="conclave-stopped"}', value: 1}
           - {labels: '{job="conclave-replaced"}', value: 1}
