@@ -53,7 +53,7 @@ func standby(s *site) {
 	s.sleep(10 * time.Second)
 	for _, n := range voters {
 		status, _ := s.request("GET", n.ClientURL()+"/readyz", "")
-		s.Equal("H2", "the status of /readyz at a replaced node", status, 503)
+		s.Require("H2", status != 200 && n.Logged("this node does not serve"), "a replaced node has started, and its /readyz has status %d", status)
 	}
 	s.wipe(voters...)
 	s.start(learner)

@@ -49,7 +49,9 @@ func (s *site) whileUnwell(n *rig.Node, condition string, begin func() (cure fun
 	s.Require("N1", took < 3*healthy+50*time.Millisecond, "a put takes %v beside a node with %s, and took %v before", took, condition, healthy)
 	members := must(s.root.ClusterView(s.ctx)).Members
 	i := slices.IndexFunc(members, func(m conclave.MemberView) bool { return m.Name == n.Name() })
-	s.Equal("N1", "the condition of "+n.Name(), members[i].Condition, condition)
+	got := members[i].Condition
+	// A disk this slow can also keep a replica from confirming that it is current, which takes precedence.
+	s.Require("N1", got == condition || condition == "slow_disk" && got == "stale", "the condition of %s is %q, want %q", n.Name(), got, condition)
 
 	second := oneOf(s, s.except(n)...)
 	s.crash(second)
