@@ -23,6 +23,7 @@ import (
 	"github.com/conclavehq/conclave/internal/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rpc/etcd"
+	gates "github.com/conclavehq/conclave/rpc/internal/serving"
 )
 
 // unwell is a cluster whose replicas a test can make stale. They then commit nothing, like those of a partitioned node.
@@ -103,27 +104,21 @@ func TestClientLeavesNodeThatIsAside(t *testing.T) {
 	}
 }
 
-// A slow node ends a watch with the error after which clients resume it, and accepts it again.
-func TestSlowNodeEndsWatches(t *testing.T) {
+// A client would resume an idle watch from a revision that may be compacted.
+func TestSlowNodeKeepsWatches(t *testing.T) {
 	t.Parallel()
 	well := newSite(t)
 	s, fitness := unwellTwin(well)
-	watch := func() pb.Watch_WatchClient {
-		stream := testkit.Value(pb.NewWatchClient(s.ports()["native"]).Watch(within(t)))(t)
-		create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("watched")}}
-		testkit.Must(t, stream.Send(&pb.WatchRequest{RequestUnion: create}))
-		testkit.Value(stream.Recv())(t)
-		return stream
-	}
-	first := watch()
+	stream := testkit.Value(pb.NewWatchClient(s.ports()["native"]).Watch(within(t)))(t)
+	create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("watched")}}
+	testkit.Must(t, stream.Send(&pb.WatchRequest{RequestUnion: create}))
+	testkit.Value(stream.Recv())(t)
+	turn := gates.NewGate(t.Context(), fitness.Condition).Turn()
 	fitness.Set(condition.SlowDisk)
-	if _, err := first.Recv(); !errors.Is(rpctypes.Error(err), rpctypes.ErrStopped) {
-		t.Errorf("the watch ended with %v", err)
-	}
-	second := watch()
+	<-turn.Done()
 	well.put("watched", "1")
-	if res, err := second.Recv(); len(res.GetEvents()) != 1 {
-		t.Errorf("the second watch got %v, %v", res, err)
+	if res, err := stream.Recv(); len(res.GetEvents()) != 1 {
+		t.Errorf("the watch got %v, %v", res, err)
 	}
 }
 

@@ -8,8 +8,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-
-	"github.com/conclavehq/conclave/rpc/edge"
 )
 
 // waitingRequests is how many requests of a stream are queued while it is busy.
@@ -32,8 +30,7 @@ func (s watchServer) Watch(stream pb.Watch_WatchServer) error {
 		return err
 	}
 	defer done()
-	ctx, fast := edge.EndedWith(ctx, s.serving.Turn(), rpctypes.ErrGRPCStopped)
-	defer fast()
+	// Unlike a native watch, this one stays at a slow node: its client would resume it from its last event, which may be compacted.
 	w := newWatchStream(ctx, s.Server, where, stream.Send)
 	defer w.close()
 	requests := make(chan *pb.WatchRequest, waitingRequests)

@@ -72,7 +72,7 @@ func (h *handovers) next(ctx context.Context, v verdict) {
 // successor returns the voter of a shard that is well and leads the fewest shards, so that balancing need not move
 // the shard again. It returns "" if there is none, or if the shard's quorum needs this node anyway.
 func (h *handovers) successor(shard uint64, reports map[string]*peerv1.StatusResponse, planned map[string]int) (name string) {
-	working, quorum := h.working(shard, reports)
+	working, quorum := h.working(shard, reports, h.Condition().Slow()) // a slow leader can keep its followers from confirming
 	if len(working) < quorum {
 		return ""
 	}

@@ -19,8 +19,8 @@ const (
 	// Until then, it accepts one part in spareShare of its spare disk space in each step. An entry takes
 	// space in the log and again in the state, and the measurement lags.
 	spareShare = 8
-	// Its spare space is what exceeds half of its minimum, or keptFree if that is less.
-	keptFree = 64 << 20
+	// Its spare space is what exceeds half of its minimum or, if a quorum needs the node, lastReserve.
+	lastReserve = 8 << 20
 	// leastIntake is accepted in each step even without spare space, so that a quorum of full nodes still renews leases.
 	leastIntake = 64 << 10
 )
@@ -46,7 +46,11 @@ func (in *intake) next(replicas *replica.Host, disk *diskspace.Measurement, v ve
 	}
 	drop := in.exhausted > handoverSteps || in.exhausted > 0 && !slices.ContainsFunc(replicas.All(), (*replica.Replica).Leads)
 	in.behind.set(drop || stale, 1, caughtUpSteps)
-	limited, share := in.behind.on && disk.Least > 0, (disk.Free-min(disk.Least/2, keptFree))/spareShare
+	reserve := disk.Least / 2
+	if v.needed {
+		reserve = min(reserve, lastReserve)
+	}
+	limited, share := in.behind.on && disk.Least > 0, (disk.Free-reserve)/spareShare
 	if limited && stale && !drop && share < leastIntake {
 		in.log.Error().Int64("free_bytes", disk.Free).Msg("this node catches up very slowly, because its disk is almost full: free some space")
 	}

@@ -54,6 +54,8 @@ type verdict struct {
 	delay, cost time.Duration
 	// excused is set if the node steps aside when its disk is low.
 	excused bool
+	// needed is set if one of its shards has no quorum without it.
+	needed bool
 }
 
 // judge turns observations into verdicts.
@@ -91,7 +93,7 @@ func (j *judge) next(o observation) (v verdict) {
 	j.stale.set(o.stale, staleSteps, staleSteps)
 
 	// A node that has dropped entries may have no room for them, so it stays aside while the others can do without it.
-	v.excused = o.roomy || j.lowDisk && o.spared
+	v.excused, v.needed = o.roomy || j.lowDisk && o.spared, !o.spared
 	switch j.lowDisk = o.lowDisk && v.excused; {
 	case j.lowDisk:
 		v.condition = condition.LowDisk

@@ -44,7 +44,7 @@ func (m *Monitor) observe(late time.Duration) observation {
 		o.others = append(o.others, other)
 	}
 	for _, r := range m.opts.Replicas.All() {
-		working, quorum := m.working(r.Shard(), reports)
+		working, quorum := m.working(r.Shard(), reports, false)
 		o.stale = o.stale || len(working) >= quorum && m.Stale(r.Shard())
 		o.spared = o.spared && len(working) >= quorum
 		o.roomy = o.roomy && len(slices.DeleteFunc(working, cramped)) >= quorum
@@ -63,8 +63,9 @@ func (m *Monitor) present() map[string]*peerv1.StatusResponse {
 	return reports
 }
 
-// working returns those of the reports whose nodes vote in a shard and are current in it, and the size of its quorum.
-func (m *Monitor) working(shard uint64, reports map[string]*peerv1.StatusResponse) (working []*peerv1.StatusResponse, quorum int) {
+// working returns those of the reports whose nodes vote in a shard and are current in it, or may be stale,
+// and the size of its quorum.
+func (m *Monitor) working(shard uint64, reports map[string]*peerv1.StatusResponse, mayBeStale bool) (working []*peerv1.StatusResponse, quorum int) {
 	voters := 0
 	for _, r := range m.opts.Catalog.Table().Row(shard).GetReplicas() {
 		if r.GetRole() == logv1.Replica_ROLE_JOINING || catalog.IsLearner(m.opts.Catalog.Node(r.GetNode())) {
@@ -73,7 +74,7 @@ func (m *Monitor) working(shard uint64, reports map[string]*peerv1.StatusRespons
 		voters++
 		status := reports[r.GetNode()]
 		// A node before 0.6.0 does not confirm its replicas.
-		if s := peers.ShardOf(status, shard); s != nil && !s.GetStale() && (status.GetFitness() != nil || s.GetLeaderReplicaId() != 0) {
+		if s := peers.ShardOf(status, shard); s != nil && (mayBeStale || !s.GetStale()) && (status.GetFitness() != nil || s.GetLeaderReplicaId() != 0) {
 			working = append(working, status)
 		}
 	}
