@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
@@ -93,10 +94,11 @@ func (c *Config) knownPeers(id datadir.Identity) []Peer {
 	return repair.KnownPeers(c.dir(), id, c.InitialCluster)
 }
 
-// knownPeersClient returns the known peers, and a client that accepts exactly those.
-func (c Config) knownPeersClient(id datadir.Identity) (*peers.Client, []Peer) {
-	c.InitialCluster, id.Seeded = c.knownPeers(id), false
-	return c.startupClient(id), c.InitialCluster
+// knownPeersClient returns the known peers, and a client that accepts exactly those and some others.
+func (c Config) knownPeersClient(id datadir.Identity, others ...Peer) (*peers.Client, []Peer) {
+	known := c.knownPeers(id)
+	c.InitialCluster, id.Seeded = slices.Concat(known, others), false
+	return c.startupClient(id), known
 }
 
 // waiting announces that Start will take long.

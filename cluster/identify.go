@@ -6,7 +6,6 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/bootstrap"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 )
 
@@ -68,28 +67,23 @@ func (c *Cluster) resume(ctx context.Context, stored datadir.Identity) (datadir.
 	if err := c.cfg.dir().PlaceLog(c.cfg.WALDir, stored, c.cfg.Log); err != nil {
 		return stored, err
 	}
-	before := c.cfg.startupClient(stored)
-	defer before.Close()
-	id, err := recovery.Force(ctx, c.cfg.recovery(), stored, before)
+	client, members := c.cfg.knownPeersClient(stored, c.cfg.InitialCluster...)
+	defer client.Close()
+	id, err := recovery.Force(ctx, c.cfg.recovery(), stored, client)
 	if err != nil {
 		return id, err
 	}
 	if id.ClusterID == stored.ClusterID { // otherwise Force has just asked the peers, which are down
-		if err := c.checkPeers(ctx, id, before); err != nil {
+		configured := c.cfg.startupClient(id)
+		defer configured.Close()
+		if err := bootstrap.CheckPeers(ctx, c.cfg.bootstrap(), id, configured); err != nil {
+			return id, err
+		}
+		if err := bootstrap.CheckSuccessor(ctx, c.cfg.Log, id, client, members, c.cfg.waiting); err != nil {
 			return id, err
 		}
 	}
 	return id, c.guard.Await(ctx, id, false)
-}
-
-// checkPeers returns when the peers have no objection to this node's start.
-func (c *Cluster) checkPeers(ctx context.Context, id datadir.Identity, configured *peers.Client) error {
-	if err := bootstrap.CheckPeers(ctx, c.cfg.bootstrap(), id, configured); err != nil {
-		return err
-	}
-	client, members := c.cfg.knownPeersClient(id)
-	defer client.Close()
-	return bootstrap.CheckSuccessor(ctx, c.cfg.Log, id, client, members, c.cfg.waiting)
 }
 
 // checkIdentity returns an error if an identity is not that of the configured node. The other

@@ -43,7 +43,7 @@ func (t table) bind(ctx context.Context, client *conclave.Client, name string, r
 			"for pgx, add default_query_exec_mode=exec to the connection string): %w", err)
 	case err != nil:
 		return "", fmt.Errorf("outbox: starting the relay (this needs the tables conclave_outbox and conclave_outbox_relay, "+
-			"which `conclave outbox tables --create` creates, and a database of the dialect %q): %w", t.dialect, err)
+			"and conclave_outbox_relayed to keep rows, which `conclave outbox tables --create` creates, and a database of the dialect %q): %w", t.dialect, err)
 	case origin != client.NamespaceAddress() || !strings.HasPrefix(key, prefix):
 		return "", fmt.Errorf("%w: they use the key %q in %q, and this one has the name %q in %q; "+
 			"once all of them have stopped, run: DELETE FROM conclave_outbox_relay", ErrOrigin, key, origin, name, client.NamespaceAddress())

@@ -61,7 +61,7 @@ func TestFailOverAndBack(t *testing.T) {
 	for number := 4; number <= 6; number++ {
 		s.NewNode(number, launch.Conclave.Path(t))
 	}
-	s.Workstation.Run(s.Standby("Set it up", 1)[0])
+	s.Workstation.Run(s.Standby("Set it up", 1)[0] + s.Standby("Choose the destination", 1)[0])
 	watch := s.Standby("Watch the lag", 2)
 	manual.Expect(t, s.Workstation.Until(strings.TrimSpace(watch[0])+" | grep 'at most'"), watch[1])
 	if lag := s.lag(); lag > 3*time.Second {
@@ -71,9 +71,10 @@ func TestFailOverAndBack(t *testing.T) {
 		t.Fatalf("placement beside a standby: %v\n%s", err, out)
 	}
 	s.failOver()
-	s.Workstation.Run(s.Standby("Make the old region the standby", 1)[0])
+	demote := s.Standby("Make the old region the standby", 1)[0]
+	s.Workstation.Run(demote + "export to=n1")
 	s.switchBack()
-	s.Workstation.Run(s.Standby("Make the old region the standby", 1)[0])
+	s.Workstation.Run(demote + demote)
 	manual.Expect(t, s.Workstation.Until("conclave status | grep 'at most'"), watch[1])
 }
 
@@ -104,11 +105,18 @@ func (s *deployment) failOver() {
 		s.t.Error("that is too long")
 	}
 	s.wantWrites("first", complete)
-	s.Workstation.Run(steps[3])
+	s.Workstation.Run(steps[1] + steps[3] + steps[3]) // a repetition is harmless
 	s.AwaitVoters(3)
 
 	for _, h := range s.Nodes {
-		h.Run("ip link set eth0 up; systemctl start --no-block conclave")
+		h.Run("ip link set eth0 up")
+	}
+	if out, err := s.Workstation.Try("to=n1; " + steps[1]); err == nil || !strings.Contains(out, "has already created a new cluster") {
+		s.t.Fatalf("a second promotion: %v\n%s", err, out)
+	}
+	s.Workstation.Run("export to=n4")
+	for _, h := range s.Nodes {
+		h.Run("systemctl start --no-block conclave")
 	}
 	for _, h := range s.Nodes {
 		h.Until("journalctl -u conclave | grep 'this node does not serve'")
@@ -120,12 +128,12 @@ func (s *deployment) failOver() {
 
 // switchBack requires that no write fails, and that a holder keeps its lock.
 func (s *deployment) switchBack() {
-	steps := s.Standby("Switch regions", 2)
-	s.Workstation.Run(steps[0])
+	step := s.Standby("Switch regions", 1)[0]
 	holder := s.Start("exec conclave --endpoints " + endpoints(4, 5, 6, 1, 2, 3) + " lock held -- sh -c 'touch held; until [ -e second.stop ]; do sleep 0.1; done'")
 	s.Workstation.Until("test -e held")
 	writing := s.startWriter("second", 4, 5, 6, 1, 2, 3)
-	s.Workstation.Run(steps[1])
+	s.Workstation.Run(step)
+	s.Workstation.Run(step)
 	s.awaitWrites("second")
 	s.Workstation.Run("touch second.stop")
 	for _, process := range []*launch.Process{holder, writing} {

@@ -54,7 +54,7 @@ func (s *shop) failOver() {
 	for number := 4; number <= 6; number++ {
 		s.NewNode(number, launch.Conclave.Path(s.t))
 	}
-	s.Workstation.Run(s.Standby("Set it up", 1)[0])
+	s.Workstation.Run(s.Standby("Set it up", 1)[0] + s.Standby("Choose the destination", 1)[0])
 	s.serves("the addition of a standby")
 	s.Workstation.Run("ip link set to-far down")
 	unprocessed := s.loseVoters()

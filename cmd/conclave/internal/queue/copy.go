@@ -231,7 +231,7 @@ func (c *copier) peek(ctx context.Context, q *conclave.Queue, states []conclave.
 				return cmp.Or(context.Cause(ctx), err)
 			}
 			stalled.Reset(timeout)
-			visit(job)
+			visit(withKey(job))
 		}
 	}
 	return nil
@@ -316,7 +316,15 @@ func (c *copier) missing(ctx context.Context, id conclave.JobID) (*conclave.JobI
 	case original.Enqueued.Equal(job.Enqueued) && bytes.Equal(original.Body, job.Body):
 		return nil, nil
 	}
-	return job, nil
+	return withKey(job), nil
+}
+
+// withKey puts a job's key back into its headers, so that a copy has it too. An ID means nothing in another queue.
+func withKey(job *conclave.JobInfo) *conclave.JobInfo {
+	if job.Key != job.ID.String() { // it came from the headers, so there is a map
+		job.Headers["conclave-key"] = job.Key
+	}
+	return job
 }
 
 func copyOptions(job *conclave.JobInfo) []conclave.EnqueueOption {

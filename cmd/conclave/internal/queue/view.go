@@ -30,6 +30,7 @@ type jobJSON struct {
 	Behind      conclave.JobID    `json:"behind,omitempty"`
 	DedupID     string            `json:"dedup_id,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
+	Key         string            `json:"key"`
 	Enqueued    time.Time         `json:"enqueued"`
 	DueIn       output.Duration   `json:"due_in,omitempty"`
 	Worker      *output.Card      `json:"worker,omitempty"`
@@ -50,7 +51,7 @@ func claimView(queue string, j *conclave.Job) jobJSON {
 	return jobJSON{
 		Queue: queue, ID: j.ID, State: conclave.JobClaimed.String(), Body: output.Text(j.Body), Receipt: j.Receipt,
 		Attempt: j.Attempt, MaxAttempts: j.MaxAttempts, Priority: j.Priority, Group: j.Group,
-		Lane: j.Lane, Headers: j.Headers, Enqueued: j.Enqueued,
+		Lane: j.Lane, Headers: j.Headers, Enqueued: j.Enqueued, Key: j.Key,
 	}
 }
 
@@ -59,7 +60,7 @@ func jobView(queue string, j *conclave.JobInfo) jobJSON {
 		Queue: queue, ID: j.ID, State: j.State.String(), Body: output.Text(j.Body), Receipt: j.Receipt,
 		Attempt: j.Attempt, MaxAttempts: j.MaxAttempts, Priority: j.Priority, Group: j.Group, DedupID: j.DedupID,
 		AnyOrder: j.AnyOrder, Behind: j.Behind, Lane: j.Lane, Timeout: output.Duration(j.Timeout), TimeoutIn: output.Duration(j.TimeoutIn), Stack: j.Stack,
-		Headers: j.Headers, Enqueued: j.Enqueued, DueIn: output.Duration(j.DueIn), Worker: output.NewCard(j.Worker), Note: j.Note,
+		Headers: j.Headers, Key: j.Key, Enqueued: j.Enqueued, DueIn: output.Duration(j.DueIn), Worker: output.NewCard(j.Worker), Note: j.Note,
 	}
 	if len(j.Result) > 0 {
 		result := output.Text(j.Result)

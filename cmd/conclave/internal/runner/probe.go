@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -51,7 +52,23 @@ func (p *Probe) Run(ctx context.Context) error {
 	var output limitedBuffer
 	cmd := shellCommand(ctx, p.line)
 	cmd.Env = append(os.Environ(), p.env()...)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &output, probeOutputDelay
+	err := runToEnd(ctx, cmd, &output)
+	if err == nil {
+		return nil
+	}
+	if text := strings.TrimSpace(string(output)); text != "" {
+		err = fmt.Errorf("%w: %s", err, text)
+	}
+	return fmt.Errorf("--check-command: %w", err)
+}
+
+// RunOnce runs a program like a probe, but without a shell, and writes all its output to out.
+func RunOnce(ctx context.Context, args []string, out io.Writer) error {
+	return runToEnd(ctx, sessionCommand(ctx, args[0], args[1:]...), out)
+}
+
+func runToEnd(ctx context.Context, cmd *exec.Cmd, out io.Writer) error {
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = out, out, probeOutputDelay
 	wait, err := startChild(cmd, probeChild)
 	if err == nil {
 		err = wait()
@@ -60,11 +77,7 @@ func (p *Probe) Run(ctx context.Context) error {
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
 		return nil
 	}
-	err = cmp.Or(ctx.Err(), err)
-	if text := strings.TrimSpace(string(output)); text != "" {
-		err = fmt.Errorf("%w: %s", err, text)
-	}
-	return fmt.Errorf("--check-command: %w", err)
+	return cmp.Or(context.Cause(ctx), err)
 }
 
 // Close kills a running command and waits for it. Later calls of Run fail.

@@ -16,10 +16,14 @@ import (
 // endTimeout limits the wait for a probe's processes, which may belong to another user.
 const endTimeout = time.Second
 
-// shellCommand returns a command that is killed when ctx is done. It has its own session, which also
-// identifies the processes that change their group, as timeout(1) does.
 func shellCommand(ctx context.Context, line string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", line)
+	return sessionCommand(ctx, "/bin/sh", "-c", line)
+}
+
+// sessionCommand returns a command that is killed when ctx is done. It has its own session, which also
+// identifies the processes that change their group, as timeout(1) does.
+func sessionCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error {
 		for _, p := range sessionOf(cmd) {
@@ -31,7 +35,7 @@ func shellCommand(ctx context.Context, line string) *exec.Cmd {
 	return cmd
 }
 
-// sessionOf returns the processes of a shellCommand's session, and their descendants.
+// sessionOf returns the processes of a sessionCommand's session, and their descendants.
 func sessionOf(cmd *exec.Cmd) (members []process) {
 	outside := map[int][]process{} // by parent
 	for _, p := range processes() {
@@ -47,7 +51,7 @@ func sessionOf(cmd *exec.Cmd) (members []process) {
 	return members
 }
 
-// endLeftovers kills the processes of a shellCommand that has exited.
+// endLeftovers kills the processes of a sessionCommand that has exited.
 func endLeftovers(cmd *exec.Cmd) {
 	ctx, cancel := context.WithTimeout(context.Background(), endTimeout)
 	defer cancel()

@@ -13,5 +13,7 @@ func shellCommand(ctx context.Context, line string) *exec.Cmd {
 	return cmd
 }
 
+var sessionCommand = exec.CommandContext
+
 // endLeftovers does nothing, because Windows has no sessions of processes.
 func endLeftovers(*exec.Cmd) {}

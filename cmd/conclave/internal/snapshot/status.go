@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +23,7 @@ does that itself, unless it writes to a pipe. The formats keys and etcd do not c
 func newSnapshotStatusCommand(a *cli.App) *cobra.Command {
 	var identities []string
 	var confirm bool
+	var period time.Duration
 	cmd := &cobra.Command{
 		Use:   "status FILE",
 		Short: "Verify a snapshot and summarize its contents",
@@ -46,11 +48,12 @@ func newSnapshotStatusCommand(a *cli.App) *cobra.Command {
 			if err := showBackup(a, found); err != nil || !confirm {
 				return err
 			}
-			return found.confirm(cmd.Context(), a, 0)
+			return found.confirm(cmd.Context(), a, period)
 		},
 	}
 	identityFlag(cmd, &identities)
 	cmd.Flags().BoolVar(&confirm, "confirm", false, "report the verified backup to its cluster as stored")
+	cmd.Flags().DurationVar(&period, "period", 0, "with --confirm: the time between two backups, for the alert on overdue backups")
 	return cmd
 }
 

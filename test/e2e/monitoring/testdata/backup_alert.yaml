@@ -21,6 +21,13 @@ tests:
       # Hourly backups that report their period, and stop at 20h.
       - {series: 'conclave_backup_last_success_timestamp_seconds{job="conclave-stopped", scope="cluster"}', values: '0+3600x20 72000+0x29'}
       - {series: 'conclave_backup_overdue_timestamp_seconds{job="conclave-stopped"}', values: '8100+3600x20 80100+0x29'}
+      # Another node has confirmed a manual backup at 19h.
+      - {series: 'conclave_backup_last_success_timestamp_seconds{job="conclave-stopped", instance="b", scope="cluster"}', values: '_x19 68400+0x30'}
+      - {series: 'conclave_backup_overdue_timestamp_seconds{job="conclave-stopped", instance="b"}', values: '_x19 162000+0x30'}
+      # A standby, with a Prometheus of its own.
+      - {series: 'conclave_shard_has_leader{job="conclave-standby", shard="1"}', values: '1+0x50'}
+      - {series: 'process_start_time_seconds{job="conclave-standby"}', values: '0+0x50'}
+      - {series: 'conclave_learner_lag_seconds{job="conclave-standby"}', values: '1+0x50'}
       # Weekly backups that report their period.
       - {series: 'conclave_backup_last_success_timestamp_seconds{job="conclave-weekly", scope="cluster"}', values: '0+0x50'}
       - {series: 'conclave_backup_overdue_timestamp_seconds{job="conclave-weekly"}', values: '1210500+0x50'}
