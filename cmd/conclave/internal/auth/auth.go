@@ -113,6 +113,20 @@ func newAuthDisableCommand(a *cli.App) *cobra.Command {
 	}
 }
 
+// newChangeCommand returns a command without flags, which takes the arguments of its usage line. done is a format for those.
+func newChangeCommand(a *cli.App, use, short, done string, do func(context.Context, *conclave.Client, []string) error) *cobra.Command {
+	return &cobra.Command{
+		Use: use, Short: short, Args: cli.Args(strings.Fields(use)[1:]...),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var names []any
+			for _, name := range args {
+				names = append(names, name)
+			}
+			return applyChange(a, cmd, fmt.Sprintf(done, names...), func(c *conclave.Client, ctx context.Context) error { return do(ctx, c, args) })
+		},
+	}
+}
+
 // applyChange changes users or roles and prints the confirmation done.
 func applyChange(a *cli.App, cmd *cobra.Command, done string, do func(*conclave.Client, context.Context) error) error {
 	return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {

@@ -192,27 +192,11 @@ func describePermission(p conclave.Permission) string {
 }
 
 func newRoleAddCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "add NAME",
-		Short: "Add a role without permissions",
-		Args:  cli.Args("NAME"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return applyChange(a, cmd, fmt.Sprintf("role %s added", args[0]), func(c *conclave.Client, ctx context.Context) error {
-				return c.AddRole(ctx, args[0])
-			})
-		},
-	}
+	return newChangeCommand(a, "add NAME", "Add a role without permissions", "role %s added",
+		func(ctx context.Context, c *conclave.Client, args []string) error { return c.AddRole(ctx, args[0]) })
 }
 
 func newRoleDeleteCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "delete NAME",
-		Short: "Delete a role and revoke it from all users",
-		Args:  cli.Args("NAME"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return applyChange(a, cmd, fmt.Sprintf("role %s deleted", args[0]), func(c *conclave.Client, ctx context.Context) error {
-				return c.DeleteRole(ctx, args[0])
-			})
-		},
-	}
+	return newChangeCommand(a, "delete NAME", "Delete a role and revoke it from all users", "role %s deleted",
+		func(ctx context.Context, c *conclave.Client, args []string) error { return c.DeleteRole(ctx, args[0]) })
 }

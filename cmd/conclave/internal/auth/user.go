@@ -176,55 +176,29 @@ func newUserPasswdCommand(a *cli.App) *cobra.Command {
 }
 
 func newUserLogoutCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "logout NAME",
-		Short: "Revoke all login tokens of a user",
-		Args:  cli.Args("NAME"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return applyChange(a, cmd, fmt.Sprintf("%s is logged out", args[0]), func(c *conclave.Client, ctx context.Context) error {
-				return c.RevokeTokens(ctx, args[0])
-			})
-		},
-	}
+	return newChangeCommand(a, "logout NAME", "Revoke all login tokens of a user", "%s is logged out",
+		func(ctx context.Context, c *conclave.Client, args []string) error {
+			return c.RevokeTokens(ctx, args[0])
+		})
 }
 
 func newUserGrantCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "grant-role NAME ROLE",
-		Short: "Grant a role to a user",
-		Args:  cli.Args("NAME", "ROLE"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return applyChange(a, cmd, fmt.Sprintf("%s has the role %s", args[0], args[1]), func(c *conclave.Client, ctx context.Context) error {
-				return c.GrantRole(ctx, args[0], args[1])
-			})
-		},
-	}
+	return newChangeCommand(a, "grant-role NAME ROLE", "Grant a role to a user", "%s has the role %s",
+		func(ctx context.Context, c *conclave.Client, args []string) error {
+			return c.GrantRole(ctx, args[0], args[1])
+		})
 }
 
 func newUserRevokeCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "revoke-role NAME ROLE",
-		Short: "Revoke a role from a user",
-		Args:  cli.Args("NAME", "ROLE"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return applyChange(a, cmd, fmt.Sprintf("%s no longer has the role %s", args[0], args[1]), func(c *conclave.Client, ctx context.Context) error {
-				return c.RevokeRole(ctx, args[0], args[1])
-			})
-		},
-	}
+	return newChangeCommand(a, "revoke-role NAME ROLE", "Revoke a role from a user", "%s no longer has the role %s",
+		func(ctx context.Context, c *conclave.Client, args []string) error {
+			return c.RevokeRole(ctx, args[0], args[1])
+		})
 }
 
 func newUserDeleteCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "delete NAME",
-		Short: "Delete a user",
-		Args:  cli.Args("NAME"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return applyChange(a, cmd, fmt.Sprintf("user %s deleted", args[0]), func(c *conclave.Client, ctx context.Context) error {
-				return c.DeleteUser(ctx, args[0])
-			})
-		},
-	}
+	return newChangeCommand(a, "delete NAME", "Delete a user", "user %s deleted",
+		func(ctx context.Context, c *conclave.Client, args []string) error { return c.DeleteUser(ctx, args[0]) })
 }
 
 // newPassword reads a user's new password, after any prompt for the password of --user.

@@ -154,6 +154,14 @@ func (a *App) Call(ctx context.Context, do func(context.Context, *conclave.Clien
 	return do(ctx, client)
 }
 
+// DialProbed returns the client once Probe has succeeded.
+func (a *App) DialProbed(ctx context.Context, what string, read func(context.Context, *conclave.Client) error) (*conclave.Client, error) {
+	if err := a.Probe(ctx, what, read); err != nil {
+		return nil, err
+	}
+	return a.Dial(ctx)
+}
+
 // Probe runs a short read before a long operation, so that an unreachable cluster fails within
 // --timeout instead of being retried forever. Errors name the operation what.
 func (a *App) Probe(ctx context.Context, what string, read func(context.Context, *conclave.Client) error) error {

@@ -56,16 +56,12 @@ Each line has the term and the value, or "nobody" if there is no leader.`,
 }
 
 func observe(ctx context.Context, a *cli.App, name string, count int) error {
-	err := a.Probe(ctx, fmt.Sprintf("observe election %q", name), func(ctx context.Context, c *conclave.Client) error {
+	c, err := a.DialProbed(ctx, fmt.Sprintf("observe election %q", name), func(ctx context.Context, c *conclave.Client) error {
 		for _, err := range c.Elections(ctx, name) {
 			return err
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	c, err := a.Dial(ctx)
 	if err != nil {
 		return err
 	}

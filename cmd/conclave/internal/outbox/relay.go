@@ -59,12 +59,11 @@ func (f *relayFlags) run(ctx context.Context, a *cli.App) error {
 		return err
 	}
 	defer db.Close()
-	var client *conclave.Client
-	if err := a.Probe(ctx, "start the relay", func(ctx context.Context, c *conclave.Client) error {
-		client = c
+	client, err := a.DialProbed(ctx, "start the relay", func(ctx context.Context, c *conclave.Client) error {
 		_, err := c.Range(ctx, relays.Prefix+f.name+"/", conclave.WithPrefix(), conclave.CountOnly())
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	log := slog.New(slog.NewTextHandler(a.Stderr(), nil))

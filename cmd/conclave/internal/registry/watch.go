@@ -34,16 +34,12 @@ removed, with the cause. With -w json, each line has the changes and all instanc
 }
 
 func watchService(ctx context.Context, a *cli.App, service string, count int) error {
-	err := a.Probe(ctx, "watch services", func(ctx context.Context, c *conclave.Client) error {
+	c, err := a.DialProbed(ctx, "watch services", func(ctx context.Context, c *conclave.Client) error {
 		for _, err := range c.Services(ctx, service) {
 			return err
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	c, err := a.Dial(ctx)
 	if err != nil {
 		return err
 	}

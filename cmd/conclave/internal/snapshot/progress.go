@@ -32,26 +32,18 @@ func following(r migrate.Report) string {
 
 // connect returns the client after checking, within --timeout, that the cluster responds.
 func connect(ctx context.Context, a *cli.App, what string) (*conclave.Client, error) {
-	err := a.Probe(ctx, what, func(ctx context.Context, c *conclave.Client) error {
+	return a.DialProbed(ctx, what, func(ctx context.Context, c *conclave.Client) error {
 		for _, err := range c.Mutexes(ctx, "conclave-probe") { // a list requires no permission
 			return err
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return a.Dial(ctx)
 }
 
 // connectCluster is connect for a namespace that need not exist or have a quorum.
 func connectCluster(ctx context.Context, a *cli.App, what string) (*conclave.Client, error) {
-	err := a.Probe(ctx, what, func(ctx context.Context, c *conclave.Client) error {
+	return a.DialProbed(ctx, what, func(ctx context.Context, c *conclave.Client) error {
 		_, _, err := c.Members(ctx)
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return a.Dial(ctx)
 }
