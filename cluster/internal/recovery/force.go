@@ -24,7 +24,7 @@ const replicaSkip = 1000
 func Force(ctx context.Context, opts *Options, id datadir.Identity, client *peers.Client) (datadir.Identity, error) {
 	switch {
 	case opts.ForceNewCluster && id.Forced:
-		opts.Log.Warn().Msg("--force-new-cluster has no effect, because it was already set at the last start: remove it")
+		opts.Log.Warn().Msg("--force-new-cluster has no effect, because it was already set at the last start: remove it. To apply it again, first start this node once without it")
 		return id, nil
 	case opts.ForceNewCluster:
 	case id.Forced:

@@ -72,7 +72,9 @@ func TestFailOverAndBack(t *testing.T) {
 	}
 	s.failOver()
 	demote := s.Standby("Make the old region the standby", 1)[0]
-	s.Workstation.Run(demote + "export to=n1")
+	s.Workstation.Run("export to=n1")
+	s.Workstation.Run("! {\n" + s.Standby("Switch regions", 1)[0] + "} && grep ^export.voters env.sh | tail -1 | grep voters=.n4") // n1 is no standby yet
+	s.Workstation.Run(demote)
 	s.switchBack()
 	s.Workstation.Run(demote + demote)
 	manual.Expect(t, s.Workstation.Until("conclave status | grep 'at most'"), watch[1])
