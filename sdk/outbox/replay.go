@@ -14,17 +14,20 @@ const maxPruned = 1000
 func WithKeep(period time.Duration) Option { return func(o *Outbox) { o.table.keep = period } }
 
 // Replay adds the kept rows that were relayed since a time to the outbox again, in one transaction and in their order.
-// Their jobs have the same Key as before. complete is false if no earlier row is kept, so that some may be missing.
+// Their jobs have the same Key as before, but no deduplication ID.
+// complete is false if no earlier row is kept, so that some may be missing.
 func (o *Outbox) Replay(ctx context.Context, since time.Time) (rows int64, complete bool, err error) {
 	if err := o.table.checkDialect(); err != nil {
 		return 0, false, err
 	}
 	at := since.UTC().Format(o.table.pick("'2006-01-02 15:04:05.000000+00'", "'2006-01-02 15:04:05.000000'"))
+	// Jobs that followed one another with one deduplication ID now overlap, and none of them may be dropped.
+	options := o.table.pick("(options::jsonb - 'dedupId' - 'dedup_id')::text", "JSON_REMOVE(options, '$.dedupId', '$.dedup_id')")
 	err = o.table.connected(ctx, time.Hour, func(ctx context.Context, c connection) error {
 		err := c.conn.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM conclave_outbox_relayed WHERE relayed_at < "+at+")").Scan(&complete)
 		if err == nil {
-			rows, err = c.exec(ctx, "INSERT INTO conclave_outbox (id, queue, body, options) SELECT id, queue, body, options "+
-				"FROM conclave_outbox_relayed WHERE relayed_at >= "+at+" ORDER BY relayed_at, seq")
+			rows, err = c.exec(ctx, "INSERT INTO conclave_outbox (id, queue, body, options) SELECT id, queue, body, "+options+
+				" FROM conclave_outbox_relayed WHERE relayed_at >= "+at+" ORDER BY relayed_at, seq")
 		}
 		return err
 	})

@@ -63,9 +63,21 @@ func outboxReplay(p *postbox) {
 	p.says(0, "added 1 row", replay...)
 	p.says(0, "relayed 2 rows", once...)
 
+	// No replayed row is dropped for its deduplication ID, in either spelling.
+	for _, field := range []string{"dedupId", "dedup_id"} {
+		p.db.exec(p, `INSERT INTO conclave_outbox (queue, body, options) VALUES ('`+p.queue+`', 'sync', '{"`+field+`":"d","headers":{"a":"ü"}}')`)
+	}
+	p.says(0, "state=ready", once...)
+	before := len(p.keys())
+	p.says(0, "added 3 rows", replay...)
+	p.says(0, "relayed 3 rows", once...)
+	if jobs := p.jobs(p.cluster.Root.Queue(p.queue), conclave.JobReady)[before:]; len(jobs) != 3 || jobs[2].Headers["a"] != "ü" {
+		p.Errorf("the replay has added %+v", jobs)
+	}
+
 	p.age(71)
 	p.startRelay("--name=billing", "--keep=72h")
-	if !testkit.Poll(launch.Patience, func() bool { return p.db.number(p, "SELECT count(*) FROM conclave_outbox_relayed") == 1 }) {
+	if !testkit.Poll(launch.Patience, func() bool { return p.db.number(p, "SELECT count(*) FROM conclave_outbox_relayed") == 3 }) {
 		p.Error("the relay has not pruned exactly the rows that have expired")
 	}
 }
