@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble"
 	"github.com/cockroachdb/pebble/vfs"
 
+	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/testtier"
 )
 
@@ -53,9 +54,16 @@ func TestNoRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	reserve(file.Fd(), 1<<62)
-	if info, err := file.Stat(); err != nil || info.Size() != 0 {
-		t.Errorf("the file has %d bytes: %v", info.Size(), err)
+	free, _, err := fileutil.DiskSpace(file.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Without a name, the free space is unknown. A fourth of it would fit, but leaves too little.
+	for name, size := range map[string]int64{"": 1 << 62, file.Name(): free / 4} {
+		reserve(name, file.Fd(), size)
+		if info, err := file.Stat(); err != nil || info.Size() != 0 {
+			t.Errorf("the file has %d bytes: %v", info.Size(), err)
+		}
 	}
 }
 
