@@ -183,6 +183,9 @@ func (c Config) withDefaults() (Config, error) {
 	if c.NewMachine == nil || c.Fatal == nil {
 		return c, errors.New("cluster: Config.NewMachine and Config.Fatal are required")
 	}
+	if c.Rebuilding == nil {
+		c.Rebuilding = func() {}
+	}
 	if c.Dir == "" {
 		return c, errors.New("a data directory is required")
 	}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
@@ -76,9 +75,9 @@ func (c *Cluster) openOrRebuild(ctx context.Context) error {
 }
 
 func (c *Cluster) rebuild(ctx context.Context, startup repair.Startup) (err error) {
-	cfg := &c.cfg
-	cfg.waiting()
-	client, members := cfg.knownPeersClient(c.id)
+	cfg, members := &c.cfg, c.cfg.knownPeers(c.id)
+	cfg.Rebuilding()
+	client := cfg.clientFor(c.id, members)
 	defer client.Close()
 	startup.Local, startup.Identity, startup.Peers = c.repairs(client), c.id, members
 	if c.id, err = startup.Rebuild(ctx); err != nil {
@@ -94,18 +93,10 @@ func (c *Config) knownPeers(id datadir.Identity) []Peer {
 	return repair.KnownPeers(c.dir(), id, c.InitialCluster)
 }
 
-// knownPeersClient returns the known peers, and a client that accepts exactly those and some others.
-func (c Config) knownPeersClient(id datadir.Identity, others ...Peer) (*peers.Client, []Peer) {
-	known := c.knownPeers(id)
-	c.InitialCluster, id.Seeded = slices.Concat(known, others), false
-	return c.startupClient(id), known
-}
-
-// waiting announces that Start will take long.
-func (c *Config) waiting() {
-	if c.Rebuilding != nil {
-		c.Rebuilding()
-	}
+// clientFor returns a client that accepts exactly some peers.
+func (c Config) clientFor(id datadir.Identity, accepted []Peer) *peers.Client {
+	c.InitialCluster, id.Seeded = accepted, false
+	return c.startupClient(id)
 }
 
 // configuredPeers returns InitialCluster. That was not written for a node that has replaced itself, which

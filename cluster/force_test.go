@@ -145,7 +145,7 @@ func TestForcedNodeGoesOn(t *testing.T) {
 	}
 }
 
-// The nodes that were taken for lost come back while they cannot reach the new cluster. They run, and later say that
+// The nodes that were taken for lost come back, alone and together. They run, and say that
 // there is another cluster; the new one goes on. Then they join it, while the flag is still
 // there.
 func TestLostNodesComeBack(t *testing.T) {
@@ -175,15 +175,12 @@ func TestLostNodesComeBack(t *testing.T) {
 			return nil
 		})
 	}
-	c.stop()
 	a.start()
+	warned(a)
 	b.start()
+	warned(b)
 	a.ready()
 	b.ready()
-	c.start()
-	c.ready()
-	warned(a)
-	warned(b)
 	a.put("k", "in the old cluster")
 	c.wantValue("k", "after", cluster.ReadOptions{})
 

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/conclavehq/conclave/cluster/internal/bootstrap"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
@@ -67,7 +68,7 @@ func (c *Cluster) resume(ctx context.Context, stored datadir.Identity) (datadir.
 	if err := c.cfg.dir().PlaceLog(c.cfg.WALDir, stored, c.cfg.Log); err != nil {
 		return stored, err
 	}
-	client, members := c.cfg.knownPeersClient(stored, c.cfg.InitialCluster...)
+	client := c.cfg.clientFor(stored, slices.Concat(c.cfg.knownPeers(stored), c.cfg.InitialCluster))
 	defer client.Close()
 	id, err := recovery.Force(ctx, c.cfg.recovery(), stored, client)
 	if err != nil {
@@ -79,7 +80,7 @@ func (c *Cluster) resume(ctx context.Context, stored datadir.Identity) (datadir.
 		if err := bootstrap.CheckPeers(ctx, c.cfg.bootstrap(), id, configured); err != nil {
 			return id, err
 		}
-		if err := bootstrap.CheckSuccessor(ctx, c.cfg.Log, id, client, members, c.cfg.waiting); err != nil {
+		if err := bootstrap.CheckSuccessor(ctx, c.cfg.bootstrap(), id, client, c.cfg.Rebuilding); err != nil {
 			return id, err
 		}
 	}

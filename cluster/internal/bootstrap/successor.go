@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,12 +20,16 @@ import (
 // successorTimeout is how long a start waits for silent members. It allows for a handshake with another region.
 const successorTimeout = 2 * time.Second
 
-// CheckSuccessor keeps a cluster that was replaced by --force-new-cluster from starting again. If a member has
-// done that, it calls waiting, and blocks until the old cluster has a leader without this node, which shows that
-// the replacement was a mistake. The successor may be down at any time, so its later absence shows nothing.
-func CheckSuccessor(ctx context.Context, log zerolog.Logger, id datadir.Identity, client *peers.Client, members []api.Peer, waiting func()) error {
-	successor, led := askMembers(ctx, id, client, members)
-	for log = log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute}); successor != nil && !led; _, led = askMembers(ctx, id, client, members) {
+// CheckSuccessor keeps a cluster from starting again after its standby was promoted with --force-new-cluster. In that
+// case it calls waiting, and blocks until the old cluster has a leader without this node, which shows that the
+// promotion was a mistake. The successor may be down at any time, so its later absence shows nothing.
+func CheckSuccessor(ctx context.Context, opts *Options, id datadir.Identity, client *peers.Client, waiting func()) error {
+	members := opts.Dir.Peers(id.ClusterID)
+	if members == nil || len(members.Learners) == 0 {
+		return nil
+	}
+	log := opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute})
+	for successor, led := askMembers(ctx, id, client, members); successor != nil && !led; _, led = askMembers(ctx, id, client, members) {
 		waiting()
 		log.Error().Msgf("this node does not serve, because node %q has replaced its cluster by %s with --force-new-cluster: "+
 			"stop this node, and add it to that cluster with an empty data directory. To keep the old cluster instead, stop the new one, and restart this node",
@@ -36,20 +41,20 @@ func CheckSuccessor(ctx context.Context, log zerolog.Logger, id datadir.Identity
 	return nil
 }
 
-// askMembers returns the response of a member that has replaced the cluster, and whether another one leads the cluster.
-func askMembers(ctx context.Context, id datadir.Identity, client *peers.Client, members []api.Peer) (*peerv1.IdentifyResponse, bool) {
+// askMembers returns the response of a learner that has replaced the cluster, and whether a member leads the cluster.
+func askMembers(ctx context.Context, id datadir.Identity, client *peers.Client, members *datadir.Peers) (*peerv1.IdentifyResponse, bool) {
 	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
 	defer cancel()
 	var successor atomic.Pointer[peerv1.IdentifyResponse]
 	var led atomic.Bool
 	var asking sync.WaitGroup
-	for _, member := range members {
+	for name, url := range members.URLs {
 		asking.Go(func() {
-			response, _ := client.IdentifyWithin(ctx, member.URL, successorTimeout) // an absent member is no obstacle
-			if response.GetFormerClusterId() == id.ClusterID {
+			response, _ := client.IdentifyWithin(ctx, url, successorTimeout) // an absent member is no obstacle
+			if response.GetFormerClusterId() == id.ClusterID && slices.Contains(members.Learners, name) {
 				successor.Store(response)
 			} else if response.GetClusterId() == id.ClusterID {
-				status, _ := client.Status(ctx, member.URL)
+				status, _ := client.Status(ctx, url)
 				if system := peers.ShardOf(status, api.SystemShard); system.GetIsLeader() {
 					led.Store(true)
 					cancel()

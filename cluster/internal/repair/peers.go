@@ -3,6 +3,7 @@ package repair
 import (
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
@@ -38,12 +39,15 @@ func (r *Repairer) recordPeers(ctx context.Context) {
 	for changed := r.Ready; received(ctx, changed); {
 		changed = r.Catalog.Changed()
 		now := datadir.Peers{ClusterID: r.id.ClusterID, Incarnation: r.id.Incarnation, URLs: make(map[string]string)}
-		for _, name := range r.Peers.Names() {
+		for _, name := range slices.Sorted(slices.Values(r.Peers.Names())) {
 			if p := r.Peers.Get(name); p != nil {
 				now.URLs[name] = p.URL()
 			}
+			if r.Catalog.Node(name).GetLearner() {
+				now.Learners = append(now.Learners, name)
+			}
 		}
-		if recorded != nil && recorded.Incarnation == now.Incarnation && maps.Equal(recorded.URLs, now.URLs) {
+		if reflect.DeepEqual(recorded, &now) {
 			continue
 		}
 		if err := r.Dir.SavePeers(now); err != nil {

@@ -113,11 +113,10 @@ func TestStandbyAlerts(t *testing.T) {
 	c.Nodes[0].Kill()
 	p.await("conclave_learner_lag_seconds > 5 < Inf")
 	p.fires("ConclaveStandbyBehind")
-	p.fires("ConclaveNoLeader")
+	p.await(`count(ALERTS{alertname="ConclaveNoLeader"}) == 3`)
 	standby.Kill()
 	testkit.Must(t, standby.Start())
-	p.await("conclave_learner_lag_seconds == Inf")
-	p.fires("ConclaveStandbyBehind")
+	p.await(`conclave_learner_lag_seconds == Inf and on (instance) ALERTS{alertname="ConclaveStandbyBehind", alertstate="firing"}`)
 }
 
 func addLearner(t *testing.T, c *profile.Cluster) *profile.Node {

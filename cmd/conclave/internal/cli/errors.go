@@ -15,13 +15,12 @@ import (
 
 // Exit codes of every command.
 const (
-	ExitOK          = 0
-	ExitFailed      = 1 // the operation failed or was rejected
-	ExitUsage       = 2 // the command line is invalid
-	ExitUnavailable = 3 // the cluster is unreachable, has no quorum, is overloaded or is low on disk
-	ExitLost        = 4 // a hold or session was lost
-	ExitRemoved     = 5 // this node was removed from its cluster
-
+	ExitOK            = 0
+	ExitFailed        = 1 // the operation failed or was rejected
+	ExitUsage         = 2 // the command line is invalid
+	ExitUnavailable   = 3 // the cluster is unreachable, has no quorum, is overloaded or is low on disk
+	ExitLost          = 4 // a hold or session was lost
+	ExitRemoved       = 5 // this node was removed from its cluster
 	ExitCommandFailed = 6 // a snapshot is saved, but the command for it has failed
 
 	ExitCannotStart = 127 // the command to run cannot be started, as in a shell

@@ -67,8 +67,7 @@ func restoreAll(ctx context.Context, a *cli.App, in *input, n newNode, made time
 	case err != nil:
 		return err
 	}
-	a.Notef("%s", relays.ReplayAdvice(made))
-	return printRestored(a, n)
+	return printRestored(a, n, relays.ReplayAdvice(made))
 }
 
 // restoreEtcd makes a data directory from a snapshot in etcd's format.
@@ -96,13 +95,12 @@ func restoreEtcd(ctx context.Context, a *cli.App, in *input, n newNode) error {
 	if err != nil {
 		return err
 	}
-	return printRestored(a, n)
+	return printRestored(a, n, "")
 }
 
-func printRestored(a *cli.App, n newNode) error {
-	return a.PrintOne(map[string]any{"name": n.name, "data_dir": n.dir},
-		fmt.Sprintf("%s is the data directory of node %s now; restore the same file for each node of the new cluster, and then start them", n.dir, n.name),
-		[]string{"NAME", "DATA DIR"}, n.name, n.dir)
+func printRestored(a *cli.App, n newNode, advice string) error {
+	text := fmt.Sprintf("%s is the data directory of node %s now; restore the same file for each node of the new cluster, and then start them\n%s", n.dir, n.name, advice)
+	return a.PrintOne(map[string]any{"name": n.name, "data_dir": n.dir, "advice": advice}, strings.TrimSuffix(text, "\n"), []string{"NAME", "DATA DIR"}, n.name, n.dir)
 }
 
 // fatalLogger returns a logger that prints only fatal errors, such as a full disk, each as one
