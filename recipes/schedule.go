@@ -71,7 +71,8 @@ func PutSchedule(tx Tx, cmd *logv1.PutSchedule) (*logv1.PutScheduleResult, *logv
 	before, next := s.GetSchedule(), cmd.GetSchedule()
 	paused := exists && s.WakeMs == 0
 	stopped := paused && s.Problem != "" // by the cluster
-	if !exists || stopped || before.GetCron() != next.GetCron() || before.GetTimeZone() != next.GetTimeZone() {
+	sameZone := before.GetTimeZone() == next.GetTimeZone() || before.GetTimeZone()+next.GetTimeZone() == "UTC" && since(tx, format16)
+	if !exists || stopped || before.GetCron() != next.GetCron() || !sameZone {
 		s.DueMs, s.Resumed, s.RewoundFromMs = cmd.GetDueMs(), false, 0
 	}
 	s.Schedule, s.Version, s.Problem = next, int64(tx.NextRevision()), ""
