@@ -1,14 +1,16 @@
-// Package leases tells the sessions of the native API from the leases of etcd's APIs.
+// Package leases has the constants about leases on which the server and the SDK agree. The SDK imports it,
+// so it must not import a schema of the server.
 package leases
-
-import logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 
 // V2Purpose marks the cards of the leases that implement the TTLs of etcd's v2 API.
 const V2Purpose = "etcd v2 TTL"
 
-// IsSession reports whether a command grants a session of the native API. etcd's APIs send no request
-// ID, and v3 no card. Nodes before 0.4.0 send a card only if the client has one.
-func IsSession(command *logv1.Command) bool {
-	grant := command.GetGrantLease()
-	return grant != nil && (command.GetRequestId() != nil || grant.GetCard() != nil && grant.GetCard().GetPurpose() != V2Purpose)
-}
+// The constants of release_on_disconnect.
+const (
+	// Streams is the number of a session's presence streams.
+	Streams = 2
+	// MinGraceMs is the shortest grace period.
+	MinGraceMs = 50
+	// Disconnected is the reason of the losses of a session that expired while both streams were closed.
+	Disconnected = "disconnected"
+)

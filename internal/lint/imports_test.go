@@ -14,6 +14,7 @@ const (
 	log     = module + "/proto/gen/conclave/log/..."
 	query   = module + "/proto/gen/conclave/query/..."
 	storage = module + "/proto/gen/conclave/storage/..."
+	peer    = module + "/proto/gen/conclave/peer/..."
 )
 
 var (
@@ -227,13 +228,21 @@ var links = []ban{{
 	not: all(dragonboat, pebble, grpc,
 		own("statemachine/...", "cluster/...", "recipes/...", "rpc/...", "console/...", "embed/...", "node/...")),
 	why: "programs that use the SDK must not carry the server with them",
+}, {
+	in:  []string{"sdk/..."},
+	not: []string{log, query, storage, peer},
+	why: "the server's schemas add megabytes to each application",
 }}
 
 func TestLinks(t *testing.T) {
 	g := buildGraph(t)
 	for _, b := range links {
-		for _, dir := range b.in {
-			chains := g.reachable(module + "/" + dir)
+		for _, p := range g.below("sdk") {
+			dir := strings.TrimPrefix(p.ImportPath, module+"/")
+			if !within(dir, b.in) {
+				continue
+			}
+			chains := g.reachable(p.ImportPath)
 			for _, target := range slices.Sorted(maps.Keys(chains)) {
 				chain := chains[target]
 				entered := slices.IndexFunc(chain, func(p string) bool { return within(p, b.not) })

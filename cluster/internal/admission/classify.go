@@ -171,7 +171,7 @@ func (b *batch) blocking(c *candidate, reached limits) limits {
 	}
 	command := c.decode()
 	reached = b.classify(c, reached)
-	if reached == 0 || b.resent(c) || leases.IsSession(command) && b.gate.sessions.takeSession(b.to, command, time.Now()) {
+	if reached == 0 || b.resent(c) || isSession(command) && b.gate.sessions.takeSession(b.to, command, time.Now()) {
 		return 0
 	}
 	return reached
@@ -218,4 +218,11 @@ func (b *batch) fills(command *logv1.Command, kinds ...keys.Kind) bool {
 	most := b.nodes.most
 	return most.GetNamespaceId() == command.GetNamespaceId() &&
 		slices.ContainsFunc(kinds, func(kind keys.Kind) bool { return kind.String() == most.GetKind() })
+}
+
+// isSession reports whether a command grants a session of the native API. etcd's APIs send no request
+// ID, and v3 no card. Nodes before 0.4.0 send a card only if the client has one.
+func isSession(command *logv1.Command) bool {
+	grant := command.GetGrantLease()
+	return grant != nil && (command.GetRequestId() != nil || grant.GetCard() != nil && grant.GetCard().GetPurpose() != leases.V2Purpose)
 }
