@@ -31,6 +31,9 @@ func (c *Catalog) CheckFormat(needs uint32) error {
 			return fmt.Errorf("%w: this node has not received the current list of members", api.ErrUnavailable)
 		}
 		if c.Node(name).GetFormat() == 0 {
+			if c.Node(c.opts.Identity.Name).GetFormat() == 0 { // its own registration is about to follow
+				return fmt.Errorf("%w: this node is still starting", api.ErrUnavailable)
+			}
 			return api.Reject(logv1.Reason_REASON_UNKNOWN_COMMAND,
 				"node %q has not started yet, and its version may not support this request; start it", name)
 		}

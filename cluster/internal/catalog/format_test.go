@@ -14,7 +14,7 @@ import (
 
 // Promise S4: commands that a node's program does not know are never proposed.
 func TestNothingNewBeforeAllKnowIt(t *testing.T) {
-	c := New(Options{Identity: datadir.Identity{Members: []string{"n1", "n2"}}, Configured: []api.Peer{{Name: "n1"}, {Name: "n2"}}})
+	c := New(Options{Identity: datadir.Identity{Name: "n1", Members: []string{"n1", "n2"}}, Configured: []api.Peer{{Name: "n1"}, {Name: "n2"}}})
 	const old, recent = 1, 2
 
 	for _, step := range []struct {
@@ -22,10 +22,11 @@ func TestNothingNewBeforeAllKnowIt(t *testing.T) {
 		nodes   map[string]*logv1.Node
 		refused string
 	}{
-		{"nobody has registered", nil, `"n1" has not started yet`},
+		{"nobody has registered", nil, "still starting"},
 		{"n2 has never registered", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}}, ""},
 		{"n2 was restored without a format", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}, "n2": {Name: "n2"}}, ""},
-		{"both were", map[string]*logv1.Node{"n1": {Name: "n1"}, "n2": {Name: "n2"}}, `"n1" has not started yet`},
+		{"both were", map[string]*logv1.Node{"n1": {Name: "n1"}, "n2": {Name: "n2"}}, "still starting"},
+		{"two others were", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}, "n2": {Name: "n2"}, "n3": {Name: "n3"}}, `"n2" has not started yet`},
 		{"n1 is behind", map[string]*logv1.Node{"n1": {Name: "n1", Format: 1}, "n2": {Name: "n2", Format: 2}}, `"n1" runs a version that does not support`},
 		{"all know it", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}, "n2": {Name: "n2", Format: 3}}, ""},
 	} {
@@ -38,6 +39,10 @@ func TestNothingNewBeforeAllKnowIt(t *testing.T) {
 		switch {
 		case step.refused == "" && err != nil:
 			t.Errorf("%s: %v", step.name, err)
+		case step.refused == "still starting": // clients retry this
+			if !errors.Is(err, api.ErrUnavailable) {
+				t.Errorf("%s: got %v, want ErrUnavailable", step.name, err)
+			}
 		case step.refused != "" && (!errors.As(err, &refusal) || !strings.Contains(err.Error(), step.refused)):
 			t.Errorf("%s: got %v, want a refusal that names %s", step.name, err, step.refused)
 		}
