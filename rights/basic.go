@@ -65,7 +65,7 @@ func (g *Guard) basicLogin(ctx context.Context, name, password string) func(*tab
 
 // remember returns what a token would say for a name and a password, nil if they are wrong.
 func (g *Guard) remember(ctx context.Context, t *table, name, password string) *token {
-	u := t.named(name)
+	u := g.passwordUser(t, name)
 	if u == nil {
 		// This takes as long as for a user. Who guesses is remembered by name, and a header is long.
 		_, _ = g.logins.try(ctx, t, name[:min(len(name), longestName)], nil, password)

@@ -4,8 +4,11 @@ import (
 	"encoding/base64"
 	"testing"
 
+	"github.com/rs/zerolog"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/oidc"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -29,5 +32,16 @@ func TestBasicAuthWithOutdatedTable(t *testing.T) {
 		if (refusal == nil) != step.accepted || refusal != nil && refusal.GetDetail() != "wrong user name or password" {
 			t.Errorf("step %d: %v", i, refusal)
 		}
+	}
+}
+
+func TestUserNamedLikeAnIssuerHasNoPassword(t *testing.T) {
+	issuers, err := oidc.New([]config.Issuer{{Name: "k8s", Audience: "a", URL: "https://issuer.test"}}, zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	users := newTable(&queryv1.Rights{Enabled: true, Users: []*queryv1.User{{Name: "k8s", Id: 1}, {Name: "ada", Id: 2}}})
+	if g := NewGuard(nil, Config{BcryptCost: bcrypt.MinCost, Issuers: issuers}); g.passwordUser(users, "k8s") != nil || g.passwordUser(users, "ada") == nil {
+		t.Error("exactly the user k8s must be unable to log in")
 	}
 }

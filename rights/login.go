@@ -27,7 +27,7 @@ func (g *Guard) Login(ctx context.Context, name, password string) (text string, 
 	if err != nil {
 		return "", time.Time{}, err
 	}
-	u := t.named(name)
+	u := g.passwordUser(t, name)
 	right, err := g.logins.try(ctx, t, name, u, password)
 	if err == nil && !right {
 		err = refused(logv1.Reason_REASON_LOGIN_FAILED, "wrong user name or password")
@@ -42,6 +42,15 @@ func (g *Guard) Login(ctx context.Context, name, password string) (text string, 
 	}
 	issued := token{user: u.GetId(), credentials: u.GetCredentials(), expires: now.Add(g.cfg.TokenTTL)}
 	return issued.sign(t.GetTokenKey()), issued.expires, nil
+}
+
+// passwordUser returns the user of a login with a password, or nil. A user that is named like an issuer has
+// none: `user add ISSUER:SUBJECT` without --no-password has made the public subject its password.
+func (g *Guard) passwordUser(t *table, name string) *user {
+	if g.cfg.Issuers.Has(name) {
+		return nil
+	}
+	return t.named(name)
 }
 
 // loginTable returns the latest table, if it allows logins.

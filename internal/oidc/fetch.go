@@ -79,8 +79,12 @@ func fetchKeys(ctx context.Context, cfg config.Issuer) (*keySet, error) {
 	set := &keySet{iss: s.iss, fetched: time.Now()}
 	for _, raw := range document.Keys {
 		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) == nil && usable(key) { // RFC 7517 requires ignoring the others
+		if err := key.UnmarshalJSON(raw); err != nil { // RFC 7517 requires ignoring such keys
+			set.ignored = fmt.Sprintf(" (a key is ignored: %.200s)", err)
+		} else if usable(key) {
 			set.keys = append(set.keys, key)
+		} else if key.Use != "enc" {
+			set.ignored = fmt.Sprintf(" (the key %.100q is ignored, because it is not a signing key for RS256 or ES256)", key.KeyID)
 		}
 	}
 	return set, nil

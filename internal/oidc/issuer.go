@@ -31,6 +31,8 @@ type keySet struct {
 	iss     string
 	keys    []jose.JSONWebKey
 	fetched time.Time
+	// ignored explains, in parentheses, why one of the issuer's keys is missing. It may be empty.
+	ignored string
 }
 
 // matching returns the keys with an ID, or all if that is empty.
@@ -126,7 +128,7 @@ func (i *Issuer) keysFor(ctx context.Context, id string) ([]jose.JSONWebKey, err
 	case len(keys) > 0:
 		return keys, nil
 	case current:
-		return nil, fmt.Errorf("the ID token's signing key is not among the keys of issuer %q; request a new token", i.Name())
+		return nil, fmt.Errorf("the ID token's signing key is not among the keys of issuer %q%s; request a new token", i.Name(), i.keys.Load().ignored)
 	}
 	return nil, fmt.Errorf("%w of issuer %q; its log has the cause", ErrUnavailable, i.Name())
 }

@@ -72,6 +72,11 @@ func TestFetch(t *testing.T) {
 		}
 	}
 
+	i.Serve("/odd", map[string]any{"keys": []any{map[string]string{"kty": "RSA", "x5t": "="}}})
+	if set, err := fetchKeys(t.Context(), config.Issuer{URL: i.URL, CAFile: i.CAFile, KeysURL: i.URL + "/odd"}); err != nil || set.ignored == "" {
+		t.Errorf("a key that does not parse has no reason: %v, %v", set, err)
+	}
+
 	var sent atomic.Value
 	i.Mux.HandleFunc("/private", func(w http.ResponseWriter, r *http.Request) {
 		sent.Store(r.Header.Get("Authorization"))
@@ -97,7 +102,7 @@ func TestKeyCache(t *testing.T) {
 			if fetches.Add(1); published.Load() == nil {
 				return nil, errors.New("outage")
 			}
-			return &keySet{iss, []jose.JSONWebKey{{Key: key.Public(), KeyID: *published.Load()}}, time.Now()}, nil
+			return &keySet{iss: iss, keys: []jose.JSONWebKey{{Key: key.Public(), KeyID: *published.Load()}}, fetched: time.Now()}, nil
 		}
 		go all[0].Run(t.Context())
 		const valid, unknown, unavailable = "<nil>", "not among the keys", "cannot fetch"

@@ -210,3 +210,15 @@ func TestReleasedClientStreamsOnTheEtcdPort(t *testing.T) {
 		t.Errorf("%v: %s", err, out)
 	}
 }
+
+// The second client's password is wrong, so it can only use the login of the first.
+func TestLoginOfAnotherClient(t *testing.T) {
+	ctx, s := slow(t), newSite(t, func(s *config.Server) { s.Auth.BcryptCost = 4 })
+	s.must("AuthService/AddUser", `{"name":"root","password":"secret"}`)
+	s.must("AuthService/EnableAuth", `{}`)
+	first := dialSDK(t, s.url, conclave.WithUser("root", "secret"), conclave.WithLoginOf(nil))
+	_, err := first.CreateNamespace(ctx, "other")
+	testkit.Must(t, err)
+	_, err = dialSDK(t, s.url, conclave.WithUser("root", "wrong"), conclave.WithNamespace("other"), conclave.WithLoginOf(first)).Put(ctx, "k", "v")
+	testkit.Must(t, err)
+}
