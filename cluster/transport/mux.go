@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/internal/listener"
+	"github.com/conclavehq/conclave/internal/stats"
 )
 
 // magic starts a Raft connection. No HTTP request or TLS record starts with it.
@@ -184,4 +185,14 @@ func (m *Mux) detach(t *Transport) {
 	if m.mu.raft == t {
 		m.mu.raft = nil
 	}
+}
+
+// Traffic returns the counters of the Raft traffic with a member.
+func (m *Mux) Traffic(node string) *stats.Peer {
+	counters, ok := m.traffic.Load(node)
+	if !ok {
+		counters, _ = m.traffic.LoadOrStore(node, new(stats.Peer))
+	}
+	peer, _ := counters.(*stats.Peer)
+	return peer
 }

@@ -139,3 +139,26 @@ func next(data []byte) (part, rest []byte, err error) {
 	data = data[n:]
 	return data[:length], data[length:], nil
 }
+
+// Internal gives a command the authority of the cluster itself, and returns it. No change of
+// permissions makes such a command stale.
+//
+// floor is the shard's permission floor, which is 0 while authentication is disabled. The command
+// then stays unmarked, because a replica whose version predates authentication rejects the field.
+func Internal(command *logv1.Command, floor uint64) *logv1.Command {
+	if floor > 0 {
+		command.Rights = math.MaxUint64
+	}
+	return command
+}
+
+var renewLeaseField = new(logv1.Command).ProtoReflect().Descriptor().Fields().ByName("renew_lease").Number()
+
+// Renewal returns the lease that an encoded command renews. It decodes no other command.
+func Renewal(encoded []byte) (namespace uint32, lease int64, ok bool) {
+	var command logv1.Command
+	if fieldOf(encoded, renewLeaseField) == nil || command.UnmarshalVT(encoded) != nil {
+		return 0, 0, false
+	}
+	return command.GetNamespaceId(), command.GetRenewLease().GetLeaseId(), true
+}

@@ -1,6 +1,11 @@
 package api
 
-import logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+import (
+	"fmt"
+	"strconv"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
 
 // SystemShard is the Raft shard that has the nodes, the namespaces and the users.
 const SystemShard = 1
@@ -61,3 +66,9 @@ type Outcome struct {
 	Result *logv1.Result
 	Err    error
 }
+
+// FormatID returns a cluster ID or an incarnation as it appears in headers, logs and file names.
+func FormatID(id uint64) string { return fmt.Sprintf("%016x", id) }
+
+// ParseID is the inverse of FormatID.
+func ParseID(s string) (uint64, error) { return strconv.ParseUint(s, 16, 64) }

@@ -3,6 +3,8 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"log"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -132,3 +134,11 @@ func exitMessage(said string) string {
 
 // opensRaft reports whether this goroutine is in catchPanic, which recovers panics.
 func opensRaft() bool { return callstack.Has("/replica.catchPanic") }
+
+// A package that Dragonboat imports reconfigures the standard logger in its init, which
+// would change the log.Printf output of a program that embeds a node. This runs after
+// that init and before the program's own code.
+func init() {
+	log.SetFlags(log.LstdFlags)
+	log.SetOutput(os.Stderr)
+}

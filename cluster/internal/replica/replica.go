@@ -11,6 +11,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/leader"
+	"github.com/conclavehq/conclave/internal/stats"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -186,3 +187,17 @@ func (r *Replica) WaitLeader(ctx context.Context) (leader uint64, moved <-chan s
 		}
 	}
 }
+
+// Committed returns the index of the last entry that the replica knows to be committed.
+func (r *Replica) Committed() uint64 { return max(r.state.Applied(), r.committed.Load()) }
+
+// Operations returns the counts of the replica's operations on keys, or nil if its machine has none.
+func (r *Replica) Operations() *stats.Operations {
+	if counting, ok := r.state.(interface{ Operations() *stats.Operations }); ok {
+		return counting.Operations()
+	}
+	return nil
+}
+
+// Applies returns how long the replicas took to apply and store each batch of entries.
+func (h *Host) Applies() *stats.Durations { return &h.applies }

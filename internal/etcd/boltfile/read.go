@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -190,4 +191,12 @@ func (f *File) Keys(ctx context.Context, from []byte) (page []archive.Key, more 
 		size += len(value)
 	}
 	return page, false, records.Error()
+}
+
+// Database returns the database file in the data directory of an etcd, and whether dir is
+// one.
+func Database(dir string) (path string, found bool) {
+	path = filepath.Join(dir, "member", "snap", "db")
+	_, err := os.Stat(path)
+	return path, err == nil
 }
