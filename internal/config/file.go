@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -29,12 +30,19 @@ func (g *given) readFile(flags *pflag.FlagSet, file string, asEtcd bool) error {
 		}
 		return fmt.Errorf("--config-file %s is not valid YAML: %w", file, err)
 	}
-	if len(settings) == 0 {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(settings)), func(s scalar) bool { return s.typed != nil }) {
 		g.notes = append(g.notes, fmt.Sprintf("--config-file %s has no settings, so the node uses the defaults; check that it is the right file", file))
 	}
 	for key, value := range settings {
 		f := flags.Lookup(flagOfKey(key))
 		switch {
+		case strings.HasPrefix(key, "x-"): // a place for anchors
+		case value.typed == nil && f != nil && f.Name == "auth-required":
+			g.values[f.Name] = "" // Load rejects it
+		case value.typed == nil:
+			if f != nil && !asEtcd { // etcd's sample file has empty keys
+				g.warn("--config-file %s: %s is empty, so its default applies: set it, or remove it", file, key)
+			}
 		case f != nil && f.Name != "config-file":
 			g.values[f.Name] = value.valueFor(f, asEtcd)
 			if former := value.formerly(f); f.Value.Type() != "duration" && fmt.Sprint(g.values[f.Name]) != fmt.Sprint(former) {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/go-viper/mapstructure/v2"
 	"github.com/spf13/pflag"
+
+	"github.com/conclavehq/conclave/internal/units"
 )
 
 // Flags defines the server's flags on a set, with the defaults d.
@@ -65,6 +67,11 @@ func Flags(flags *pflag.FlagSet, d Server) {
 	flags.String("log-rotation-config-json", d.LogRotation, "log rotation settings as JSON: maxsize (MB), maxage (days), maxbackups, localtime, compress")
 	flags.String("log-format", d.LogFormat, "log format: json, console or auto")
 	etcdFlags(flags, &d.Etcd)
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Value.Type() == "string" {
+			f.Value = &Repeatable{Value: f.Value}
+		}
+	})
 }
 
 // current returns the name that a flag of etcd has today.
@@ -92,6 +99,7 @@ func Load(flags *pflag.FlagSet, environ []string, defaults Server) (Server, erro
 	g := given{values: map[string]any{}, retyped: map[string]any{}}
 	file := cmp.Or(flags.Lookup("config-file").Value.String(), lookup(environ, EnvPrefix+"CONFIG_FILE"), lookup(environ, etcdPrefix+"CONFIG_FILE"))
 	if file != "" {
+		g.readFlag(flags.Lookup("config-file"))
 		if err := g.readFile(flags, file, defaults.AsEtcd); err != nil {
 			return Server{}, err
 		}
@@ -102,7 +110,10 @@ func Load(flags *pflag.FlagSet, environ []string, defaults Server) (Server, erro
 		if err := g.readVariables(flags, environ); err != nil {
 			return Server{}, err
 		}
-		flags.Visit(func(f *pflag.Flag) { g.values[f.Name] = f.Value.String() })
+		flags.Visit(g.readFlag)
+	}
+	if g.values["auth-required"] == "" {
+		return Server{}, errors.New("auth-required is empty, perhaps because of an unset variable: set it to true or false")
 	}
 	if err := g.leaveUnused(); err != nil {
 		return Server{}, err
@@ -163,6 +174,11 @@ func decode(flags *pflag.FlagSet, values map[string]any, settings *Server) error
 	if err != nil {
 		return err
 	}
+	for name, value := range values {
+		if text, ok := value.(string); ok && flags.Lookup(name) != nil {
+			values[name] = units.Normalize(name, flags.Lookup(name).Value.Type(), text)
+		}
+	}
 	err = decoder.Decode(values)
 	var failed *mapstructure.DecodeError
 	if errors.As(err, &failed) {
@@ -173,17 +189,13 @@ func decode(flags *pflag.FlagSet, values map[string]any, settings *Server) error
 
 // expected describes the values of a flag that is not text.
 func expected(f *pflag.Flag) string {
-	example := "1000"
 	switch {
 	case f.Value.Type() == "bool":
 		return "true or false"
 	case f.Value.Type() == "duration":
 		return "a duration with a unit, such as 5s"
 	case strings.HasSuffix(f.Name, "-bytes"):
-		example = "8589934592"
+		return "a size such as 8GiB"
 	}
-	if f.DefValue != "0" {
-		example = f.DefValue
-	}
-	return "a whole number without a unit, such as " + example
+	return "a whole number without a unit, such as " + cmp.Or(strings.TrimLeft(f.DefValue, "0"), "1000")
 }

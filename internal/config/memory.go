@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/conclavehq/conclave/internal/memory"
+	"github.com/conclavehq/conclave/internal/units"
 )
 
 // Memory returns the node's memory budget.
@@ -17,7 +18,7 @@ func memoryLimit(setting string) (int64, error) {
 	if setting == "auto" || setting == "" {
 		return 0, nil
 	}
-	bytes, ok := ParseSize(setting)
+	bytes, ok := units.Size(setting)
 	switch {
 	case !ok:
 		return 0, fmt.Errorf("--memory-limit %q: must be a size such as 512MiB or 2GiB, or auto", setting)

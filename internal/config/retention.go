@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/units"
 )
 
 // Retention is how much history is kept. The zero value keeps all.
@@ -19,11 +21,11 @@ type Retention struct {
 // note is for values that do something else than they seem to.
 func readRetention(mode, value string) (r Retention, note string, err error) {
 	number, notNumber := strconv.ParseInt(value, 10, 64)
-	period, notPeriod := time.ParseDuration(value)
+	period, isPeriod := units.Duration(value)
 	switch {
-	case value == "" || notNumber == nil && number == 0 || notPeriod == nil && period == 0:
+	case value == "" || notNumber == nil && number == 0 || isPeriod && period == 0:
 		return r, "", nil
-	case strings.HasPrefix(value, "-") || notNumber != nil && notPeriod != nil:
+	case strings.HasPrefix(value, "-") || notNumber != nil && !isPeriod:
 		return r, "", fmt.Errorf("--auto-compaction-retention %q: must be a duration such as 1h or, with --auto-compaction-mode revision, a number of revisions", value)
 	case mode == "revision" && notNumber == nil:
 		return Retention{Revisions: number}, "", nil

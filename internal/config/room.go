@@ -2,9 +2,10 @@ package config
 
 import (
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
+
+	"github.com/conclavehq/conclave/internal/units"
 )
 
 // Bounds of "auto", except on small disks.
@@ -12,11 +13,6 @@ const (
 	autoLeast = 256 << 20
 	autoMost  = 1 << 30
 )
-
-var units = []struct {
-	name string
-	size int64
-}{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}, {"", 1}}
 
 // LeastRoom returns a function from the size of a disk to how many bytes must stay free
 // on it, or nil if that is not checked.
@@ -47,19 +43,8 @@ func leastRoom(setting string) (func(total int64) int64, error) {
 		}
 		return func(total int64) int64 { return total / 100 * percent }, nil
 	}
-	if bytes, ok := ParseSize(setting); ok {
+	if bytes, ok := units.Size(setting); ok {
 		return func(int64) int64 { return bytes }, nil
 	}
 	return nil, fmt.Errorf("--min-free-space %q: must be a size such as 512MiB, a percentage such as 10%%, auto, or 0 to disable the check", setting)
-}
-
-// ParseSize parses a positive number of bytes with an optional unit.
-func ParseSize(setting string) (bytes int64, ok bool) {
-	for _, unit := range units {
-		if number, found := strings.CutSuffix(setting, unit.name); found {
-			n, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
-			return n * unit.size, err == nil && n >= 1 && n <= math.MaxInt64/unit.size
-		}
-	}
-	return 0, false
 }

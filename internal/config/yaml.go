@@ -52,8 +52,7 @@ func parseYAML(raw []byte) (map[string]scalar, error) {
 	}
 }
 
-// flatten returns the values below a key with their whole path. One without a value has
-// its default, and a list becomes its parts with commas.
+// flatten returns the values below a key with their whole path. A list becomes its parts with commas.
 func flatten(path string, node *yaml.Node) (map[string]scalar, error) {
 	out := map[string]scalar{}
 	switch node = resolved(node); node.Kind {
@@ -84,9 +83,7 @@ func flatten(path string, node *yaml.Node) (map[string]scalar, error) {
 		if err := node.Decode(&value.typed); err != nil {
 			return nil, err
 		}
-		if value.typed != nil {
-			out[path] = value
-		}
+		out[path] = value
 	}
 	return out, nil
 }

@@ -44,8 +44,8 @@ func TestBadValuesHaveAnExample(t *testing.T) {
 		"corrupt-check-time: 1.5":  "must be a duration with a unit",
 		"initial-cluster: [[a=b]]": "an item of initial-cluster must be a single value",
 		"initial-cluster:\n- a: b": "an item of initial-cluster must be a single value",
-		"console: off":             `--console "off": must be true or false`,
-		"quota-backend-bytes: 8GB": `--quota-backend-bytes "8GB": must be a whole number without a unit, such as 8589934592`,
+		"console: maybe":           `--console "maybe": must be true or false`,
+		"quota-backend-bytes: 8GB": `--quota-backend-bytes "8GB": must be a size such as 8GiB`,
 		"election-timeout: 1s":     `--election-timeout "1s": must be a whole number without a unit, such as 600`,
 	} {
 		if _, err := loadYAML(t, text); err == nil || !strings.Contains(err.Error(), want) {
@@ -75,5 +75,28 @@ func TestDirectoryOfARetypedName(t *testing.T) {
 	}
 	if _, err := loadYAML(t, `name: "010"`); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestUnitsAndAnchors(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s, err := loadYAML(t, "x-long: &long 7d\nfinalize-after: *long\nconsole: off\nauth-required: yes\nquota-backend-bytes: 8Gi\nmemory-limit: 1Gi")
+	if err != nil || s.FinalizeAfter != 7*24*time.Hour || s.Console || !s.Auth.AuthRequired || s.QuotaBackendBytes != 8<<30 || len(s.Warnings) > 0 {
+		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+func TestEmptySettings(t *testing.T) {
+	t.Chdir(t.TempDir())
+	_, inFile := loadYAML(t, "auth-required:")
+	_, quoted := loadYAML(t, `auth-required: ""`)
+	_, variable := load(t, []string{"CONCLAVE_AUTH_REQUIRED="})
+	for i, err := range []error{inFile, quoted, variable} {
+		if err == nil || !strings.Contains(err.Error(), "auth-required is empty") {
+			t.Errorf("case %d: %v", i, err)
+		}
+	}
+	if s, err := loadYAML(t, "client-cert-auth:"); err != nil || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "client-cert-auth is empty") {
+		t.Errorf("%q, %v", s.Warnings, err)
 	}
 }
