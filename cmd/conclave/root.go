@@ -118,7 +118,7 @@ func newRootCommand(a *cli.App) *cobra.Command {
 		}
 	}
 	cli.WrapArgErrors(root)
-	cli.DecimalFlags(root)
+	cli.WrapFlags(root)
 	return root
 }
 

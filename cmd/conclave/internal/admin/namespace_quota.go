@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/units"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -33,7 +33,7 @@ func (f *limitFlags) addTo(cmd *cobra.Command) {
 // parse returns the limits whose flags are set.
 func (f *limitFlags) parse() (change conclave.QuotaChange, err error) {
 	if f.size != "" {
-		bytes, ok := config.ParseSize(f.size)
+		bytes, ok := units.Size(f.size)
 		if !ok && f.size != "0" {
 			return change, cli.UsageErrorf("--max-size %q: must be a size such as 8GiB, or 0", f.size)
 		}

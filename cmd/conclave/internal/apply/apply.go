@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -26,7 +27,7 @@ The changes are not atomic; after a failure, run the command again. It needs the
 // Commands returns the apply command.
 func Commands(a *cli.App) []*cobra.Command {
 	var (
-		path           string
+		paths          []string
 		dryRun, export bool
 	)
 	cmd := &cobra.Command{
@@ -41,36 +42,41 @@ func Commands(a *cli.App) []*cobra.Command {
 			conn := &connection{app: a}
 			defer conn.close()
 			switch {
-			case export && (path != "" || dryRun):
+			case export && (len(paths) > 0 || dryRun):
 				return cli.UsageErrorf("--export cannot be combined with --file or --dry-run; it writes to standard output")
 			case export:
 				return exportAll(cmd.Context(), conn)
-			case path == "":
+			case len(paths) == 0 || slices.Contains(paths, ""):
 				return cli.UsageErrorf("set -f FILE, or --export to print the current configuration")
 			}
-			f, err := load(cmd.Context(), a, path)
-			if err != nil {
-				return cli.AsUsage(err)
+			f := &file{lines: map[string]position{}}
+			for i, path := range paths {
+				if slices.Index(paths, path) < i {
+					continue
+				}
+				if err := f.load(cmd.Context(), a, path); err != nil {
+					return cli.AsUsage(err)
+				}
 			}
 			return applyFile(cmd.Context(), conn, f, dryRun)
 		},
 	}
-	cmd.Flags().StringVarP(&path, "file", "f", "", "YAML file, or - for standard input")
+	cmd.Flags().StringArrayVarP(&paths, "file", "f", nil, "YAML `file`, or - for standard input; several files are applied as one")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the differences, and change nothing")
 	cmd.Flags().BoolVar(&export, "export", false, "print the current configuration as such a file")
 	return []*cobra.Command{cmd}
 }
 
-func load(ctx context.Context, a *cli.App, path string) (*file, error) {
+func (f *file) load(ctx context.Context, a *cli.App, path string) error {
 	if path == "-" {
-		return parse("standard input", cli.Interruptible(ctx, a.Stdin()))
+		return f.parse("standard input", cli.Interruptible(ctx, a.Stdin()))
 	}
 	in, err := os.Open(path)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { _ = in.Close() }()
-	return parse(path, in)
+	return f.parse(path, in)
 }
 
 func exportAll(ctx context.Context, conn *connection) error {

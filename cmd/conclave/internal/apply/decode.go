@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/conclavehq/conclave/internal/fileutil"
+	"github.com/conclavehq/conclave/internal/units"
 )
 
 const (
@@ -27,33 +28,41 @@ const (
 // name Go types instead of fields, and it reads an empty value as an absent one.
 type file struct {
 	manifest
-	name   string
-	lines  map[string]int // by path, such as ".roles.worker[0].rights"
+	name   string              // of the file that is being read
+	lines  map[string]position // by path, such as ".roles.worker[0].rights"
 	values int
 }
 
-func parse(name string, in io.Reader) (*file, error) {
+type position struct {
+	file string
+	line int
+}
+
+func (p position) String() string { return fmt.Sprintf("%s, line %d", p.file, p.line) }
+
+// parse adds the entries of a file to those of earlier files.
+func (f *file) parse(name string, in io.Reader) error {
 	text, err := io.ReadAll(io.LimitReader(fileutil.Text(in), maxFileBytes+1))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	if len(text) > maxFileBytes {
-		return nil, fmt.Errorf("%s has more than 16 MiB; split it by namespace", name)
+		return fmt.Errorf("%s has more than 16 MiB; split it by namespace", name)
 	}
 	var content *yaml.Node
 	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var document yaml.Node
 		switch err := documents.Decode(&document); {
 		case errors.Is(err, io.EOF) && content == nil:
-			return nil, fmt.Errorf(`%s is empty; it must begin with "version: 1"`, name)
+			return fmt.Errorf(`%s is empty; it must begin with "version: 1"`, name)
 		case errors.Is(err, io.EOF):
-			f := &file{name: name, lines: map[string]int{"": content.Line}}
-			return f, f.decode(content, reflect.ValueOf(&f.manifest).Elem(), "")
+			f.name, f.lines[""] = name, position{name, content.Line}
+			return f.decode(content, reflect.ValueOf(&f.manifest).Elem(), "")
 		case err != nil:
-			return nil, fmt.Errorf("%s is not valid YAML: %s; check for tabs, non-breaking spaces and unquoted symbols", name, strings.TrimPrefix(err.Error(), "yaml: "))
+			return fmt.Errorf("%s is not valid YAML: %s; check for tabs, non-breaking spaces and unquoted symbols", name, strings.TrimPrefix(err.Error(), "yaml: "))
 		case isNull(document.Content[0]):
 		case content != nil:
-			return nil, fmt.Errorf("%s, line %d: a second document begins; merge it into the first", name, document.Line)
+			return fmt.Errorf("%s, line %d: a second document begins; merge it into the first", name, document.Line)
 		default:
 			content = document.Content[0]
 		}
@@ -63,10 +72,10 @@ func parse(name string, in io.Reader) (*file, error) {
 // errorf returns an error about a field. A missing field gets the line of its parent.
 func (f *file) errorf(path, format string, args ...any) error {
 	at := path
-	for f.lines[at] == 0 && at != "" {
+	for !has(f.lines, at) && at != "" {
 		at = at[:max(strings.LastIndexAny(at, ".["), 0)]
 	}
-	return fmt.Errorf("%s, line %d: %s: %s", f.name, f.lines[at], cmp.Or(strings.TrimPrefix(path, "."), "the file"), fmt.Sprintf(format, args...))
+	return fmt.Errorf("%s: %s: %s", f.lines[at], cmp.Or(strings.TrimPrefix(path, "."), "the file"), fmt.Sprintf(format, args...))
 }
 
 func isNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
@@ -86,6 +95,8 @@ func (f *file) decode(n *yaml.Node, to reflect.Value, path string) error {
 	}
 	n = resolve(n)
 	switch _, own := to.Addr().Interface().(scalar); {
+	case !strings.HasPrefix(n.ShortTag(), "!!"):
+		return f.errorf(path, "has the tag %s, which is not supported; write the value itself, or quote it", n.Tag)
 	case to.Kind() == reflect.Pointer:
 		to.Set(reflect.New(to.Type().Elem()))
 		return f.decode(n, to.Elem(), path)
@@ -106,10 +117,11 @@ func (f *file) decodeList(n *yaml.Node, to reflect.Value, path string) error {
 	if n.Kind != yaml.SequenceNode && !isNull(n) {
 		return f.errorf(path, "must be a list, such as [a, b]")
 	}
-	to.Set(reflect.MakeSlice(to.Type(), len(n.Content), len(n.Content)))
-	for i, item := range n.Content {
+	for _, item := range n.Content {
+		i := to.Len()
+		to.Set(reflect.Append(to, reflect.Zero(to.Type().Elem())))
 		at := fmt.Sprintf("%s[%d]", path, i)
-		f.lines[at] = item.Line
+		f.lines[at] = position{f.name, item.Line}
 		if err := f.decode(item, to.Index(i), at); err != nil {
 			return err
 		}
@@ -118,10 +130,15 @@ func (f *file) decodeList(n *yaml.Node, to reflect.Value, path string) error {
 }
 
 func (f *file) decodeMap(n *yaml.Node, to reflect.Value, path string) error {
-	to.Set(reflect.MakeMap(to.Type()))
+	if to.IsNil() {
+		to.Set(reflect.MakeMap(to.Type()))
+	}
 	return f.eachPair(n, path, map[string]bool{}, 0, func(key, at string, value *yaml.Node) error {
 		if err := new(name).parse(key); err != nil {
 			return f.errorf(at, "the name %v", err)
+		}
+		if to.MapIndex(reflect.ValueOf(name(key))).IsValid() {
+			return f.errorf(at, "is also in an earlier file; keep each namespace, role and user in one file")
 		}
 		entry := reflect.New(to.Type().Elem()).Elem()
 		err := f.decode(value, entry, at)
@@ -137,6 +154,9 @@ func (f *file) decodeStruct(n *yaml.Node, to reflect.Value, path string) error {
 	}
 	err := f.eachPair(n, path, map[string]bool{}, 0, func(key, at string, value *yaml.Node) error {
 		i := slices.Index(known, key)
+		if strings.HasPrefix(key, "x-") { // a place for anchors
+			return nil
+		}
 		if i < 0 {
 			return f.errorf(at, "unknown field; the fields here are %s", strings.Join(known, ", "))
 		}
@@ -176,7 +196,7 @@ func (f *file) eachPair(n *yaml.Node, path string, seen map[string]bool, depth i
 		case own[key]:
 			err = f.errorf(at, "appears again in line %d", pair[0].Line)
 		case !seen[key]:
-			own[key], seen[key], f.lines[at] = true, true, pair[0].Line
+			own[key], seen[key], f.lines[at] = true, true, position{f.name, pair[0].Line}
 			err = visit(key, at, value)
 		}
 		if err != nil {
@@ -204,9 +224,11 @@ func decodeScalar(n *yaml.Node, to reflect.Value) error {
 	case to.Kind() == reflect.String:
 		to.SetString(text)
 	case to.Kind() == reflect.Bool:
-		if yaml.Unmarshal([]byte(text), to.Addr().Interface()) != nil {
+		on, ok := units.Bool(text)
+		if !ok {
 			return fmt.Errorf("must be true or false, not %q", text)
 		}
+		to.SetBool(on)
 	default:
 		number, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {

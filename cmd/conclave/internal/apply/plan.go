@@ -23,7 +23,7 @@ type change struct {
 	do        action
 }
 
-// planner collects changes. Removals come last, so that no user loses access while a role is replaced.
+// planner collects changes. Removals follow additions, so that no user loses access while a role is replaced.
 type planner struct {
 	want              *manifest
 	live              *state
@@ -41,12 +41,13 @@ func plan(want *manifest, live *state) []change {
 	for n, u := range sorted(want.Users) {
 		p.user(n, u)
 	}
+	p.pruneAccess()
+	p.changes, p.removals = append(p.changes, p.removals...), nil // before anything that a quota can reject
 	for n, content := range sorted(want.Namespaces) {
 		p.queues(n, content.Queues, live.Namespaces[n].Queues)
 		p.limits(n, content.Limits, live.Namespaces[n].Limits)
 		p.schedules(n, content.Schedules, live.Namespaces[n].Schedules)
 	}
-	p.pruneAccess()
 	return append(p.changes, p.removals...)
 }
 

@@ -20,3 +20,11 @@ func TestRightsAreRemovedLast(t *testing.T) {
 		t.Errorf("the order of the changes is %q", got)
 	}
 }
+
+func TestAccessIsRemovedBeforeAQuotaCanReject(t *testing.T) {
+	live := &state{manifest: manifest{Namespaces: map[name]namespace{"a": {}}, Users: map[name]user{"u": {}}}}
+	want := &manifest{Prune: []kind{"users"}, Namespaces: map[name]namespace{"a": {Queues: map[name]policy{"q": {MaxRunning: 1}}}}}
+	if changes := plan(want, live); len(changes) != 2 || changes[0].Kind != "user" {
+		t.Errorf("the changes are %v", changes)
+	}
+}

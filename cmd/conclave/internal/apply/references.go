@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 var namespaceName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
@@ -20,13 +21,16 @@ func (f *file) checkReferences(live *state) error {
 		return f.errorf(".roles.root", "this role is built in, and permits everything; remove it from the file")
 	}
 	for role, permissions := range sorted(f.Roles) {
-		lines := map[scope]int{}
+		lines, granted := map[scope]int{}, byScope(live.Roles[role])
 		for i, p := range permissions {
 			at := fmt.Sprintf(".roles.%s[%d]", role, i)
 			if line := lines[p.scope()]; line != 0 {
 				return f.errorf(at, "covers the same names as the permission in line %d; list all rights there", line)
 			}
-			if lines[p.scope()] = f.lines[at]; p.Namespace != allNamespaces && !exists(p.Namespace) {
+			if strings.HasSuffix(p.Name+p.Prefix, "*") && !has(granted, p.scope()) {
+				return f.errorf(at, `"*" is not a wildcard in a name; use prefix without it, or neither name nor prefix for all names`)
+			}
+			if lines[p.scope()] = f.lines[at].line; p.Namespace != allNamespaces && !exists(p.Namespace) {
 				return f.errorf(at+".namespace", "there is no namespace %q; add it to namespaces", p.Namespace)
 			}
 		}

@@ -28,13 +28,14 @@ type connection struct {
 }
 
 // call runs an action in a namespace or, if that is empty, with any client. --timeout applies to each call.
-func (c *connection) call(ctx context.Context, namespace name, do action) (err error) {
+func (c *connection) call(ctx context.Context, namespace name, do action) error {
 	if c.client == nil || namespace != "" && namespace != c.namespace {
-		c.close()
-		if c.client, err = c.app.DialNamespace(ctx, string(namespace)); err != nil {
+		next, err := c.app.DialNamespace(ctx, string(namespace), conclave.WithLoginOf(c.client))
+		if err != nil {
 			return err
 		}
-		c.namespace = namespace
+		c.close()
+		c.client, c.namespace = next, namespace
 	}
 	ctx, cancel := c.app.WithTimeout(ctx)
 	defer cancel()

@@ -11,8 +11,10 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/units"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -33,6 +35,14 @@ func (n *name) parse(text string) error {
 // payload is a text that may be empty, and that differences do not show.
 type payload string
 
+// MarshalYAML implements yaml.Marshaler. The encoder's block of lines is invalid if it begins with a tab.
+func (p payload) MarshalYAML() (any, error) {
+	if strings.Contains(string(p), "\t") && utf8.ValidString(string(p)) {
+		return &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: string(p)}, nil
+	}
+	return string(p), nil
+}
+
 // kind is a kind of entry that can be pruned.
 type kind string
 
@@ -51,9 +61,9 @@ func oneOf(text string, allowed ...string) error {
 type duration time.Duration
 
 func (d *duration) parse(text string) error {
-	parsed, err := time.ParseDuration(text)
-	if err != nil || parsed%time.Millisecond != 0 {
-		return fmt.Errorf("must be a duration in ms, s, m or h, such as 90s or 24h, not %q", text)
+	parsed, ok := units.Duration(text)
+	if !ok || parsed%time.Millisecond != 0 {
+		return fmt.Errorf("must be a duration in ms, s, m, h, d or w, such as 90s or 7d, not %q", text)
 	}
 	*d = duration(parsed)
 	return nil
@@ -72,7 +82,7 @@ func (d duration) MarshalYAML() (any, error) { return d.String(), nil }
 type size int64
 
 func (s *size) parse(text string) error {
-	n, ok := config.ParseSize(text)
+	n, ok := units.Size(text)
 	if !ok && text != "0" {
 		return fmt.Errorf("must be a size such as 8GiB, not %q", text)
 	}

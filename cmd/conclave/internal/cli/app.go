@@ -83,12 +83,12 @@ func (a *App) DialAs(ctx context.Context, user conclave.Option) (*conclave.Clien
 }
 
 // DialNamespace returns a new client for another namespace. The caller must close it.
-func (a *App) DialNamespace(ctx context.Context, namespace string) (*conclave.Client, error) {
+func (a *App) DialNamespace(ctx context.Context, namespace string, options ...conclave.Option) (*conclave.Client, error) {
 	user, err := a.login.option(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return a.dial(ctx, user, namespace)
+	return a.dial(ctx, user, namespace, options...)
 }
 
 // Inspect makes later clients work without a pipeline, which a node that has stepped aside rejects.
@@ -102,13 +102,13 @@ func (a *App) DialEndpoint(ctx context.Context, index int) (*conclave.Client, er
 	return a.DialNamespace(ctx, a.namespace)
 }
 
-func (a *App) dial(ctx context.Context, user conclave.Option, namespace string) (*conclave.Client, error) {
+func (a *App) dial(ctx context.Context, user conclave.Option, namespace string, options ...conclave.Option) (*conclave.Client, error) {
 	security, endpoints, err := a.tls.secure(a.endpoints)
 	if err != nil {
 		return nil, err
 	}
 	a.endpoints = endpoints
-	options := []conclave.Option{conclave.WithDialTimeout(a.dialTimeout), conclave.WithLogger(a.clientLogger())}
+	options = append(options, conclave.WithDialTimeout(a.dialTimeout), conclave.WithLogger(a.clientLogger()))
 	if a.inspects {
 		options = append(options, conclave.WithoutPipeline())
 	}

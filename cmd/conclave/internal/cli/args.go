@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/units"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -93,8 +94,8 @@ func OptionalArg(args []string) string {
 
 // ParseDuration parses a duration argument. what names the argument in an error.
 func ParseDuration(what, given string) (time.Duration, error) {
-	d, err := time.ParseDuration(given)
-	if err != nil {
+	d, ok := units.Duration(given)
+	if !ok {
 		return 0, UsageErrorf("%s %q: %s", what, given, durationRule)
 	}
 	return d, nil

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/units"
 )
 
 // ParsePastTime parses a flag's value: a time in RFC 3339 or as commands print it, a local date and
@@ -22,8 +23,8 @@ func ParsePastTime(flag, given string, now time.Time) (time.Time, error) {
 
 // ParseAge parses a value of ParsePastTime that is a duration before now.
 func ParseAge(given string) (age time.Duration, ok bool) {
-	age, err := time.ParseDuration(strings.TrimSuffix(given, " ago"))
-	return age.Abs(), err == nil
+	age, ok = units.Duration(strings.TrimSuffix(given, " ago"))
+	return age.Abs(), ok
 }
 
 func parseTime(given string, now time.Time) (time.Time, bool) {

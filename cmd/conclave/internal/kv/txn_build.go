@@ -129,7 +129,7 @@ func (o operation) build() (op conclave.Op, err error) {
 			continue
 		}
 		cmd.Hidden = true
-		cli.DecimalFlags(cmd)
+		cli.WrapFlags(cmd)
 		if err := cmd.ParseFlags(o.words[1:]); err != nil {
 			return op, cli.FlagError(cmd, err)
 		}

@@ -10,10 +10,12 @@ import (
 	"io"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/spf13/cobra"
 
@@ -34,9 +36,28 @@ const (
 )
 
 var (
-	dialects = map[string]sqlfence.Dialect{"postgres": sqlfence.Postgres, "postgresql": sqlfence.Postgres, "mysql": sqlfence.MySQL, "mariadb": sqlfence.MySQL}
+	dialects = map[string]sqlfence.Dialect{"postgres": sqlfence.Postgres, "postgresql": sqlfence.Postgres, "postgis": sqlfence.Postgres, "mysql": sqlfence.MySQL, "mysql2": sqlfence.MySQL, "mariadb": sqlfence.MySQL}
 	tlsFlags = secure.Files{CA: "--database-cacert", Cert: "--database-cert", Key: "--database-key"}
 )
+
+// foreign matches the parameters that configure only an application's pool or driver. None requires encryption.
+var foreign = regexp.MustCompile(`&(pool\w*|pgbouncer|connection_?[lL]imit|(socket|checkout|idle)_timeout|reaping_frequency|max_\w*connection_lifetime|conn_max_age|conn_health_checks|` +
+	`keepalives\w*|prepared_statement\w*|prepareThreshold|statement_cache_size|advisory_locks|charset|encoding|parseTime|serverVersion|uselibpqcompat|fallback_application_name|supa)=[^&]*`)
+
+// synonyms translates the parameters of other drivers. The last sslmode applies.
+var synonyms = map[sqlfence.Dialect][][2]string{
+	sqlfence.Postgres: {
+		{`&schema=public(&|$)`, "$1"}, // the default, and PgBouncer rejects search_path
+		{`&schema=([^&]*)`, "&search_path=%22$1%22"},
+		{`&(currentSchema|schema_search_path)=`, "&search_path="},
+		{`&ssl(mode)?=no-verify`, "&sslmode=require"},
+		{`&ssl=false`, "&sslmode=disable"},
+		{`&ssl=(disable|allow|prefer|require|verify-)`, "&sslmode=$1"},
+		{`&sslaccept=strict(.*)`, "$1&sslmode=verify-full"},
+		{`&sslaccept=accept_invalid_certs|&gssencmode=(disable|prefer)`, ""},
+	},
+	sqlfence.MySQL: {{`&sslaccept=strict`, "&tls=true"}, {`&(unix_socket|socketPath)=`, "&socket="}},
+}
 
 // database has the flags for connecting to a database. It is a driver.Connector that reads their files for
 // each connection, so that credentials can rotate.
@@ -64,7 +85,7 @@ func (d *database) parse() error {
 	if source == "" {
 		return cli.UsageErrorf("set --database-url or DATABASE_URL, such as %s", urlExamples)
 	}
-	u, err := url.Parse(source)
+	u, err := url.Parse(strings.TrimPrefix(source, "jdbc:"))
 	if err == nil {
 		_, err = url.ParseQuery(u.RawQuery)
 		scheme, _, _ := strings.Cut(u.Scheme, "+") // SQLAlchemy appends its driver
@@ -73,7 +94,11 @@ func (d *database) parse() error {
 	if err != nil || d.dialect == "" || u.Opaque != "" || u.Fragment != "" || strings.Contains(u.Path, "@") {
 		return cli.UsageErrorf("the database's URL must look like %s; percent-encode a password in it, or use --database-password-file", urlExamples)
 	}
-	d.url.Scheme = string(d.dialect)
+	query := foreign.ReplaceAllString("&"+u.RawQuery, "")
+	for _, synonym := range synonyms[d.dialect] {
+		query = regexp.MustCompile(synonym[0]).ReplaceAllString(query, synonym[1])
+	}
+	d.url.Scheme, d.url.RawQuery = string(d.dialect), strings.TrimPrefix(query, "&")
 	return nil
 }
 
@@ -90,6 +115,9 @@ func (d *database) open(ctx context.Context) (*sql.DB, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*connectTimeout) // a URL can have several hosts
 	defer cancel()
 	if err := db.PingContext(ctx); err != nil {
+		if rejected, ok := errors.AsType[*pgconn.PgError](err); ok && rejected.Code == "42704" {
+			err = fmt.Errorf("%s; remove it from the database's URL", rejected.Message)
+		}
 		// Not wrapped, because the CLI would attribute a timeout to the cluster.
 		return nil, errors.Join(fmt.Errorf("cannot connect to the database: %v", err), db.Close())
 	}

@@ -16,7 +16,7 @@ import (
 func (d *database) mysqlConnector() (_ driver.Connector, err error) {
 	config, query := mysql.NewConfig(), d.url.Query()
 	for name := range query {
-		if name != "tls" && name != "socket" && name != "charset" { // the relay always uses utf8mb4
+		if name != "tls" && name != "socket" {
 			return nil, fmt.Errorf("the database's URL has the unknown parameter %.40q; use tls=true, socket=PATH or --database-cacert", name)
 		}
 	}

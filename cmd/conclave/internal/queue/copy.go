@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -34,7 +35,8 @@ Dead-lettered jobs are copied only with --state dead or all, and then run again.
 A job is skipped if the queue still has it, or has an unfinished job with its deduplication ID. A
 copy without a deduplication ID gets one. Repeating the command therefore repeats only the
 jobs that have finished meanwhile; --after avoids that. With --move or --from-endpoints, a copy
-gets the header "moved-from" instead; do not run two such commands at once.`
+gets the header "moved-from" instead; do not run two such commands at once. A move leaves a job
+in the source, and exits with 1, if a job with another body has its deduplication ID.`
 
 // copyStates are ordered so that a job whose timer ends during the listing moves to a later list.
 var copyStates = []conclave.JobState{conclave.JobClaimed, conclave.JobBlocked, conclave.JobDelayed, conclave.JobReady, conclave.JobDead}
@@ -63,7 +65,7 @@ type copier struct {
 	endpoints       []string
 	move, unchecked bool
 	// marks has the deduplication IDs and the values of movedHeader in the target.
-	marks    map[string]bool
+	marks    map[mark]bool
 	from, to *conclave.Queue
 	before   time.Time
 	// after is the last job of the source that needs no copy any more.
@@ -71,7 +73,17 @@ type copier struct {
 	copied, skipped int64
 	// oversized has the jobs that cannot be enqueued again.
 	oversized []conclave.JobID
+	// conflicts has the jobs that a move leaves in the source, because a different job has their deduplication ID.
+	conflicts []conclave.JobID
 }
+
+// mark is a tag or a deduplication ID, with a job's body. Different jobs can have the same tag or ID.
+type mark struct {
+	id   string
+	body [sha256.Size]byte
+}
+
+func markOf(id string, job *conclave.JobInfo) mark { return mark{id, sha256.Sum256(job.Body)} }
 
 // listedJob is a job to copy, with the size of its body.
 type listedJob struct {
@@ -85,7 +97,7 @@ func newQueueCopyCommand(a *cli.App) *cobra.Command {
 		source, before string
 		names          []string
 	)
-	c := &copier{app: a, marks: make(map[string]bool)}
+	c := &copier{app: a, marks: make(map[mark]bool)}
 	cmd := &cobra.Command{
 		Use:               "copy QUEUE --from-namespace SOURCE",
 		Short:             "Copy jobs from another namespace",
@@ -169,6 +181,10 @@ func (c *copier) report(queue string) error {
 	err := c.app.PrintOne(map[string]any{"queue": queue, "copied": c.copied, "skipped": c.skipped},
 		fmt.Sprintf("%s copied, %d already present", output.Count(c.copied, "job"), c.skipped),
 		[]string{"QUEUE", "COPIED", "SKIPPED"}, queue, fmt.Sprint(c.copied), fmt.Sprint(c.skipped))
+	if n := len(c.conflicts); err == nil && n > 0 {
+		c.app.Logf("left %s in the source, because a different job in the target has the same deduplication ID: %v", output.Count(int64(n), "job"), c.conflicts[:min(n, 100)])
+		err = cli.Exit(cli.ExitFailed, "")
+	}
 	if n := int64(len(c.oversized)); err == nil && n > 0 {
 		return cli.Exit(cli.ExitFailed, fmt.Sprintf("omitted %s, starting with job %d, whose headers or group are too large to enqueue; add such jobs with `conclave queue put`",
 			output.Count(n, "job"), slices.Min(c.oversized)))
@@ -192,9 +208,9 @@ func (c *copier) dialSource(ctx context.Context, namespace string) (err error) {
 
 // list returns the jobs to copy by ID, which is their order within a group.
 func (c *copier) list(ctx context.Context, states []conclave.JobState) (jobs []listedJob, _ error) {
-	originals := make(map[string]bool)
+	originals := make(map[mark]bool)
 	err := c.peek(ctx, c.to, copyStates, func(job *conclave.JobInfo) {
-		originals[tagOf(job)], c.marks[job.DedupID], c.marks[job.Headers[movedHeader]] = true, true, true
+		originals[markOf(tagOf(job), job)], c.marks[markOf(job.DedupID, job)], c.marks[markOf(job.Headers[movedHeader], job)] = true, true, true
 	})
 	if err != nil && !errors.Is(err, conclave.ErrQueueNotFound) {
 		return nil, err
@@ -209,7 +225,7 @@ func (c *copier) list(ctx context.Context, states []conclave.JobState) (jobs []l
 			return
 		}
 		listed, tag := listedJob{id: job.ID, size: len(job.Body)}, tagOf(job)
-		if !originals[tag] && !c.marks[cmp.Or(job.DedupID, tag)] {
+		if !originals[markOf(tag, job)] && !c.marks[markOf(cmp.Or(job.DedupID, tag), job)] {
 			listed.cost = costs.of(job, c.marked(job))
 		}
 		jobs = append(jobs, listed)
@@ -291,14 +307,26 @@ func (c *copier) copyBatch(ctx context.Context, batch []listedJob) error {
 	if err != nil {
 		return err
 	}
-	added := len(slices.DeleteFunc(result.Results, func(r conclave.OpResult) bool { return r.Duplicate }))
-	c.copied, c.skipped, c.after = c.copied+int64(added), c.skipped+int64(len(batch)-added), batch[len(batch)-1].id
-	if c.move {
-		ids := make([]conclave.JobID, len(batch))
-		for i, job := range batch {
-			ids[i] = job.id
+	var present []conclave.JobID
+	results := result.Results
+	for i, job := range jobs {
+		duplicate := job == nil
+		if job != nil {
+			duplicate, results = results[0].Duplicate, results[1:]
 		}
-		_, _, err = c.from.CancelJobs(ctx, ids, "moved")
+		switch {
+		case !duplicate:
+			c.copied++
+		case c.move && job != nil && !c.marks[markOf(job.DedupID, job)]:
+			c.conflicts = append(c.conflicts, job.ID)
+			continue
+		default:
+			c.skipped++
+		}
+		present = append(present, batch[i].id)
+	}
+	if c.after = batch[len(batch)-1].id; c.move && len(present) > 0 {
+		_, _, err = c.from.CancelJobs(ctx, present, "moved")
 	}
 	return err
 }
@@ -306,7 +334,7 @@ func (c *copier) copyBatch(ctx context.Context, batch []listedJob) error {
 // missing returns a job of the source, or nil if the target has its original or a copy.
 func (c *copier) missing(ctx context.Context, id conclave.JobID) (*conclave.JobInfo, error) {
 	job, err := c.from.Get(ctx, id)
-	if err != nil || c.marks[tagOf(job)] {
+	if err != nil || c.marks[markOf(tagOf(job), job)] {
 		return nil, err
 	}
 	switch original, err := c.to.Get(ctx, id); {
