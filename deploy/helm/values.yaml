@@ -24,7 +24,10 @@ auth:
 
 # The file for `conclave apply`, which a Job runs as root after each change. The chart adds the users and
 # roles "backup" and "outbox-OUTBOX", and the user "exec" with the role root, unless they are listed here.
-config: {}
+# Set it as text, with --set-file config=FILE or "config: |". A mapping works too, but if Helm reuses values, it
+# merges a mapping with the previous one, and so keeps what you have removed. Helm parses both forms: it keeps
+# only the last of two equal keys, and reads no, 007 and 1.10 as other values unless they are quoted.
+config:
 
 # A Deployment of relays (docs/outbox.md) for each OUTBOX. It connects as the user "outbox-OUTBOX", with a
 # certificate from cert-manager or the Secret NAME-outbox-OUTBOX.

@@ -56,6 +56,10 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
         - name: ZONE
           valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ .Values.zones.podLabel }}']"}}
+        {{- if and .Values.forceNewCluster (include "conclave.admission" .) }}
+        - name: CONCLAVE_FORCE_NEW_CLUSTER
+          valueFrom: {configMapKeyRef: {name: {{ $name }}, key: FORCE_NEW_CLUSTER, optional: true}}
+        {{- end }}
         # For `kubectl exec`, as the user "exec".
         - {name: CONCLAVE_ENDPOINTS, value: "https://127.0.0.1:7400"}
         - {name: CONCLAVE_CACERT, value: {{ include "conclave.caFile" . }}}

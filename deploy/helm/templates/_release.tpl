@@ -39,6 +39,5 @@ scaleNew: "changing replicas requires clusterState=existing"
 scaleByOne: "replicas differs too much from the running cluster: change it by one, after `member add` or `member remove`"
 newVolumes: "a restore needs new volumes: set storage.name to a name that has not been used"
 stopFirst: "forceNewCluster can lose writes. If the quorum is permanently lost, first stop all nodes with `kubectl delete statefulset {{ include "conclave.name" . }}`"
-restoring: "a restore Job has not succeeded: wait for it, repeat it, or return to the previous storage.name"
 unready: "a pod is not ready, and this change would restart another one: wait for it or, if the change is the repair, set guards.allowUnready=true"
 {{- end }}

@@ -116,7 +116,7 @@
   {{- range (lookup "batch/v1" "Job" .Release.Namespace "").items }}
     {{- if and (not $v.restore.file) (eq (dig "metadata" "labels" "app.kubernetes.io/name" "" .) (print $name "-restore")) (not .status.succeeded) }}
       {{- if hasPrefix (printf "%s-%s-" $v.storage.name $name) (first .spec.template.spec.volumes).persistentVolumeClaim.claimName }}
-        {{- fail $guards.restoring }}
+        {{- fail "a restore Job has not succeeded: wait for it, repeat it, or return to the previous storage.name" }}
       {{- end }}
     {{- end }}
   {{- end }}

@@ -1,3 +1,24 @@
+{{- /* Validates `config` as text, and removes the anchors. The text may also be a values file that has only `config`. */}}
+{{- define "conclave.configText" -}}
+{{- $config := fromYaml . }}
+{{- if $config.Error }}
+  {{- fail (printf "config is not a YAML mapping; pass the file's content with --set-file config=FILE: %s" $config.Error) }}
+{{- else if regexMatch "(?ms)^[^#\\s-].*^---.*^[^#\\s-]" . }}
+  {{- fail "config has a second YAML document: merge it into the first" }}
+{{- end }}
+{{- if eq (keys $config | join ",") "config" }}
+  {{- $config = $config.config | default dict }}
+{{- end }}
+{{- range $key := keys $config }}
+  {{- if hasPrefix "x-" $key }}
+    {{- $_ := unset $config $key }}
+  {{- else if not (has $key (list "version" "prune" "namespaces" "roles" "users")) }}
+    {{- fail (printf "config has the unknown field %q; the fields are version, prune, namespaces, roles and users" $key) }}
+  {{- end }}
+{{- end }}
+{{- toYaml $config }}
+{{- end }}
+
 {{- /* The file for `conclave apply`: the value `config`, with the chart's own users and roles. */}}
 {{- define "conclave.config" -}}
 {{- $own := dict
@@ -11,7 +32,11 @@
     (dict "namespace" $namespace "resource" "key" "prefix" (printf "outbox/%s/" $outbox) "rights" (list "read" "write"))
     (dict "namespace" $namespace "resource" "queue" "rights" (list "write"))) }}
 {{- end }}
-{{- $config := merge (deepCopy (.Values.config | default dict)) (dict "version" 1) }}
+{{- $config := .Values.config | default dict }}
+{{- if kindIs "string" $config }}
+  {{- $config = include "conclave.configText" $config | fromYaml }}
+{{- end }}
+{{- $config = merge (deepCopy $config) (dict "version" 1) }}
 {{- range $kind, $entries := $own }}
   {{- range $key, $entry := get $config $kind | default dict }}
     {{- $_ := set $entries $key $entry }}

@@ -12,6 +12,8 @@ metadata:
 data:
   CONCLAVE_INITIAL_CLUSTER: {{ include "conclave.members" . }}
   CONCLAVE_INITIAL_CLUSTER_STATE: {{ .Values.clusterState }} # change to "existing" once all pods are ready
-  {{- if .Values.forceNewCluster }}
+  {{- if and .Values.forceNewCluster (include "conclave.admission" .) }}
+  FORCE_NEW_CLUSTER: "true" # has no effect unless the policy admits the StatefulSet that refers to it
+  {{- else if .Values.forceNewCluster }}
   CONCLAVE_FORCE_NEW_CLUSTER: "true"
   {{- end }}

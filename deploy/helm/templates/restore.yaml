@@ -83,10 +83,6 @@ kind: Job
 metadata:
   name: {{ $name }}-{{ $i }}-{{ sha256sum $pod | trunc 8 }} # a Job cannot change, so a new one replaces it
   labels: {app.kubernetes.io/name: {{ $name }}}
-  {{- if include "conclave.admission" $ }}
-  annotations:
-    {{- include "conclave.intent" $ | nindent 4 }}
-  {{- end }}
 spec:
   backoffLimit: 0
   template:

@@ -56,6 +56,10 @@ func TestChartIdentity(t *testing.T) {
 	s.rejected("conclave --endpoints https://conclave:7400 --cacert ca.pem --cert backup.pem --key backup-key.pem user add other --no-password", "may not")
 	s.step(s.blocks("Zones and placement", 1)[0])
 
+	s.step("sed -i /serviceaccount/d shop.yaml; change --set-file config=shop.yaml; configured")
+	s.rejected(take, "has no user")
+	s.step(s.cli(0, "user list"), "backup", "outbox-billing")
+
 	s.step("kubectl create --warnings-as-errors=false --filename=" + download(t, certManagerModule, certManagerSum) +
 		"/deploy/crds/cert-manager.io_{issuers,certificates}.yaml")
 	s.eventually("kubectl get issuers,certificates")

@@ -17,7 +17,8 @@ func TestChartWithoutLookup(t *testing.T) {
 	// denied also requires that the other objects of the sync did not change the nodes.
 	denied := func(values, message string) {
 		t.Helper()
-		const state = "kubectl get configmap/conclave statefulset/conclave -o jsonpath='{..data}{..generation}'; kubectl get jobs -o name"
+		const state = "kubectl get configmap/conclave statefulset/conclave " +
+			"-o jsonpath='{..CONCLAVE_INITIAL_CLUSTER}{..CONCLAVE_INITIAL_CLUSTER_STATE}{..CONCLAVE_FORCE_NEW_CLUSTER}{..generation}'"
 		before := s.step(state)
 		s.rejected(sync(values), message)
 		if after := s.step(state); after != before {
@@ -31,7 +32,15 @@ func TestChartWithoutLookup(t *testing.T) {
 	s.step(sync("replicas=3") + s.cli(0, "put greeting hello"))
 	denied("clusterState=new", "the cluster exists")
 	denied("replicas=1", "change it by one")
+	// The guards survive the deletion of their policy.
+	s.step("kubectl delete validatingadmissionpolicy,validatingadmissionpolicybinding --all")
+	dryForce := strings.Replace(sync("forceNewCluster=conclave-1"), "apply", "apply --dry-run=server", 1)
+	s.eventually(dryForce)
+	s.step(sync("replicas=3"))
+	s.eventually(strings.TrimSpace(dryForce)+" || true", "first stop all nodes")
 	denied("forceNewCluster=conclave-1", "first stop all nodes")
+	s.step("kubectl delete pod conclave-1") // the ConfigMap of the rejected sync must not affect it
+	s.healthy(3, "hello")
 	denied("restore.file=file", "a restore needs new volumes")
 	s.step(s.blocks("Copy backups off-site", 2)[1])
 
@@ -44,15 +53,24 @@ func TestChartWithoutLookup(t *testing.T) {
 	s.write("values.yaml", "{clusterState: existing, storage: {name: restored}}")
 	const jobs = " job -l app.kubernetes.io/name=conclave-restore --timeout 1m\n"
 	s.step("kubectl delete statefulset conclave --cascade=foreground\n" + sync("restore.file=missing") + "kubectl wait --for condition=Failed" + jobs)
-	denied("restore.file=", "has not succeeded")
 	s.step("kubectl delete" + jobs + sync("restore.file=$(basename claims/*/*.snapshot)") + "kubectl wait --for condition=Complete" + jobs)
 	s.step("kubectl get statefulset conclave; kubectl get pvc restored-conclave-0 -o yaml", "0/0", "Prune=false")
 	s.step(sync("restore.file="))
 	s.healthy(3, "hello")
-	denied("restore.file=again", "a restore needs new volumes")
+	s.step("kubectl delete" + jobs)
+	denied("restore.file=$(basename claims/*/*.snapshot)", "a restore needs new volumes")
+	s.step("kubectl wait --for condition=Failed" + jobs + "kubectl delete --cascade=foreground" + jobs) // kubectl creates them, but they reject a volume with data
+	s.healthy(3, "hello")
 
 	s.step("kubectl delete statefulset conclave --cascade=foreground\n" + sync("forceNewCluster=conclave-1") + "kubectl rollout status statefulset conclave")
+	s.step(s.cli(1, "member list")+" | grep -cw started", "^1\n")
+	s.step("kubectl delete pvc restored-conclave-0 restored-conclave-2")
 	s.step(sync("forceNewCluster="))
+	for _, pod := range []string{"conclave-0", "conclave-2"} {
+		s.step(s.cli(1, "member add "+pod+" --peer-urls https://"+pod+".conclave-nodes:7401"))
+		s.eventually(s.cli(1, "member list") + " | (! grep -E 'unstarted|joining')")
+	}
+	s.healthy(3, "hello")
 }
 
 // awaitUnready waits until the StatefulSet has noticed that one of three pods is not ready.

@@ -37,6 +37,8 @@ func TestChartRejectsBadValues(t *testing.T) {
 		"enabled=false":                           "parent chart",
 		"config.users.a.roles={b}":                "require auth.required",
 		"config.user.a=b":                         "'user' not allowed",
+		"auth.required=true,config=shop.yaml":     "--set-file config=FILE",
+		"auth.required=true,config=user: x":       "unknown field",
 		"outboxes.a.replicas=1":                   "'url'",
 		"outboxes.a.url=mysql://u:SECRET-KEY@h/d": "passwordSecret",
 		"clusterState=old":                        "'new', 'existing'",
@@ -66,6 +68,19 @@ func TestChartRejectsBadValues(t *testing.T) {
 			t.Errorf("%s: %v, want a failure with %q:\n%s", values, err, want, out)
 		}
 	}
+}
+
+// The value config may be text, with anchors, and also the text of a values file.
+func TestChartConfigAsText(t *testing.T) {
+	manual.Run(t, manual.Root(t), helmEnv(t), `
+		render() { helm template conclave deploy/helm --set auth.required=true --show-only templates/config.yaml "$@"; }
+		echo 'config: {users: {a: {roles: [r]}, b: {roles: [r]}}}' >~/values
+		printf -- '---\nx-user: &user {roles: [r]}\nusers: {a: *user, b: *user}\n' >~/file
+		render -f ~/values >~/want
+		render --set-file config=$HOME/file | diff ~/want -
+		render --set-file config=$HOME/values | diff ~/want -
+		cat ~/file ~/file >~/twice
+		(! render --set-file config=$HOME/twice 2>&1) | grep 'second YAML document'`)
 }
 
 func TestChartAsADependency(t *testing.T) {

@@ -40,7 +40,10 @@ type container struct {
 	EnvFrom     []struct{ ConfigMapRef struct{ Name string } }
 	Env         []struct {
 		Name, Value string
-		ValueFrom   struct{ FieldRef struct{ FieldPath string } }
+		ValueFrom   struct {
+			FieldRef        struct{ FieldPath string }
+			ConfigMapKeyRef *struct{ Key string } // of a ConfigMap in EnvFrom
+		}
 	}
 	Ports []struct {
 		Name          string
@@ -83,8 +86,8 @@ func (s *site) command(p *pod, c container) (*exec.Cmd, error) {
 	// GOMEMLIMIT stands in for the cgroup. The root file system is read-only, so there is no TMPDIR.
 	env := []string{"GOMEMLIMIT=" + c.Resources.Limits.Memory + "B", "HOME=" + root, "TMPDIR=" + filepath.Join(root, "none")}
 	env = append(env, "CONCLAVE_BCRYPT_COST=4") // each command of the tests logs in
+	var config struct{ Data map[string]string }
 	for _, from := range c.EnvFrom {
-		var config struct{ Data map[string]string }
 		if err := s.call("GET", "configmaps/"+from.ConfigMapRef.Name, "", &config); err != nil {
 			return nil, err
 		}
@@ -98,6 +101,11 @@ func (s *site) command(p *pod, c container) (*exec.Cmd, error) {
 	}
 	for _, v := range c.Env {
 		value := expand(v.Value) + fields[v.ValueFrom.FieldRef.FieldPath]
+		if ref := v.ValueFrom.ConfigMapKeyRef; ref != nil {
+			if value = config.Data[ref.Key]; value == "" {
+				continue
+			}
+		}
 		env, variables = append(env, v.Name+"="+value), append(variables, "$("+v.Name+")", value)
 	}
 
