@@ -3,6 +3,7 @@ package conclave
 import (
 	"context"
 	"errors"
+	"iter"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/procedures"
@@ -91,7 +92,9 @@ func (b *Barrier) Do(ctx context.Context, fn func(ctx context.Context, r *Round)
 	done := false
 	defer func() {
 		if !done {
-			_ = r.GiveUp(context.WithoutCancel(ctx)) // if that fails, the session is given up
+			bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
+			defer cancel()
+			_ = r.GiveUp(bounded) // if that fails, the session is given up
 		}
 	}()
 	both, stop := r.deriveContext(ctx)
@@ -193,5 +196,112 @@ func (b *Barrier) cancel(ctx context.Context) error {
 	c := b.session.client
 	req := &conclavev1.CancelBarrierRequest{Namespace: c.namespaceAddress(), Name: b.name, LeaseId: int64(b.session.id)}
 	_, err := mutate(ctx, c, procedures.CancelBarrier, req, &req.RequestId)
+	return err
+}
+
+// BarrierInfo describes a barrier.
+type BarrierInfo struct {
+	Name string
+	// Rounds are the rounds that have parties, oldest first.
+	Rounds []RoundInfo
+}
+
+// RoundInfo describes a round of a barrier.
+type RoundInfo struct {
+	Number  Token
+	Parties int
+	OnLoss  OnLoss
+	// Begun reports whether all parties have entered.
+	Begun bool
+	// Inside counts the parties that have entered and not left. Leaving counts those that have left and
+	// are waiting for the others.
+	Inside, Leaving int
+	// Missing has the identities of lost parties that the others wait for.
+	Missing []string
+	// Who lists the parties. Client.Barriers omits them.
+	Who []Party
+}
+
+// Party is a participant in a round.
+type Party struct {
+	Lease LeaseID
+	Card  Card
+	// Leaving reports whether the party has left and is waiting for the others.
+	Leaving bool
+}
+
+// BarrierAdmin inspects and administers a barrier. To enter it, use Session.Barrier.
+type BarrierAdmin struct {
+	client *Client
+	name   string
+}
+
+// Barrier returns a handle for the named barrier, without contacting the cluster.
+func (c *Client) Barrier(name string) *BarrierAdmin { return &BarrierAdmin{client: c, name: name} }
+
+// Info returns the barrier with its first 100 parties.
+func (a *BarrierAdmin) Info(ctx context.Context) (*BarrierInfo, error) {
+	b, err := a.client.getBarrier(ctx, a.name, 0)
+	if err != nil {
+		return nil, withOp(err, "get barrier %q", a.name)
+	}
+	return barrierFrom(b), nil
+}
+
+func (c *Client) getBarrier(ctx context.Context, name string, parties int32) (*conclavev1.Barrier, error) {
+	res, err := read(ctx, c, procedures.GetBarrier, &conclavev1.GetBarrierRequest{Namespace: c.namespaceAddress(), Name: name, Parties: parties})
+	return res.GetBarrier(), err
+}
+
+// Barriers iterates over the barriers that have parties and whose names start with prefix, in order of
+// name. It fetches one page at a time.
+func (c *Client) Barriers(ctx context.Context, prefix string) iter.Seq2[*BarrierInfo, error] {
+	return pages(ctx, c, procedures.ListBarriers, func(last *conclavev1.Barrier) *conclavev1.ListBarriersRequest {
+		return &conclavev1.ListBarriersRequest{Namespace: c.namespaceAddress(), Prefix: prefix, After: last.GetName(), Limit: pageSize}
+	}, (*conclavev1.ListBarriersResponse).GetBarriers, barrierFrom, "list barriers")
+}
+
+// Break ends all rounds of the barrier, and returns how many parties were in them. The parties receive
+// the reason and the actor.
+func (a *BarrierAdmin) Break(ctx context.Context, reason, actor string) (int, error) {
+	req := &conclavev1.BreakBarrierRequest{Namespace: a.client.namespaceAddress(), Name: a.name, Reason: reason, Actor: actor}
+	res, err := mutate(ctx, a.client, procedures.BreakBarrier, req, &req.RequestId)
+	return int(res.GetParties()), withOp(err, "break barrier %q", a.name)
+}
+
+func barrierFrom(b *conclavev1.Barrier) *BarrierInfo {
+	return &BarrierInfo{Name: b.GetName(), Rounds: each(b.GetRounds(), func(r *conclavev1.BarrierRound) RoundInfo {
+		return RoundInfo{
+			Number: Token(r.GetRound()), Parties: int(r.GetParties()), OnLoss: OnLoss(r.GetOnLoss()), Begun: r.GetBegun(),
+			Inside: int(r.GetInside()), Leaving: int(r.GetLeaving()), Missing: r.GetMissing(),
+			Who: each(r.GetWho(), func(p *conclavev1.BarrierParty) Party {
+				return Party{Lease: LeaseID(p.GetLeaseId()), Card: cardFrom(p.GetCard()), Leaving: p.GetLeaving()}
+			}),
+		}
+	})}
+}
+
+// Gate blocks its waiters until it is opened. It is stored as the counter with the same name: 0 is
+// closed and 1 or more is open, so a new gate is closed. To wait for it, use Session.WaitForGate.
+type Gate struct{ counter *Counter }
+
+// Gate returns a handle for the named gate, without contacting the cluster.
+func (c *Client) Gate(name string) *Gate { return &Gate{c.Counter(name)} }
+
+// Open opens the gate and releases all waiters.
+func (g *Gate) Open(ctx context.Context) error {
+	_, err := g.counter.Set(ctx, 1)
+	return err
+}
+
+// Close closes the gate, so that later calls of Session.WaitForGate block.
+func (g *Gate) Close(ctx context.Context) error {
+	_, err := g.counter.Set(ctx, 0)
+	return err
+}
+
+// WaitForGate waits until a gate is open.
+func (s *Session) WaitForGate(ctx context.Context, name string) error {
+	_, err := s.WaitForCounter(ctx, name, 1)
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/sdk/internal/asynclog"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
+	"github.com/conclavehq/conclave/sdk/internal/hooks"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
 
@@ -127,6 +128,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 	}
 	c.log, c.warnings = c.logs.Logger(cfg.logger), c.logs.Logger(cfg.warnings)
 	c.endpoints = newEndpoints(urls, c.node)
+	c.adoptLogin(cfg.loginOf)
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	if c.user.isIdentity() {
 		c.start(c.refreshTokens)
@@ -236,4 +238,16 @@ func joined(ctx, other context.Context) (both context.Context, stop func()) {
 		leave()
 		cancel(nil)
 	}
+}
+
+func init() {
+	hooks.Expire = func(session any) {
+		s := session.(*Session)
+		s.deadline.mu.Lock()
+		s.deadline.sent.monotonic = s.deadline.sent.monotonic.Add(-s.ttl)
+		s.deadline.mu.Unlock()
+		s.deadline.ring()
+	}
+	hooks.Endpoint = func(client any) string { return client.(*Client).endpoints.pick().url }
+	hooks.Retryable = func(reason string) bool { return (&Error{Reason: Reason(reason)}).retryable() }
 }

@@ -15,8 +15,8 @@ import (
 const closeTimeout = 1500 * time.Millisecond
 
 // Close ends the session: its contexts first, then its lease and everything that it owns. On an error the
-// service may not know; everything is then freed when the TTL expires. If ctx is already done, Close still
-// tries for up to 5 s. Closing an ended session does nothing. Worker.Claim describes which claimed jobs lose
+// service may not know; everything is then freed when the TTL expires. Close tries to revoke the lease
+// for up to 5 s, even if ctx is already done. Closing an ended session does nothing. Worker.Claim describes which claimed jobs lose
 // an attempt.
 //
 // Close releases no grant whose function of Do or Lead, or whose handler, is running. It waits up to 1.5 s
@@ -62,6 +62,8 @@ func (s *Session) revoke(ctx context.Context) error {
 		return nil
 	}
 	s.settleClaims(ctx, nil)
+	ctx, cancel := context.WithTimeout(ctx, leavePatience) // the caller may have no deadline
+	defer cancel()
 	req := &conclavev1.RevokeLeaseRequest{
 		Namespace: s.client.namespaceAddress(),
 		LeaseId:   int64(s.id),
@@ -87,6 +89,8 @@ func (s *Session) revokeLate() {
 
 // releaseAllBut releases the holds and terms of a closed session under which no code is known to run.
 func (s *Session) releaseAllBut(ctx context.Context, busy []*grant) {
+	ctx, cancel := context.WithTimeout(ctx, leavePatience)
+	defer cancel()
 	idle := slices.DeleteFunc(s.grants.beliefs(), func(b belief) bool { return slices.Contains(busy, b.grant) })
 	inParallel(idle, func(b belief) {
 		var err error

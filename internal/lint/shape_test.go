@@ -123,7 +123,7 @@ func receivedFrom(x ast.Expr, name string) *ast.SelectorExpr {
 var exits = map[string]string{
 	"test/faults/rig/link/enter.go":                     "the switch is a program inside of the one that it serves",
 	"cluster/internal/enginesettings/enginesettings.go": "runs before main, where nobody could take an error",
-	"sdk/exit.go": "WithExitOnLoss asks for it, and an application could recover from a panic",
+	"sdk/deadline.go":                                   "WithExitOnLoss asks for it, and an application could recover from a panic",
 }
 
 // TestExits: only a program may end the process.

@@ -14,6 +14,11 @@ import (
 
 var errReadOnly = errors.New("the database is read-only, as a standby is; the relay needs the primary")
 
+// rowsAreHidden returns a row if row-level security applies to the user, unless its policies allow everything.
+const rowsAreHidden = `SELECT 1 FROM pg_policy
+WHERE polrelid = 'conclave_outbox'::regclass AND EXISTS (SELECT FROM unnest(polroles) AS r WHERE r = 0 OR pg_has_role(r, 'USAGE'))
+HAVING row_security_active('conclave_outbox') AND (bool_and(polpermissive) AND bool_or(polcmd = '*' AND pg_get_expr(polqual, polrelid) = 'true')) IS NOT TRUE`
+
 // connection is the table on one server. After a switchover, a pool has connections to several.
 type connection struct {
 	table
@@ -49,10 +54,15 @@ func (c connection) checkWritable(ctx context.Context) error {
 	return errReadOnly
 }
 
-// checkSettings rejects a connection that would not commit a deletion, or would read a row before its commit.
+// checkSettings rejects a connection that would miss a row, not commit a deletion, or read a row before its commit.
 func (c connection) checkSettings(ctx context.Context) error {
-	if err := c.checkWritable(ctx); err != nil || c.dialect == sqlfence.Postgres {
+	if err := c.checkWritable(ctx); err != nil {
 		return err
+	}
+	if c.dialect == sqlfence.Postgres {
+		return c.query(ctx, rowsAreHidden, nil, func(*sql.Rows) error {
+			return errors.New("row-level security can hide rows of conclave_outbox; give the relay's user BYPASSRLS, or a policy USING (true)")
+		})
 	}
 	// MariaDB and MySQL have different names for the isolation level.
 	const query = "SHOW SESSION VARIABLES WHERE Variable_name IN ('autocommit', 'tx_isolation', 'transaction_isolation')"

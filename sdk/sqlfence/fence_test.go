@@ -5,10 +5,14 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"log/slog"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/conclavehq/conclave/sdk/internal/fencing"
 )
 
 // test/clients/database tests the statements, against real databases.
@@ -75,6 +79,23 @@ func TestOtherHoldersAreRejected(t *testing.T) {
 		if err := f.Tx(t.Context(), h, nil, func(*sql.Tx) error { return nil }); err == nil {
 			t.Errorf("Tx accepts %T", h)
 		}
+	}
+}
+
+func TestWarningAboutAnUntestedDriver(t *testing.T) {
+	var log strings.Builder
+	defer func(of func(any) (fencing.Grant, bool)) { fencing.Of = of }(fencing.Of)
+	fencing.Of = func(any) (fencing.Grant, bool) {
+		return fencing.Grant{Exclusive: true, Warnings: slog.New(slog.NewTextHandler(&log, nil))}, true
+	}
+	warnedOfDriver.Store(false)
+	for range 2 {
+		if _, err := newFake(t, nil).describe(fakeHolder{t.Context()}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if strings.Count(log.String(), "tested only with") != 1 {
+		t.Errorf("got %q, want one warning", &log)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/conclavehq/conclave/sdk/internal/fencing"
@@ -25,6 +26,8 @@ const (
 const maxIdle = 24 * 24 * time.Hour
 
 var errNotAdvanced = errors.New("sqlfence: the token is not recorded; call Advance before the transaction begins")
+
+var warnedOfDriver atomic.Bool
 
 // row is the content of a row of conclave_fence.
 type row struct {
@@ -58,6 +61,9 @@ func (f *Fence) describe(h Holder) (grant, error) {
 		return grant{}, fmt.Errorf("sqlfence: %T is not a *conclave.Hold or a *conclave.Term", h)
 	case !details.Exclusive:
 		return grant{}, fmt.Errorf("sqlfence: the hold of %q is shared; only an exclusive hold or a term can be fenced", details.Name)
+	}
+	if name := fmt.Sprintf("%T", f.db.Driver()); name != "*stdlib.Driver" && name != "*mysql.MySQLDriver" && !warnedOfDriver.Swap(true) {
+		details.Warnings.Warn("the SQL fence is tested only with pgx and go-sql-driver/mysql; see docs/database.md", "driver", name)
 	}
 	sum := sha256.Sum256([]byte(details.Kind + "\x00" + details.Name))
 	g := grant{Grant: details, holder: h, idle: details.TTL}

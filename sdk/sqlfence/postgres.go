@@ -25,20 +25,26 @@ SELECT $1::bigint, $2::text, $3::text, $4::bigint WHERE pg_try_advisory_xact_loc
 	// postgresTakeOver waits for such transactions, and ends them after the idle timeout: PostgreSQL's own timeouts
 	// spare a session that waits for its client within a statement. The wait is at most half of statement_timeout,
 	// which would otherwise cancel every attempt. A former holder finds a higher token, and so ends nothing.
+	// PostgreSQL compares the current role with the other session's login role, so it tries both of its own.
 	postgresTakeOver = `DO $$ DECLARE
 	half int := ceil(extract(epoch FROM current_setting('statement_timeout')::interval) * 500);
+	acting text;
 	holder text := convert_from(decode('%[3]x', 'hex'), 'UTF8');
 BEGIN
 	FOR attempt IN 1..%[6]d LOOP
 		PERFORM FROM conclave_fence WHERE id = %[1]d AND (origin <> holder OR token >= %[4]d);
 		IF FOUND THEN RETURN; END IF;
-		BEGIN
-			PERFORM pg_terminate_backend(pid) FROM pg_locks
-			WHERE attempt > 1 AND locktype = 'advisory' AND granted AND pid <> pg_backend_pid()
-			AND objsubid = 1 AND (classid::bigint << 32 | objid::bigint) = %[1]d
-			AND database = (SELECT oid FROM pg_database WHERE datname = current_database());
-		EXCEPTION WHEN insufficient_privilege THEN RAISE WARNING USING MESSAGE = SQLERRM;
-		END;
+		FOREACH acting IN ARRAY ARRAY['none', current_setting('role')] LOOP
+			EXIT WHEN attempt = 1;
+			PERFORM set_config('role', acting, true);
+			BEGIN
+				PERFORM pg_terminate_backend(pid) FROM pg_locks
+				WHERE locktype = 'advisory' AND granted AND pid <> pg_backend_pid()
+				AND objsubid = 1 AND (classid::bigint << 32 | objid::bigint) = %[1]d
+				AND database = (SELECT oid FROM pg_database WHERE datname = current_database());
+			EXCEPTION WHEN insufficient_privilege THEN RAISE WARNING USING MESSAGE = SQLERRM;
+			END;
+		END LOOP;
 		BEGIN
 			PERFORM set_config('lock_timeout', least(%[5]d, nullif(half, 0))::text, true);
 			INSERT INTO conclave_fence (id, name, origin, token)
@@ -86,10 +92,7 @@ func lockPostgres(g grant, query queryFunc) (row, error) {
 }
 
 func runPostgres(ctx context.Context, db *sql.DB, g grant, opts *sql.TxOptions, fn func(*sql.Tx) error) (row, error) {
-	var given sql.TxOptions
-	if opts != nil {
-		given = *opts
-	}
+	given := cmp.Or(opts, &sql.TxOptions{})
 	// A read-only transaction cannot lock a row, so it becomes read-only after the check.
 	conn, tx, err := begin(ctx, db, &sql.TxOptions{Isolation: given.Isolation})
 	if err != nil {

@@ -5,6 +5,9 @@ import "net/http"
 // SetToken sets the token for all requests and streams that are opened from now on.
 func (p *Pool) SetToken(token string) { p.token.Store(&token) }
 
+// Token returns the token. It must have been set.
+func (p *Pool) Token() string { return *p.token.Load() }
+
 // authorize adds the token to the header of a request.
 func (p *Pool) authorize(header http.Header) {
 	if token := p.token.Load(); token != nil {

@@ -4,6 +4,7 @@ package fencing
 
 import (
 	"context"
+	"log/slog"
 	"time"
 )
 
@@ -21,7 +22,8 @@ type Grant struct {
 	Temporary bool
 	// Verify checks the grant with a linearizable read. It returns nil only if the grant was
 	// current after the call began.
-	Verify func(context.Context) error
+	Verify   func(context.Context) error
+	Warnings *slog.Logger
 }
 
 // Of describes a *conclave.Hold or a *conclave.Term, and returns false for any other value. The SDK
