@@ -17,6 +17,8 @@ import { Backoff } from "./util/backoff.js";
 import { type Data, textOf, toValue } from "./values.js";
 
 const { method } = ElectionService;
+/** How long a campaign and its term must last to reset the backoff. */
+const steadyMs = 5000;
 
 export interface CampaignOptions extends SessionOptions {
   /** What observers see, such as an address. */
@@ -107,6 +109,7 @@ export class Election {
     closing.throwIfAborted();
     using stop = new Scope(checkSignal(options.signal), closing);
     for (const backoff = new Backoff(); !stop.aborted; await pause(backoff.next(), { signal: stop.signal })) {
+      const began = performance.now();
       let term: Term;
       try {
         term = await this.#campaign({ ...defined(options), signal: stop.signal, timeoutMs: Infinity }, stop.signal);
@@ -116,8 +119,8 @@ export class Election {
         log.warn(`the campaign for "${this.name}" failed, retrying: ${messageOf(error)}`);
         continue;
       }
-      backoff.reset();
       if (await serve(term, lead, log)) return;
+      if (performance.now() - began > steadyMs) backoff.reset();
     }
   }
 
@@ -179,9 +182,7 @@ async function serve(term: Term, lead: (term: Term) => unknown, log: Logger): Pr
   const expected = failed && causedBy(ending.error, term.signal);
   const lost = (await term.leave()) instanceof LostError;
   if (!failed || expected) return !lost && !known;
-  // A fenced write may have detected the loss first. Only resigning can tell.
-  if (lost && !known && ending.error instanceof LostError) return false;
-  if (!known || ending.type === "lazy") throw afterStart(ending.error);
+  if (!(known || lost) || ending.type === "lazy") throw afterStart(ending.error);
   log.warn(`the leader of "${term.name}" failed after its term was lost: ${messageOf(ending.error)}`);
   return false;
 }

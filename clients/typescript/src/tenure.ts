@@ -69,9 +69,9 @@ export abstract class Tenure implements Fence, AsyncDisposable {
   }
 
   /** @internal For the SQL fence. */
-  get fencing(): { key: GrantKey; ttlMs: number; exclusive: boolean } {
+  get fencing(): { key: GrantKey; ttlMs: number; exclusive: boolean; log: Lease["rpc"]["log"] } {
     const { grant, lease, shared } = this.#init;
-    return { key: grant.key, ttlMs: lease.ttlMs, exclusive: !shared };
+    return { key: grant.key, ttlMs: lease.ttlMs, exclusive: !shared, log: lease.rpc.log };
   }
 
   /** @internal Rejects unless a linearizable read shows that the grant is current. */

@@ -14,7 +14,7 @@ import { Stamp } from "./lease/deadline.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import type { Leases } from "./lease/leases.js";
-import type { LeaseSettings } from "./lease/settings.js";
+import { defaultTtlMs, type LeaseSettings } from "./lease/settings.js";
 import type { SessionOptions } from "./session.js";
 import { type Slot, Slots } from "./slots.js";
 import { Turns } from "./turns.js";
@@ -42,7 +42,7 @@ export interface WorkOptions extends SessionOptions {
    * is returned and keeps its attempt, and the other claims expire. Default: 20 s.
    */
   graceMs?: number;
-  /** The visibility timeout of a claim, which the client extends while the handler runs. Default: 30 s. */
+  /** The visibility timeout of a claim, which the client extends. Default: 30 s. Above 10 s, it is the default `ttlMs`. */
   claimMs?: number;
   /** Stores the handler's return value as the job's result, in the queue's format. If that fails, the job is buried. */
   storeResult?: boolean;
@@ -82,12 +82,13 @@ export class Worker<T> {
     this.#queue = queue;
     this.#codec = codec;
     this.#handler = handler;
+    const claimMs = checkMs("claimMs", options.claimMs ?? 30_000, 100, 86_400_000);
     this.#options = {
       concurrency: checkCount("concurrency", options.concurrency ?? 1),
       graceMs: checkMs("graceMs", options.graceMs ?? 20_000),
-      claimMs: checkMs("claimMs", options.claimMs ?? 30_000, 100, 86_400_000),
+      claimMs,
       storeResult: options.storeResult ?? false,
-      ...leases.settings(options),
+      ...leases.settings(options, Math.max(claimMs, defaultTtlMs)),
     };
     this.#slots = new Slots(this.#options.concurrency);
     this.#stop = new Scope(checkSignal(options.signal), leases.rpc.closing);

@@ -1,5 +1,6 @@
 // The application code of the conformance suite's blocks; see "Blocks" in test/clients/conformance/README.md.
 
+import { readFile } from "node:fs/promises";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { Conclave } from "../src/index.js";
 
@@ -7,6 +8,7 @@ export interface BlockRequest {
   name: string;
   grant?: string;
   form?: string;
+  value?: string;
   concurrency?: number;
   ttl_ms?: number;
   linger_ms?: number;
@@ -57,6 +59,7 @@ export class DriverBlock {
   }
 
   async #code({ signal }: Granted, form: string): Promise<void> {
+    if (form === "busy") for (let i = 0; i < 8; i++) void readFile(this.#request.value ?? "");
     this.#emit("enter");
     if (form === "blocking") for (;;);
     const ending = await new Promise<{ failure?: string } | "signaled">((resolve) => {

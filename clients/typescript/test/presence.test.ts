@@ -50,7 +50,7 @@ test("releaseOnDisconnectMs is from 50 ms to half the TTL", async () => {
     invalid,
   );
   await assert.rejects(
-    c.queue("q").work(() => {}),
+    c.queue("q").work(() => {}, { claimMs: 1000 }),
     invalid,
   );
   await assert.rejects(c.register("web", "10.0.0.7:80", { background: true }), invalid);

@@ -59,7 +59,8 @@ async function connect({ style, port, database }: Request, size = 1): Promise<Da
     }
     case "pg wrapped":
     case "pg wrapped-pool": {
-      const inner = style === "pg wrapped" ? await new pg.Client(forPg).connect() : new pg.Pool(forPg);
+      const inner = style === "pg wrapped" ? new pg.Client(forPg) : new pg.Pool(forPg);
+      if (inner instanceof pg.Client) await inner.connect();
       (inner as NodeJS.EventEmitter).on("error", () => {});
       return { query: (text, values) => inner.query(text, values), end: () => inner.end() };
     }
@@ -148,6 +149,28 @@ async function overlap(): Promise<void> {
   await Promise.all(databases.map((each) => each.end()));
 }
 
+/** end_test.go describes this. */
+async function race({ kind, text }: Request): Promise<void> {
+  const writeTwice = async (tx: SqlDatabase & Partial<Pick<mariadb.Connection, "batch" | "execute">>) => {
+    // The last two prepare the statement, and send it once the server has responded.
+    const prepared = `${text} WHERE id = ?`;
+    const calls = [() => tx.query(text), () => tx.execute?.(prepared, [1]), () => tx.batch?.(prepared, [[1], [1]])];
+    for (const _ of [1, 2]) await Promise.allSettled(calls.map(async (call) => call()));
+  };
+  let work: Promise<void> | undefined;
+  const callback = async (tx: SqlDatabase): Promise<void> => {
+    if (kind === "fail") work = writeTwice(tx);
+    respond();
+    await lines.next();
+    if (!work) return writeTwice(tx);
+    respond();
+    throw new Error("rolled back");
+  };
+  await fence(database)
+    .transaction(hold, callback)
+    .finally(() => work);
+}
+
 async function handle(request: Request, connection: SqlDatabase | undefined): Promise<unknown> {
   const { name, kind, ttl: ttlMs } = request;
   switch (request.op) {
@@ -172,6 +195,8 @@ async function handle(request: Request, connection: SqlDatabase | undefined): Pr
       );
     case "begin":
       return request.unfenced ? unfenced() : fence(database).transaction(hold, block);
+    case "race":
+      return race(request);
     case "overlap":
       return overlap();
     case "compete":

@@ -1,6 +1,6 @@
 import { checkMs, invalid } from "../util/arguments.js";
 
-const defaultTtlMs = 10_000;
+export const defaultTtlMs = 10_000;
 const maxTtlMs = 86_400_000;
 const minGraceMs = 50;
 

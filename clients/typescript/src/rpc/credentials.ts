@@ -151,8 +151,7 @@ export class Credentials {
     try {
       const options = { signal: this.#stopped, timeoutMs: loginTimeoutMs };
       const login = this.#login;
-      const request =
-        login && "idTokenFile" in login ? { idToken: await readIdToken(login.idTokenFile) } : { ...login };
+      const request = login && "idTokenFile" in login ? { idToken: readIdToken(login.idTokenFile) } : { ...login };
       const { message, headers } = await unary(node.connections, AuthService.method.login, request, options);
       this.#token = { headers: { authorization: `Bearer ${message.token}` } };
       if ("idToken" in request && message.ttl) void this.#renew(this.#token, durationMs(message.ttl));

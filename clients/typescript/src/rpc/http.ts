@@ -6,6 +6,7 @@ import type { UniversalClientRequest, UniversalClientResponse } from "@connectrp
 import { messageOf } from "../errors.js";
 import { onAbort, type Signal } from "../util/abort.js";
 import { Handshakes } from "./handshakes.js";
+import { Resolver } from "./resolver.js";
 import { TlsAgent, type TlsSource } from "./tls.js";
 
 export const maxMessageBytes = 64 << 20;
@@ -62,7 +63,10 @@ export class Connections {
     this.#agent = createAgent(pooled);
     this.#renewals = createAgent(pooled);
     this.#presence = createAgent({ noDelay: true });
-    this.#target = { protocol, host: hostname.replace(/^\[|\]$/g, ""), port, socketPath };
+    const host = hostname.replace(/^\[|\]$/g, "");
+    const { lookup } = new Resolver();
+    lookup(host, {}, () => {}); // for a later failover; a connection reports its own error
+    this.#target = { protocol, host, port, socketPath, lookup };
   }
 
   /** Sends a request, and reads the whole response. */

@@ -133,7 +133,9 @@ export class Rpc {
       message.namespace = this.#namespace ?? (await this.#resolveNamespace(options));
     }
     const needsId = method.input.field.requestId && !message.requestId;
-    const ids = options.blocks ? this.#waitIds : this.#ids;
+    const shared = options.blocks ? this.#waitIds : this.#ids;
+    // A restored checkpoint would repeat its original's next ID, and so get the same session.
+    const ids = method.name === "GrantLease" ? new RequestIds() : shared;
     let open = needsId ? ids.begin() : undefined;
     if (open) message.requestId = open.id;
     let replaced = false;

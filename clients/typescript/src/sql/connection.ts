@@ -1,5 +1,6 @@
 import { invalid } from "../util/arguments.js";
 import type { Dialect, Link, Query } from "./dialect.js";
+import type { Gate } from "./gate.js";
 
 /** A pool of pg, mysql2/promise or mariadb, or a single connection. */
 export interface SqlDatabase {
@@ -57,6 +58,11 @@ export function isPool(database: Driver): boolean {
   return typeof database.totalCount === "number" || typeof database.getConnection === "function";
 }
 
+/** Whether it belongs to pg, mysql2 or mariadb. */
+export function isKnown(database: Driver): boolean {
+  return isPool(database) || !!(database.beginTransaction || database.escapeIdentifier);
+}
+
 const wrongDialect =
   'the dialect does not fit the database; use "postgres" for PostgreSQL, and "mysql" for MariaDB and MySQL';
 
@@ -65,7 +71,7 @@ const single = new WeakSet<Driver>();
 
 /** A wrapper can hide a pool, which would run the statements of a transaction on different connections. */
 async function requireSingle(connection: Driver, query: Query, dialect: Dialect): Promise<void> {
-  if (connection.beginTransaction || connection.escapeIdentifier || single.has(connection)) return;
+  if (isKnown(connection) || single.has(connection)) return;
   const [first, second] = await Promise.all([dialect.identify(query), dialect.identify(query)]);
   if (first === undefined || first !== second) {
     throw invalid("the database is not a single connection; pass the driver's pool itself, or a connection from it");
@@ -75,12 +81,6 @@ async function requireSingle(connection: Driver, query: Query, dialect: Dialect)
 
 /** The connections with a transaction of a fence. Its rollback could otherwise end the next one. */
 const inUse = new WeakSet<Driver>();
-
-export function reserve(connection: SqlDatabase): Disposable {
-  if (inUse.has(connection)) throw invalid("the connection is already in a transaction of a fence; use a pool");
-  inUse.add(connection);
-  return { [Symbol.dispose]: () => void inUse.delete(connection) };
-}
 
 export async function borrow(database: Driver, dialect: Dialect): Promise<Borrowed> {
   const isPgPool = typeof database.totalCount === "number";
@@ -95,7 +95,8 @@ export async function borrow(database: Driver, dialect: Dialect): Promise<Borrow
     });
   };
   if (!pooled) await requireSingle(connection, query, dialect);
-  const reserved = reserve(connection);
+  if (inUse.has(connection)) throw invalid("the connection is already in a transaction of a fence; use a pool");
+  inUse.add(connection);
 
   let broken = false;
   const discard = (): void => {
@@ -112,7 +113,7 @@ export async function borrow(database: Driver, dialect: Dialect): Promise<Borrow
       if (pooled) discard();
     },
     async [Symbol.asyncDispose]() {
-      reserved[Symbol.dispose]();
+      inUse.delete(connection);
       if (!broken) {
         connection.off?.("error", discard);
         await pooled?.release?.();
@@ -123,41 +124,20 @@ export async function borrow(database: Driver, dialect: Dialect): Promise<Borrow
   };
 }
 
-/**
- * Runs a callback with a view of the connection that ends with it. Work can outlive the callback, as the other
- * branches of a rejected Promise.all do, and its statements would be committed without a fence. The statements
- * that it has prepared end with it too.
- */
-export async function lend<Connection extends object, T>(
-  connection: Connection,
-  callback: (connection: Connection) => T | PromiseLike<T>,
-): Promise<T> {
-  let ended = false;
-  const viewOf = <Lent extends object>(lent: Lent): Lent =>
-    new Proxy(lent, {
-      get(target, name) {
-        const member = Reflect.get(target, name);
-        if (typeof member !== "function" || name in Object.prototype) return member;
-        // A prepared statement can still be closed, or it would leak on the server.
-        const isAllowed = !Object.is(target, connection) && (name === "close" || name === "isClose");
-        return (...args: unknown[]) => {
-          if (ended && !isAllowed) throw transactionEnded();
-          const result = Reflect.apply(member, target, args);
-          if (name !== "prepare" || typeof result?.then !== "function") return result;
-          return result.then((statement: unknown) =>
-            statement && typeof statement === "object" ? viewOf(statement) : statement,
-          );
-        };
-      },
-      set: (target, name, value) => Reflect.set(target, name, value),
-    });
-  try {
-    return await callback(viewOf(connection));
-  } finally {
-    ended = true;
-  }
-}
-
-export function transactionEnded(): Error {
-  return invalid("the fenced transaction has ended; await all its statements inside the callback");
+/** Returns a view of a connection that ends with the gate, as do the statements that it has prepared. */
+export function lend(lent: object, gate: Gate, isStatement = false): object {
+  return new Proxy(lent, {
+    get(target, name) {
+      const member = Reflect.get(target, name);
+      if (typeof member !== "function" || name in Object.prototype) return member;
+      // A prepared statement can still be closed, or it would leak on the server.
+      const isAllowed = isStatement && (name === "close" || name === "isClose");
+      return (...args: unknown[]) => {
+        const result = gate.pass<PromiseLike<unknown>>(() => Reflect.apply(member, target, args), isAllowed);
+        if (name !== "prepare" || typeof result?.then !== "function") return result;
+        return result.then((made) => (made && typeof made === "object" ? lend(made, gate, true) : made));
+      };
+    },
+    set: (target, name, value) => Reflect.set(target, name, value),
+  });
 }

@@ -18,7 +18,8 @@ import {
 } from "./connection.js";
 import { type Dialect, maxHolds, NestedError, peek, type Query, type Row, type Stamp } from "./dialect.js";
 import { dialectNamed } from "./dialects.js";
-import { advanceOptions, asOrm, isTransaction, queryOf, surviveEviction, transact } from "./orms.js";
+import { Gate } from "./gate.js";
+import { asOrm, isTransaction, queryOf, surviveEviction, transact, warnIfUnsafe } from "./orms.js";
 
 /** The database has a token of another namespace or cluster. The message says how to reset it. */
 export class FenceOriginError extends ConclaveError {}
@@ -80,14 +81,14 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
   async transaction<T>(hold: Holds, callback: (tx: never) => T | PromiseLike<T>, options?: object): Promise<T> {
     const holds = checkHolds(hold);
     checkFunction("the callback", callback);
-    const orm = asOrm(this.#database);
-    if (options && !orm) throw invalid("only the transaction of an ORM takes options");
+    if (options && !asOrm(this.#database)) throw invalid("only the transaction of an ORM takes options");
+    warnIfUnsafe(this.#database, holds[0]?.fencing.log);
     // The second round records the token in another database, or after its row was deleted.
     for (const trust of [true, false]) {
       for (const each of holds) await this.#advance(each, trust);
-      const outcome = await this.#run(this.#idleOf(...holds), holds.map(stampOf), options, async (_, tx, rows) => {
+      const outcome = await this.#run(this.#idleOf(...holds), holds, options, async (_, tx, gate, rows) => {
         for (const [i, each] of holds.entries()) if (!isRowOf(each, rows[i])) return { rejected: each, found: rows[i] };
-        const value = await (orm ? callback(tx as never) : lend(tx, (view) => callback(view as never)));
+        const value = await gate.run(() => callback(tx as never));
         holds.forEach(throwIfLost);
         return { value };
       });
@@ -110,6 +111,7 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
     const [holds, dialect] = [checkHolds(hold), this.#dialect];
     const query = queryOf(tx, dialect);
     holds.forEach(throwIfEnded);
+    warnIfUnsafe(tx, holds[0]?.fencing.log);
     surviveEviction(tx);
     await dialect.requireTransaction(query);
     for (const each of holds) {
@@ -133,7 +135,7 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
   async #advance(hold: Tenure, trust: boolean): Promise<void> {
     throwIfEnded(hold);
     if (trust && advanced.has(hold)) return;
-    const [dialect, stamp, idleMs, orm] = [this.#dialect, stampOf(hold), this.#idleOf(hold), asOrm(this.#database)];
+    const [dialect, stamp, idleMs] = [this.#dialect, stampOf(hold), this.#idleOf(hold)];
     const read = () => this.#run(idleMs, [], undefined, (query) => peek(dialect, query, stamp.id));
     if (advanced.has(hold) && isRowOf(hold, await read())) return;
     const turn = Promise.resolve(advancing.get(hold)).then(async () => {
@@ -143,7 +145,7 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
         if (isRowOf(hold, found)) return;
         await explain(hold, found);
       }
-      await this.#run(idleMs, [], orm && advanceOptions(orm, idleMs), async (query) => {
+      await this.#run(idleMs, [], undefined, async (query) => {
         if (sandbox.test(stamp.origin) && inherits(hold, await peek(dialect, query, stamp.id))) {
           const origin = dialect.literal(stamp.origin);
           await query(
@@ -161,28 +163,29 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
   /** Runs a transaction that first locks some rows. */
   async #run<T>(
     idleMs: number,
-    stamps: Stamp[],
+    holds: Tenure[],
     options: object | undefined,
-    body: (query: Query, tx: object, rows: (Row | undefined)[]) => Promise<T>,
+    body: (query: Query, tx: object, gate: Gate, rows: (Row | undefined)[]) => Promise<T>,
   ): Promise<T> {
-    const [dialect, orm] = [this.#dialect, asOrm(this.#database)];
+    const [dialect, orm, stamps, gate] = [this.#dialect, asOrm(this.#database), holds.map(stampOf), new Gate()];
     if (orm) {
       // PostgreSQL cannot lock a row in a read-only transaction, so that mode begins after the check.
       const readOnly = dialect.name === "postgres" && options && Reflect.get(options, "accessMode") === "read only";
-      return transact(orm, dialect, readOnly ? { ...options, accessMode: "read write" } : options, async (tx) => {
-        const query = queryOf(tx, dialect);
+      const given = readOnly ? { ...options, accessMode: "read write" } : options;
+      return transact(orm, dialect, given, gate, async (query, tx) => {
         await dialect.watch(query, idleMs);
         const rows = [];
         for (const stamp of stamps) rows.push(await dialect.lock(query, idleMs, stamp));
         if (readOnly) await query("SET TRANSACTION READ ONLY");
-        const result = await body(query, tx, rows);
+        const result = await body(query, tx, gate, rows);
         await dialect.probe?.(query);
         return result;
       });
     }
     await using borrowed = await borrow(this.#database as SqlDatabase, dialect);
     try {
-      const result = await body(borrowed.query, borrowed.connection, await dialect.begin(borrowed, idleMs, stamps));
+      const rows = await dialect.begin(borrowed, idleMs, stamps);
+      const result = await body(borrowed.query, lend(borrowed.connection, gate), gate, rows);
       await dialect.commit(borrowed);
       return result;
     } catch (error) {

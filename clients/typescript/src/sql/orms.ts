@@ -1,10 +1,15 @@
 // Drizzle and Prisma are recognized by their methods, so that the client depends on neither.
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import type { Log } from "../log.js";
+import { onAbort } from "../util/abort.js";
 import { invalid } from "../util/arguments.js";
-import { checkDatabase, isPool, type SqlDatabase, transactionEnded } from "./connection.js";
-import { advanceRounds, type Dialect, type Query } from "./dialect.js";
+import { checkDatabase, isKnown, isPool, type SqlDatabase, type SqlOrm } from "./connection.js";
+import type { Dialect, Query } from "./dialect.js";
+import { Gate, transactionEnded } from "./gate.js";
 
+type Options = { timeout?: number } | undefined;
+type Body<T> = (query: Query, tx: Orm) => Promise<T>;
 type Transact = <T>(callback: (tx: Orm) => Promise<T>, options?: object) => Promise<T>;
 
 /** The members of both ORMs. Each has only some of them. */
@@ -17,6 +22,9 @@ interface Orm {
   $queryRawUnsafe?(text: string): PromiseLike<unknown>;
   $transaction: Transact;
   $connect?: unknown;
+  _requestHandler?: object;
+  _engine?: object;
+  _engineConfig?: { adapter?: { adapterName?: string }; transactionOptions?: Options };
 }
 
 export function asOrm(database: unknown): Orm | undefined {
@@ -47,38 +55,30 @@ export function queryOf(tx: unknown, dialect: Dialect): Query {
   };
 }
 
-/** Prisma would end a transaction after 5 s, while it still waits for a paused holder. */
-export function advanceOptions(orm: Orm, idleMs: number): object | undefined {
-  return orm.$queryRawUnsafe && { timeout: Math.min(Math.ceil(advanceRounds * idleMs) + 5000, 2 ** 31 - 1) };
+const tested = ["NodePgSession", "PostgresJsSession", "MySql2Session", "@prisma/adapter-pg"];
+
+/** Warns if statements may follow the end of a transaction of this database, or that of this `tx`. */
+export function warnIfUnsafe(database: SqlDatabase | SqlOrm, log: Log | undefined): void {
+  const orm = asOrm(database);
+  const drizzle = orm?.session && Reflect.get(orm.session.constructor, Symbol.for("drizzle:entityKind"));
+  if (!(orm ? tested.includes(drizzle ?? orm._engineConfig?.adapter?.adapterName) : isKnown(database as SqlDatabase))) {
+    log?.warnOnce("the SQL fence is not tested with this driver, which may commit after a rollback");
+  } else if (orm && isTransaction(orm) && !running.getStore() && (!drizzle || drizzle === "PostgresJsSession")) {
+    log?.warnOnce("`check` cannot keep Prisma or postgres.js from committing after a rollback; use `transaction`");
+  }
 }
 
-/** The fenced callback that is running, with the session of Drizzle that it must not use. */
-const running = new AsyncLocalStorage<{ outer?: object }>();
-/** Takes the callback's place while the fence itself ends a transaction. */
-const ending = {};
+/** The fenced transaction. Its callback must not use Drizzle's session `outer`, and `isOwn` marks the fence's queries. */
+const running = new AsyncLocalStorage<{ gate: Gate; outer?: object; isOwn?: boolean }>();
 const guarded = new WeakSet<object>();
 
-/** Runs `check` before each statement of a session of Drizzle, which has no hook for that. */
-function guard(session: object, check: (sql?: string) => void): void {
-  if (guarded.has(session)) return;
-  guarded.add(session);
-  precede(session, "transaction", check);
-  const prepare = Reflect.get(session, "prepareQuery");
-  Reflect.set(session, "prepareQuery", (query: { sql?: string }, ...rest: unknown[]) => {
-    check(query.sql);
-    const prepared: object = prepare.call(session, query, ...rest);
-    for (const name of ["execute", "all", "iterator"]) precede(prepared, name, () => check(query.sql));
-    return prepared;
-  });
-}
+const unsupported = (name: string) => invalid(`the fence does not support this version of the ORM: it lacks "${name}"`);
 
-function precede(target: object, name: string, check: () => void): void {
-  const method = Reflect.get(target, name);
-  if (typeof method !== "function") return;
-  Reflect.set(target, name, (...args: unknown[]) => {
-    check();
-    return Reflect.apply(method, target, args);
-  });
+/** Wraps a private method, because neither ORM has a hook that sees all statements. */
+function wrap<A>(target: object | undefined, name: string, around: (call: (a?: A) => object, a: A) => unknown): void {
+  const method = target && Reflect.get(target, name);
+  if (!target || typeof method !== "function") throw unsupported(name);
+  Reflect.set(target, name, (a: A, ...rest: unknown[]) => around((b = a) => method.call(target, b, ...rest), a));
 }
 
 /** pg reports a closed connection as an event, which would crash the process. The next query fails too. */
@@ -91,9 +91,95 @@ export function surviveEviction(tx: unknown): void {
   if (isPg && !client.listeners?.("error").includes(survive)) client.on?.("error", survive);
 }
 
+/** Runs a transaction of the ORM. It ends after the callback's operations, and this returns after the callback. */
+export function transact<T>(orm: Orm, dialect: Dialect, options: Options, gate: Gate, body: Body<T>): Promise<T> {
+  const begin = orm.$queryRawUnsafe ? inPrisma<T> : inDrizzle<T>;
+  return running.run({ gate }, begin, orm, dialect, options, gate, body).finally(() => gate.end());
+}
+
+function ownQuery(tx: Orm, dialect: Dialect, gate: Gate): Query {
+  return (text, values) => running.run({ gate, isOwn: true }, queryOf(tx, dialect), text, values);
+}
+
+/** The gates of Prisma's open transactions by their IDs, for each client. */
+const prismaGates = new WeakMap<object, Map<unknown, Gate>>();
+
+function guardPrisma({ _requestHandler: handler = {}, _engine: engine }: Orm): Map<unknown, Gate> {
+  const gates = prismaGates.get(handler) ?? new Map<unknown, Gate>();
+  if (prismaGates.has(handler)) return gates;
+  wrap<{ transaction?: { id?: unknown } }>(handler, "request", async (send, { transaction: { id } = {} }) => {
+    const scope = running.getStore();
+    if (scope?.isOwn && id && !gates.has(id)) {
+      gates.set(id, scope.gate);
+      onAbort(scope.gate.ended, () => gates.delete(id)); // Prisma then rejects the ID itself
+    }
+    return gates.get(id)?.pass(send, scope?.isOwn) ?? send();
+  });
+  // `$disconnect` rolls back all transactions.
+  wrap(engine, "stop", (stop) => Promise.all([...gates.values()].map((gate) => gate.close())).then(() => stop()));
+  prismaGates.set(handler, gates);
+  return gates;
+}
+
+/** The fence enforces the timeout, because Prisma would roll back between the statements of a nested write. */
+async function inPrisma<T>(orm: Orm, dialect: Dialect, options: Options, gate: Gate, body: Body<T>): Promise<T> {
+  const [gates, config] = [guardPrisma(orm), orm._engineConfig];
+  if (!config?.transactionOptions?.timeout) throw unsupported("transactionOptions");
+  gate.timeoutMs = options?.timeout ?? config.transactionOptions.timeout;
+  let query: Query;
+  const callback = async (tx: Orm): Promise<T> => {
+    query = ownQuery(tx, dialect, gate);
+    const value = await running.run({ gate }, body, query, tx).catch(async (error) => {
+      // Beside an unfinished nested transaction, Prisma can roll back only the savepoint, and then commit.
+      await query("ROLLBACK AND CHAIN").catch(() => {}); // it fails only if the transaction has ended
+      throw error;
+    });
+    if (![...gates.values()].includes(gate)) throw unsupported("request");
+    return value;
+  };
+  return orm.$transaction(callback, { ...options, timeout: 2 ** 31 - 1 }).catch(async (error) => {
+    if (!gate.hasExpired) throw error;
+    await gate.end();
+    // Applications recognize a timeout by the class and code of Prisma's error for a closed transaction.
+    const closed = await query("SELECT 1").catch((reason: Error) => reason);
+    throw Object.assign(closed as Error, { message: `the transaction exceeded its timeout of ${gate.timeoutMs} ms` });
+  });
+}
+
+/** Lets `admit` start or reject each statement of a session of Drizzle. */
+function guardSession(session: object, admit: (start: () => object, sql?: string) => object): void {
+  if (guarded.has(session)) return;
+  wrap(session, "transaction", (start) => admit(start));
+  wrap<{ sql?: string }>(session, "prepareQuery", (prepare, { sql }) => {
+    const prepared = admit(prepare, sql);
+    for (const name of ["execute", "all", "iterator"]) {
+      if (name === "execute" || name in prepared) wrap(prepared, name, (start) => admit(start, sql));
+    }
+    return prepared;
+  });
+  guarded.add(session);
+}
+
+/** After a callback, postgres.js 3 sends its rollback even if another transaction has the connection by then. */
+const never = (): Promise<never> => new Promise(() => {});
+
+/** Guards a transaction of Drizzle and its savepoints, which with postgres.js have their own sessions. */
+function guardDrizzle(tx: Orm, gate: Gate): Orm {
+  if (!tx.session?.client) throw unsupported("session.client");
+  const isEnd = (sql?: string) => sql === "commit" || sql === "rollback";
+  guardSession(tx.session, (start, sql) => gate.pass(start, isEnd(sql) || running.getStore()?.isOwn));
+  wrap<(tx: Orm) => unknown>(tx, "transaction", async (nest, callback) => {
+    if (!gate.isOpen) throw transactionEnded();
+    const savepoint = new Gate();
+    const run = (inner: Orm) => savepoint.run(() => callback(guardDrizzle(inner, gate)));
+    const result = nest((inner) => run(inner).finally(() => gate.isOpen || never()));
+    return gate.unlessEnded(result as Promise<unknown>).finally(() => savepoint.end());
+  });
+  return tx;
+}
+
 /** Ends the transaction before Drizzle does, which would return the connection to its pool with the fence's settings. */
-async function endAfter<T>(work: Promise<T>, tx: Orm, dialect: Dialect): Promise<T> {
-  const query: Query = (text) => running.run(ending, queryOf(tx, dialect), text);
+async function endAfter<T>(work: Promise<T>, tx: Orm, dialect: Dialect, query: Query): Promise<T> {
   const link = { database: tx, query, discard: () => tx.session?.client?.destroy?.() };
   try {
     const value = await work;
@@ -105,50 +191,35 @@ async function endAfter<T>(work: Promise<T>, tx: Orm, dialect: Dialect): Promise
   }
 }
 
-/** Runs a transaction of the ORM. */
-export async function transact<T>(
-  orm: Orm,
-  dialect: Dialect,
-  options: object | undefined,
-  body: (tx: Orm) => Promise<T>,
-): Promise<T> {
-  if (orm.$queryRawUnsafe) return orm.$transaction(body, options);
+async function inDrizzle<T>(orm: Orm, dialect: Dialect, options: Options, gate: Gate, body: Body<T>): Promise<T> {
   const outer = orm.session;
-  if (typeof outer?.client === "object" && !isPool(outer.client)) {
+  if (!outer?.client) throw unsupported("session.client");
+  if (typeof outer.client === "object" && !isPool(outer.client)) {
     throw invalid("Drizzle needs a pool, because on one connection `db` and `tx` cannot be told apart");
   }
   let failure: { error: unknown } | undefined;
   let committed: { value: T } | undefined;
-  const scope: { outer?: object } = {};
   const callback = async (tx: Orm): Promise<T> => {
-    surviveEviction(tx);
-    if (outer && tx.session && tx.session !== outer) {
-      scope.outer = outer;
-      // Work can outlive the callback, and its statements would be committed without a fence.
-      guard(tx.session, (sql) => {
-        const isEnd = sql === "commit" || sql === "rollback" || running.getStore() === ending;
-        if (!scope.outer && !isEnd) throw transactionEnded();
-      });
-      guard(outer, () => {
-        if (running.getStore()?.outer === outer) throw invalid("`db` is not fenced; use the callback's `tx`");
-      });
-    }
     try {
-      const work = body(tx).finally(() => {
-        scope.outer = undefined;
-      });
+      surviveEviction(guardDrizzle(tx, gate));
+      const query = ownQuery(tx, dialect, gate);
+      const work = running.run({ gate, outer }, body, query, tx);
       if (dialect.probe) return await work;
-      committed = { value: await endAfter(work, tx, dialect) };
+      committed = { value: await endAfter(work, tx, dialect, query) };
       return committed.value;
     } catch (error) {
       failure = { error };
+      if (gate.ended.aborted) await never();
       throw error;
     }
   };
-  return await running
-    .run(scope, () => orm.transaction(callback, options))
-    .catch((error) => {
-      if (committed) return committed.value; // an error would invite a retry
-      throw failure ? failure.error : error; // Drizzle would report the failed rollback on a closed connection instead
-    });
+  guardSession(outer, (start) => {
+    const scope = running.getStore();
+    if (scope?.outer === outer && scope.gate.isOpen) throw invalid("`db` is not fenced; use the callback's `tx`");
+    return start();
+  });
+  return orm.transaction(callback, options).catch((error) => {
+    if (committed) return committed.value; // an error would invite a retry
+    throw failure ? failure.error : error; // Drizzle would report the failed rollback on a closed connection instead
+  });
 }
