@@ -1,0 +1,146 @@
+"""Enqueues tasks, and reads their results."""
+
+import json
+import os
+import re
+import secrets
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from importlib import import_module
+from typing import Any
+
+from django.conf import settings
+from django.core import checks
+from django.db import DEFAULT_DB_ALIAS, connections, transaction
+from django.urls import get_resolver
+from django.utils import timezone
+from django.utils.module_loading import autodiscover_modules
+
+from .._client import Client
+from .._enqueue import JobOptions
+from .._follow import JobInfo
+from .._outbox import Outbox, job_row
+from ._calls import Call, find_task
+from ._checks import QUEUE_NAME, problems
+from ._framework import BaseTaskBackend, InvalidTask, TaskResultDoesNotExist, signals
+from ._results import add_state, new_result
+
+_JOB_DEFAULTS: JobOptions = {"max_attempts": 1, "retain": 24 * 3600}
+_RESULT_ID = re.compile(rf"({QUEUE_NAME.pattern})-(?:([0-9a-f]{{32}})|j([1-9][0-9]{{0,17}}))")
+_VARIABLES = ("ENDPOINTS", "NAMESPACE", "USER", "PASSWORD", "ID_TOKEN_FILE", "CACERT", "CERT", "KEY")
+
+_clients: dict[str, tuple[str, Client]] = {}
+"""The settings and the client of each alias. Django creates a backend for each thread and context."""
+
+
+class Backend(BaseTaskBackend):
+    """Stores each call of a task as a job. docs/django.md lists the options."""
+
+    supports_defer = True
+    supports_async_task = True
+    supports_get_result = True
+    supports_priority = True
+
+    @property
+    def client(self) -> Client:
+        """The process's client for the option CLIENT and the current environment."""
+        arguments = self.options.get("CLIENT", {})
+        key = repr((arguments, [os.environ.get(f"CONCLAVE_{name}") for name in _VARIABLES]))
+        shared = _clients.get(self.alias)
+        if shared is None or shared[0] != key:
+            shared = _clients[self.alias] = key, Client(**arguments)
+        return shared[1]
+
+    @property
+    def database(self) -> str:
+        return str(self.options.get("DATABASE", DEFAULT_DB_ALIAS))
+
+    def load_tasks(self) -> None:
+        """Imports the modules in which a worker finds tasks."""
+        autodiscover_modules("tasks")
+        for name in self.options.get("IMPORTS", ()):
+            import_module(name)
+        if getattr(settings, "ROOT_URLCONF", None):
+            _ = get_resolver().url_patterns
+
+    def job_options(self, task: Any) -> JobOptions:
+        """Returns the settings of a task's jobs."""
+        own = self.options.get("PER_TASK", {}).get(task.module_path, {})
+        options: JobOptions = _JOB_DEFAULTS | self.options.get("JOB", {}) | own
+        return options | JobOptions(priority=int(task.priority))
+
+    def enqueue(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
+        """Sends the job when the open transaction commits, or at once without one."""
+        self.validate_task(task)
+        queue, path, now = task.queue_name, task.module_path, timezone.now()
+        if not QUEUE_NAME.fullmatch(queue):
+            raise InvalidTask(f"the queue name {queue!r} does not match {QUEUE_NAME.pattern}")
+        if getattr(find_task(path), "func", None) is not task.func:
+            raise InvalidTask(f"a worker cannot find {path}; define it with @task in an app's tasks.py")
+        call = Call(path, list(args), dict(kwargs), f"{queue}-{secrets.token_hex(16)}", now, task.run_after)
+        call.check_arguments(task)
+        body, result = call.body(), new_result(self.alias, task, call, queue, int(task.priority))
+
+        def options() -> JobOptions:
+            delay = task.run_after.timestamp() - timezone.now().timestamp() if task.run_after else 0
+            return self.job_options(task) | JobOptions(dedup_id=call.id, delay=max(delay, 0))
+
+        def send() -> None:
+            if not self.options.get("OUTBOX"):
+                self.client.queue(queue).enqueue(body, **options())
+            signals.task_enqueued.send(type(self), task_result=result)
+
+        job_row(queue, body, options())  # rejects what the server would, while a rollback is possible
+        if self.options.get("OUTBOX"):
+            outbox = Outbox(job_headers=self.options.get("CLIENT", {}).get("job_headers"))
+            with transaction.atomic(self.database, savepoint=False):
+                outbox.add(connections[self.database], queue, body, **options())
+        if connections[self.database].in_atomic_block:
+            transaction.on_commit(send, using=self.database)
+        else:
+            send()
+        return result
+
+    def get_result(self, result_id: str) -> Any:
+        """Returns the state of a task, for as long as its job exists."""
+        parts = _RESULT_ID.fullmatch(result_id) if isinstance(result_id, str) else None
+        if not parts or (self.queues and parts[1] not in self.queues):
+            raise TaskResultDoesNotExist(result_id)
+        queue, digits, number = parts.groups()
+
+        def read() -> JobInfo | None:
+            jobs = self.client.queue(queue)
+            return jobs.get(int(number)) if number else jobs.get(dedup_id=result_id)
+
+        if not (job := read()) and digits and self.options.get("OUTBOX"):
+            if row := self._outbox_row(digits):
+                return self._result(result_id, queue, *row)
+            job = read()  # the relay has moved it between the two reads
+        if not job:
+            raise TaskResultDoesNotExist(result_id)
+        result = self._result(result_id, queue, job.body, job.priority)
+        add_state(result, job)
+        return result
+
+    def _outbox_row(self, digits: str) -> tuple[bytes, int] | None:
+        """Returns the body and the priority of a job that waits for the relay."""
+        with connections[self.database].cursor() as cursor:
+            cursor.execute("SELECT body, options FROM conclave_outbox WHERE options LIKE %s", [f"%{digits}%"])
+            row = cursor.fetchone()
+        return (bytes(row[0]), json.loads(row[1]).get("priority", 0)) if row else None
+
+    def _result(self, result_id: str, queue: str, body: bytes, priority: int) -> Any:
+        try:
+            call = Call.parse(body)
+        except ValueError as error:
+            raise TaskResultDoesNotExist(f"{result_id} is a job, but not a task: {error}") from error
+        if find_task(call.task) is None:
+            self.load_tasks()
+        if (task := find_task(call.task)) is None:
+            raise TaskResultDoesNotExist(f"{result_id} names the unknown task {call.task!r}")
+        return new_result(self.alias, task, replace(call, id=result_id), queue, priority)
+
+    def check(self, **kwargs: Any) -> Iterator[Any]:
+        """Checks the settings, without contacting Conclave or the database."""
+        for problem in problems(self):
+            yield checks.Error(f"TASKS[{self.alias!r}]: {problem}", id="conclave.E001")

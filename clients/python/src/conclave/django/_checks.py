@@ -1,0 +1,63 @@
+"""Finds the mistakes in a backend's settings."""
+
+import re
+from collections.abc import Collection, Iterator, Mapping
+from inspect import signature
+from typing import Any
+
+from django.apps import apps
+from django.db import connections
+
+from .._client import Client
+from .._outbox import job_row
+from ._calls import Call, find_task
+
+QUEUE_NAME = re.compile(r"[A-Za-z0-9_.:-]{1,30}")
+"""Its length keeps the ID of a result within Django's 64 characters."""
+
+_OPTIONS = ("CLIENT", "DATABASE", "OUTBOX", "JOB", "PER_TASK", "IMPORTS", "SCHEDULES")
+_JOB = ("max_attempts", "retain", "backoff", "max_backoff", "job_timeout")
+_NO_TASK = "{!r} is not a task; if its module is not an application's tasks.py, add it to IMPORTS"
+
+
+def problems(backend: Any) -> Iterator[str]:
+    if not apps.is_installed("conclave.django"):
+        yield 'add "conclave.django" to INSTALLED_APPS'
+    for queue in backend.queues:
+        if not QUEUE_NAME.fullmatch(str(queue)):
+            yield f"the queue name {queue!r} does not match {QUEUE_NAME.pattern}"
+    if backend.database not in connections:
+        yield f"DATABASE is {backend.database!r}, which is not in DATABASES"
+    elif backend.options.get("OUTBOX") and connections[backend.database].vendor not in (
+        "postgresql",
+        "mysql",
+    ):
+        yield "OUTBOX needs PostgreSQL, MariaDB or MySQL; turn it off for this database"
+    try:
+        backend.load_tasks()
+        yield from _option_problems(backend.options)
+    except (AttributeError, ImportError, TypeError, ValueError) as error:
+        yield f"an option is invalid: {error}"
+
+
+def _option_problems(options: Mapping[str, Any]) -> Iterator[str]:
+    yield from _unknown_keys("OPTIONS", options, _OPTIONS)
+    yield from _unknown_keys("CLIENT", options.get("CLIENT", {}), signature(Client).parameters)
+    for what, job in {"JOB": options.get("JOB", {}), **options.get("PER_TASK", {})}.items():
+        yield from _unknown_keys(what, job, _JOB)
+        if what != "JOB" and find_task(what) is None:
+            yield _NO_TASK.format(what)
+        job_row("queue", "", job)
+    for name, schedule in options.get("SCHEDULES", {}).items():
+        yield from _unknown_keys(f"the schedule {name!r}", schedule, ("task", "cron", "args", "kwargs"))
+        if "task" not in schedule or "cron" not in schedule:
+            yield f"the schedule {name!r} needs a task and a cron"
+        elif (task := find_task(schedule["task"])) is None:
+            yield _NO_TASK.format(schedule["task"])
+        else:
+            Call.of_schedule(schedule).check_arguments(task)
+
+
+def _unknown_keys(what: str, given: Mapping[str, object], known: Collection[str]) -> Iterator[str]:
+    for key in given.keys() - set(known):
+        yield f"{what} has the unknown key {key!r}; the keys are {', '.join(known)}"

@@ -1,0 +1,6 @@
+from .framework import task
+
+
+@task
+def name():
+    return __name__

@@ -1,0 +1,8 @@
+from .framework import task
+
+urlpatterns = []
+
+
+@task
+def name():
+    return __name__
