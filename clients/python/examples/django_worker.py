@@ -9,7 +9,7 @@ from contextlib import contextmanager
 
 import django
 from django.conf import settings
-from django.db import close_old_connections, connection
+from django.db import close_old_connections, connection, connections
 
 import conclave
 
@@ -35,4 +35,10 @@ def send_invoice(job: conclave.Job) -> None:
 if __name__ == "__main__":
     stop = conclave.Stop.on_signals()
     with conclave.Client() as client:
-        client.queue("invoices").work(send_invoice, concurrency=4, around=like_a_request, stop=stop)
+        client.queue("invoices").work(
+            send_invoice,
+            concurrency=4,
+            around=like_a_request,
+            on_thread_exit=connections.close_all,
+            stop=stop,
+        )

@@ -1,8 +1,17 @@
 """The conformance suite's driver for conclave.Client. See test/clients/conformance/README.md."""
 
-import contextvars
 import os
 import sys
+
+if "DRIVER_GEVENT" in os.environ:
+    import gevent.fileobject
+    import gevent.monkey
+
+    gevent.monkey.patch_all()
+    sys.stdin = gevent.fileobject.FileObjectPosix(0, "r")
+
+import contextvars
+import ctypes
 import threading
 import time
 from concurrent.futures import Future
@@ -132,7 +141,9 @@ class Operation(Request):
 
     def do_fork(self):
         hold = self.earlier().hold
-        if (child := os.fork()) == 0:
+        if direct := self.fields.get("direct"):
+            time.sleep(0.1)  # the child would hang if another thread were waiting for the GIL
+        if (child := ctypes.PyDLL(None).fork() if direct else os.fork()) == 0:
             status = 2
             try:
                 held = hold.held

@@ -5,6 +5,7 @@ import signal
 import threading
 import time
 from concurrent.futures import Future
+from pathlib import Path
 
 import conclave
 from wire import BlockRequest, keep_the_gil, wrapped
@@ -56,6 +57,10 @@ class Block(BlockRequest):
             yield self.code(owner)
 
         return wrapped(generator)
+
+    def busy(self, owner):
+        self.emit("enter")
+        Path(self.request.value).read_bytes()
 
     def elsewhere(self, owner):
         future = Future()

@@ -3,7 +3,9 @@
 import asyncio
 import functools
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from pathlib import Path
 
 from wire import BlockRequest, keep_the_gil, wrapped
 
@@ -60,7 +62,24 @@ class Block(BlockRequest):
 
         return wrapped(generator)
 
-    def elsewhere(self, owner):
+    async def busy(self, _):
+        """Blocks the default executor and the event loop."""
+        read = Path(self.request.value).read_bytes
+        for _ in range(32):
+            asyncio.get_running_loop().run_in_executor(None, read)
+        self.emit("enter")
+        read()
+
+    async def task(self, owner):
+        (done,), _ = await asyncio.wait([asyncio.create_task(self.code(owner))])
+        return done.result()
+
+    def executor(self, owner):
+        return self.elsewhere(
+            owner, functools.partial(asyncio.get_running_loop().run_in_executor, ThreadPoolExecutor())
+        )
+
+    def elsewhere(self, owner, in_thread=asyncio.to_thread):
         """A cancellation ends the wait for the thread, but only `lost` reaches the thread."""
 
         def code():
@@ -75,4 +94,4 @@ class Block(BlockRequest):
             finally:
                 self.emit("exit")
 
-        return asyncio.to_thread(code)
+        return in_thread(code)

@@ -17,7 +17,9 @@ def test_both_clients_have_the_same_methods(name):
         members = inspect.getmembers(cls, inspect.isfunction)
         return {
             method: [
-                (p.name, p.default) for p in inspect.signature(f).parameters.values() if p.name != "stop"
+                (p.name, p.default)
+                for p in inspect.signature(f).parameters.values()
+                if p.name not in ("stop", "on_thread_exit")
             ]
             for method, f in members
             if not method.startswith("_")

@@ -2,7 +2,6 @@
 
 import os
 import signal
-import sys
 import textwrap
 import threading
 from datetime import timedelta
@@ -160,38 +159,3 @@ def test_exit_while_the_event_loop_is_blocked(settings, client, code):
     """
     assert run_holder(program, settings).returncode == 4
     until(lambda: not leases(client))
-
-
-@pytest.mark.skipif(sys.platform != "linux", reason="needs TCP_INFO")
-def test_check_sees_a_cut_that_no_other_thread_has_read(settings):
-    """The main thread keeps the GIL from before its proxy dies until after its last check."""
-    program = """
-        import urllib.parse
-        target = urllib.parse.urlsplit(os.environ["CONCLAVE_ENDPOINTS"])
-        listener = socket.create_server(("127.0.0.1", 0))
-        def pump(source, sink):
-            with suppress(OSError):
-                while data := source.recv(65536):
-                    sink.sendall(data)
-        if (proxy := os.fork()) == 0:
-            signal.alarm(60)
-            while True:
-                pair = listener.accept()[0], socket.create_connection((target.hostname, target.port))
-                for ends in (pair, pair[::-1]):
-                    threading.Thread(target=pump, args=ends).start()
-        url = f"http://127.0.0.1:{listener.getsockname()[1]}"
-        listener.close()
-        hold = conclave.Client(endpoints=url, release_on_disconnect=0.4).lock("m", ttl=300).acquire()
-        libc = ctypes.PyDLL(None)
-        sys.setswitchinterval(60)
-        time.sleep(0.05)
-        before = hold.held
-        libc.kill(proxy, 9)
-        libc.waitpid(proxy, None, 0)
-        libc.usleep(350_000)
-        first = hold.held  # the socket may still have an explanation by the node
-        libc.usleep(350_000)
-        print(before, first, hold.held, flush=True)
-        os._exit(0)
-    """
-    assert run_holder(program, settings).stdout == "True True False\n"

@@ -85,9 +85,10 @@ def test_exit_stacks(client, background, wrap):
     stacks[2].close()
 
 
-def test_direct_calls_from_one_frame(client):
+def test_direct_calls_from_one_frame(client, wrap):
     """A thread pool calls all halves from the same frame, which identifies none of them."""
-    lock = client.lock("gpu", slots=3)
+    plain = client.lock("gpu", slots=3)
+    lock = wrap(plain)
 
     def worker():
         result = None
@@ -95,7 +96,7 @@ def test_direct_calls_from_one_frame(client):
             function, *args = yield result
             result = function(*args)
 
-    pool, exact = worker(), block(lock)
+    pool, exact = worker(), block(plain)
     next(pool)
     holds = [pool.send([lock.__enter__]), next(exact), pool.send([lock.__enter__])]
     pool.send([lock.__exit__, None, None, None])

@@ -29,20 +29,22 @@ type client struct {
 	// partitions is set if it has partition groups. With unreachable, some forms of code get no signal:
 	// a decorated function has no hold to check, and a task that enters a block may not be the one that runs it.
 	partitions, unreachable bool
+	// cancels is set if its signal can end a block's wait for other code.
+	cancels bool
 
 	built sync.Once
 	err   error
 }
 
-// inBackground are the cases for clients that retry a registration. A Go program does that itself.
-var inBackground = []string{"RegistrationInTheBackground", "RegistrationWaitsForItsID", "RegistrationTakesOverAfterRejections"}
+// ownSessions are the cases for clients that open the sessions of registrations and workers. A Go program does that itself.
+var ownSessions = []string{"WorkerOutlastsItsClaims", "RegistrationInTheBackground", "RegistrationWaitsForItsID", "RegistrationTakesOverAfterRejections"}
 
 var clients = []*client{
 	{name: "go", dir: "../../../sdk", extra: []string{"UnknownDowngrade", "Presence/Killed/partitions"}, partitions: true},
-	{name: "python", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: append([]string{"Fork", "Presence/Fork", "Presence/ForkedChildOutlives"}, inBackground...), unreachable: true},
-	{name: "asyncio", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: inBackground, unreachable: true},
+	{name: "python", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: append([]string{"Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives"}, ownSessions...), unreachable: true},
+	{name: "asyncio", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: ownSessions, unreachable: true, cancels: true},
 	{
-		name: "typescript", dir: "../../../clients/typescript", extra: inBackground,
+		name: "typescript", dir: "../../../clients/typescript", extra: ownSessions,
 		build: []string{"npm", "run", "--silent", "build:test"}, run: []string{"node", "build/test/driver.js"},
 	},
 }

@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"crypto/tls"
+	"slices"
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/oidc/oidctest"
@@ -36,6 +37,11 @@ func productionCluster(t *testing.T) (*cluster, *profile.Cluster) {
 	c := &cluster{issuer: issuer, urls: p.Endpoints(profile.ClientPort), options: p.DialOptions(profile.Root()), env: p.Env(user), client: p.TLS()}
 	c.urls[0] = p.Nodes[0].URL(profile.EtcdPort)
 	c.server, err = p.ProxyTLS()
+	testkit.Must(t, err)
+	flags, err := p.ServerFlags("named-proxy", "127.0.0.1", "localhost") // a case needs a host name
+	testkit.Must(t, err)
+	file := func(flag string) string { return flags[slices.Index(flags, flag)+1] }
+	c.server.Certificates[0], err = tls.LoadX509KeyPair(file("--cert-file"), file("--key-file"))
 	testkit.Must(t, err)
 	return c, p
 }

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -175,6 +177,18 @@ const (
 from fastapi_app import app
 signal.signal(signal.SIGUSR1, lambda *_: time.sleep(600))  # runs in the event loop's thread
 `
+	// The master creates the client, and uses it before it forks.
+	uwsgiApp = `import os, time, conclave
+client = conclave.Client()
+client.counter("requests").add()
+def application(environ, start_response):
+    with client.lock("m", timeout=15) as hold:
+        print("in", hold.token, client.counter("requests").add(), os.getpid(), flush=True)
+        time.sleep(0.1)
+        print("out", flush=True)
+    start_response("204 No Content", [])
+    return []
+`
 	celeryOnFiles = `import sys
 from celery_app import app, issue_invoice
 app.conf.broker_url = "filesystem://"
@@ -237,6 +251,45 @@ func TestFrameworks(t *testing.T) {
 		dir := t.TempDir()
 		testkit.Must(t, run(launch.Go(filepath.Join(checkout, "examples/gocron"), "build", "-o", dir, ".")))
 		runSite(t, c, installation{dir: dir}, func(s site) { s.requireOneScheduler("./gocron") })
+	})
+}
+
+// uWSGI forks its workers without Python's hooks.
+func TestUWSGI(t *testing.T) {
+	testtier.Full(t)
+	const requests = 16
+	uwsgi := os.Getenv("CONCLAVE_TEST_UWSGI")
+	if uwsgi == "" {
+		if os.Getenv("CI") != "" {
+			t.Fatal("CONCLAVE_TEST_UWSGI is not set; run make test/clients/conformance")
+		}
+		t.Skip("run make test/clients/conformance")
+	}
+	source, err := filepath.Abs(filepath.Join(checkout, "clients/python/src"))
+	testkit.Must(t, err)
+	c, _ := productionCluster(t)
+	runSite(t, c, installation{dir: t.TempDir(), env: []string{"PYTHONPATH=" + source}}, func(s site) {
+		s.write("app.py", uwsgiApp)
+		address := launch.Addresses(1)[0]
+		p := s.launch(address, uwsgi+" --master --processes 4 --disable-logging --wsgi-file app.py --http-socket "+address)
+		s.until("the workers", func() bool { return strings.Contains(p.Output(), "spawned uWSGI worker 4") })
+		var callers sync.WaitGroup
+		for range requests {
+			callers.Go(func() {
+				if res, err := (&http.Client{Timeout: patience, Transport: &http.Transport{}}).Get("http://" + address); err == nil {
+					_ = res.Body.Close() // the output shows whether the request ran
+				}
+			})
+		}
+		callers.Wait()
+		blocks := regexp.MustCompile(`(?m)^in (\d+) (\d+) (\d+)\nout$`)
+		s.until("blocks without an overlap", func() bool { return len(blocks.FindAllString(p.Output(), -1)) == requests })
+		tokens, workers := map[string]bool{}, map[string]bool{}
+		for i, block := range blocks.FindAllStringSubmatch(p.Output(), -1) {
+			s.require(block[2] == strconv.Itoa(i+2), "request %d has counted %s", i, block[2])
+			tokens[block[1]], workers[block[3]] = true, true
+		}
+		s.require(len(tokens) == requests && len(workers) > 1, "%d workers had %d tokens", len(workers), len(tokens))
 	})
 }
 

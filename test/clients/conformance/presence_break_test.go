@@ -109,6 +109,21 @@ var breakCases = map[string]func(*rig){
 		r.until("streams at two nodes", func() bool { return !r.attached().shareNode() })
 	},
 
+	// Rule 3. Like Envoy at a response's time limit, the proxy cuts both streams, and delays the close of a
+	// connection that the client may reuse.
+	"Presence/TotalTimeout": func(r *rig) {
+		hold, streams := r.present(longGrace, longTTL)
+		for _, stream := range streams {
+			stream.CutAtNodeThen(func(c *proxy.Call) {
+				if c.KeepsAlive() {
+					r.elapse(longGrace)
+				}
+				c.Abort()
+			})
+		}
+		hold.outlastsGrace(longGrace)
+	},
+
 	// The attachment has renewed the lease, so an open stream would keep the mutex for the whole TTL.
 	"Presence/LateAttachment": func(r *rig) {
 		hold, streams := r.present(longGrace, longTTL)

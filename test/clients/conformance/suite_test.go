@@ -23,14 +23,14 @@ func TestMain(m *testing.M) {
 var cases = func() map[string]func(*rig) {
 	all := make(map[string]func(*rig))
 	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, registryCases, userCases, codeCases, exitCases, wrapperCases,
-		attachCases, breakCases, takeoverCases, identityCases, followCases} {
+		attachCases, breakCases, takeoverCases, identityCases, followCases, runtimeCases} {
 		maps.Copy(all, group)
 	}
 	return all
 }()
 
 // optionalCases need a feature that only some clients have.
-var optionalCases = append([]string{"Fork", "Presence/Fork", "Presence/ForkedChildOutlives", "Presence/Killed/partitions", "UnknownDowngrade"}, inBackground...)
+var optionalCases = append([]string{"Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives", "Presence/Killed/partitions", "UnknownDowngrade"}, ownSessions...)
 
 // securedCases need TLS or users.
 var securedCases = slices.AppendSeq([]string{"OneLogin", "ReplacedCertificates", "Presence/ExpiringToken"}, maps.Keys(identityCases))

@@ -15,7 +15,7 @@ from ._client import Client
 from ._counter import Counter
 from ._discovery import Instance, Status
 from ._election import Election, Leader, Term
-from ._follow import JobEnd, JobInfo
+from ._follow import JobAttempt, JobEnd, JobInfo
 from ._job import Bury, Job, Later
 from ._kv import Event, KeyValue, Snapshot
 from ._lock import Hold, Lock
@@ -94,6 +94,7 @@ __all__ = [
     "Instance",
     "InvalidArgument",
     "Job",
+    "JobAttempt",
     "JobEnd",
     "JobInfo",
     "KeyValue",

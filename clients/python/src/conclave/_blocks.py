@@ -5,7 +5,8 @@ either: frameworks leave a block in another one, and generators interleave withi
 
 - The `with` statements of one frame end in reverse order, wherever the frame runs.
 - An ExitStack calls each exit at the position at which it was pushed.
-- A wrapper or subclass that delegates from its own `__enter__` and `__exit__` is identified by its caller.
+- A wrapper that delegates from its own `__enter__` and `__exit__` is identified by its caller, if that makes
+  the two calls from one line, as a `with` statement does, but not from one place, as a thread pool does.
 
 Any other block is anonymous. An anonymous exit could be that of any anonymous block, so none of them ends
 until all have exited.
@@ -18,7 +19,6 @@ import threading
 import weakref
 from collections.abc import Callable
 from dataclasses import dataclass
-from dis import opname
 from functools import partial
 from types import FrameType
 from typing import Any, Generic, TypeVar, cast
@@ -38,23 +38,6 @@ _lock = threading.RLock()
 """Protects all Blocks. It is reentrant, because the garbage collector may close a generator at any time."""
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_lock.release)
-
-
-def _enters_with(frame: FrameType) -> bool:
-    """Reports whether a frame is entering a `with` statement. Unknown bytecode makes a block anonymous."""
-    if any(name in frame.f_code.co_names for name in _EXITS):
-        return False  # it may also call the exit of another block
-    code = frame.f_code.co_code
-
-    def before(instructions: int) -> tuple[str, int]:
-        at = frame.f_lasti - 2 * instructions
-        return (opname[code[at]], code[at + 1]) if at >= 0 else ("", 0)
-
-    return (
-        before(0)[0] == "BEFORE_WITH"
-        or before(1)[0] == "LOAD_SPECIAL"  # since Python 3.14
-        or ("GET_AWAITABLE", 1) in (before(2), before(3))  # async with
-    )
 
 
 def _stack_position(frame: FrameType) -> tuple[object, int]:
@@ -79,6 +62,9 @@ class _Entry(Generic[T]):
     owner: object = None
     """The frame or the stack's list; None if the block is anonymous."""
     position: int = 0
+    """In the stack's list or, for a wrapper, the frame's line."""
+    offset: int = -1
+    """The frame's place within that line."""
     wrappers: tuple[int, ...] = ()
     """The context managers between the owner and this one."""
 
@@ -90,14 +76,16 @@ class Blocks(Generic[T]):
         self._open: list[_Entry[T]] = []
         self._exits = 0  # of anonymous blocks that are still listed
 
-    def enter(self, value: T, caller: FrameType | None) -> None:
-        """Records a block. `caller` is the frame that has called `__enter__` or awaits `__aenter__`."""
-        entry = _Entry(value)
-        while caller is not None and _delegates(caller, _ENTRIES) and not _enters_with(caller):
+    def enter(self, value: T, statement: bool) -> None:
+        """Records a block. `__enter__` or `__aenter__` must call it directly."""
+        entry, caller = _Entry(value), sys._getframe(1).f_back
+        while caller is not None and _delegates(caller, _ENTRIES) and not statement:
             entry.wrappers, caller = (*entry.wrappers, _receiver(caller)), caller.f_back
         if caller is not None and caller.f_code in _STACK_ENTRIES:
             entry.owner, entry.position = _stack_position(caller)
-        elif caller is not None and _enters_with(caller):
+        elif caller is not None and entry.wrappers:
+            entry.owner, entry.position, entry.offset = caller, caller.f_lineno, caller.f_lasti
+        elif statement:
             entry.owner = caller
         with _lock:
             self._open.append(entry)
@@ -107,10 +95,10 @@ class Blocks(Generic[T]):
         with _lock:
             self._open[:] = [entry for entry in self._open if entry.value is not value]
 
-    def exit(self, caller: FrameType | None) -> tuple[list[T], bool]:
+    def exit(self) -> tuple[list[T], bool]:
         """Returns the values of the blocks that may be exiting, and whether all of them have exited now."""
         with _lock:
-            if (own := self._identify(caller)) is not None:
+            if (own := self._identify(sys._getframe(1).f_back)) is not None:
                 self._open.remove(own)
                 return [own.value], True
             if not self._open:
@@ -131,10 +119,12 @@ class Blocks(Generic[T]):
         wrappers: tuple[int, ...] = ()
         while caller is not None:
             stacked = caller.f_code in _STACK_EXITS
-            owner, position = _stack_position(caller) if stacked else (caller, 0)
+            owner, position = (
+                _stack_position(caller) if stacked else (caller, caller.f_lineno if wrappers else 0)
+            )
             for entry in self._open[::-1]:
                 same_caller = owner is not None and entry.owner is owner and entry.position == position
-                if same_caller and entry.wrappers == wrappers:
+                if same_caller and entry.wrappers == wrappers and entry.offset != caller.f_lasti:
                     return entry
             if stacked or not _delegates(caller, _EXITS):
                 break
@@ -152,13 +142,13 @@ class _ObservedExit:
     def __get__(self, instance: object, owner: object = None) -> Callable[..., Any]:
         if instance is None:
             return self._method
-        bound = partial(self._method, instance)
-        _lookup.last = id(sys._getframe().f_back), weakref.ref(bound)
+        bound, caller = partial(self._method, instance), sys._getframe().f_back
+        _lookup.last = caller and (id(caller), caller.f_lineno), weakref.ref(bound)
         return bound
 
 
 def observed(method: F) -> F:
-    """Decorates an `__exit__`, so that `end_of_statement` works.
+    """Decorates an `__exit__` or `__aexit__`, so that `end_of_statement` works.
 
     An exception from a signal handler can end the method before its first line. But a `with` statement
     looks the method up right before it calls `__enter__`, and drops the result when it ends.
@@ -166,13 +156,9 @@ def observed(method: F) -> F:
     return cast(F, _ObservedExit(method))
 
 
-def end_of_statement(caller: FrameType | None) -> Callable[[], bool] | None:
-    """Returns a function that reports whether the `with` statement that `caller` is entering has ended."""
-    frame, bound = vars(_lookup).pop("last", (None, None))
-    if caller is None or frame != id(caller) or bound() is None or not _enters_with(caller):
+def end_of_statement() -> Callable[[], bool] | None:
+    """Called by an entry method. In a `with` statement, returns a function that reports the end of that."""
+    caller, (place, bound) = sys._getframe(1).f_back, vars(_lookup).pop("last", (None, None))
+    if caller is None or place != (id(caller), caller.f_lineno) or bound() is None:
         return None
     return lambda: bound() is None
-
-
-def caller_of(frame: FrameType | None) -> FrameType | None:
-    return frame and frame.f_back

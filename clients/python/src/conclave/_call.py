@@ -45,6 +45,8 @@ class Call(Generic[Req, Res]):
         self._ids: RequestIDs | None = None
         if method.request_id and "requestId" not in self._message:
             self._ids = core.wait_ids if wait else core.ids
+            if method.name == api.GRANT_LEASE.name:  # a restored checkpoint has its original's IDs and PID
+                self._ids = RequestIDs()
         self._encode()
 
     def close(self) -> None:

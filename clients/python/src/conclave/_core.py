@@ -7,11 +7,12 @@ import threading
 import weakref
 from contextvars import ContextVar
 from functools import partial
-from typing import Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from . import api
 from ._clock import now
 from ._config import Config
+from ._forks import in_child, notice_fork
 from ._ids import RequestIDs
 from ._lifetime import Lifetime, check_lifetime
 from ._log import log
@@ -58,6 +59,12 @@ class Core:
         self._start()
         _cores.add(self)
 
+    if not TYPE_CHECKING:  # a type checker would accept any attribute
+
+        def __getattribute__(self, name: str) -> Any:
+            notice_fork()  # here, so that no use of the client gets its parent's IDs, threads or sessions
+            return object.__getattribute__(self, name)
+
     def _start(self) -> None:
         self.card: api.Card = {
             "identity": self.config.identity,
@@ -65,8 +72,6 @@ class Core:
             "pid": os.getpid(),
         }
         self.threads = Threads()
-        self.handlers = Threads()
-        """Runs only job handlers, so that as few threads as possible open a connection to a database."""
         self.presence = Threads()
         """Runs the presence streams, which outlast `close` unless their session is revoked."""
         self.nodes = Nodes(self.config)
@@ -83,9 +88,10 @@ class Core:
     def lifetime(self, ttl: Seconds, release_on_disconnect: Seconds | None) -> Lifetime:
         return check_lifetime(ttl, release_on_disconnect, self.config.release_on_disconnect)
 
-    def warn_once(self, message: str, *args: object) -> None:
-        if self._warnings.setdefault(message, own := object()) is own:
+    def warn_once(self, message: str, *args: object) -> bool:
+        if first := self._warnings.setdefault(message, own := object()) is own:
             log.warning(message, *args)
+        return first
 
     def delay_close(self, done: Signal, *, in_this_thread: bool = False) -> None:
         """Makes `close` wait briefly for a task that needs its session to clean up after `closing`."""
@@ -110,8 +116,7 @@ class Core:
             self.closed.fire(error)
             for node in self.nodes.all:
                 node.transport.close()
-        deadline = now() + (0 if self.leases else _CLOSE_TIMEOUT)  # open blocks have had their time
-        if running := sum(pool.close(max(deadline - now(), 0.1)) for pool in (self.handlers, self.threads)):
+        if running := self.threads.close(0.1 if self.leases else _CLOSE_TIMEOUT):  # blocks had their time
             log.warning("%d threads, such as those of open blocks, are still running after close()", running)
         self.presence.close(0.1)
         log.flush()
@@ -154,5 +159,4 @@ def _after_fork() -> None:
         core._reset_in_child()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
+in_child.append(_after_fork)

@@ -13,7 +13,7 @@ from ._lease import Lease
 from ._log import log
 from ._method import Unary
 from ._owned import mark_ran
-from ._results import finished, outcome
+from ._results import outcome, rejection
 from ._signal import Signal, Stop, pause, signal_of
 from ._stream import REOPEN_IDLE, Feed, Stream
 from ._tenure import Ask, Source, Tenure
@@ -173,11 +173,15 @@ def _serve(term: Term, lead: Callable[[Term], object], stopped: Signal) -> Error
     """Runs `lead` for one term. Returns the loss that ended it, if any."""
     # The term lasts until `lead` has returned, so that the next leader does not overlap with it.
     unsubscribe = stopped.subscribe(lambda: term.lost._signal.fire(Canceled("the leader is stopping")))
+    rejected = None
     try:
         with term:
-            finished(outcome(lead(term)))
-    except Error as error:
-        if isinstance(loss := term._loss or term.lost.error, Lost):
+            if rejected := rejection(outcome(lead(term))):
+                raise rejected
+    except Exception as error:
+        if not rejected and isinstance(loss := term._loss or term.lost.error, Lost):
+            if not isinstance(error, Lost):
+                log.warning("the leader of %r failed after its term was lost: %r", term.name, error)
             return loss
         if not (stopped.fired and isinstance(error, Canceled)):
             raise

@@ -37,6 +37,18 @@ class _WithResult(Payload):
 
 
 @dataclass(frozen=True)
+class JobAttempt:
+    """An attempt that has ended."""
+
+    outcome: str
+    """For example "acked", "nacked", "buried" or "session lost". One that is "returned" does not count."""
+    reason: str
+    worker: str
+    """The `identity` of the worker's client."""
+    ended_at: datetime | None
+
+
+@dataclass(frozen=True)
 class JobInfo(_WithResult):
     """The state of a job."""
 
@@ -60,6 +72,11 @@ class JobInfo(_WithResult):
     ended_at: datetime | None = None
     """When it became done or dead."""
     result_loss: str | None = None
+    priority: int = 0
+    worker: str = ""
+    """The `identity` of the client that has claimed it."""
+    history: tuple[JobAttempt, ...] = ()
+    """Its latest attempts, oldest first."""
 
     def _payload(self) -> bytes:
         return self.body
@@ -97,6 +114,11 @@ def _time(text: str | None) -> datetime | None:
     return datetime.fromisoformat(text) if text else None
 
 
+def _attempt(ended: api.JobAttempt) -> JobAttempt:
+    worker = ended.get("worker", {}).get("identity", "")
+    return JobAttempt(ended.get("outcome", ""), ended.get("reason", ""), worker, _time(ended.get("ended")))
+
+
 def job_info(job: api.Job, result_loss: str | None = None) -> JobInfo:
     state, history = state_name(job.get("state", "")), job.get("history") or [api.JobAttempt()]
     errors = [a.get("reason") or a.get("outcome", "") for a in history if a.get("outcome") != "returned"]
@@ -115,6 +137,9 @@ def job_info(job: api.Job, result_loss: str | None = None) -> JobInfo:
         started_at=_time((job.get("worker") or history[-1].get("worker", {})).get("since")),
         ended_at=_time(history[-1].get("ended")) if state in ("done", "dead") else None,
         result_loss=result_loss,
+        priority=number(job, "priority"),
+        worker=job.get("worker", {}).get("identity", ""),
+        history=tuple(map(_attempt, job.get("history", []))),
     )
 
 

@@ -1,12 +1,12 @@
-"""Keeps a fork out of calls into OpenSSL.
+"""Notices forks, and keeps them out of calls into OpenSSL.
 
-They release the GIL and take OpenSSL's global locks. The child would inherit such a lock without
+Those release the GIL and take OpenSSL's global locks. The child would inherit such a lock without
 its owner, and hang in its first handshake.
 """
 
 import os
 from collections.abc import Callable
-from threading import get_ident
+from threading import RLock, get_ident
 from time import monotonic, sleep
 from typing import TypeVar
 
@@ -19,6 +19,28 @@ _POLL = 0.0005
 _calls: dict[object, int] = {}
 """The thread of each call in progress."""
 _forking: set[int] = set()
+
+in_child: list[Callable[[], object]] = [_calls.clear, _forking.clear]
+"""The functions that reset the state that the child of a fork has inherited."""
+_pid = os.getpid()
+_resets: dict[int, RLock] = {}  # by process ID, because an inherited lock may be held
+_resetting = 0
+
+
+def notice_fork() -> None:
+    """Runs `in_child` in a new process. Servers such as uWSGI fork without Python's hooks."""
+    global _pid, _resetting
+    if (pid := os.getpid()) == _pid:
+        return
+    with _resets.setdefault(pid, RLock()):
+        if pid not in (_pid, _resetting):
+            try:
+                _resetting = pid
+                for reset in in_child:
+                    reset()
+                _pid = pid
+            finally:
+                _resetting = 0
 
 
 def between_forks(call: Callable[[], T]) -> T:
@@ -43,8 +65,9 @@ def _before_fork() -> None:
 
 
 def _after_fork_in_child() -> None:
-    _calls.clear()
-    _forking.clear()
+    global _pid
+    _pid = 0  # in a new PID namespace, the child can have its parent's ID
+    notice_fork()
 
 
 if hasattr(os, "register_at_fork"):

@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 
 from . import api
 from ._clock import margin, now
+from ._forks import notice_fork
 from ._log import log
 from ._method import Unary
 from ._signal import Signal
@@ -71,6 +72,7 @@ class Expiring:
 
     def alive(self) -> bool:
         """Reads the clock, because the timer may not have run since the process was stopped."""
+        notice_fork()
         if not self.ended.fired and (late := now() - self.until) >= 0:
             self.ended.fire(self.expired(late))
         return not self.ended.fired

@@ -13,7 +13,6 @@ from typing import TypeVar
 from ._clock import now
 from ._config import Endpoint
 from ._forks import T, between_forks
-from ._hangup import hangup_time
 from ._os_signals import raised_by_handler
 from ._patching import wrap_socket
 
@@ -34,7 +33,6 @@ class Connection:
         """Whether the server may have received the current request."""
         self.idle_since = 0.0
         self.failed_at = math.inf
-        self._seen_closed_at = math.inf
         self._tls = tls if endpoint.secure else None
         self._socket: socket.socket | None = None
         self._negotiating = False  # until the first response, which follows the TLS session tickets
@@ -99,16 +97,6 @@ class Connection:
                 raise
             return isinstance(error, BlockingIOError)
         return False
-
-    def seen_closed_at(self) -> float:
-        """Returns when a call first found it closed by the peer, or infinity. Any thread may call it."""
-        if self._seen_closed_at == math.inf and hangup_time(self._socket) < math.inf:
-            self._seen_closed_at = now()
-        return self._seen_closed_at
-
-    def ended_at(self) -> float:
-        """Returns the earliest known time of its end."""
-        return min(hangup_time(self._socket), self._seen_closed_at, self.failed_at, now())
 
     def clear_tls_errors(self) -> None:
         """Must be called after a failure, by the same thread.

@@ -16,6 +16,7 @@ from ._owned import Fenced
 from ._results import has_code_left, rejection
 from ._running import Running, Unrunnable
 from ._signal import Signal, interrupted_by, wait_any
+from ._threads import Threads
 from ._values import (
     Data,
     Payload,
@@ -28,7 +29,7 @@ from ._values import (
     to_value,
 )
 from ._waits import Wait
-from ._work import Work, is_orderly, wait_for_all
+from ._work import Work, is_orderly
 from .errors import Canceled, Closed, Error, InvalidArgument, Lost
 
 STOP_PATIENCE = 2.0
@@ -56,6 +57,10 @@ class Bury(Exception):
     """Raised or returned by a handler to dead-letter its job at once. The argument is the reason."""
 
 
+class _ResultTooLarge(InvalidArgument, Bury):
+    """It buries the job unless the handler catches it, because a retry would fail in the same way."""
+
+
 class Job(Fenced, Payload):
     """A job that this worker has claimed. `lost` is set when the handler must stop."""
 
@@ -72,6 +77,7 @@ class Job(Fenced, Payload):
         self.attempt = number(claimed, "attempt")
         """The number of this attempt, from 1."""
         self.max_attempts = number(claimed, "maxAttempts")
+        self.priority = number(claimed, "priority")
         self.group = claimed.get("group", "")
         self.lane = claimed.get("lane", "")
         self._result: Data | None = None
@@ -85,7 +91,7 @@ class Job(Fenced, Payload):
     def set_result(self, result: Data) -> None:
         """Sets up to 64 KiB that are stored with the ack, by default for an hour."""
         if len(from_value(to_value(result))) > _MAX_RESULT:
-            raise InvalidArgument(f"a job's result has at most {_MAX_RESULT} bytes", "TOO_LARGE")
+            raise _ResultTooLarge(f"a job's result has at most {_MAX_RESULT} bytes", "TOO_LARGE")
         self._result = result
 
     def _returned(self, value: object, store_result: bool) -> object:
@@ -94,9 +100,10 @@ class Job(Fenced, Payload):
             raise value
         if store_result and value is not None and not has_code_left(value):
             try:
-                self.set_result(
-                    value if isinstance(value, str | bytes) else json.dumps(value, allow_nan=False)
-                )
+                if not isinstance(result := value, str | bytes):  # escape only what UTF-8 cannot encode
+                    text = json.dumps(value, allow_nan=False, ensure_ascii=False)
+                    result = text.encode(errors="backslashreplace").decode()
+                self.set_result(result)
             except (TypeError, ValueError, InvalidArgument) as error:  # a retry would fail in the same way
                 raise Bury(f"the handler succeeded, but its result cannot be stored: {error}") from error
         return value
@@ -119,10 +126,13 @@ def _stack(error: BaseException) -> str:
 
 
 def _describe(error: BaseException) -> str:
+    """Names the class as a traceback does."""
+    kind = type(error)
+    name = f"{kind.__module__}.{kind.__qualname__}".removeprefix("builtins.").removeprefix("__main__.")
     try:
-        return f"{type(error).__name__}: {error}"
+        return f"{name}: {error}"
     except Exception:
-        return type(error).__name__
+        return name
 
 
 AckAndClaim = Callable[[api.AckJobRequest], bool]
@@ -135,6 +145,7 @@ class Owner(Protocol):
     handler: Callable[[Job], object]
     stopping: Signal
     grace_over: Signal
+    threads: Threads
 
     def fail(self, error: Exception) -> None: ...
     def abandon(self, finished: Signal, work: Work) -> None: ...
@@ -168,7 +179,7 @@ class Run:
         if stopped or (self._doubtful and not self._extend(worker.grace_over)) or not grant.alive():
             self._return("the worker could not start the job")
             return
-        finished = self._lease.core.handlers.spawn(lambda: self._handle(worker.handler))
+        finished = worker.threads.spawn(lambda: self._handle(worker.handler))
         lost, signaled = self._job.lost._signal, False
         self._keep_claim(math.inf, finished, worker.grace_over, closing, lost)
         patience = now() + STOP_PATIENCE
@@ -202,7 +213,7 @@ class Run:
             self._unrunnable = error
         except BaseException as error:
             self._failure = error
-        wait_for_all(self._job._work_left(is_orderly(self._failure)))
+        self._job._await_work(is_orderly(self._failure))
         self._running.stop()
         if isinstance(self._grant.ended.error, Closed):  # the session was closed first
             lease.give_up(api.NACK_JOB, self._request(reason="the worker was stopped", notFailed=True), key)

@@ -24,6 +24,10 @@ from ._values import from_duration, number, to_duration
 from .errors import Closed, Error, Lost, NotFound, NotUpgraded, OutcomeUnknown, SessionLost, Unavailable
 
 _BLOCK_PATIENCE = 2.0
+_SHARED_THREAD = (
+    "%s runs renewals on the application's thread, so a call that does not yield, such as a query of a C "
+    "database driver, can lose a lock unnoticed; choose a ttl of twice the longest such call, and use guards"
+)
 
 
 class Lease(Expiring):
@@ -52,7 +56,7 @@ class Lease(Expiring):
         """The limit of hold-until while the session is disconnected."""
         if self._presence is None:
             return self._cutoff
-        return min(self._cutoff, self._presence.closed_at() + self.grace * 3 / 4)
+        return min(self._cutoff, self._presence.broken_at + self.grace * 3 / 4)
 
     @property
     def until(self) -> float:
@@ -65,6 +69,9 @@ class Lease(Expiring):
     @classmethod
     def open(cls, caller: Caller, lifetime: Lifetime) -> "Lease":
         core, deadline, backoff = caller.core, caller.deadline(), Backoff()
+        library = threading.get_ident.__module__.partition(".")[0]  # gevent and eventlet replace it
+        if library != "_thread" and core.warn_once(_SHARED_THREAD, library):
+            log.flush()  # the first block may keep the logger from running too
         while True:
             raise_if_fired([core.closing])
             sent = now()

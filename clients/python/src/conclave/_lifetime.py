@@ -7,6 +7,7 @@ from .errors import InvalidArgument
 
 DEFAULT_TTL = 10.0
 MIN_TTL = 0.1
+MAX_TTL = 86400.0
 
 _MIN_GRACE = 0.05
 

@@ -3,12 +3,12 @@
 from collections.abc import Callable
 from contextvars import ContextVar
 from functools import wraps
-from inspect import currentframe, isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
+from inspect import isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
 from types import TracebackType
 from typing import Any, ParamSpec, TypeVar, cast
 
 from . import api
-from ._blocks import Blocks, caller_of, end_of_statement, observed
+from ._blocks import Blocks, end_of_statement, observed
 from ._grants import Key
 from ._lease import Lease
 from ._method import Req, Res, Unary
@@ -163,12 +163,11 @@ class Lock:
         return locked
 
     def __enter__(self) -> Hold:
-        caller = caller_of(currentframe())
-        gone = end_of_statement(caller)
+        gone = end_of_statement()
         hold = self.acquire()
         try:
             hold._begin(gone)
-            self._blocks.enter(hold, caller)
+            self._blocks.enter(hold, gone is not None)
             return hold
         except BaseException:
             hold._recover()
@@ -179,7 +178,7 @@ class Lock:
     def __exit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        holds, last = self._blocks.exit(caller_of(currentframe()))
+        holds, last = self._blocks.exit()
         (holds[0] if len(holds) == 1 else Candidates(holds, last))._exit(raised)
 
     def __repr__(self) -> str:

@@ -6,7 +6,6 @@ collector behind the same partition as the cluster. So they run on a thread that
 
 import atexit
 import logging
-import os
 import sys
 import threading
 import time
@@ -17,6 +16,7 @@ from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
 
+from ._forks import in_child
 from ._patching import Mutex
 
 _MAX_PENDING = 1024
@@ -106,5 +106,4 @@ class _Log:
 log = _Log()
 
 atexit.register(log.flush)
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=log.reset)
+in_child.append(log.reset)

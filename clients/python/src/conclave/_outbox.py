@@ -32,17 +32,20 @@ class Outbox:
         `cursor` is a DB-API cursor, a session or connection of SQLAlchemy, or a connection of Django. This
         raises InvalidArgument outside a transaction, and for a job that the server would reject.
         """
-        complete(_insert(cursor, self._row(queue, body, options), asynchronous=False))
+        complete(_insert(cursor, job_row(queue, body, options, self._job_headers), asynchronous=False))
 
     async def add_async(self, cursor: Any, queue: str, body: Data, **options: Unpack[JobOptions]) -> None:
         """Is `add` for an asyncio cursor or session, or for a connection of asyncpg."""
-        await _insert(cursor, self._row(queue, body, options), asynchronous=True)
+        await _insert(cursor, job_row(queue, body, options, self._job_headers), asynchronous=True)
 
-    def _row(self, queue: str, body: Data, options: JobOptions) -> tuple[object, ...]:
-        request = with_headers(job_request(check_name("queue", queue), "", **options), self._job_headers)
-        check_job(request)
-        del request["queue"], request["body"]
-        return queue, _to_bytes(body), json.dumps(request, separators=(",", ":"))
+
+def job_row(
+    queue: str, body: Data, options: JobOptions, hook: JobHeaders | None = None
+) -> tuple[object, ...]:
+    request = with_headers(job_request(check_name("queue", queue), "", **options), hook)
+    check_job(request)
+    del request["queue"], request["body"]
+    return queue, _to_bytes(body), json.dumps(request, separators=(",", ":"))
 
 
 async def _insert(cursor: Any, row: tuple[object, ...], asynchronous: bool) -> None:

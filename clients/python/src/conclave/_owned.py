@@ -1,17 +1,15 @@
 """What sessions, holds, terms and jobs have in common."""
 
 from collections.abc import Callable, Sequence
-from concurrent.futures import Future
-from inspect import currentframe
 from types import TracebackType
-from typing import Any, Self
+from typing import Self
 
 from . import api
-from ._blocks import caller_of, end_of_statement, observed
+from ._blocks import end_of_statement, observed
 from ._clock import MAX_SLEEP, now
 from ._grants import Expiring, Grant
 from ._log import log
-from ._running import Running
+from ._running import Running, open_blocks
 from ._signal import Signal, raise_if_fired
 from ._values import Seconds, to_timeout
 from .errors import (
@@ -84,7 +82,7 @@ class Fenced(Owned):
         """The fencing token, which is higher than that of every earlier holder."""
         return self._grant.key.token
 
-    def _work_left(self, orderly: bool = False) -> list[Future[Any]]:
+    def _work_left(self, orderly: bool = False) -> list[Signal]:
         """Decides whether a block whose own code is over has ended: it has once this work is done.
 
         Every way out of a block must ask before it gives up the grant. The first call, which says whether
@@ -92,10 +90,15 @@ class Fenced(Owned):
         """
         if self._running.stopped.fired:
             return []
-        work = self._running.work.left(orderly and not self.lost.is_set())
+        signaled = self.lost.is_set() or any(block.work.canceled for block in open_blocks())
+        work = self._running.work.left(orderly, signaled)
         if work and self.lost._signal.fire(Canceled("the block has ended, except for its threads")):
             log.warning("%s is kept until the threads of its block have ended", self._grant.key)
         return work
+
+    def _await_work(self, orderly: bool = False) -> None:
+        while work := self._work_left(orderly):
+            work[0].wait(MAX_SLEEP)  # the task of a closed event loop never ends
 
     def _guard(self) -> api.Guard:
         if not self._grant.alive():
@@ -161,7 +164,7 @@ class Block:
                 raised.add_note(f"conclave: {error}")
 
     def __enter__(self) -> Self:
-        self._begin(end_of_statement(caller_of(currentframe())))
+        self._begin(end_of_statement())
         return self
 
     @observed

@@ -23,7 +23,7 @@ class Pool:
         """Returns a session that nothing else uses, and whether it was used before."""
         for lease in reversed(self._idle.copy()):
             if (lease.ttl, lease.grace) == lifetime and self._idle.pop(lease, None) is not None:
-                if lease.alive() and lease.until - now() > lease.ttl / 3:
+                if lease.alive() and lease.until - now() > lease.ttl / 2:
                     return lease, True
                 lease.discard()
         return Lease.open(caller, lifetime), False

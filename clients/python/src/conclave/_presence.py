@@ -58,7 +58,7 @@ class Presence:
         self._lease = lease
         self._core = lease.core
         self._id = jitter.randrange(1, 1 << 63)
-        self._slots = [Slot(index, lease.ttl, lease.core.nodes.all) for index in range(2)]
+        self._slots = [Slot(index, lease.ttl, lease.core.nodes) for index in range(2)]
         self._lock = threading.Lock()  # protects the slots; no application thread takes it
         self._wake: SimpleQueue[None] = simple_queue()
         self._closed = Signal()
@@ -76,19 +76,6 @@ class Presence:
 
     def close(self) -> None:
         self._closed.fire()
-
-    def closed_at(self) -> float:
-        """Is `broken_at`, but also counts closed connections that their threads have not read yet.
-
-        These are not backdated, so that after a pause the threads can still read a node's explanation.
-        """
-        latest = -math.inf
-        for slot in self._slots:
-            connection = stream.connection if (stream := slot.stream) else None
-            at = min(connection.seen_closed_at() if connection else math.inf, slot.broken_at)
-            if (latest := max(latest, at)) == math.inf:
-                break
-        return latest
 
     def was_broken(self, since: float) -> bool:
         """Reports whether both streams have been broken at some time."""
@@ -151,15 +138,10 @@ class Presence:
                 self._finish(slot, request, Unavailable(f"cannot start a thread: {error}"))
 
     def _new_request(self, slot: Slot) -> Request:
-        nodes, timeout = self._core.nodes, slot.timeout
+        timeout, optional = slot.timeout, now() < slot.works_until
         if not self.ready.fired:  # a silent node must leave the caller time for the others
             timeout = min(timeout, (self._open_by - now()) / 3)
-        if optional := now() < slot.works_until:
-            others = [node for node in nodes.all if not slot.stream or node is not slot.stream.node]
-            turns = [*others, *nodes.all]  # its own endpoint may stand for several nodes
-            node = turns[self._looks % len(turns)]
-        else:
-            node = slot.next_node(self._other(slot), nodes.current[0])
+        node = slot.next_node(self._other(slot), optional)
         return Request(node, now() + max(timeout, _MIN_TIMEOUT), optional)
 
     def _serve(self, slot: Slot, request: Request) -> None:
@@ -181,7 +163,6 @@ class Presence:
         with closing(request.node.transport.connect(request.deadline, signals)) as connection:
             if not (lease.alive() and (presence := self._describe(slot, request))):
                 return None
-            request.connection = connection
             explained, messages = False, [message | {"presence": presence}]
             try:
                 reader = open_stream(
@@ -201,7 +182,7 @@ class Presence:
                 return error
             finally:
                 if connection.sent and not explained:  # before the node can see the close
-                    self._break(slot, request, connection.ended_at())
+                    self._break(slot, request, min(connection.failed_at, now()))
 
     def _describe(self, slot: Slot, request: Request) -> api.Presence | None:
         """Returns None if the other stream has broken while this attempt was connecting."""

@@ -1,19 +1,16 @@
 """The state of one of a session's two presence streams, and the search for its node."""
 
 import math
-from collections import Counter
 from dataclasses import dataclass, field
 
 from . import api
 from ._clock import Backoff, now
-from ._http import Connection
-from ._nodes import Node
+from ._nodes import Node, Nodes
 from ._signal import Signal
 
 MAX_AVOIDING = 8
 """After this many attempts, a stream accepts the node of the other one."""
 
-_FAILURE_COST = 3
 _REMEMBER_SILENCE = 30.0
 
 
@@ -26,7 +23,6 @@ class Request:
     """When the attempt is abandoned."""
     optional: bool
     """Whether it only tries to move a working stream away from the node of the other one."""
-    connection: Connection | None = None
     attachment: api.Attachment | None = None
     heard: float = -math.inf
     replaced: Signal = field(default_factory=Signal)
@@ -35,15 +31,15 @@ class Request:
 class Slot:
     """The requests at one index. It has one attempt at a time, so confirmations arrive in order."""
 
-    def __init__(self, index: int, ttl: float, nodes: list[Node]) -> None:
+    def __init__(self, index: int, ttl: float, nodes: Nodes) -> None:
         self.index = index
         self.number = 0
         self.stream: Request | None = None
         self.attempt: Request | None = None
         self.broken_at = math.inf
         self._ttl = ttl
-        self._nodes = nodes
-        self._last: Node | None = None  # of the latest stream
+        self._nodes = nodes.all
+        self._next = nodes.all.index(nodes.current[0])
         self._new_search()
 
     def _new_search(self) -> None:
@@ -53,7 +49,6 @@ class Slot:
         self.pause = 0.0
         self.timeout = self._ttl / 5
         self._backoff = Backoff(free=len(self._nodes))
-        self._costs = Counter[Node]()
 
     @property
     def broken(self) -> bool:
@@ -68,30 +63,29 @@ class Slot:
     def attachment(self) -> api.Attachment:
         return (self.stream.attachment if self.stream else None) or {}
 
-    def next_node(self, other: "Slot", preferred: Node) -> Node:
-        """Returns the endpoint that has cost this search the least, if possible not the other stream's."""
+    def next_node(self, other: "Slot", optional: bool) -> Node:
+        """Returns the endpoints in turn. A search skips silent ones at first, and begins at an unused one."""
         taken = other.attempt or other.stream
 
-        def rank(node: Node) -> tuple[float, ...]:
-            silent = now() - node.silent_at < _REMEMBER_SILENCE
-            cost = self._costs[node] + silent * 2 * MAX_AVOIDING
-            shared = taken is not None and node is taken.node
-            distance = (self._nodes.index(node) - self._nodes.index(preferred)) % len(self._nodes)
-            return cost, shared, node is self._last, node is not preferred, node.failed_at, distance
+        def skipped(node: Node) -> tuple[bool, bool]:
+            silent = now() - node.silent_at < _REMEMBER_SILENCE and self.misses < MAX_AVOIDING
+            return silent, self.misses == 0 and taken is not None and node is taken.node
 
-        return min(self._nodes, key=rank)
+        turn = self._nodes[self._next :] + self._nodes[: self._next]
+        node = turn[0] if optional else min(turn, key=skipped)
+        self._next = self._nodes.index(node) + 1
+        return node
 
     def missed(self, request: Request, failed: bool, retry_after: float) -> None:
         """Records an attempt that has failed, or has reached the node of the other stream."""
         self.misses, self.missed_at = self.misses + 1, now()
-        self._costs[request.node] += _FAILURE_COST if failed else 1
         self.pause = min(max(self._backoff.next(), retry_after), self._ttl / 5) if failed else 0
         if now() >= request.deadline:
             self.timeout = min(self.timeout * 1.5, self._ttl)  # the cluster may only be slow
 
     def attached(self, request: Request) -> None:
         replaced, self.stream, self.attempt = self.stream, request, None
-        self.broken_at, self._last = math.inf, request.node
+        self.broken_at = math.inf
         request.node.silent_at = -math.inf
         self._new_search()
         if replaced is not None:

@@ -11,7 +11,7 @@ from ._enqueue import DEFAULT_MAX_BACKOFF, JobHeaders, JobOptions, job_request, 
 from ._follow import JobEnd, JobInfo, job_info, selector, wait_for_job
 from ._job import Job
 from ._kv import Guards
-from ._lifetime import DEFAULT_TTL, MIN_TTL
+from ._lifetime import DEFAULT_TTL, MAX_TTL, MIN_TTL
 from ._produce import Enqueued, send, send_all
 from ._queue_stats import Lane, QueueStats, queue_stats
 from ._results import outcome
@@ -223,6 +223,8 @@ class Queue:
         stop: Stop | None = None,
         around: Callable[[Job], AbstractContextManager[object]] | None = None,
         store_result: bool = False,
+        until_idle: bool = False,
+        on_thread_exit: Callable[[], object] | None = None,
     ) -> None:
         """Runs `handler(job)` in up to `concurrency` threads, across outages, until it is stopped.
 
@@ -235,7 +237,11 @@ class Queue:
         of those than `concurrency`, and more than 10, this raises HandlersAbandoned. It raises TypeError
         if a handler returns an awaitable or a generator.
 
-        With `around`, each handler runs within `with around(job):`, in the handler's thread.
+        With `around`, each handler runs within `with around(job):`, in the handler's thread. The threads
+        last until the worker ends, and then each calls `on_thread_exit()`.
+
+        The default `ttl` is `claim_for`, but at least 10 s. With `until_idle`, this returns once no job can
+        be claimed and no handler runs.
 
         With `store_result`, the handler's return value is the job's result: str and bytes unchanged, and
         other values as JSON. A value that cannot be stored dead-letters the job.
@@ -252,7 +258,8 @@ class Queue:
                 value = outcome(handler(job))
                 return job._returned(value, store_result)
 
-        self._worker(handle, concurrency, claim_for, grace, ttl, release_on_disconnect).run(signal_of(stop))
+        settings = concurrency, claim_for, grace, ttl, release_on_disconnect, until_idle
+        self._worker(handle, *settings, on_thread_exit).run(signal_of(stop))
 
     def _worker(
         self,
@@ -262,13 +269,19 @@ class Queue:
         grace: Seconds,
         ttl: Seconds,
         release_on_disconnect: Seconds | None,
+        until_idle: bool,
+        on_thread_exit: Callable[[], object] | None = None,
     ) -> Worker:
+        claim_for = check_seconds("claim_for", claim_for, MIN_TTL)
+        ttl = min(max(claim_for, DEFAULT_TTL), MAX_TTL) if ttl is DEFAULT_TTL else ttl  # not an equal one
         return Worker(
             self._caller,
             self.name,
             handler,
             concurrency=check_count("concurrency", concurrency),
-            claim_for=check_seconds("claim_for", claim_for, MIN_TTL),
+            claim_for=claim_for,
             grace=check_seconds("grace", grace),
             lifetime=self._caller.core.lifetime(ttl, release_on_disconnect),
+            until_idle=until_idle,
+            on_thread_exit=on_thread_exit or (lambda: None),
         )

@@ -58,9 +58,10 @@ def rejection(result: Any) -> TypeError | None:
 
 def adopt(future: Future[Any]) -> Signal:
     """Makes a future part of the current blocks, even if the wait for it is interrupted. Returns its end."""
+    done = end_of(future)
     for block in open_blocks():
-        block.work.add(future)
-    return end_of(future)
+        block.work.add(done)
+    return done
 
 
 def _wait(result: object) -> None:

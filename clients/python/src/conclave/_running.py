@@ -8,7 +8,7 @@ import math
 import os
 import threading
 from collections.abc import Callable, Sequence
-from contextvars import ContextVar
+from contextvars import Context, ContextVar
 from functools import partial
 from typing import Protocol, TypeVar
 
@@ -23,15 +23,19 @@ from .errors import Closed, Error
 
 T = TypeVar("T")
 
+PATIENCE = 1.0
+"""The time between cancellations while no successor can start, so that the code can clean up."""
+
 _MAX_EXIT_DELAY = 0.1
 _LOCAL_ENDS = ("SESSION_EXPIRED", "SESSION_CLOSED", Closed.reason)
 
 _inside: ContextVar[tuple["Running", ...]] = ContextVar("conclave.blocks", default=())
 
 
-def open_blocks() -> list["Running"]:
-    """Returns the blocks that the current thread or task is in."""
-    return [each for each in _inside.get() if not each.stopped.fired]
+def open_blocks(context: Context | None = None) -> list["Running"]:
+    """Returns the blocks that a context is in, by default that of the current thread or task."""
+    blocks = _inside.get() if context is None else context.get(_inside, ())
+    return [each for each in blocks if not each.stopped.fired]
 
 
 def cut_short(call: Callable[[], T], under: Sequence["Running"], error: Error | None = None) -> T:
@@ -119,6 +123,7 @@ class Running:
         self.is_block = False
         self.thread: int | None = None
         self.work = Work()
+        self.patience = PATIENCE
         self._slack = slack(min(supervisor.ttl, claim_for))
         self.safe_until = math.inf
         """When the time to stop begins. It is known once the grant has ended."""

@@ -8,7 +8,7 @@ from sqlalchemy import event, inspect, orm, util
 from sqlalchemy.engine import Connection
 
 from ._signal import Signal
-from ._sql_orm import Link, Orm
+from ._sql_orm import Link, Orm, private
 from ._sql_statements import ENDED, numbered
 from ._sql_token import Token, raise_if_lost
 from ._tenure import Tenure
@@ -24,25 +24,30 @@ _UNFENCED = (
 
 def _connections(session: orm.Session) -> set[Connection]:
     """Returns those of the session's transaction. The public interface would open one."""
-    return {entry[0] for entry in list(getattr(session.get_transaction(), "_connections", {}).values())}
+    transaction = session.get_transaction()
+    entries = private(transaction, "_connections").values() if transaction else ()
+    return {entry[0] for entry in list(entries)}
+
+
+def _binds(session: orm.Session) -> set[Any]:
+    return set(private(session, "_Session__binds", "binds").values())  # public since SQLAlchemy 2.1
 
 
 def _sessions() -> list[orm.Session]:
-    return [
-        session for reference in orm.session._sessions.valuerefs() if (session := reference()) is not None
-    ]
+    references = private(orm.session, "_sessions").valuerefs()
+    return [session for reference in references if (session := reference()) is not None]
 
 
 def _require_no_session(connection: Connection) -> None:
     """The fence of a connection could neither flush a session's changes nor expire its objects."""
     for session in _sessions():
-        if connection in (session.bind, *getattr(session, "binds", {}).values(), *_connections(session)):
+        if connection in (session.bind, *_binds(session), *_connections(session)):
             raise InvalidArgument("a session uses this connection; pass the session to the fence")
 
 
 def _binding(session: orm.Session) -> dict[str, Any]:
     """Selects the database of a session that has only `binds`."""
-    binds = set() if session.bind else set(getattr(session, "binds", {}).values())
+    binds = set() if session.bind else _binds(session)
     if len(binds) > 1:
         raise InvalidArgument(_SECOND)
     return {"bind": binds.pop()} if binds else {}
@@ -67,7 +72,7 @@ def owns(raw: Any) -> bool:
     """Whether a driver's connection is in use by a session."""
     for session in _sessions():
         for connection in _connections(session):
-            pooled = connection._dbapi_connection
+            pooled = private(connection, "_dbapi_connection")
             if raw is pooled or raw is getattr(pooled, "driver_connection", None):
                 return True
     return False
@@ -75,7 +80,7 @@ def owns(raw: Any) -> bool:
 
 class _Link(Link):
     def __init__(self, connection: Connection, dialect: str | None) -> None:
-        super().__init__(connection, connection.dialect.name, dialect)
+        super().__init__(connection, connection.dialect.name, connection.dialect.driver, dialect)
         self.asynchronous = connection.dialect.is_async
 
     async def execute(self, text: str, values: tuple[object, ...] = (), fetch: bool = False) -> Any:

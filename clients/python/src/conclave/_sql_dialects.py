@@ -4,6 +4,7 @@ import inspect
 import math
 from collections.abc import AsyncIterator, Coroutine, Mapping
 from contextlib import asynccontextmanager
+from functools import cache
 from typing import Any, TypeVar
 
 from ._log import log
@@ -15,6 +16,7 @@ from .errors import InvalidArgument
 _T = TypeVar("_T")
 
 NESTED = "the connection is already in a transaction; commit or roll it back first"
+_TESTED = {"psycopg", "psycopg2", "asyncpg", "pymysql", "mysqldb", "aiomysql"}
 
 _in_use: dict[int, "Connection"] = {}
 """The reserved connections, by the identity of the driver's object."""
@@ -28,6 +30,12 @@ def complete(steps: Coroutine[Any, Any, _T]) -> _T:
         result: _T = done.value
         return result
     raise AssertionError("a blocking connection was suspended")
+
+
+@cache
+def warn_if_untested(*drivers: str) -> None:
+    if _TESTED.isdisjoint(name.partition(".")[0].lower() for name in drivers):
+        log.warning("the SQL fence is not tested with %s, which may commit after a rollback", drivers[0])
 
 
 def wrap(connection: Any, dialect: str, asynchronous: bool) -> "Connection":
@@ -44,6 +52,7 @@ def wrap(connection: Any, dialect: str, asynchronous: bool) -> "Connection":
             f'the dialect "{dialect}" does not fit {kind}; use "postgres" for psycopg, psycopg2 and asyncpg, '
             'and "mysql" for MariaDB and MySQL'
         )
+    warn_if_untested(*(each.__module__ for each in type(connection).__mro__))
     return wrapper(connection, asynchronous)
 
 
@@ -221,7 +230,14 @@ class _Asyncpg(_Postgres):
         await (self._transaction.rollback() if self._transaction else self.raw.execute("ROLLBACK"))
 
     async def open_cursor(self) -> Any:
-        return self.raw
+        from ._sql_asyncpg import View  # blocking programs need not import asyncio
+
+        self._view = View(self.raw)
+        return self._view
+
+    async def end(self, raised: BaseException | None) -> None:
+        self._view.end()
+        await super().end(raised)
 
     async def execute(self, text: str, values: tuple[object, ...] = (), fetch: bool = False) -> Any:
         return await self.raw.fetchval(numbered(text, len(values)), *values)

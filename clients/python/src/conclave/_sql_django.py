@@ -8,7 +8,7 @@ from typing import Any
 from django import conf
 from django.db import connections, transaction
 
-from ._sql_orm import Link, Orm
+from ._sql_orm import Link, Orm, private
 from ._sql_token import Token
 from .errors import InvalidArgument
 
@@ -39,8 +39,8 @@ class Django(Orm):
     def __init__(self, target: Any, dialect: str | None, asynchronous: bool) -> None:
         if not hasattr(target, "alias"):
             raise InvalidArgument("pass django.db.connection, or one of django.db.connections")
-        self._db = connections[target.alias]  # each thread has its own
-        self._link, self._asynchronous = _Link(self._db, self._db.vendor, dialect), asynchronous
+        self._db = db = connections[target.alias]  # each thread has its own
+        self._link, self._asynchronous = _Link(db, db.vendor, db.Database.__name__, dialect), asynchronous
 
     def require_mode(self) -> None:
         if self._asynchronous:
@@ -56,7 +56,7 @@ class Django(Orm):
         return True
 
     def join(self, tokens: list[Token]) -> None:
-        if sum(not getattr(block, "_from_testcase", False) for block in self._db.atomic_blocks) > 1:
+        if sum(not private(block, "_from_testcase") for block in private(self._db, "atomic_blocks")) > 1:
             raise InvalidArgument(
                 "the rollback of a nested `atomic` would remove the fence; use `with fence.transaction(hold)`"
             )

@@ -6,21 +6,29 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import Any
 
-from ._sql_dialects import NESTED, Connection, complete
+from ._sql_dialects import NESTED, Connection, complete, warn_if_untested
 from ._sql_token import Token, raise_if_lost
-from .errors import InvalidArgument
+from .errors import Error, InvalidArgument
 
 _DIALECTS = {"postgresql": "postgres", "mysql": "mysql", "mariadb": "mysql"}
 _serial = itertools.count()
 
 
+def private(owner: Any, *names: str) -> Any:
+    """Returns the first of some private attributes. A default would silently turn a guard off."""
+    for name in names:
+        if hasattr(owner, name):
+            return getattr(owner, name)
+    raise Error(f"the fence does not support this version of the ORM: it lacks {name!r}; see docs/orms.md")
+
+
 class Link(Connection):
     """An ORM's connection. Its coroutines never suspend."""
 
-    def __init__(self, raw: Any, vendor: str, dialect: str | None) -> None:
+    def __init__(self, raw: Any, vendor: str, driver: str, dialect: str | None) -> None:
         if vendor not in _DIALECTS:
             raise InvalidArgument(f"{vendor} is not supported; use PostgreSQL, MariaDB or MySQL")
-        self.dialect = _DIALECTS[vendor]
+        self.dialect, self._driver = _DIALECTS[vendor], driver
         if dialect not in (None, self.dialect):
             raise InvalidArgument(f'the dialect "{dialect}" does not fit {vendor}; use "{self.dialect}"')
         super().__init__(raw, asynchronous=False)
@@ -31,6 +39,7 @@ class Link(Connection):
 
     def join(self, tokens: list[Token]) -> Callable[[], None]:
         """Fences the open transaction. The result raises if that must not commit."""
+        warn_if_untested(self._driver)
         complete(self.sql.require_transaction())
         for token in tokens:
             complete(token.check(self, record=True))

@@ -119,17 +119,22 @@ class Postgres(Statements):
         await self.execute(f"""DO $$ DECLARE
             saved text := current_setting('lock_timeout');
             half int := ceil(extract(epoch FROM current_setting('statement_timeout')::interval) * 500);
+            acting text;
         BEGIN
             FOR attempt IN 1..{_ROUNDS} LOOP
                 PERFORM FROM conclave_fence WHERE id = {id} AND (origin <> {origin} OR token >= {row.token});
                 IF FOUND THEN RETURN; END IF;
-                BEGIN
-                    PERFORM pg_terminate_backend(pid) FROM pg_locks
-                    WHERE attempt > 1 AND locktype = 'advisory' AND granted AND pid <> pg_backend_pid()
-                    AND objsubid = 1 AND (classid::bigint << 32 | objid::bigint) = {id}
-                    AND database = (SELECT oid FROM pg_database WHERE datname = current_database());
-                EXCEPTION WHEN insufficient_privilege THEN RAISE WARNING USING MESSAGE = SQLERRM;
-                END;
+                FOREACH acting IN ARRAY ARRAY['none', current_setting('role')] LOOP
+                    EXIT WHEN attempt = 1;
+                    PERFORM set_config('role', acting, true);
+                    BEGIN
+                        PERFORM pg_terminate_backend(pid) FROM pg_locks
+                        WHERE locktype = 'advisory' AND granted AND pid <> pg_backend_pid()
+                        AND objsubid = 1 AND (classid::bigint << 32 | objid::bigint) = {id}
+                        AND database = (SELECT oid FROM pg_database WHERE datname = current_database());
+                    EXCEPTION WHEN insufficient_privilege THEN RAISE WARNING USING MESSAGE = SQLERRM;
+                    END;
+                END LOOP;
                 BEGIN
                     PERFORM set_config('lock_timeout', least({ms}, nullif(half, 0))::text, true);
                     {self.INSERT} SELECT {id}, {name}, {origin}, {row.token}

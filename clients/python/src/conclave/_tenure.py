@@ -21,7 +21,7 @@ from ._retry import ATTEMPT_TIMEOUT
 from ._running import Running, cut_short, open_blocks
 from ._signal import Signal, isolated, raise_if_fired
 from ._waits import Wait, wait_fields
-from ._work import is_orderly, wait_for_all
+from ._work import is_orderly
 from .errors import Closed, ClosedAfterBlock, Deadlock, Error, Lost, OutcomeUnknown, SessionLost, WaitTimeout
 
 T = TypeVar("T", bound="Tenure")
@@ -202,7 +202,7 @@ class Tenure(Fenced, Block):
         """Reports whether the block has work left. If so, the end of that work releases the grant."""
 
         def release() -> None:
-            wait_for_all(work)
+            self._await_work()
             self._recover()
 
         if work := self._work_left():

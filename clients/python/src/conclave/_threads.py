@@ -22,7 +22,9 @@ class Threads:
     Like Signal, it takes no lock, because a signal handler or the garbage collector may reenter it.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, at_exit: Callable[[], object] | None = None) -> None:
+        """With `at_exit`, each thread lasts until `close`, and then calls it."""
+        self._at_exit = at_exit
         self._idle: dict[_Inbox, bool] = {}  # the caller that removes an inbox owns its thread
         self._threads: set[threading.Thread] = set()
         self._closed = False
@@ -68,11 +70,16 @@ class Threads:
             self._idle[inbox] = True
             done.fire()  # last, so that the next task of whoever waits gets this thread
             if self._closed and self._idle.pop(inbox, False):
-                return
+                break
+        try:
+            if self._at_exit is not None:
+                self._at_exit()
+        except Exception as error:
+            log.error("on_thread_exit failed", exc_info=error)
 
     def _next(self, inbox: _Inbox) -> tuple[Callable[[], object], Signal] | None:
         try:
-            return inbox.get(timeout=_IDLE_SECONDS)
+            return inbox.get(timeout=None if self._at_exit else _IDLE_SECONDS)
         except Empty:
             return None if self._idle.pop(inbox, False) else inbox.get()
 

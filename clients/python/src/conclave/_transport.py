@@ -188,7 +188,8 @@ def open_stream(
     signals: Iterable[Signal],
 ) -> Reader:
     body = b"".join(b"\0" + len(data).to_bytes(4) + data for data in map(encode, requests))
-    headers = _headers("application/connect+json", token)
+    # Without that header, Envoy closes the client's side of a stream a second after the node's.
+    headers = _headers("application/connect+json", token) + "Connection: close\r\n"
     with _interruptible(connection, signals):
         status, _ = connection.request(f"/conclave.v1.{name}", headers, body, deadline)
         data = b"" if status == 200 else connection.read_all(deadline)

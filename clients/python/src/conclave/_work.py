@@ -1,6 +1,6 @@
-"""The work that a block has handed to other threads, and that outlasts its code if it stops waiting."""
+"""The work that a block has handed to other threads or tasks, and that outlasts its code."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any
 
@@ -14,37 +14,40 @@ def end_of(future: Future[Any]) -> Signal:
     return done
 
 
-def wait_for_all(futures: Iterable[Future[Any]]) -> None:
-    for future in futures:
-        end_of(future).wait()
-
-
 def is_orderly(raised: BaseException | None) -> bool:
-    """Reports whether code has ended by itself, and not by an interruption such as a cancellation."""
-    return raised is None or isinstance(raised, Exception)
+    """Reports whether code has ended by itself, and not by a cancellation, a timeout or the like."""
+    chain = (raised, getattr(raised, "__context__", None))
+    cut_short = any(isinstance(each, TimeoutError | ExceptionGroup) for each in chain)
+    return isinstance(raised, Exception | None) and not cut_short
 
 
 class Work:
-    """The futures of one block. Like Signal, it takes no lock."""
+    """The calls and tasks of one block. Like Signal, it takes no lock."""
 
     def __init__(self) -> None:
-        self._open: dict[Future[Any], Callable[[], bool]] = {}
-        self._left: list[Future[Any]] | None = None
+        self.canceled = False
+        """Whether the client has canceled the block's code."""
+        self.failed_at = 0.0
+        """When one of its tasks or gathers has last failed."""
+        self.stopping = Signal()
+        """Fires when the code has ended after a signal. From then on, all its work counts."""
+        self._open: dict[Signal, Callable[[bool], bool]] = {}
+        self._left: list[Signal] | None = None
 
-    def add(self, future: Future[Any], awaited: Callable[[], bool] = lambda: True) -> None:
-        """`awaited` is false for work that the block has only started, and never waited for."""
-        self._open[future] = awaited
-        future.add_done_callback(lambda _: self._open.pop(future, None))
+    def add(self, done: Signal, counts: Callable[[bool], bool] = lambda orderly: True) -> None:
+        """`counts` is told whether the block's code has ended by itself."""
+        self._open[done] = counts
+        done.subscribe(lambda: self._open.pop(done, None))
 
     def is_open(self) -> bool:
-        return bool(self._open)
+        return any(counts(False) for counts in self._open.copy().values())
 
-    def left(self, orderly: bool) -> list[Future[Any]]:
-        """Returns what is still queued or running of the work that was open at the first call.
-
-        Unless the code has ended in an `orderly` way, it may have been waiting for any of it: the
-        cancellation of `shield` or `wait` leaves no trace in the tasks that they waited for.
-        """
+    def left(self, orderly: bool = False, signaled: bool = False) -> list[Signal]:
+        """Returns the ends of the work that still counts. The first call says how the code has ended."""
         if self._left is None:
-            self._left = [future for future, awaited in self._open.copy().items() if not orderly or awaited()]
-        return [future for future in self._left if not future.done()]
+            if signaled:
+                self.stopping.fire()
+            self._left = [done for done, counts in self._open.copy().items() if counts(orderly)]
+        if self.stopping.fired:
+            return [done for done, counts in self._open.copy().items() if counts(False)]
+        return [done for done in self._left if not done.fired]

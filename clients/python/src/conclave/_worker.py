@@ -15,6 +15,7 @@ from ._lifetime import Lifetime
 from ._log import log
 from ._method import Req, Res
 from ._signal import Signal, interrupted_by, pause, raise_if_fired, wait_any
+from ._threads import Threads
 from ._values import number, to_duration
 from ._waits import Wait
 from ._work import Work
@@ -22,6 +23,7 @@ from .errors import Canceled, Error, HandlersAbandoned, LimitExceeded, Lost, Una
 
 _MAX_BATCH = 1000
 _MAX_WAIT = 200.0
+_IDLE_POLL = 1.0
 _MIN_ABANDONED = 10
 """How many abandoned handlers a worker tolerates even if its concurrency is lower."""
 
@@ -75,6 +77,8 @@ class Worker:
         claim_for: float,
         grace: float,
         lifetime: Lifetime,
+        until_idle: bool,
+        on_thread_exit: Callable[[], object],
     ) -> None:
         self._caller = caller
         self._queue = queue
@@ -83,6 +87,9 @@ class Worker:
         self._claim_for = claim_for
         self._grace = grace
         self._lifetime = lifetime
+        self._until_idle = until_idle
+        self.threads = Threads(on_thread_exit)
+        """Runs only the handlers, and keeps its threads, because each may have a database connection."""
         self._lease: Lease | None = None
         self._running: list[Signal] = []  # the ends of the runs, including those of lost sessions
         self.stopping = Signal()
@@ -143,7 +150,10 @@ class Worker:
                 if self._lease is None or not self._lease.alive():
                     self._lease = Lease.open(self._caller, self._lifetime)
                     self._lease.claims_jobs = True
-                self._claim(self._lease, free)
+                if not self._claim(self._lease, free) and self._until_idle:
+                    if not self._running:
+                        return
+                    wait_any((*self._running, *signals), _IDLE_POLL)
                 backoff.failures = 0
             except (Lost, Unavailable, WaitTimeout, LimitExceeded, Canceled) as error:
                 raise_if_fired(signals)
@@ -161,9 +171,9 @@ class Worker:
             else:
                 wait_any((ready, *signals))
 
-    def _claim(self, lease: Lease, free: int) -> None:
+    def _claim(self, lease: Lease, free: int) -> bool:
         # A claim's time counts from the request, so the request must not wait long.
-        wait = min(self._claim_for / 3, _MAX_WAIT)
+        wait = 0 if self._until_idle else min(self._claim_for / 3, _MAX_WAIT)
         request = self._request(lease, free) | {"wait": to_duration(wait), "allowEmpty": True}
         claim = _Claim(lease, self._queue, ("queue", self._queue))
         settled = Signal()
@@ -173,13 +183,14 @@ class Worker:
             runs = self._runs(claim, *claim.run(request, wait, math.inf))
         except Error as error:
             if error.reason == "WAIT_TIMEOUT":
-                return
+                return False
             raise
         finally:
             settled.fire()
         for run in runs:
             self._started = True
             self._running.append(lease.core.threads.spawn(partial(self._fill_slot, lease, run)))
+        return bool(runs)
 
     def _request(self, lease: Lease, jobs: int) -> api.ClaimJobsRequest:
         return {
@@ -224,6 +235,7 @@ class Worker:
         finally:
             if self._lease is not None:
                 self._lease.close(patience=0)
+            self.threads.close(0.1 if self._abandoned else STOP_PATIENCE)
 
     def _await_runs(self, seconds: float, *signals: Signal) -> None:
         deadline = now() + seconds

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -54,6 +56,13 @@ func (o *operation) form() func(context.Context) error {
 			for err = range func(yield func(error) bool) { yield(o.code(ctx)) } {
 			}
 			return err
+		}
+	case "busy":
+		return func(ctx context.Context) error {
+			for range 4 * runtime.GOMAXPROCS(0) {
+				go func() { _, _ = os.ReadFile(o.Value) }() // it never returns
+			}
+			return o.code(ctx)
 		}
 	case "elsewhere":
 		return func(ctx context.Context) error {

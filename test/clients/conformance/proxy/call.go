@@ -66,6 +66,9 @@ func newCall(p *Proxy, node int, target string, w http.ResponseWriter, r *http.R
 
 func (c *Call) streams() bool { return c.method != nil && c.method.IsStreamingServer() }
 
+// KeepsAlive reports whether the client may reuse the call's HTTP/1.1 connection.
+func (c *Call) KeepsAlive() bool { return c.r.ProtoMajor == 1 && !c.r.Close }
+
 func (c *Call) isJSON() bool { return strings.Contains(c.r.Header.Get("Content-Type"), "json") }
 
 func (c *Call) decode(as protoreflect.MessageDescriptor, data []byte) proto.Message {

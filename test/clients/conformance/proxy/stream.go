@@ -45,8 +45,11 @@ func (c *Call) Intercept(h Handler) {
 }
 
 // CutAtNode closes the node's end of a stream that has sent a message. The client's end stays open and silent.
-func (c *Call) CutAtNode() {
-	c.Intercept((*Call).Hang)
+func (c *Call) CutAtNode() { c.CutAtNodeThen((*Call).Hang) }
+
+// CutAtNodeThen is CutAtNode with a handler for the client's end.
+func (c *Call) CutAtNodeThen(h Handler) {
+	c.Intercept(h)
 	c.relay.Load().closeNode()
 }
 

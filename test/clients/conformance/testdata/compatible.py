@@ -60,7 +60,9 @@ def load(site):
     package = importlib.import_module("conclave")
     assert package.__file__.startswith(site), package.__file__
     found, classes = {}, set()
-    for name in ["conclave"] + [m.name for m in pkgutil.walk_packages(package.__path__, "conclave.")]:
+    # conclave.django can be imported only in a Django project, and no release has it.
+    modules = pkgutil.walk_packages(package.__path__, "conclave.", onerror=lambda _: None)
+    for name in ["conclave"] + [m.name for m in modules if m.name != "conclave.django"]:
         module = importlib.import_module(name)
         classes |= {v.__name__ for v in vars(module).values() if inspect.isclass(v) and ours(v)}
         if "._" in name:

@@ -5,12 +5,12 @@ import contextvars
 import functools
 from collections.abc import Callable, Coroutine, Generator
 from contextlib import suppress
-from inspect import currentframe, isawaitable
+from inspect import isawaitable
 from types import TracebackType
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, TypeVar
 
 from .. import _stream
-from .._blocks import Blocks, caller_of
+from .._blocks import Blocks, end_of_statement, observed
 from .._core import Core
 from .._log import log
 from .._signal import Signal, interrupted_by, wait_any
@@ -194,14 +194,16 @@ class Opening(Generic[M]):
         return self._start().__await__()
 
     async def __aenter__(self) -> M:
+        statement = end_of_statement() is not None
         opened = await (await self._start()).__aenter__()
-        self._blocks.enter(opened, caller_of(currentframe()))
+        self._blocks.enter(opened, statement)
         return opened
 
+    @observed
     async def __aexit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        blocks, last = self._blocks.exit(caller_of(currentframe()))
+        blocks, last = self._blocks.exit()
         await blocks[0]._exit_one_of(blocks, last, raised)
 
 

@@ -4,12 +4,12 @@ import math
 import signal
 from collections.abc import Awaitable, Callable, Coroutine
 from functools import wraps
-from inspect import currentframe, isasyncgenfunction, isgeneratorfunction
+from inspect import isasyncgenfunction, isgeneratorfunction
 from types import TracebackType
 from typing import Any, cast
 
 from .. import _election, _lock, _registration, _session
-from .._blocks import Blocks, caller_of
+from .._blocks import Blocks, end_of_statement, observed
 from .._core import Core
 from .._discovery import Instance
 from .._election import Leader
@@ -17,8 +17,9 @@ from .._results import finished, is_lazy
 from .._values import Data, Seconds
 from ..errors import Lost
 from ._bridge import Bridge, Opening, P, Stream, T, bridged, run, run_to_end
+from ._cancel import Canceler
 from ._owned import Block, Fenced, Loss, Owned
-from ._tasks import Canceler, Tasks, complete
+from ._tasks import Tasks, complete
 
 
 class Hold(Fenced[_lock.Hold], Block):
@@ -78,14 +79,16 @@ class Lock(Bridge[_lock.Lock]):
         return locked
 
     async def __aenter__(self) -> Hold:
+        statement = end_of_statement() is not None
         hold = await (await self.acquire()).__aenter__()
-        self._blocks.enter(hold, caller_of(currentframe()))
+        self._blocks.enter(hold, statement)
         return hold
 
+    @observed
     async def __aexit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        await Block._exit_one_of(*self._blocks.exit(caller_of(currentframe())), raised)
+        await Block._exit_one_of(*self._blocks.exit(), raised)
 
 
 class Term(Fenced[_election.Term], Block):
@@ -142,11 +145,11 @@ class Election(Bridge[_election.Election]):
 
         def serve(term: _election.Term) -> object:
             def cancel(canceler: Canceler) -> None:
-                canceler.patience = term._ttl / 2  # a stopped leader keeps its term while it cleans up
                 canceler.follow(term.lost._signal)
                 unsubscribe = canceler.follow(tasks.stop._signal)  # it may have resigned
                 canceler.task.add_done_callback(lambda _: unsubscribe())
 
+            term._running.patience = term._ttl / 2  # a stopped leader keeps its term while it cleans up
             return tasks.run(lambda: lead(Term(self._core, term)), term, cancel)
 
         await tasks.serve(lambda: self._sync.run(serve, value, priority=priority, stop=tasks.stop))

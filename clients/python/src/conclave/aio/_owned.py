@@ -14,8 +14,7 @@ from .._values import Seconds, to_timeout
 from .._work import is_orderly
 from ..errors import Error
 from ._bridge import Bridge, fired, run_to_end
-from ._executor import ThreadCalls
-from ._tasks import Canceler
+from ._cancel import Canceler, Recorder, is_canceled
 
 O = TypeVar("O", bound=_owned.Owned)  # noqa: E741
 F = TypeVar("F", bound=_owned.Fenced)
@@ -95,9 +94,10 @@ class Block:
         self._sync._begin(lambda: loop.is_closed() and not task.done())
         self._canceler = Canceler(task, self._running, lambda: not self._closing)
         self._pace(self._canceler)
+        self._canceler.enclose()
         self._canceler.follow(self.lost._sync._signal)
         if self._running is not None:
-            ThreadCalls.of(loop)
+            Recorder.install(loop)
             task.add_done_callback(self._warn_of_orphan)
         return self
 
@@ -127,10 +127,8 @@ class Block:
 
     def _take_interruption(self, raised: BaseException | None) -> Error | None:
         """Withdraws the cancellations that a loss has caused. Returns the loss if the block ends with it."""
-        loss = None
-        if self._canceler and self._canceler.withdraw() and isinstance(raised, asyncio.CancelledError):
-            loss = self.lost.error
-        return loss
+        canceled = self._canceler and self._canceler.withdraw()
+        return self.lost.error if canceled and isinstance(raised, asyncio.CancelledError) else None
 
     @staticmethod
     async def _exit_one_of(blocks: Sequence["Block"], last: bool, raised: BaseException | None) -> None:
@@ -141,6 +139,8 @@ class Block:
         for block in blocks if last else own if len(own) == 1 else ():
             block._stop_canceling()
         for block in blocks:
+            if last and block._running is not None and is_canceled():
+                block._running.work.canceled = True
             if last or block._is_in(task):
                 loss = block._take_interruption(raised) or loss
         _owned.mark_ran(loss or raised)

@@ -5,10 +5,9 @@ from collections.abc import Awaitable, Callable, Collection
 from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
 
-from .. import _balancer, _counter, _job, _queue, _rate, _schedule
+from .. import _balancer, _counter, _job, _lifetime, _queue, _rate, _schedule
 from .._core import Core
 from .._discovery import Instance
-from .._lifetime import DEFAULT_TTL
 from .._values import Data, Payload, Seconds
 from ._bridge import Bridge, bridged, run
 from ._owned import Fenced
@@ -65,10 +64,11 @@ class Queue(Bridge[_queue.Queue]):
         concurrency: int = 1,
         claim_for: Seconds = 30,
         grace: Seconds = 20,
-        ttl: Seconds = DEFAULT_TTL,
+        ttl: Seconds = _lifetime.DEFAULT_TTL,
         release_on_disconnect: Seconds | None = None,
         around: Callable[[Job], AbstractAsyncContextManager[object]] | None = None,
         store_result: bool = False,
+        until_idle: bool = False,
     ) -> None:
         """Runs `handler(job)` in up to `concurrency` tasks, across outages, until it is canceled.
 
@@ -78,7 +78,7 @@ class Queue(Bridge[_queue.Queue]):
         second cancellation ends the grace period. See conclave.Queue.work for handlers that do not end.
 
         With `around`, each handler runs within `async with around(job):`. With `store_result`, its return
-        value is the job's result, as in conclave.Queue.work.
+        value is the job's result, as in conclave.Queue.work, which also explains `ttl` and `until_idle`.
         """
         if not callable(handler):
             raise TypeError("handler must be a coroutine function")
@@ -94,7 +94,8 @@ class Queue(Bridge[_queue.Queue]):
             return tasks.run(lambda: within(Job(self._core, job)), job, lambda c: c.follow(job.lost._signal))
 
         tasks = Tasks(self._core)
-        worker = self._sync._worker(handle, concurrency, claim_for, grace, ttl, release_on_disconnect)
+        settings = concurrency, claim_for, grace, ttl, release_on_disconnect, until_idle
+        worker = self._sync._worker(handle, *settings)
         worker.on_abandon = partial(watch_executor, asyncio.get_running_loop(), worker)
         tasks.hurry.subscribe(worker.grace_over.fire)
         await tasks.serve(lambda: worker.run(tasks.stop._signal))

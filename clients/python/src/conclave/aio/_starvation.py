@@ -1,4 +1,4 @@
-"""Notices when the `to_thread` calls of abandoned handlers leave the default executor no thread."""
+"""Notices when the executor calls of abandoned handlers leave the default executor no thread."""
 
 import asyncio
 

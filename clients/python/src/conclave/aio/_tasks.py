@@ -8,67 +8,17 @@ from contextvars import copy_context
 from inspect import isawaitable, iscoroutine
 from typing import Any
 
-from .._clock import MAX_SLEEP, now
+from .._clock import MAX_SLEEP
 from .._core import Core
 from .._log import log
 from .._owned import Fenced
 from .._results import adopt, is_future, is_lazy, outcome
-from .._running import Running, Unrunnable
+from .._running import Unrunnable
 from .._signal import Signal, Stop
-from .._work import is_orderly, wait_for_all
+from .._work import is_orderly
 from ..errors import Canceled
 from ._bridge import Background, call_soon, fired
-from ._executor import ThreadCalls
-
-_MAX_TICK = 0.1
-_MIN_TICK = 0.005
-_PATIENCE = 1.0
-"""The time between cancellations while no successor can start, so that the code can clean up."""
-
-
-class Canceler:
-    """Cancels a task after a signal, repeatedly, because `wait_for` and others can drop a cancellation."""
-
-    def __init__(self, task: asyncio.Task[Any], running: Running | None, wanted: Callable[[], bool]) -> None:
-        self.task = task
-        self.patience = _PATIENCE
-        self.urgent: Callable[[], bool] = lambda: running is not None and running.must_stop()
-        """Reports whether a successor may start soon. Until then, cancellations are `patience` apart."""
-        self._wanted = wanted
-        self._running = running
-        self._before = task.cancelling()
-        self._count = 0
-        self._last: float | None = None
-        self._ticking = False
-
-    def follow(self, signal: Signal) -> Callable[[], bool]:
-        """Starts when the signal fires. Returns a function that unsubscribes."""
-        return signal.subscribe(lambda: self._wanted() and call_soon(self.task.get_loop(), self._start))
-
-    def _start(self) -> None:
-        if not self._ticking:
-            self._cancel()
-
-    def _cancel(self) -> None:
-        self._ticking = self._wanted() and not self.task.done()
-        if not self._ticking:
-            return
-        if self.urgent() or self._last is None or now() - self._last >= self.patience:
-            self._last = now()
-            self._count += self.task.cancel()
-        tick = min(max(self._running.slack / 10, _MIN_TICK), _MAX_TICK) if self._running else _MAX_TICK
-        self.task.get_loop().call_later(tick, self._cancel)
-
-    @property
-    def has_canceled(self) -> bool:
-        return self._count > 0
-
-    def withdraw(self) -> bool:
-        """Takes back its cancellations. Reports whether there were any, and no others."""
-        count, self._count = self._count, 0
-        for _ in range(count):
-            self.task.uncancel()
-        return count > 0 and self.task.cancelling() <= self._before
+from ._cancel import Canceler, Recorder
 
 
 async def complete(result: Any) -> Any:
@@ -117,7 +67,7 @@ class Tasks:
         """Fires when it is canceled again."""
         self._core = core
         self._loop = asyncio.get_running_loop()
-        ThreadCalls.of(self._loop)
+        Recorder.install(self._loop)
         self._sentinel: asyncio.Task[object] | None = None
         self._context = copy_context()
         self._open: set[Signal] = set()  # the ends of the tasks
@@ -165,7 +115,7 @@ class Tasks:
         `cancel` is called on the event loop, to choose the signals that cancel the task.
         """
         running, done, tasks = owner._running, Signal(), list[asyncio.Task[object]]()
-        signaled, cancelers = Signal(), list[Canceler]()
+        signaled = Signal()
 
         async def main() -> object:
             if owner.lost.is_set() or self._is_torn_down():  # the event loop was busy
@@ -180,8 +130,8 @@ class Tasks:
             finally:
                 if self._is_torn_down():
                     signaled.fire()
-                canceled = signaled.fired or any(each.has_canceled for each in cancelers)
-                owner._work_left(is_orderly(raised) and not canceled)
+                    running.work.canceled = True
+                owner._work_left(is_orderly(raised))
 
         def end(_: object) -> None:
             self._is_torn_down()  # the task may have been canceled before it started
@@ -190,8 +140,7 @@ class Tasks:
         def start() -> None:
             tasks.append(task := self._loop.create_task(main(), context=self._context.copy()))
             task.add_done_callback(end)
-            cancelers.append(Canceler(task, running, lambda: self.stop.is_set() or not running.stopped.fired))
-            cancel(cancelers[0])
+            cancel(Canceler(task, running, lambda: self.stop.is_set() or not running.stopped.fired))
 
         self._open.add(done)
         try:
@@ -200,7 +149,7 @@ class Tasks:
                 pass
             if not done.fired:
                 self.stop.set()
-            wait_for_all(owner._work_left())
+            owner._await_work()
         finally:
             self._open.discard(done)
         if not (tasks and tasks[0].done()):
