@@ -36,6 +36,8 @@ VITE := console/node_modules/.bin/vite
 TSC  := clients/typescript/node_modules/.bin/tsc
 ORMS := test/clients/database/orms/node_modules/.prisma
 
+OLDEST_ORMS := test/clients/database/oldest/node_modules/.prisma
+
 CONTENDERS := benchmarks/contenders/node_modules/bullmq
 
 # A prefix for commands that need Python and its tools.
@@ -51,6 +53,11 @@ COMPILE_PYTHON = for bin in $$(.ci/python) $$(.ci/newest-python); do "$$bin/pyth
 MYSQL        = CONCLAVE_TEST_MYSQL=$$($(CURDIR)/.ci/mysql)
 KUBERNETES   = CONCLAVE_TEST_KUBERNETES=$$($(CURDIR)/.ci/kubernetes)
 DEPLOY_TOOLS = CONCLAVE_TEST_DEPLOY_TOOLS=$$($(CURDIR)/.ci/deploy-tools)
+
+DJANGO_TASKS = CONCLAVE_TEST_DJANGO_TASKS=$$($(CURDIR)/.ci/django-tasks)
+
+# A prefix for the tests with the oldest and the newest supported drivers and ORMs.
+LIBRARIES = CONCLAVE_TEST_OLDEST_LIBRARIES=$$($(CURDIR)/.ci/database-libraries oldest) CONCLAVE_TEST_NEWEST_LIBRARIES=$$($(CURDIR)/.ci/database-libraries newest)
 
 # The Python programs outside clients/python.
 SCRIPTS := benchmarks/contenders/contender.py examples/shop/web/app.py test/clients/database/driver.py test/clients/database/orms
@@ -184,12 +191,12 @@ REGULAR = $(filter regular,$(TIER))
 test/clients/conformance: build $(BUF) $(TSC)
 	$(COMPILE_PYTHON)
 	cd clients/typescript && npm run --silent generate
-	$(PYTHON) $(NEWEST_PYTHON) $(if $(REGULAR),,$(KUBERNETES)) $(TEST) $(if $(REGULAR),,-timeout=75m) ./$@/...
+	$(PYTHON) $(NEWEST_PYTHON) $(if $(REGULAR),,$(KUBERNETES) CONCLAVE_TEST_UWSGI=$$(.ci/uwsgi)/uwsgi) $(TEST) $(if $(REGULAR),,-timeout=75m) ./$@/...
 
 # These tests mostly wait for timeouts and failovers, so more run at once than there are cores.
-test/clients/database: build $(BUF) $(TSC) $(ORMS)
+test/clients/database: build $(BUF) $(TSC) $(ORMS) $(if $(REGULAR),,$(OLDEST_ORMS))
 	cd clients/typescript && npm run --silent generate
-	cd $@ && $(PYTHON) $(if $(REGULAR),,$(MYSQL)) $(TEST) $(if $(REGULAR),-parallel=8,-parallel=3 -timeout=30m) ./...
+	cd $@ && $(PYTHON) $(DJANGO_TASKS) $(if $(REGULAR),,$(MYSQL) $(LIBRARIES)) $(TEST) $(if $(REGULAR),-parallel=8,-parallel=3 -timeout=30m) ./...
 
 test/compat: build test/compat/kubernetes ## Run etcd's tools and clients, Kubernetes and the Helm chart; needs root
 	$(TEST) $(call tier,full) ./rpc/etcdv2
@@ -266,7 +273,7 @@ lint-code: $(BUF) $(VITE) $(TSC)
 	cd clients/typescript && npm run --silent lint
 	cd examples/shop/worker && ../../../$(dir $(TSC))biome lint --error-on-warnings worker.ts
 	cd benchmarks/contenders && ../../$(dir $(TSC))biome lint --error-on-warnings contender.js worker.js
-	$(PYTHON) ruff check --no-cache --config clients/python/pyproject.toml $(SCRIPTS)
+	$(PYTHON) ruff check --no-cache --config clients/python/pyproject.toml $(SCRIPTS) test/clients/database/tasks
 	$(PYTHON) ruff format --no-cache --config clients/python/pyproject.toml --check test/clients/database examples/shop
 	$(PYTHON) MYPYPATH=clients/python/src mypy --strict --ignore-missing-imports --cache-dir=/dev/null $(SCRIPTS)
 	vet=$$(go -C tools tool -n $(MODULE)/tools/vet) && for module in $(MODULES); do (cd "$$module" && GOGC=200 "$$vet" ./...); done
@@ -313,7 +320,7 @@ bench-database: build
 	go -C benchmarks run . -conclave $(BINARY) -workloads 'river-outbox-*' $(ARGS)
 
 clean: ## Remove what was built; data directories stay
-	rm -rf bin dist tools/buf/node_modules console/node_modules clients/typescript/node_modules test/clients/database/orms/node_modules
+	rm -rf bin dist tools/buf/node_modules console/node_modules clients/typescript/node_modules test/clients/database/*/node_modules
 
 ci: ## Run what CI runs; needs root on Debian
 	.ci/run
@@ -335,9 +342,10 @@ $(TSC): clients/typescript/package-lock.json
 	touch $@
 
 # Generating needs no schema engine, and naming one keeps Prisma from downloading it.
-$(ORMS): test/clients/database/orms/package-lock.json test/clients/database/orms/schema.prisma
-	npm ci --prefix test/clients/database/orms --ignore-scripts --no-audit --no-fund
-	cd test/clients/database/orms && CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/false node_modules/.bin/prisma generate --no-hints
+$(ORMS) $(OLDEST_ORMS): %/node_modules/.prisma: %/package-lock.json test/clients/database/orms/schema.prisma
+	npm ci --prefix $* --ignore-scripts --no-audit --no-fund
+	cp test/clients/database/orms/schema.prisma $*/node_modules
+	cd $* && CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/false node_modules/.bin/prisma generate --no-hints --schema node_modules/schema.prisma
 	touch $@
 
 $(CONTENDERS): benchmarks/contenders/package-lock.json

@@ -16,6 +16,7 @@
 //	rollback  the same, but the block fails
 //	overlap   opens three transactions at once, and ends them when all have begun
 //	compete   the same on a single connection; returns how many have begun
+//	race      runs a transaction that ends while its work is in flight; see end_test.go
 //	cancel    with asyncio: writes in a transaction, and cancels its task during a slow statement
 //
 // A response has a value, or an error and its kind: "stale", "origin" or nothing.

@@ -6,7 +6,7 @@ import json
 import sys
 import threading
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable
 from contextlib import asynccontextmanager, suppress
 from typing import Any
 
@@ -57,7 +57,7 @@ async def connect(settings: Request) -> Any:
             cursors = pymysql.cursors.DictCursor if "dict" in modes else pymysql.cursors.Cursor
             return pymysql.connect(database=database, cursorclass=cursors, **mysql)
         case "mysqlclient":
-            return MySQLdb.connect(database=database, **mysql)
+            return MySQLdb.connect(database=database, charset="utf8mb4", **mysql)
         case "aio-aiomysql":
             return await (aiomysql.create_pool if "pool" in modes else aiomysql.connect)(db=database, **mysql)
     raise ValueError(f"unknown driver {driver}")
@@ -134,6 +134,8 @@ class Worker:
                 await self.enqueue(request, self.connection if cursor is None else cursor)
             case "late":
                 return await first_value(self.last, request["text"])
+            case "race":
+                await self.race(request)
             case "overlap":
                 await self.overlap(request)
             case "compete":
@@ -217,6 +219,35 @@ class Worker:
             await first_value(cursor, "UPDATE counter SET n = n + 1")
             limit.reschedule(asyncio.get_running_loop().time() + 0.1)
             await first_value(cursor, request["text"])
+
+    async def race(self, request: Request) -> None:
+        """end_test.go describes this."""
+
+        async def write_twice(target: Any) -> None:
+            for _ in range(2):
+                with suppress(Exception):
+                    await first_value(target, request["text"])
+
+        def start(target: Any) -> Awaitable[None]:
+            if self.asynchronous:
+                return asyncio.create_task(write_twice(target))
+            if threads:
+                return asyncio.create_task(asyncio.to_thread(asyncio.run, write_twice(target)))
+            return write_twice(target)
+
+        threads, work = self.settings["style"].startswith("psycopg"), None
+        try:
+            async with self.fenced(self.connection, request) as cursor:
+                if request["kind"] == "fail":
+                    work = start(cursor)
+                respond("" if self.asynchronous or threads else "sequential")
+                await asyncio.to_thread(sys.stdin.readline)
+                if work:
+                    respond()
+                    raise RuntimeError("rolled back")
+                await write_twice(cursor)
+        finally:
+            await result(work)
 
     async def overlap(self, request: Request) -> None:
         tasks, threads = asyncio.Barrier(OVERLAPPING), threading.Barrier(OVERLAPPING)

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -23,11 +24,24 @@ const (
 	gormPayer launch.Program = "github.com/conclavehq/conclave/test/clients/database/gormpayer"
 )
 
+// orms returns the styles of the payers.
+func orms(servers ...*server) []driver {
+	drivers := []driver{{"python", "sqlalchemy-asyncio", postgres}, {"typescript", "prisma", postgres}, {"typescript", "postgresjs", postgres}}
+	for _, s := range servers {
+		drivers = append(drivers, driver{"python", "sqlalchemy", s}, driver{"python", "django", s}, driver{"python", "django-atomic", s},
+			driver{"go", "gorm", s}, driver{"go", "gorm-prepared", s}, driver{"typescript", "drizzle", s})
+	}
+	return drivers
+}
+
+func (d driver) isORM() bool { return slices.Contains(append(orms(d.server), savepoints...), d) }
+
 // bank is a database with an account and an outbox.
 type bank struct {
 	*scene
 	// port is that of the database or its pooler.
-	port int
+	port     int
+	versions versions
 }
 
 func newBank(t *testing.T, s *server) *bank {
@@ -35,7 +49,8 @@ func newBank(t *testing.T, s *server) *bank {
 	newPostbox(t, db, cluster)
 	db.exec(t, "CREATE TABLE account (id int PRIMARY KEY, balance int NOT NULL)")
 	db.exec(t, "INSERT INTO account VALUES (1, 0)")
-	return &bank{&scene{T: t, db: db, cluster: cluster, name: unique()}, s.port}
+	db.exec(t, "CREATE TABLE entry (account_id int NOT NULL)")
+	return &bank{&scene{T: t, db: db, cluster: cluster, name: unique()}, s.port, pinned}
 }
 
 func (b *bank) url() string {
@@ -62,7 +77,7 @@ func (b *bank) program(language string, args ...string) *exec.Cmd {
 		unavailable(b, err)
 	}
 	cmd.Dir, cmd.Env = ormsDir, append(launch.Environment(), b.environment()...)
-	return cmd
+	return b.versions.of(cmd)
 }
 
 // run runs a program to its end, which must come in time.
@@ -102,12 +117,7 @@ func (b *bank) startPayer(d driver) *worker {
 // Promise R8.
 func TestORMsUnderFaults(t *testing.T) {
 	testtier.Full(t)
-	drivers := []driver{{"python", "sqlalchemy-asyncio", postgres}, {"typescript", "prisma", postgres}}
-	for _, s := range allServers {
-		drivers = append(drivers, driver{"python", "sqlalchemy", s}, driver{"python", "django", s}, driver{"python", "django-atomic", s},
-			driver{"go", "gorm", s}, driver{"go", "gorm-prepared", s}, driver{"typescript", "drizzle", s})
-	}
-	for _, d := range drivers {
+	for _, d := range orms(allServers...) {
 		t.Run(d.style+" "+d.server.name, func(t *testing.T) {
 			t.Parallel()
 			newBank(t, d.server).payUnderFaults(d)
@@ -176,16 +186,30 @@ func (b *bank) payUnderFaults(d driver) {
 
 func TestORMUsage(t *testing.T) {
 	testtier.Full(t)
-	add := func(name string, s *server, language string, args ...string) {
-		t.Run(name+" "+s.name, func(t *testing.T) {
-			t.Parallel()
-			newBank(t, s).run(language, args...)
-		})
+	use(t, pinned, "types", postgres, "typescript", "../"+typescriptDir+"/node_modules/.bin/tsc")
+	usePython(t, pinned, allServers)
+	useTypeScript(t, pinned, allServers)
+}
+
+func usePython(t *testing.T, v versions, servers []*server) {
+	for _, s := range servers {
+		use(t, v, "python", s, "python", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider")
 	}
-	add("types", postgres, "typescript", "../"+typescriptDir+"/node_modules/.bin/tsc")
-	add("prisma", postgres, "typescript", "usage.js", "prisma")
-	for _, s := range allServers {
-		add("python", s, "python", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider")
-		add("drizzle", s, "typescript", "usage.js", "drizzle")
+}
+
+func useTypeScript(t *testing.T, v versions, servers []*server) {
+	use(t, v, "prisma", postgres, "typescript", "usage.js", "prisma")
+	use(t, v, "postgresjs", postgres, "typescript", "usage.js", "postgresjs")
+	for _, s := range servers {
+		use(t, v, "drizzle", s, "typescript", "usage.js", "drizzle")
 	}
+}
+
+func use(t *testing.T, v versions, name string, s *server, language string, args ...string) {
+	t.Run(name+" "+s.name, func(t *testing.T) {
+		t.Parallel()
+		b := newBank(t, s)
+		b.versions = v
+		b.run(language, args...)
+	})
 }

@@ -112,6 +112,57 @@ func relayCommand(p *postbox) {
 	p.want(append(numbered(250), "one", "valid")...)
 }
 
+func TestRelayTakesTheURLOfAnApplication(t *testing.T) {
+	eachPostbox(t, func(p *postbox) {
+		relay := func(code int, text, source string) {
+			p.Helper()
+			p.says(code, text, "outbox", "relay", "--once", "--database-url="+source)
+		}
+		source := p.databaseURL() + "?"
+		for _, query := range pick(p.db.server, []string{
+			"schema=public&connection_limit=5&pool_timeout=2&sslaccept=accept_invalid_certs", "pool=5&encoding=unicode&pool_max_conns=3",
+			"keepalives=1&keepalives_idle=30&gssencmode=disable", "ssl=prefer", "ssl=false", "statement_timeout=60000&currentSchema=public",
+		}, []string{"connection_limit=5&charset=utf8mb4&parseTime=true"}) {
+			p.add(query)
+			relay(0, "relayed 1 row", source+query)
+		}
+		relay(0, "relayed 0 rows", "jdbc:"+source)
+		// The server has no TLS.
+		for _, query := range pick(p.db.server, []string{"sslmode=no-verify", "ssl=require", "sslaccept=strict&sslmode=prefer"}, []string{"sslaccept=strict"}) {
+			relay(1, "TLS", source+query)
+		}
+		if p.db.server != postgres {
+			return
+		}
+		relay(1, `"gssencmode"; remove it`, source+"gssencmode=require")
+		relay(0, "relayed 0 rows", startPooler(p.TB.(*testing.T), p.db.database)+"&schema=public&pgbouncer=true")
+		p.db.exec(p, `CREATE SCHEMA "Public2"`)
+		p.says(0, "exist", "outbox", "tables", "--create", "--database-url="+source+"schema=Public2")
+		p.db.exec(p, `INSERT INTO "Public2".conclave_outbox (queue, body) VALUES ('`+p.queue+`', '')`)
+		relay(0, "relayed 1 row", source+"schema=Public2")
+	})
+}
+
+func TestRelayRejectsRowLevelSecurity(t *testing.T) {
+	t.Parallel()
+	p, user := newPostbox(t, newSchema(t, postgres), sharedCluster(t)), unique()
+	p.db.exec(t, fmt.Sprintf("CREATE ROLE %[1]s LOGIN; GRANT ALL ON conclave_outbox, conclave_outbox_relay TO %[1]s", user))
+	once := []string{"outbox", "relay", "--once", "--database-url=" + strings.Replace(p.databaseURL(), "postgres@", user+"@", 1)}
+	p.add("hidden")
+	for _, change := range []string{
+		"ALTER TABLE conclave_outbox ENABLE ROW LEVEL SECURITY",
+		"CREATE POLICY tenant ON conclave_outbox USING (queue = 'other')",
+		"CREATE POLICY stranger ON conclave_outbox TO postgres USING (true)",
+	} {
+		p.db.exec(t, change)
+		p.says(1, "row-level security", once...)
+	}
+	p.db.exec(t, "CREATE POLICY relay ON conclave_outbox TO "+user+" USING (true)")
+	p.says(0, "relayed 1 row", once...)
+	p.db.exec(t, "CREATE POLICY narrow ON conclave_outbox AS RESTRICTIVE USING (queue = 'other')")
+	p.says(1, "row-level security", once...)
+}
+
 func TestRelayFindings(t *testing.T) {
 	t.Parallel()
 	// The stopped relays of other tests would fill the shared cluster's list of findings.

@@ -81,25 +81,25 @@ var cases = []struct {
 
 func TestCases(t *testing.T) {
 	t.Parallel()
-	runCases(t, mainDrivers)
+	runCases(t, pinned, mainDrivers)
 }
 
 func TestCasesWithOtherDrivers(t *testing.T) {
 	testtier.Full(t)
-	runCases(t, otherDrivers)
+	runCases(t, pinned, otherDrivers)
 }
 
 func TestCasesWithMySQL(t *testing.T) {
 	testtier.Full(t)
-	runCases(t, mysqlDrivers)
+	runCases(t, pinned, mysqlDrivers)
 }
 
-func runCases(t *testing.T, drivers []driver) {
+func runCases(t *testing.T, v versions, drivers []driver) {
 	for _, d := range drivers {
 		t.Run(d.String(), func(t *testing.T) {
 			t.Parallel()
 			db, cluster := newSchema(t, d.server), sharedCluster(t)
-			w := startWorker(t, cluster, d)
+			w := startCommand(t, cluster, d, v.of(command(t, d.language)))
 			for _, c := range cases {
 				passed := t.Run(c.name, func(t *testing.T) {
 					db.exec(t, "UPDATE counter SET n = 0")

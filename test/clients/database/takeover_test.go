@@ -32,8 +32,15 @@ func TestBusyHolder(t *testing.T) {
 				s.w = startWorker(t, s.cluster, d)
 				s.reopen(func(r *request) { r.Idle = shortIdle.Milliseconds() })
 				s.do(statement(pick(d.server, "SET statement_timeout = '3s'", "SET innodb_lock_wait_timeout = 77")))
+				if d.server == postgres { // only the login role can end the other session
+					s.db.exec(t, fmt.Sprintf("CREATE ROLE %[1]s; GRANT ALL ON counter, conclave_fence TO %[1]s", s.name))
+					s.do(statement("SET ROLE ", s.name))
+				}
 				s.lock()
 				s.do(begin, add, commit, unlock)
+				if d.server == postgres && s.do(statement("SELECT current_user::text")) != s.name {
+					t.Error("the connection has lost its role")
+				}
 				s.wantCounter(1)
 				if got := s.do(statement(pick(d.server, "SHOW lock_timeout", "SELECT @@innodb_lock_wait_timeout"))); got != pick(d.server, "0", "77") {
 					t.Errorf("the connection has kept the lock timeout %s", got)

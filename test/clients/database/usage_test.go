@@ -165,7 +165,7 @@ func commitInside(s *scene) {
 // Work that outlives its block, such as a branch of a rejected Promise.all, must not write unfenced.
 func statementAfter(s *scene) {
 	if s.w.style == "aio-asyncpg" {
-		s.Skip("the block uses the application's own connection")
+		s.Skip("the block's own task keeps the connection")
 	}
 	s.lock()
 	for _, end := range []request{commit, rollback} {
@@ -183,7 +183,8 @@ func preparedStatementAfter(s *scene) {
 	s.lock()
 	execute := request{Op: "execute"}
 	for _, end := range []request{commit, rollback} {
-		s.do(begin, request{Op: "prepare", Text: add.Text}, execute)
+		// mysql2 3.11 would take the closed statement from its cache.
+		s.do(begin, request{Op: "prepare", Text: add.Text + " -- " + end.Op}, execute)
 		s.try(end)
 		s.try(execute).fails(s, "", "has ended")
 		s.do(request{Op: "close"})

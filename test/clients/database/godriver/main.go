@@ -102,6 +102,8 @@ func (w *worker) handle(ctx context.Context, r request, tx *sql.Tx) (string, err
 		return "", nil
 	case "begin":
 		return "", w.begin(ctx, r)
+	case "race":
+		return "", w.race(ctx, r)
 	case "overlap":
 		return "", w.overlap(ctx)
 	case "enqueue":
@@ -197,6 +199,30 @@ func (w *worker) begin(ctx context.Context, r request) error {
 		return errors.Join(err, tx.Rollback())
 	}
 	return tx.Commit()
+}
+
+// race is described in ../end_test.go.
+func (w *worker) race(ctx context.Context, r request) error {
+	var work sync.WaitGroup
+	defer work.Wait()
+	return w.fence.Tx(ctx, w.holder, nil, func(tx *sql.Tx) error {
+		writeTwice := func() {
+			for range 2 {
+				_, _ = tx.ExecContext(ctx, r.Text) // the work ignores errors
+			}
+		}
+		if r.Kind == "fail" {
+			work.Go(writeTwice)
+		}
+		w.respond("", nil)
+		_ = w.serve(ctx, tx) // until the next request
+		if r.Kind == "fail" {
+			w.respond("", nil)
+			return errors.New("rolled back")
+		}
+		writeTwice()
+		return nil
+	})
 }
 
 func (w *worker) enqueue(ctx context.Context, r request, tx *sql.Tx) error {

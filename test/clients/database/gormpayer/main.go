@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log"
 	"os"
+	"sync"
 	"time"
 
 	"gorm.io/driver/mysql"
@@ -20,8 +21,8 @@ import (
 )
 
 type request struct {
-	Op, Name  string
-	TTL, Idle time.Duration
+	Op, Name, Kind string
+	TTL, Idle      time.Duration
 }
 
 var in, out = json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
@@ -54,6 +55,9 @@ func main() {
 		// The block's context could cancel the commit, which leaves its outcome unknown.
 		err = session.Mutex(r.Name).Do(ctx, func(_ context.Context, h *conclave.Hold) error {
 			must(fence.Advance(ctx, h))
+			if r.Op == "race" {
+				return race(ctx, db, fence, h, r.Kind == "fail")
+			}
 			return db.Transaction(func(tx *gorm.DB) error { return book(ctx, tx, fence, outbox.New(nil, dialect), h) })
 		})
 		response := map[string]string{}
@@ -65,6 +69,31 @@ func main() {
 		}
 		must(out.Encode(response))
 	}
+}
+
+// race is described in ../end_test.go.
+func race(ctx context.Context, db *gorm.DB, fence *sqlfence.Fence, h *conclave.Hold, fail bool) error {
+	var work sync.WaitGroup
+	defer work.Wait()
+	return db.Transaction(func(tx *gorm.DB) error {
+		must(fence.Check(ctx, tx.Statement.ConnPool, h))
+		writeTwice := func() {
+			for range 2 {
+				tx.Table("account").Where("id = 1").Update("balance", 10) // the work ignores errors
+			}
+		}
+		if fail {
+			work.Go(writeTwice)
+		}
+		must(out.Encode(struct{}{}))
+		receive()
+		if fail {
+			must(out.Encode(struct{}{}))
+			return errors.New("rolled back")
+		}
+		writeTwice()
+		return nil
+	})
 }
 
 func book(ctx context.Context, tx *gorm.DB, fence *sqlfence.Fence, box *outbox.Outbox, h *conclave.Hold) error {

@@ -16,5 +16,7 @@ export const orm = {
   execute: (tx, text) => tx.execute(text),
   read: async (tx) => (await tx.select().from(account))[0].balance,
   write: async (tx, balance) => tx.update(account).set({ balance }),
+  deposit: (tx) => orm.write(tx, 10),
+  nest: (tx, callback) => tx.transaction(callback),
   close: () => db.$client.end(),
 };

@@ -4,11 +4,14 @@ import os
 from typing import Any
 
 from sqlalchemy import Engine, create_engine
-from sqlalchemy.ext.asyncio import AsyncEngine, create_async_engine
-from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
+from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, create_async_engine
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 URL = os.environ["DATABASE_URL"]
 POOLED = os.environ.get("POOLED") == "true"
+
+if not hasattr(Session, "get_one"):  # before SQLAlchemy 2.0.22
+    Session.get_one, AsyncSession.get_one = Session.get, AsyncSession.get  # type: ignore[method-assign,assignment]
 
 
 class Base(DeclarativeBase):

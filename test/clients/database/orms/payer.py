@@ -4,12 +4,13 @@ import asyncio
 import json
 import os
 import sys
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from typing import Any
 
 from bank.models import Account as DjangoAccount
 from django.db import close_old_connections, connection, transaction
 from models import Account, asyncio_engine, blocking_engine
+from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
@@ -18,6 +19,7 @@ import conclave.aio
 from conclave.sql import Fence, Outbox, Stale
 
 STYLE = sys.argv[1]
+WRITE = "UPDATE account SET balance = 10"
 DIALECT: Any = os.environ["DATABASE_URL"].partition(":")[0]
 client, engine = conclave.Client(), blocking_engine()
 
@@ -70,10 +72,63 @@ def with_django(name: str, ttl: float, idle: float) -> None:
         account.save()
 
 
+def race(name: str, ttl: float, fail: bool) -> None:
+    """../end_test.go describes this. A session or a connection of Django belongs to one thread."""
+    close_old_connections()
+    with client.lock(name, ttl=ttl) as hold, Session(engine) as session:
+        on_django = STYLE.startswith("django")
+        outer = transaction.atomic() if STYLE == "django-atomic" else nullcontext()
+
+        def write_twice(target: Any) -> None:
+            for _ in range(2):
+                with suppress(Exception):
+                    target.execute(WRITE if on_django else text(WRITE))
+
+        try:
+            with outer, Fence(connection if on_django else session, DIALECT).transaction(hold) as target:
+                respond(value="sequential")
+                input()
+                if fail:
+                    respond()
+                    raise RuntimeError("rolled back")
+                write_twice(target)
+        finally:
+            if fail:
+                write_twice(target)
+
+
+async def race_with_asyncio(name: str, ttl: float, fail: bool) -> None:
+    async def write_twice() -> None:
+        for _ in range(2):
+            with suppress(Exception):
+                await session.execute(text(WRITE))
+
+    engine, work = asyncio_engine(), None
+    async with conclave.aio.Client() as client, AsyncSession(engine) as session:
+        hold = await client.lock(name, ttl=ttl).acquire()
+        try:
+            async with Fence(session, DIALECT).transaction(hold):
+                if fail:
+                    work = asyncio.create_task(write_twice())
+                respond()
+                await asyncio.to_thread(input)
+                if fail:
+                    respond()
+                    raise RuntimeError("rolled back")
+                await write_twice()
+        finally:
+            if work:
+                await work
+
+
 while request := json.loads(input()):
     arguments = request["name"], request["ttl"] / 1000, request["idle"] / 1000
     try:
-        if STYLE == "sqlalchemy-asyncio":
+        if request["op"] == "race" and STYLE == "sqlalchemy-asyncio":
+            asyncio.run(race_with_asyncio(*arguments[:2], request["kind"] == "fail"))
+        elif request["op"] == "race":
+            race(*arguments[:2], request["kind"] == "fail")
+        elif STYLE == "sqlalchemy-asyncio":
             asyncio.run(with_asyncio(*arguments))
         else:
             (with_sqlalchemy if STYLE == "sqlalchemy" else with_django)(*arguments)

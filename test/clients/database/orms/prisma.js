@@ -1,7 +1,9 @@
 import { PrismaPg } from "@prisma/adapter-pg";
 import { PrismaClient } from "@prisma/client";
 
-export const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: process.env.DATABASE_URL }) });
+export const connect = (options) =>
+  new PrismaClient({ adapter: new PrismaPg({ connectionString: process.env.DATABASE_URL }), ...options });
+export const prisma = connect();
 
 export const orm = {
   db: prisma,
@@ -10,5 +12,8 @@ export const orm = {
   execute: (tx, text) => tx.$executeRawUnsafe(text),
   read: async (tx) => (await tx.account.findFirstOrThrow()).balance,
   write: async (tx, balance) => tx.account.updateMany({ data: { balance } }),
+  // One operation with two writes.
+  deposit: async (tx) => tx.account.update({ where: { id: 1 }, data: { balance: 10, entries: { create: {} } } }),
+  nest: (tx, callback) => tx.$transaction(callback),
   close: () => prisma.$disconnect(),
 };

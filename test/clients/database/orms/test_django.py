@@ -105,6 +105,13 @@ def test_second_database(hold: Hold) -> None:
     assert Account.objects.using("other").get(id=1).balance == 2
 
 
+def test_version_without_a_private_attribute(hold: Hold, monkeypatch: pytest.MonkeyPatch) -> None:
+    with transaction.atomic():
+        monkeypatch.delattr(connection.atomic_blocks[0], "_from_testcase")
+        with pytest.raises(Error, match="not support this version"):
+            fence.check(hold)
+
+
 def test_rejected_uses(hold: Hold) -> None:
     for target in (connection, connection.cursor()):
         with pytest.raises(InvalidArgument, match="autocommit"):

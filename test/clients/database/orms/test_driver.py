@@ -1,10 +1,14 @@
 """The two steps, several holds, and the limits of a job, on a driver's connection."""
 
+import asyncio
+import sqlite3
 from typing import Any
 
+import asyncpg
 import pytest
 
 from conclave import Error, Hold, InvalidArgument
+from conclave._log import log
 from conclave.sql import Fence, Outbox, Stale
 from conclave.testing import Sandbox
 from conftest import DIALECT, booked, sql
@@ -32,6 +36,34 @@ def test_two_steps(hold: Hold, raw: Any, conclave_sandbox: Sandbox) -> None:
     with pytest.raises(Stale):
         fence.check(hold)
     cursor.execute("ROLLBACK")
+
+
+def test_warning_about_an_untested_driver(raw: Any, caplog: pytest.LogCaptureFixture) -> None:
+    for connection in (raw, sqlite3.connect(":memory:"), sqlite3.connect(":memory:")):
+        Fence(connection, DIALECT if connection is raw else "mysql")
+    log.flush(60)
+    (warning,) = (message for message in caplog.messages if "not tested" in message)
+    assert "sqlite3" in warning
+
+
+@pytest.mark.skipif(DIALECT != "postgres", reason="asyncpg needs PostgreSQL")
+def test_asyncpg_after_the_block(hold: Hold) -> None:
+    async def main() -> None:
+        async with asyncpg.create_pool(min_size=0) as pool, pool.acquire() as conn:
+            async with Fence(conn, DIALECT).transaction(hold) as tx:
+                assert isinstance(tx, asyncpg.Connection)
+                prepared = await tx.prepare("UPDATE account SET balance = 1")
+                late = tx.execute("UPDATE account SET balance = 2")
+
+            async def in_task() -> None:
+                await prepared.fetch()
+
+            for work in (late, asyncio.create_task(in_task())):
+                with pytest.raises(InvalidArgument, match="has ended"):
+                    await work
+            assert await tx.fetchval("SELECT balance FROM account") == 0  # the block's task owns it
+
+    asyncio.run(main())
 
 
 def test_several_holds(hold: Hold, raw: Any, conclave_sandbox: Sandbox) -> None:

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import pytest
 from models import Account, asyncio_engine, blocking_engine
-from sqlalchemy import update
+from sqlalchemy import __version__, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, registry, scoped_session, sessionmaker
 from sqlalchemy.orm.exc import StaleDataError
@@ -97,6 +97,7 @@ def test_objects_from_before_the_fence(hold: Hold) -> None:
     assert booked() == (11, 0)
 
 
+@pytest.mark.skipif(__version__ == "2.0.0", reason="a derived engine's connections accept no listeners")
 def test_snapshot_from_before_the_fence(hold: Hold) -> None:
     with Session(engine.execution_options(isolation_level="REPEATABLE READ")) as session:
         fence = Fence(session, DIALECT)
@@ -192,6 +193,13 @@ def test_session_with_only_binds(hold: Hold) -> None:
     with Session(binds={Account: engine}) as session, Fence(session, DIALECT).transaction(hold):
         pay(session)
     assert booked() == (10, 1)
+
+
+def test_version_without_a_private_attribute(hold: Hold, monkeypatch: pytest.MonkeyPatch) -> None:
+    with sessions() as session, session.begin() as transaction, monkeypatch.context() as patch:
+        patch.delattr(transaction, "_connections")
+        with pytest.raises(Error, match="not support this version"):
+            Fence(session, DIALECT).check(hold)
 
 
 def test_rejected_uses(hold: Hold) -> None:

@@ -2,8 +2,9 @@
 // Each test has a new sandbox, and all use the same lock name in one database.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { EventEmitter, on, once } from "node:events";
 import { after, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { SqlFence, SqlOutbox, StaleFenceError } from "../../../../clients/typescript/build/database/src/index.js";
 import { TestServer } from "../../../../clients/typescript/build/database/src/testing.js";
 
@@ -61,6 +62,85 @@ scenario("rejected uses", 0, async (hold) => {
   await assert.rejects(pay(late), /has ended|closed/);
 });
 
+/** Returns a copy of an object without a property. */
+const without = (object, name) => new Proxy(object, { get: (target, key) => (key === name ? undefined : target[key]) });
+
+scenario("a version without a private property", 0, async (hold) => {
+  for (const name of style === "prisma" ? ["_requestHandler", "_engineConfig"] : ["session"]) {
+    await assert.rejects(new SqlFence(without(orm.db, name), dialect).transaction(hold, pay), /not support this version/);
+  }
+});
+
+scenario("warnings", 0, async (_, sandbox) => {
+  const warnings = new EventEmitter();
+  const seen = on(warnings, "warn");
+  const client = sandbox.connect({ logger: { debug() {}, warn: (message) => warnings.emit("warn", message) } });
+  const hold = await client.lock("warned", { ttlMs: 120_000 });
+  await fenced(hold, (tx) => fence.check(tx, hold));
+  await orm.transaction((tx) => fence.check(tx, hold));
+  await assert.rejects(new SqlFence({ query: () => Promise.reject(new Error("down")) }, dialect).transaction(hold, pay));
+  if (style !== "drizzle") assert.match((await seen.next()).value[0], /`check` cannot keep/);
+  assert.match((await seen.next()).value[0], /not tested with this driver/);
+});
+
+if (style === "prisma") {
+  const { Prisma } = await import("@prisma/client");
+  const { connect } = await import("./prisma.js");
+
+  /** Lets a nested write wait for a row lock, until `meanwhile` has ended its transaction. */
+  async function interrupt(hold, db, meanwhile) {
+    await fence.advance(hold);
+    let outcome;
+    await orm.transaction(async (tx) => {
+      await orm.write(tx, 0);
+      let writing;
+      const started = new Promise((resolve) => (writing = resolve));
+      outcome = Promise.allSettled([new SqlFence(db, dialect).transaction(hold, (tx) => writing() ?? orm.deposit(tx))]);
+      await started;
+      await meanwhile();
+    });
+    const [{ reason }] = await outcome;
+    assert.equal(await orm.db.entry.count(), 0);
+    return reason;
+  }
+
+  // Promise R8.
+  scenario("the client's timeout during a nested write", 0, async (hold) => {
+    const db = connect({ transactionOptions: { timeout: 1000, maxWait: 60_000 } });
+    after(() => db.$disconnect());
+    const error = await interrupt(hold, db, () => setTimeout(1000)); // it follows the fence's timer
+    assert.ok(error instanceof Prisma.PrismaClientKnownRequestError);
+    assert.equal(error.code, "P2028");
+    assert.match(error.message, /timeout of 1000 ms/);
+  });
+
+  scenario("a disconnect during a nested write", 0, async (hold) => {
+    const db = connect({ transactionOptions: orm.options });
+    const waiting = "SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+    await interrupt(hold, db, async () => {
+      while ((await orm.execute(orm.db, waiting)) === 0);
+      db.$disconnect();
+    });
+  });
+
+  scenario("a timeout frees the rows, and the callback is awaited", 10, async (hold) => {
+    let hasEnded = false;
+    const slow = async (tx) => {
+      await orm.write(tx, 1);
+      await orm.write(orm.db, 10); // waits for the rollback
+      await assert.rejects(orm.write(tx, 2), /has ended|closed/);
+      hasEnded = true;
+    };
+    await assert.rejects(fence.transaction(hold, slow, { timeout: 2000 }), { code: "P2028" });
+    assert.ok(hasEnded);
+  });
+
+  scenario("an extended client", 10, (hold) => {
+    const extended = orm.db.$extends({ query: { $allOperations: async ({ args, query }) => query(await args) } });
+    return new SqlFence(extended, dialect).transaction(hold, pay, orm.options);
+  });
+}
+
 if (style === "drizzle") {
   const { account, connect } = await import("./drizzle.js");
   scenario("a late prepared statement, and a single connection", 0, async (hold) => {
@@ -74,10 +154,12 @@ if (style === "drizzle") {
   scenario("read only", 10, async (hold) => {
     const options = { accessMode: "read only", isolationLevel: "repeatable read" };
     assert.equal(await fence.transaction(hold, orm.read, options), 0);
-    await assert.rejects(fence.transaction(hold, pay, options), (error) => /read.only/i.test(error.cause.message));
+    await assert.rejects(fence.transaction(hold, pay, options), (error) => /read.only/i.test((error.cause ?? error).message));
     await fenced(hold, pay);
   });
+}
 
+if (style !== "prisma") {
   scenario("savepoints, and db instead of tx", 10, (hold) =>
     fenced(hold, async (tx) => {
       await assert.rejects(pay(orm.db), /`db` is not fenced/);
@@ -110,7 +192,7 @@ if (style === "drizzle" && dialect === "mysql") {
       await tx.execute(insert(-1));
       await Promise.all([pool.query(insert(-1)), tx.execute(insert(0)), orm.write(tx, 1)]);
     };
-    await assert.rejects(fenced(hold, deadlock), (error) => error.cause.code === "ER_LOCK_DEADLOCK");
+    await assert.rejects(fenced(hold, deadlock), (error) => (error.cause ?? error).code === "ER_LOCK_DEADLOCK");
     await pool.query("ROLLBACK");
   });
 
