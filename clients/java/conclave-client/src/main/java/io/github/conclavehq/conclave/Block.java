@@ -1,0 +1,103 @@
+package io.github.conclavehq.conclave;
+
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One thread's code under a grant. The client does not give up the grant before the block is closed. Callbacks and
+ * handlers have a block, and {@link Grant#enter} opens one for other code.
+ */
+public final class Block implements AutoCloseable {
+    private static final ThreadLocal<@Nullable Block> INNERMOST = new ThreadLocal<>();
+
+    private final Grant grant;
+    private final @Nullable Block outer = innermost();
+    private final Thread thread = Thread.currentThread();
+    private volatile boolean closed;
+    private boolean interrupted;
+
+    /** Opens a block that {@link Blocks#begin} has counted. */
+    Block(Grant grant) {
+        this.grant = grant;
+        INNERMOST.set(this);
+        grant.holding.blocks.attach(this);
+    }
+
+    /**
+     * Returns the grants in whose blocks the calling thread runs, outermost first. In a task of {@link Grant#executor},
+     * they include those of the thread that has submitted it. Some may have been lost or released.
+     */
+    public static List<Grant> grants() {
+        Block innermost = innermost();
+        if (innermost == null) {
+            return List.of();
+        }
+        Deque<Grant> all = new ArrayDeque<>();
+        for (Block block = innermost; block != null; block = block.outer) {
+            if (!block.closed) {
+                all.push(block.grant);
+            }
+        }
+        return all.stream().distinct().toList();
+    }
+
+    /** Returns the innermost grant of a type. */
+    static <G extends Grant> G current(Class<G> type) {
+        return grants().stream()
+                .filter(type::isInstance)
+                .map(type::cast)
+                .reduce((outer, inner) -> inner)
+                .orElseThrow(() -> new IllegalStateException("this thread runs in no block of a " + type.getSimpleName()
+                        + "; start a block's other work with its grant's executor"));
+    }
+
+    /** Returns a signal that aborts with another, and with any later signal to the calling thread's blocks. */
+    static Signal within(Signal end) {
+        List<Signal> parents = new ArrayList<>(List.of(end));
+        for (Grant enclosing : grants()) {
+            if (!enclosing.holding.signal.aborted()) {
+                parents.add(enclosing.holding.signal);
+            }
+        }
+        return new Signal(parents.toArray(new Signal[0]));
+    }
+
+    private static @Nullable Block innermost() {
+        Block block = INNERMOST.get();
+        while (block != null && block.closed) {
+            block = block.outer;
+        }
+        return block;
+    }
+
+    /** It has the same lock as the end of the block, so that no interrupt reaches the thread's later code. */
+    synchronized void interrupt() {
+        if (!closed) {
+            interrupted = true;
+            thread.interrupt();
+        }
+    }
+
+    /** Ends the block. On the block's own thread, it also clears the flag if the client has interrupted that. */
+    @Override
+    public void close() {
+        boolean own = thread == Thread.currentThread();
+        synchronized (this) {
+            if (closed) {
+                return;
+            }
+            closed = true;
+            if (interrupted && own) {
+                Thread.interrupted();
+            }
+        }
+        if (own) {
+            INNERMOST.set(innermost());
+        }
+        grant.holding.blocks.detach(this);
+        grant.holding.blocks.end();
+    }
+}

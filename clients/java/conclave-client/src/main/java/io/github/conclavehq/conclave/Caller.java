@@ -1,0 +1,8 @@
+package io.github.conclavehq.conclave;
+
+/** Makes the application's calls, with its timeout. */
+record Caller(Rpc rpc, double timeoutMs) {
+    <O> O call(Request<O> request) {
+        return new Call<>(rpc, request).timeout(timeoutMs).run();
+    }
+}

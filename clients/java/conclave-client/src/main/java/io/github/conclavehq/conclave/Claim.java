@@ -1,0 +1,217 @@
+package io.github.conclavehq.conclave;
+
+import java.io.PrintWriter;
+import java.io.StringWriter;
+import java.time.Duration;
+import java.util.concurrent.Future;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** Keeps a job claimed until its outcome is reported. */
+final class Claim {
+    static final int MAX_REASON_BYTES = 1024;
+    private static final int MAX_STACK_BYTES = 8 << 10;
+    /** How long a job runs before its claim is confirmed. A shorter one saves that commit. */
+    private static final double CONFIRM_AFTER_MS = 250;
+
+    final Holding holding;
+    final Wire.ClaimedJob job;
+    volatile Wire.@Nullable Value result;
+
+    private final Lease lease;
+    private final long claimMs;
+    private final Time requested;
+    /** The time limit counts from the arrival of the claim's response. */
+    private final Time received;
+
+    private volatile @Nullable Deadline deadline;
+    private volatile @Nullable Future<?> extension;
+
+    Claim(Holding holding, Wire.ClaimedJob job, long claimMs, Acquisition.Result<?> acquired) {
+        this.holding = holding;
+        this.job = job;
+        this.claimMs = claimMs;
+        lease = holding.lease;
+        requested = acquired.sent();
+        received = acquired.received();
+        holding.claim = this;
+    }
+
+    /** Returns the request that gives a job back without using an attempt. */
+    static Wire.NackJobRequest giveBack(GrantKey key) {
+        return new Wire.NackJobRequest()
+                .queue(key.name())
+                .jobId(key.jobId())
+                .receipt(key.token())
+                .notFailed(true)
+                .reason("the worker stopped");
+    }
+
+    private double limitLeftMs() {
+        return job.timeout == null ? Time.FOREVER : job.timeout.toMillis() - received.ageMs();
+    }
+
+    double leftMs() {
+        Deadline started = deadline;
+        return Math.min(limitLeftMs(), started == null ? Time.FOREVER : started.leftMs());
+    }
+
+    double stopInMs() {
+        Deadline started = deadline;
+        return started == null ? Time.FOREVER : started.stopInMs();
+    }
+
+    /** Reads the clock, and ends the claim if its deadline or the job's time limit has passed. */
+    void poll() {
+        Deadline started = deadline;
+        if (started != null) {
+            started.poll();
+        }
+        if (limitLeftMs() <= 0) {
+            lose("timed out", true);
+        }
+    }
+
+    private void lose(String why, boolean byServer) {
+        if (holding.lifetime.aborted() || holding.acked()) {
+            return;
+        }
+        ConclaveException loss = holding.key.loss(why);
+        if (byServer) {
+            holding.displace(loss);
+        } else {
+            holding.end(loss);
+        }
+        lease.rpc.log.warn(loss.getMessage());
+    }
+
+    /** Starts the claim's deadline, which counts from its request. The job may run once this has returned. */
+    void begin() {
+        boolean stale = (job.unconfirmed && !job.mayStart) || requested.ageMs() > claimMs / 3.0;
+        Time since = stale ? extend(holding.signal, claimMs, "") : requested;
+        Deadline started = new Deadline(
+                lease.rpc.threads,
+                since,
+                claimMs,
+                0,
+                () -> lose(
+                        "its claim was not extended in time; the cluster was unreachable or the process was paused",
+                        false));
+        deadline = started;
+        started.schedule();
+        Future<?> limit =
+                job.timeout == null ? null : lease.rpc.threads.after(limitLeftMs(), () -> lose("timed out", true));
+        extendLater(started, stale || !job.unconfirmed, 0);
+        holding.lifetime.listen(reason -> {
+            started.stop();
+            Threads.cancel(limit);
+            Threads.cancel(extension);
+        });
+    }
+
+    /** Extends the claim whenever half of its time is left. */
+    private void extendLater(Deadline started, boolean confirmed, double leastMs) {
+        double dueMs = Math.min(started.leftMs() - claimMs / 2.0, confirmed ? Time.FOREVER : CONFIRM_AFTER_MS);
+        extension = lease.rpc.threads.after(
+                Math.max(leastMs, dueMs),
+                () -> lease.rpc.threads.run(() -> {
+                    boolean extended = false;
+                    try {
+                        if (holding.held() && !holding.acked()) {
+                            started.extend(extend(holding.lifetime, Math.max(1, started.leftMs()), ""));
+                            extended = true;
+                        }
+                    } catch (ConclaveException e) {
+                        lease.rpc.log.retry(
+                                holding.held() && !Errors.isGone(e),
+                                "extending the claim of " + holding.key + " failed: " + e.getMessage());
+                    }
+                    if (holding.held() && !holding.acked()) {
+                        extendLater(started, confirmed || extended, claimMs / 10.0);
+                    }
+                }));
+    }
+
+    /** Extends the claim, and returns when the request was sent. */
+    Time extend(Signal signal, double timeoutMs, String note) {
+        Time sent = Time.now();
+        Wire.ExtendClaimRequest request = new Wire.ExtendClaimRequest()
+                .queue(holding.key.name())
+                .jobId(job.jobId)
+                .receipt(job.receipt)
+                .claimFor(Duration.ofMillis(claimMs))
+                .note(note);
+        try {
+            lease.call(request, signal, timeoutMs);
+            return sent;
+        } catch (ConclaveException e) {
+            if (Errors.isGone(e)) {
+                holding.missing(holding.key.loss(e.getMessage()));
+            }
+            throw e;
+        }
+    }
+
+    Wire.AckJobRequest ack() {
+        return new Wire.AckJobRequest()
+                .queue(holding.key.name())
+                .jobId(job.jobId)
+                .receipt(job.receipt)
+                .result(result);
+    }
+
+    /** Ends the claim for the handler, and reports whether its outcome is still to be sent. */
+    boolean end() {
+        boolean open = holding.held() && !holding.acked();
+        holding.end(Errors.RELEASED);
+        return open;
+    }
+
+    /** Sends the outcome. If that fails, the claim is no longer extended, and expires. */
+    void report(Request<?> outcome) {
+        try {
+            send(outcome);
+        } catch (ConclaveException e) {
+            notRecorded(e);
+        }
+    }
+
+    void notRecorded(ConclaveException why) {
+        lease.rpc.log.warn(
+                "the outcome of " + holding.key + " was not recorded, so it may run again: " + why.getMessage());
+    }
+
+    /** Reports an exception of the handler. */
+    void fail(Throwable error) {
+        String reason =
+                Values.clip(error instanceof Bury ? Errors.describe(error) : error.toString(), MAX_REASON_BYTES);
+        if (error instanceof Postpone postpone) {
+            report(giveBack(holding.key).reason(reason).delay(postpone.delay));
+            return;
+        }
+        lease.rpc.log.warn(holding.key + " failed in attempt " + job.attempt + ": " + reason, error);
+        Function<String, Request<?>> request = stack -> error instanceof Bury
+                ? new Wire.BuryJobRequest()
+                        .queue(holding.key.name())
+                        .jobId(job.jobId)
+                        .receipt(job.receipt)
+                        .reason(reason)
+                        .stack(stack)
+                : giveBack(holding.key).notFailed(false).reason(reason).stack(stack);
+        StringWriter trace = new StringWriter();
+        error.printStackTrace(new PrintWriter(trace));
+        try {
+            send(request.apply(Values.clip(trace.toString(), MAX_STACK_BYTES)));
+        } catch (ConclaveException e) {
+            if (e.is(Reason.INVALID_ARGUMENT)) {
+                report(request.apply("")); // nodes before 0.4.0 reject a stack
+            } else {
+                notRecorded(e);
+            }
+        }
+    }
+
+    private void send(Request<?> outcome) {
+        lease.call(outcome, Math.max((double) claimMs, lease.rpc.config.timeoutMs()));
+    }
+}

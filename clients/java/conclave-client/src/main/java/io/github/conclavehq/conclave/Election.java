@@ -1,0 +1,121 @@
+package io.github.conclavehq.conclave;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
+
+/** Elects one leader among the candidates. It is immutable, and its options return a changed copy. */
+public final class Election {
+    /** How long an observer trusts a stream without a message. */
+    private static final double IDLE_MS = 30_000;
+
+    private final Leases leases;
+    private final Caller caller;
+    private final String name;
+    private final String value;
+    private final int priority;
+    private final long ttlMs;
+
+    Election(Leases leases, Caller caller, String name, String value, int priority, long ttlMs) {
+        this.leases = leases;
+        this.caller = caller;
+        this.name = Args.name("the name of an election", name);
+        this.value = Objects.requireNonNull(value);
+        this.priority = priority;
+        this.ttlMs = ttlMs;
+    }
+
+    /** Sets what observers see, such as an address. */
+    public Election value(String text) {
+        return new Election(leases, caller, name, text, priority, ttlMs);
+    }
+
+    /** Sets the priority, from -1000 to 1000. The candidate with the highest one leads next. */
+    public Election priority(int rank) {
+        return new Election(leases, caller, name, value, rank, ttlMs);
+    }
+
+    /** Sets how long a term outlasts a leader that has crashed. Default: the client's TTL. */
+    public Election ttl(Duration ttl) {
+        return new Election(leases, caller, name, value, priority, Lease.Settings.ttl(ttl));
+    }
+
+    /**
+     * Runs code whenever this process leads, and campaigns again after a loss or an outage. The loop resigns and ends
+     * when the code returns or fails while it still leads.
+     */
+    public Candidacy start(Action<Term, ?> lead) {
+        return startCalling(Ending.taskOf(lead));
+    }
+
+    /** Like {@link #start(Action)}, for code that may return a future. */
+    public Candidacy startCalling(Task<Term, ?, ?> lead) {
+        leases.settings(ttlMs); // rejects a TTL that is too short
+        Candidacy candidacy = new Candidacy(leases, this, Objects.requireNonNull(lead));
+        candidacy.launch(false);
+        return candidacy;
+    }
+
+    /** Keeps each term until it is lost or the loop stops. Run code in it with {@link Candidacy#term}. */
+    public Candidacy start() {
+        return start(term -> term.sleep(Duration.ofSeconds(Long.MAX_VALUE)));
+    }
+
+    /** Waits to become the leader. The caller must close the term. */
+    public Term campaign() {
+        return campaign(Time.FOREVER, leases.rpc.closing);
+    }
+
+    /** Like {@link #campaign}, but returns nothing if another candidate still leads after a time. */
+    public Optional<Term> tryCampaign(Duration timeout) {
+        return Mutex.unlessBusy(() -> campaign(Args.timeout(timeout), leases.rpc.closing));
+    }
+
+    Term campaign(double timeoutMs, Signal end) {
+        try (Wait wait = new Wait(leases, "the leadership of \"" + name + "\"", timeoutMs, end)) {
+            return new Term(wait.acquire(null, ttlMs, false, lease -> plan(lease, wait)));
+        }
+    }
+
+    private Acquisition.Plan<?> plan(Lease lease, Wait wait) {
+        return new Acquisition.Plan<>(
+                new Wire.CampaignRequest()
+                        .name(name)
+                        .leaseId(lease.id)
+                        .card(lease.card)
+                        .value(Values.of(value))
+                        .priority(priority)
+                        .waitField(wait.duration())
+                        .waitForever(wait.forever()),
+                wait.blocks()
+                        ? () -> new Wire.CancelCampaignRequest().name(name).leaseId(lease.id)
+                        : null,
+                won -> List.of(new GrantKey(Wire.LostKind.ELECTION, name, won.term, 0, 0)),
+                key -> new Wire.ResignRequest().name(name).term(key.token()));
+    }
+
+    /** Returns the current leader. */
+    public Optional<Leader> leader() {
+        Wire.Election election =
+                caller.call(new Wire.GetElectionRequest().name(name).candidates(1)).election;
+        return Leader.of(election == null ? null : election.leader);
+    }
+
+    /** Delivers the current leader, and then each change of the leader or its value. */
+    public Watch<Optional<Leader>> observe() {
+        AtomicReference<List<Long>> known = new AtomicReference<>();
+        return Watch.of(leases.rpc, () -> new Wire.ObserveElectionRequest().name(name), IDLE_MS, message -> {
+            Wire.Leader leader = message.leader;
+            // A recreated cluster repeats terms and revisions, but not leases.
+            List<Long> state = leader == null ? List.of() : List.of(leader.leaseId, leader.term, leader.revision);
+            return state.equals(known.getAndSet(state)) ? List.of() : List.of(Leader.of(leader));
+        });
+    }
+
+    @Override
+    public String toString() {
+        return "election \"" + name + "\"";
+    }
+}

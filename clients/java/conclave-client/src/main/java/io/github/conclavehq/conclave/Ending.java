@@ -1,0 +1,134 @@
+package io.github.conclavehq.conclave;
+
+import java.util.Arrays;
+import java.util.Objects;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Flow;
+import java.util.concurrent.Future;
+import java.util.stream.BaseStream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * How a block has ended. If it has returned a future, {@code settled} is the value or the exception of that. It is
+ * {@code lazy} if it has returned code that is yet to run.
+ */
+record Ending<T extends @Nullable Object>(
+        @Nullable T value, @Nullable Throwable error, boolean lazy, @Nullable Ending<?> settled) {
+
+    /** Runs code as a block. It only throws if the block cannot start. */
+    static <G extends Grant, T extends @Nullable Object> Ending<T> run(G grant, Task<? super G, T, ?> code) {
+        Block block = grant.enter();
+        try (block) {
+            T value = code.call(grant);
+            Ending<?> settled = settle(value);
+            if (isLazy(settled == null ? value : settled.value())) {
+                String message = "the code under " + grant + " returned a stream or a publisher, which would run after"
+                        + " the grant has ended; consume it inside the block";
+                return new Ending<>(null, Errors.of(Reason.INVALID_ARGUMENT, message), true, null);
+            }
+            return new Ending<>(value, null, false, settled);
+        } catch (Throwable e) {
+            return new Ending<>(null, e, false, null);
+        }
+    }
+
+    static <G extends Grant, E extends Throwable> Task<G, @Nullable Void, E> taskOf(Action<G, E> action) {
+        Objects.requireNonNull(action);
+        return grant -> {
+            action.run(grant);
+            return null;
+        };
+    }
+
+    /** Waits for a future. Canceling it would complete it while its work runs. */
+    private static @Nullable Ending<?> settle(@Nullable Object value) {
+        Future<?> future;
+        if (value instanceof CompletionStage<?> stage) {
+            CompletableFuture<@Nullable Object> copy = new CompletableFuture<>();
+            stage.whenComplete(
+                    (result, error) -> copy.complete(error == null ? result : new Ending<>(null, error, false, null)));
+            future = copy;
+        } else if (value instanceof Future<?> returned) {
+            future = returned;
+        } else {
+            return null;
+        }
+        Ending<?> ending = outcome(future);
+        Ending<?> inner = ending.value() instanceof Ending<?> failed ? failed : settle(ending.value());
+        return inner != null ? inner : ending;
+    }
+
+    private static Ending<?> outcome(Future<?> future) {
+        boolean interrupted = false;
+        try {
+            while (true) {
+                try {
+                    return new Ending<>(future.get(), null, false, null);
+                } catch (InterruptedException e) {
+                    interrupted = true;
+                } catch (ExecutionException | CancellationException e) {
+                    return new Ending<>(null, e, false, null);
+                }
+            }
+        } finally {
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
+    }
+
+    private static boolean isLazy(@Nullable Object value) {
+        return value instanceof BaseStream
+                || value instanceof Flow.Publisher
+                || (value != null && isReactive(value.getClass()));
+    }
+
+    private static boolean isReactive(@Nullable Class<?> type) {
+        return type != null
+                && (type.getName().equals("org.reactivestreams.Publisher")
+                        || isReactive(type.getSuperclass())
+                        || Arrays.stream(type.getInterfaces()).anyMatch(Ending::isReactive));
+    }
+
+    /** Returns the exception of the block or of its future. */
+    @Nullable
+    Throwable failure() {
+        if (settled == null) {
+            return error;
+        }
+        Throwable thrown = settled.error();
+        boolean wrapped = thrown instanceof ExecutionException || thrown instanceof CompletionException;
+        return wrapped && thrown.getCause() != null ? thrown.getCause() : thrown;
+    }
+
+    /** Returns the value of the block or of its future. */
+    @Nullable
+    Object result() {
+        return settled == null ? value : settled.value();
+    }
+
+    /** Gives the caller the block's result or exception, or else the loss of its grant. */
+    @SuppressWarnings("unchecked") // a Task can only throw E or an unchecked exception
+    <E extends Throwable> T report(@Nullable ConclaveException loss) throws E {
+        Throwable thrown = error;
+        if (loss != null && !lazy && !(error instanceof Error)) {
+            LostException lost = new LostException(loss.reason(), loss.getMessage(), failure());
+            if (failure() == null) {
+                lost.complete(value);
+                throw lost;
+            }
+            thrown = lost;
+        }
+        if (thrown instanceof ConclaveException own) {
+            own.leftBlock();
+        }
+        if (thrown != null) {
+            throw (E) thrown;
+        }
+        return value;
+    }
+}

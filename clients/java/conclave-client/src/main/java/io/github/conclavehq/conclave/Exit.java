@@ -1,0 +1,42 @@
+package io.github.conclavehq.conclave;
+
+import java.io.FileDescriptor;
+import java.io.FileOutputStream;
+import java.lang.management.ManagementFactory;
+import java.nio.charset.StandardCharsets;
+import java.util.concurrent.FutureTask;
+
+/** Ends the process for exitOnLoss. */
+final class Exit {
+    private static final int CODE = 4;
+
+    private Exit() {}
+
+    /** Warns if a long loop can delay the halt, as it can with the collector that the JVM chooses on one CPU. */
+    static void prepare(Log log) {
+        try {
+            var options = ManagementFactory.getPlatformMXBean(com.sun.management.HotSpotDiagnosticMXBean.class);
+            if (options.getVMOption("UseCountedLoopSafepoints").getValue().equals("false")) {
+                log.warn("a long loop can delay exitOnLoss; start the JVM with"
+                        + " -XX:+UseCountedLoopSafepoints -XX:LoopStripMiningIter=1000");
+            }
+        } catch (RuntimeException | LinkageError e) {
+            log.debug("cannot read the JVM's options: " + e); // it is another JVM, or lacks the module
+        }
+    }
+
+    /** Writes the reason to standard error, for which it waits at most a given time, and halts. */
+    static void now(String reason, double waitMs) {
+        try {
+            FutureTask<Boolean> written = new FutureTask<>(() -> {
+                byte[] line = ("conclave: exiting, because " + reason + "\n").getBytes(StandardCharsets.UTF_8);
+                new FileOutputStream(FileDescriptor.err).write(line); // the application may hold System.err's lock
+                return true;
+            });
+            Threads.daemons("conclave-exit").newThread(written).start();
+            Threads.join(written, waitMs);
+        } finally {
+            Runtime.getRuntime().halt(CODE);
+        }
+    }
+}

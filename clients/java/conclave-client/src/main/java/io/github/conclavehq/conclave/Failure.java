@@ -1,0 +1,135 @@
+package io.github.conclavehq.conclave;
+
+import com.fasterxml.jackson.core.JsonParser;
+import java.io.IOException;
+import java.time.DateTimeException;
+import javax.net.ssl.SSLException;
+import javax.net.ssl.SSLHandshakeException;
+import org.jspecify.annotations.Nullable;
+
+/** The failure of one attempt, with what the retry rules need to know about it. */
+final class Failure extends Exception {
+    private static final long serialVersionUID = 1;
+
+    final ConclaveException error;
+    /** The request may have taken effect. */
+    boolean unknown;
+    /** A retry should go to another node. */
+    boolean failOver;
+    /** The endpoint or the TLS settings are wrong, so only another node can succeed. */
+    boolean misconfigured;
+
+    Failure(ConclaveException error) {
+        super(error.getMessage(), null, false, false);
+        this.error = error;
+        unknown = error.is(Reason.OUTCOME_UNKNOWN);
+        failOver = retryable() && !error.is(Reason.OVERLOADED);
+    }
+
+    boolean retryable() {
+        return error instanceof UnavailableException || error.is(Reason.OUTCOME_UNKNOWN);
+    }
+
+    static Failure unavailable(String message) {
+        return new Failure(Errors.of(Reason.UNAVAILABLE, message));
+    }
+
+    /** Returns the failure of a request that was not sent, because its login has failed in this way. */
+    Failure unsent() {
+        Failure copy = error.is(Reason.OUTCOME_UNKNOWN)
+                ? unavailable("the login did not complete: " + getMessage())
+                : new Failure(error.copy());
+        copy.failOver = failOver;
+        copy.misconfigured = misconfigured;
+        return copy;
+    }
+
+    /** Classifies an error of a connection. If the signal has closed that, its reason is the better explanation. */
+    static Failure ofNetwork(String url, IOException cause, boolean sent, Signal signal) {
+        String why = Errors.describe(signal.aborted() ? signal.reason() : cause);
+        // With TLS 1.3, a node rejects a certificate after the client has sent its request.
+        boolean tls = !signal.aborted()
+                && (sent ? cause instanceof SSLHandshakeException : cause instanceof SSLException)
+                && !(cause.getCause() instanceof IOException);
+        String message = "no response from " + url + ": " + why;
+        if (tls) {
+            message = "the TLS handshake with " + url + " failed: " + why + "; check the URL's scheme, the CA"
+                    + " (CONCLAVE_CACERT) and the client certificate (CONCLAVE_CERT, CONCLAVE_KEY)";
+        } else if (!sent) {
+            message = "cannot connect to " + url + ": " + why
+                    + "; check the endpoints (CONCLAVE_ENDPOINTS) and that the node is running";
+        }
+        Failure failure = new Failure(Errors.of(Reason.UNAVAILABLE, message, cause));
+        failure.unknown = sent && !tls;
+        failure.misconfigured = tls;
+        return failure;
+    }
+
+    /** Classifies a response that is not a success, or the last message of a stream. */
+    static Failure ofResponse(String url, int status, byte[] body) {
+        Details details = new Details();
+        try (JsonParser in = Json.FACTORY.createParser(body)) {
+            in.nextToken();
+            details.read(in);
+        } catch (IOException | IllegalArgumentException | DateTimeException e) {
+            details = new Details(); // a proxy's error page
+        }
+        String text = details.message.isEmpty() ? "HTTP " + status : details.message;
+        if (details.info != null) {
+            return ofServer(details.info, details.code, text);
+        } else if (status == 421) {
+            return unavailable(url + " does not accept the host name; add that to the node's --host-whitelist");
+        } else if (details.code.equals("not_found") || details.code.equals("unimplemented")) {
+            return new Failure(Errors.of(Reason.UNIMPLEMENTED, url + " does not support this call; upgrade the node"));
+        } else if (details.code.equals("resource_exhausted") || status == 413) {
+            return new Failure(Errors.of(Reason.TOO_LARGE, text));
+        } else if (details.code.equals("failed_precondition") || (status >= 300 && status <= 405) || status == 415) {
+            Failure failure = unavailable(url + " is not a Conclave client port (" + text
+                    + "); check the endpoint, and whether it requires https://");
+            failure.misconfigured = true;
+            return failure;
+        }
+        Failure failure = unavailable("no response from " + url + ": " + (status == 200 ? "its stream ended" : text));
+        failure.unknown = true;
+        return failure;
+    }
+
+    private static Failure ofServer(Wire.ErrorInfo info, String code, String text) {
+        Reason reason = Reason.valueOf(info.reason.name());
+        String advice = reason == Reason.UNAUTHENTICATED
+                ? "; check the user and password (CONCLAVE_USER, CONCLAVE_PASSWORD), the ID token or the certificate"
+                : "";
+        Failure failure = new Failure(Errors.of(reason, text + advice));
+        failure.error.info = info;
+        // At its connection limit, only this node is overloaded.
+        failure.failOver |= reason == Reason.OVERLOADED && code.equals("unavailable");
+        return failure;
+    }
+
+    /** The parts of an error in the Connect protocol. */
+    private static final class Details {
+        String code = "";
+        String message = "";
+        Wire.@Nullable ErrorInfo info;
+
+        void read(JsonParser in) throws IOException {
+            for (Json.beginObject(in); Json.nextField(in); ) {
+                switch (in.currentName()) {
+                    case "error" -> read(in);
+                    case "code" -> code = Json.readString(in);
+                    case "message" -> message = Json.readString(in);
+                    case "details" -> {
+                        for (Json.beginArray(in); Json.nextItem(in); ) {
+                            read(in);
+                        }
+                    }
+                    case "debug" -> {
+                        Wire.ErrorInfo found = Wire.ErrorInfo.read(in);
+                        info = found.reason == Wire.ErrorReason.UNSPECIFIED ? info : found;
+                    }
+                    default -> in.skipChildren();
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,132 @@
+package io.github.conclavehq.conclave;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.function.Consumer;
+
+/**
+ * A hold, a term or the claim of a job. The client <em>signals</em> its code when it is lost, when its session is
+ * closed, and when its worker or election loop stops. That code must then end soon: call {@link #check} between its
+ * steps, and wait with {@link #sleep}. A grant is safe for concurrent use.
+ */
+public abstract sealed class Grant permits Tenure, Job {
+    final Holding holding;
+
+    Grant(Holding holding) {
+        this.holding = holding;
+    }
+
+    /** Returns the name of the lock, the election or the queue. */
+    public final String name() {
+        return holding.key.name();
+    }
+
+    /** Returns the fencing token. Each later grant of the lock, the election or the job has a higher one. */
+    public final long token() {
+        return holding.key.token();
+    }
+
+    /** Returns the namespace, as {@code default} or {@code name@id}. */
+    public final String namespace() {
+        return holding.lease.namespace.startsWith("default@") ? "default" : holding.lease.namespace;
+    }
+
+    /** Returns the TTL of the session. */
+    public final Duration ttl() {
+        return Duration.ofMillis(holding.lease.settings.ttlMs());
+    }
+
+    /** Returns a guard for writes to Conclave. */
+    public final Guard guard() {
+        return new Guard(holding.key);
+    }
+
+    /** Reads the clock, and reports whether the grant is still held. That can be true after a signal to stop. */
+    public final boolean isHeld() {
+        return holding.held();
+    }
+
+    /** Returns how long the grant lasts without another renewal, unless an administrator ends it. */
+    public final Duration remaining() {
+        return Duration.ofMillis(holding.held() ? (long) Math.max(0, holding.leftMs()) : 0);
+    }
+
+    /** Reads the clock, and throws a {@link ConclaveException} if the grant has ended or its code was signaled. */
+    public final void check() {
+        holding.checkHeld();
+        holding.signal.check();
+    }
+
+    /** Waits for a time. It throws like {@link #check} as soon as that would, or if the thread is interrupted. */
+    public final void sleep(Duration time) {
+        try {
+            holding.signal.pause(Args.timeout(time));
+        } finally {
+            check(); // the signal explains an interrupt by the client
+        }
+    }
+
+    /** Calls a listener on another thread when the code is signaled, or has been. A release is no signal. */
+    public final void onSignal(Consumer<ConclaveException> listener) {
+        Objects.requireNonNull(listener);
+        holding.signal.listen(reason -> {
+            if (reason != Errors.RELEASED) {
+                holding.lease.rpc.threads.run(() -> listener.accept(reason.copy()));
+            }
+        });
+    }
+
+    /** Checks the grant with a linearizable read. It returns only if the grant was current after the call began. */
+    public final void verify() {
+        holding.checkHeld();
+        try {
+            holding.lease.grants.confirm(List.of(holding), holding.lifetime, holding.lease.rpc.config.timeoutMs());
+        } finally {
+            holding.checkHeld();
+        }
+    }
+
+    /** Treats the calling thread as a block of this grant until the result is closed. It throws like {@link #check}. */
+    public final Block enter() {
+        begin();
+        return new Block(this);
+    }
+
+    /** Counts the block before the check, so that a concurrent close either waits for it or prevents it. */
+    private void begin() {
+        if (!holding.blocks.begin()) {
+            check();
+            throw Errors.RELEASED.copy();
+        }
+        try {
+            check();
+        } catch (ConclaveException e) {
+            holding.blocks.end();
+            throw e;
+        }
+    }
+
+    /**
+     * Returns an executor whose tasks are blocks of this grant, and of the others in whose blocks they are submitted.
+     * The grant is kept until they have run, so the pool must not discard them. After a signal, it rejects tasks.
+     */
+    public final Executor executor(Executor pool) {
+        Objects.requireNonNull(pool);
+        return task -> {
+            try {
+                begin();
+            } catch (ConclaveException e) {
+                throw new RejectedExecutionException(e.getMessage(), e);
+            }
+            new BlockTask(this, task).submit(pool);
+        };
+    }
+
+    @Override
+    public final String toString() {
+        return holding.key.toString();
+    }
+}

@@ -1,0 +1,81 @@
+package io.github.conclavehq.conclave;
+
+import java.util.Objects;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/** Identifies a hold, a term or a claim. */
+record GrantKey(Wire.LostKind kind, String name, long token, int slot, long jobId) {
+    private static final Set<String> BY_ADMINISTRATOR = Set.of("broken", "handed over", "canceled", "buried", "kicked");
+
+    static GrantKey of(Wire.Lost lost) {
+        return new GrantKey(lost.kind, lost.name, lost.token, lost.slot, lost.jobId);
+    }
+
+    /** Converts the server's report of a loss. */
+    static ConclaveException lossOf(Wire.Lost lost) {
+        String why = (lost.cause.isEmpty() ? "the session no longer holds it" : lost.cause)
+                + (lost.actor.isEmpty() ? "" : " by " + lost.actor)
+                + (lost.reason.isEmpty() ? "" : ": " + lost.reason);
+        if (lost.kind == Wire.LostKind.UNSPECIFIED) {
+            return Errors.of(Reason.SESSION_LOST, "the session was lost (" + why + ")");
+        }
+        return Errors.of(
+                BY_ADMINISTRATOR.contains(lost.cause) ? Reason.BROKEN : Reason.LOST,
+                of(lost) + " was lost (" + why + ")");
+    }
+
+    ConclaveException loss(String why) {
+        return Errors.of(Reason.LOST, this + " was lost (" + why + ")");
+    }
+
+    boolean isClaim() {
+        return kind == Wire.LostKind.CLAIM;
+    }
+
+    Wire.Grant toWire() {
+        return new Wire.Grant().kind(kind).name(name).token(token).slot(slot).jobId(jobId);
+    }
+
+    Wire.HoldRef toHoldRef() {
+        return new Wire.HoldRef().name(name).token(token).slot(slot);
+    }
+
+    Wire.Guard toGuard() {
+        return switch (kind) {
+            case CLAIM ->
+                new Wire.Guard()
+                        .claim(new Wire.ClaimGuard().queue(name).jobId(jobId).receipt(token));
+            case ELECTION ->
+                new Wire.Guard().election(new Wire.ElectionGuard().name(name).term(token));
+            default ->
+                new Wire.Guard()
+                        .mutex(new Wire.MutexGuard().name(name).token(token).slot(slot));
+        };
+    }
+
+    // A record's own methods are linked at their first call, which could delay the first loss.
+    @Override
+    public boolean equals(@Nullable Object other) {
+        return other instanceof GrantKey key
+                && kind == key.kind
+                && name.equals(key.name)
+                && token == key.token
+                && slot == key.slot
+                && jobId == key.jobId;
+    }
+
+    @Override
+    public int hashCode() {
+        return Objects.hash(name, token, slot, jobId);
+    }
+
+    @Override
+    public String toString() {
+        return switch (kind) {
+            case CLAIM -> "job " + jobId + " of queue \"" + name + "\"";
+            case ELECTION -> "the leadership of \"" + name + "\"";
+            default -> "lock \"" + name + "\"";
+        };
+    }
+}

@@ -1,0 +1,124 @@
+package io.github.conclavehq.conclave;
+
+import org.jspecify.annotations.Nullable;
+
+/** The state of something that a session holds. */
+final class Holding {
+    final Lease lease;
+    final GrantKey key;
+    /** The request that gives it back. */
+    final Request<?> release;
+    /** Aborts when the grant ends for the application. */
+    final Signal lifetime = new Signal();
+    /** The signal to its blocks. It aborts earlier if their worker or election loop stops. */
+    final Signal signal = new Signal(lifetime);
+
+    final Blocks blocks;
+    /** Set for a job. */
+    volatile @Nullable Claim claim;
+    /** The worker or the election loop that runs its blocks. */
+    volatile @Nullable Loop loop;
+
+    /** When the client learned that the server has ended the grant. */
+    private volatile @Nullable Time displaced;
+    /** The transactions in flight that may ack the job. */
+    private int acking;
+
+    private boolean acked;
+    private @Nullable ConclaveException deferred;
+
+    Holding(Lease lease, GrantKey key, Request<?> release) {
+        this.lease = lease;
+        this.key = key;
+        this.release = release;
+        blocks = new Blocks(this);
+        signal.listen(reason -> blocks.signaled());
+        lifetime.listen(reason -> {
+            lease.grants.remove(this);
+            blocks.reschedule();
+        });
+    }
+
+    /** Reads the clock, and reports whether the grant is still held. */
+    boolean held() {
+        if (!lease.alive()) {
+            lease.endWithSession(this);
+        }
+        Claim job = claim;
+        if (job != null) {
+            job.poll();
+        }
+        return !lifetime.aborted();
+    }
+
+    void checkHeld() {
+        if (!held()) {
+            lifetime.check();
+        }
+    }
+
+    /** Returns why the grant has ended, unless it is held or was released. */
+    @Nullable
+    ConclaveException loss() {
+        return held() || lifetime.reason() == Errors.RELEASED ? null : lifetime.reason();
+    }
+
+    /** Ends the grant for the application. The server keeps it until it is released or expires. */
+    void end(ConclaveException reason) {
+        lifetime.abort(reason);
+    }
+
+    /** Ends a grant that may already have a successor. */
+    void displace(ConclaveException loss) {
+        if (displaced == null) {
+            displaced = Time.now();
+        }
+        end(loss);
+    }
+
+    /** Handles a check that has not found the grant. While a transaction acks the job, that may be the cause. */
+    void missing(ConclaveException loss) {
+        synchronized (this) {
+            if (acking > 0 || acked || lifetime.aborted()) {
+                deferred = loss;
+                return;
+            }
+        }
+        displace(loss);
+        lease.rpc.log.warn(loss.getMessage());
+    }
+
+    synchronized void beginAck() {
+        acking++;
+    }
+
+    void endAck(boolean succeeded) {
+        ConclaveException loss;
+        synchronized (this) {
+            acked |= succeeded;
+            acking--;
+            loss = deferred;
+        }
+        if (loss != null) {
+            missing(loss);
+        }
+    }
+
+    /** Reports whether a transaction has acked the job. No successor can start, so its handler may continue. */
+    synchronized boolean acked() {
+        return acked;
+    }
+
+    double leftMs() {
+        Claim job = claim;
+        return Math.min(lease.deadline.leftMs(), job == null || acked() ? Time.FOREVER : job.leftMs());
+    }
+
+    /** Returns the time until its blocks must have ended. */
+    double stopInMs() {
+        Claim job = claim;
+        Time since = displaced;
+        double ms = Math.min(lease.deadline.stopInMs(), job == null ? Time.FOREVER : job.stopInMs());
+        return since == null ? ms : Math.min(ms, Deadline.slackMs(lease.settings.ttlMs()) / 2 - since.ageMs());
+    }
+}

@@ -1,0 +1,91 @@
+package io.github.conclavehq.conclave;
+
+import java.nio.charset.StandardCharsets;
+import java.util.HashMap;
+import java.util.Map;
+
+/** A job that a worker has claimed. Its token is the claim's receipt, and its name is that of the queue. */
+public final class Job extends Grant {
+    private static final String KEY_HEADER = "conclave-key";
+    private static final int MAX_RESULT_BYTES = 64 << 10;
+
+    final Claim claim;
+
+    Job(Claim claim) {
+        super(claim.holding);
+        this.claim = claim;
+    }
+
+    /**
+     * Returns the job whose handler the calling thread runs.
+     *
+     * @throws IllegalStateException if there is none
+     */
+    public static Job current() {
+        return Block.current(Job.class);
+    }
+
+    /** Returns its ID. */
+    public long id() {
+        return claim.job.jobId;
+    }
+
+    /** Returns a key that is the same in all attempts, to make an effect in another system idempotent. */
+    public String key() {
+        return claim.job.headers.getOrDefault(KEY_HEADER, Long.toUnsignedString(id()));
+    }
+
+    /** Returns its body as UTF-8 text. */
+    public String text() {
+        return Values.text(claim.job.body);
+    }
+
+    /** Returns a copy of its body. */
+    public byte[] bytes() {
+        return Values.bytes(claim.job.body);
+    }
+
+    /** Returns its headers. */
+    public Map<String, String> headers() {
+        Map<String, String> headers = new HashMap<>(claim.job.headers);
+        headers.remove(KEY_HEADER); // a handler may pass them to other jobs
+        return Map.copyOf(headers);
+    }
+
+    /** Returns the number of this attempt, from 1. */
+    public int attempt() {
+        return claim.job.attempt;
+    }
+
+    /** Returns the number of the last attempt. */
+    public int maxAttempts() {
+        return claim.job.maxAttempts;
+    }
+
+    /** Returns its group, or an empty string. */
+    public String group() {
+        return claim.job.group;
+    }
+
+    /** Returns its lane, or an empty string. */
+    public String lane() {
+        return claim.job.lane;
+    }
+
+    /** Records what the handler is doing, for people. A long note is shortened. */
+    public void progress(String note) {
+        holding.checkHeld();
+        claim.extend(holding.lifetime, holding.lease.rpc.config.timeoutMs(), Values.clip(note, Claim.MAX_REASON_BYTES));
+    }
+
+    /** Sets the result, of at most 64 KiB, that is stored when the job is done. */
+    public void setResult(String text) {
+        setResult(text.getBytes(StandardCharsets.UTF_8));
+    }
+
+    /** Sets the result, of at most 64 KiB, that is stored when the job is done. */
+    public void setResult(byte[] bytes) {
+        Args.require(bytes.length <= MAX_RESULT_BYTES, "a result may have 64 KiB; store a larger one elsewhere");
+        claim.result = Values.of(bytes);
+    }
+}

@@ -1,0 +1,19 @@
+package io.github.conclavehq.conclave;
+
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The leader of an election.
+ *
+ * @param token the fencing token of its term
+ * @param value what it has proclaimed
+ * @param identity the identity of its client
+ */
+public record Leader(long token, String value, String identity) {
+    static Optional<Leader> of(Wire.@Nullable Leader leader) {
+        return Optional.ofNullable(leader)
+                .map(found -> new Leader(
+                        found.term, Values.text(found.value), found.card == null ? "" : found.card.identity));
+    }
+}

@@ -1,0 +1,258 @@
+package io.github.conclavehq.conclave;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
+
+/** A lease that is being renewed: the state behind a session. */
+final class Lease {
+    /** How long a revocation may take. Otherwise, the lease expires by itself. */
+    private static final double REVOKE_TIMEOUT_MS = 3000;
+
+    final Rpc rpc;
+    final long id;
+    final String namespace;
+    final Settings settings;
+    final Wire.Card card;
+    final Deadline deadline;
+    final Keeper keeper;
+    final @Nullable Presence presence;
+    final Grants grants = new Grants(this);
+    final Seats seats = new Seats();
+    /** The grants under which the application's code runs. */
+    final Set<Blocks> running = ConcurrentHashMap.newKeySet();
+    /** Aborts when the session ends for the application, and its renewals stop. */
+    final Signal lifetime = new Signal();
+    /** Aborts when the lease is lost or is being revoked. After a close, open blocks delay that. */
+    final Signal validity = new Signal();
+    /** Completes after a close, when the lease has been revoked or is left to expire. */
+    final CompletableFuture<@Nullable Void> disposed = new CompletableFuture<>();
+    /** Numbers the requests for shared holds. */
+    final AtomicLong asks = new AtomicLong();
+    /** Set if a worker needs the session to return its jobs while the client closes. */
+    volatile boolean ofWorker;
+
+    private final long clusterId;
+    private final AtomicBoolean closing = new AtomicBoolean();
+    private final CompletableFuture<@Nullable Void> closed = new CompletableFuture<>();
+    /** Set by the first of a loss and the revocation. */
+    private final AtomicBoolean decided = new AtomicBoolean();
+    /** Whether the server has ended the session, rather than this client. */
+    private volatile boolean displaced;
+
+    private volatile boolean lost;
+
+    /** The TTL and the grace period of a session. A grace period of 0 is none. */
+    record Settings(long ttlMs, long graceMs) {
+        Settings {
+            if (graceMs * 2 > ttlMs) {
+                throw new IllegalArgumentException("releaseOnDisconnect must be at most half the TTL of " + ttlMs
+                        + " ms, not " + graceMs + " ms; lower it, or raise the TTL");
+            }
+        }
+
+        static long ttl(Duration ttl) {
+            return Args.millis("the TTL", ttl, 100, Args.DAY_MS);
+        }
+    }
+
+    Lease(Rpc rpc, Settings settings, Wire.GrantLeaseRequest request, Wire.GrantLeaseResponse granted, Time sent) {
+        this.rpc = rpc;
+        this.settings = settings;
+        id = granted.leaseId;
+        clusterId = granted.clusterId;
+        namespace = request.namespace;
+        card = request.card;
+        deadline = new Deadline(rpc.threads, sent, settings.ttlMs(), settings.graceMs(), this::expire);
+        keeper = new Keeper(this);
+        presence = settings.graceMs() == 0 ? null : new Presence(this);
+        lifetime.listen(reason -> {
+            keeper.stop();
+            grants.list().forEach(this::endWithSession);
+        });
+        deadline.schedule();
+        keeper.schedule(sent);
+    }
+
+    /** Reads the clock, and reports whether the application can still use the session. */
+    boolean alive() {
+        deadline.poll();
+        return !lifetime.aborted();
+    }
+
+    /** Reads the clock, and reports whether the lease can still be used for cleanup. */
+    boolean valid() {
+        deadline.poll();
+        return !decided.get();
+    }
+
+    /** Reports whether the lease is left to expire. */
+    boolean lost() {
+        return lost;
+    }
+
+    void check() {
+        deadline.poll();
+        lifetime.check();
+    }
+
+    void endWithSession(Holding holding) {
+        if (displaced) {
+            holding.displace(lifetime.reason());
+        } else {
+            holding.end(lifetime.reason());
+        }
+    }
+
+    /** Makes a call that ends with the lease, but continues while the client closes. */
+    <O> O call(Request<O> request, double timeoutMs) {
+        return call(request, validity, timeoutMs);
+    }
+
+    <O> O call(Request<O> request, Signal signal, double timeoutMs) {
+        try (Signal scope = new Signal(signal, validity)) {
+            return new Call<>(rpc, request).until(scope).timeout(timeoutMs).run();
+        } catch (ConclaveException e) {
+            loseIfGone(e);
+            throw valid() || !lifetime.aborted() ? e : lifetime.reason().copy();
+        }
+    }
+
+    private void expire() {
+        if (!validity.aborted()) {
+            String message = "the session expired: no renewal was confirmed within its TTL of " + settings.ttlMs()
+                    + " ms; the cluster was unreachable or the process was paused";
+            lose(explain(Errors.of(Reason.SESSION_EXPIRED, message)), false);
+        }
+    }
+
+    /** Handles an error of a request that names the lease. Only the server's own errors count. */
+    void loseIfGone(ConclaveException error) {
+        if (error.info != null && error.is(Reason.LEASE_NOT_FOUND, Reason.NAMESPACE_NOT_FOUND, Reason.SESSION_LOST)) {
+            lose(
+                    explain(Errors.of(Reason.SESSION_LOST, "the server has ended the session: " + error.getMessage())),
+                    true);
+        }
+    }
+
+    boolean loseIfOtherCluster(long responder) {
+        boolean other = responder != 0 && responder != clusterId;
+        if (other) {
+            lose(
+                    Errors.of(
+                            Reason.SESSION_LOST,
+                            "the session was lost: another cluster responds, such as a restored one"),
+                    true);
+        }
+        return other;
+    }
+
+    /** Lets the session expire, because its renewals may keep a grant that the application does not hold. */
+    void giveUp(String problem, ConclaveException cause) {
+        if (alive()) {
+            lose(
+                    Errors.of(
+                            Reason.SESSION_LOST,
+                            "the session was given up: " + problem + ": " + cause.getMessage(),
+                            cause),
+                    false);
+        }
+    }
+
+    private ConclaveException explain(ConclaveException loss) {
+        return presence != null && presence.disconnected() ? presence.expiry() : loss;
+    }
+
+    /** Ends the session without a revocation. Unless the server has ended it, that still has the lease. */
+    void lose(ConclaveException loss, boolean byServer) {
+        boolean wasClosed = closing.get();
+        boolean first = !decided.getAndSet(true);
+        if (first) {
+            displaced = byServer;
+            lost = true;
+        }
+        lifetime.abort(loss);
+        if (first) {
+            deadline.stop();
+            validity.abort(loss);
+            if (presence != null) {
+                presence.advance();
+            }
+            rpc.log.warn(this + ": " + (wasClosed ? "it is closed, but was not revoked: " : "") + loss.getMessage());
+        }
+    }
+
+    /**
+     * Ends the session for the application, and revokes the lease when its last block has ended. The result waits only
+     * briefly for them. A lost lease is left to expire, because a revocation would start no lock-delay.
+     */
+    CompletableFuture<?> close(ConclaveException reason) {
+        if (!closing.getAndSet(true)) {
+            running.forEach(blocks -> blocks.count(false));
+            List<Holding> held = alive() ? grants.list() : List.of();
+            lifetime.abort(reason);
+            held.forEach(holding -> holding.blocks.idle().thenRun(() -> releaseEarly(holding)));
+            rpc.threads.run(this::dispose);
+        }
+        return closed;
+    }
+
+    CompletableFuture<?> close() {
+        return close(Errors.of(Reason.SESSION_CLOSED, "the session is closed"));
+    }
+
+    /** Releases a hold or a term of a closed session while other blocks delay the revocation. */
+    private void releaseEarly(Holding holding) {
+        if (holding.key.isClaim() || running.isEmpty() || holding.lifetime.reason() == Errors.RELEASED) {
+            return;
+        }
+        rpc.threads.run(() -> {
+            try {
+                call(holding.release, Time.FOREVER);
+            } catch (ConclaveException e) {
+                rpc.log.debug(holding.key + " ends with its closed session: " + e.getMessage());
+            }
+        });
+    }
+
+    private void dispose() {
+        List<Blocks> open = List.copyOf(running);
+        if (!open.stream().allMatch(Blocks::stops)) {
+            closed.complete(null);
+        }
+        validity.await(Threads.all(open.stream().map(Blocks::idle).toList()), Time.FOREVER);
+        if (valid() && !decided.getAndSet(true)) {
+            deadline.stop();
+            validity.abort(lifetime.reason());
+            revoke();
+            if (presence != null) {
+                presence.close(); // any earlier, the session could expire, which starts its lock-delays
+            }
+        }
+        disposed.complete(null);
+        closed.complete(null);
+    }
+
+    private void revoke() {
+        try {
+            new Call<>(rpc, new Wire.RevokeLeaseRequest().leaseId(id))
+                    .until(rpc.stopped)
+                    .timeout(REVOKE_TIMEOUT_MS)
+                    .run();
+        } catch (ConclaveException e) {
+            if (!e.is(Reason.LEASE_NOT_FOUND, Reason.NAMESPACE_NOT_FOUND)) {
+                rpc.log.warn(this + " was not revoked, and is left to expire: " + e.getMessage());
+            }
+        }
+    }
+
+    @Override
+    public String toString() {
+        return "session " + id;
+    }
+}

@@ -1,0 +1,105 @@
+package io.github.conclavehq.conclave;
+
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.Iterator;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** What a client knows about its threads' locks: which ones each owns, and who waits locally. */
+final class Locks {
+    /** How many exclusive requests for one name are at the server. Each needs another session. */
+    private static final int MAX_AT_SERVER = 8;
+    /** How many holds a request can list as kept. */
+    private static final int MAX_KEEPS = 64;
+
+    final Leases leases;
+    private final ThreadLocal<List<Owned>> owned = ThreadLocal.withInitial(ArrayList::new);
+    /** The exclusive requests for each name, in order. The first ones are admitted. */
+    private final Map<String, Line> lines = new HashMap<>();
+
+    /** A hold that belongs to a thread, and how often that has taken it. */
+    static final class Owned {
+        final Hold hold;
+        /** The object that has taken a shared hold. */
+        final Object taker;
+
+        int count = 1;
+
+        Owned(Hold hold, Object taker) {
+            this.hold = hold;
+            this.taker = taker;
+        }
+    }
+
+    private static final class Line {
+        final Set<CompletableFuture<@Nullable Void>> waiting = new LinkedHashSet<>();
+        int admitted;
+    }
+
+    Locks(Leases leases) {
+        this.leases = leases;
+    }
+
+    /** Returns the calling thread's holds, oldest first. */
+    List<Owned> owned() {
+        return owned.get();
+    }
+
+    /** Returns the holds that the calling thread does not release before its next wait has ended. */
+    List<Wire.HoldRef> keeps() {
+        if (owned().isEmpty() && Block.grants().isEmpty()) {
+            return List.of();
+        }
+        return Stream.concat(Block.grants().stream(), owned().stream().map(own -> own.hold))
+                .filter(grant -> grant instanceof Hold && grant.holding.lease.rpc == leases.rpc && grant.isHeld())
+                .distinct()
+                .limit(MAX_KEEPS)
+                .map(grant -> grant.holding.key.toHoldRef())
+                .toList();
+    }
+
+    /** Waits until a request may go to the server. Call {@link #leave} when its name is free again. */
+    void admit(String name, Wait wait) {
+        CompletableFuture<@Nullable Void> turn = new CompletableFuture<>();
+        Line line;
+        synchronized (this) {
+            line = lines.computeIfAbsent(name, absent -> new Line());
+            if (line.admitted < MAX_AT_SERVER) {
+                line.admitted++;
+                return;
+            }
+            line.waiting.add(turn);
+        }
+        try {
+            if (!wait.signal.await(turn, wait.leftMs())) {
+                wait.signal.check();
+                throw wait.timedOut();
+            }
+        } catch (ConclaveException e) {
+            synchronized (this) {
+                if (!line.waiting.remove(turn)) {
+                    leave(name); // it was admitted in the meantime
+                }
+            }
+            throw e;
+        }
+    }
+
+    synchronized void leave(String name) {
+        Line line = lines.get(name);
+        Iterator<CompletableFuture<@Nullable Void>> waiting = line.waiting.iterator();
+        if (waiting.hasNext()) {
+            CompletableFuture<@Nullable Void> next = waiting.next();
+            waiting.remove();
+            next.complete(null);
+        } else if (--line.admitted == 0) {
+            lines.remove(name);
+        }
+    }
+}

@@ -1,0 +1,235 @@
+package io.github.conclavehq.conclave;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.locks.Lock;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A lock, the readers' side of it, or a semaphore. It is an immutable description that any number of threads can use,
+ * and its options return a changed copy. Waiters are served in order. An interrupt ends a wait with
+ * {@link Reason#INTERRUPTED}.
+ */
+public final class Mutex {
+    private final Locks locks;
+    private final String name;
+    private boolean shared;
+    private int slots;
+    private long ttlMs;
+    private double timeoutMs = Time.FOREVER;
+    private @Nullable Duration lockDelay;
+    private @Nullable Session session;
+
+    Mutex(Locks locks, String name) {
+        this.locks = locks;
+        this.name = Args.name("the name of a lock", name);
+    }
+
+    private Mutex with(Consumer<Mutex> change) {
+        Mutex copy = new Mutex(locks, name);
+        copy.shared = shared;
+        copy.slots = slots;
+        copy.ttlMs = ttlMs;
+        copy.timeoutMs = timeoutMs;
+        copy.lockDelay = lockDelay;
+        copy.session = session;
+        change.accept(copy);
+        return copy;
+    }
+
+    /** Shares the lock with other readers. */
+    public Mutex shared() {
+        return with(copy -> copy.shared = true);
+    }
+
+    Mutex slots(int count) {
+        return shared().with(copy -> copy.slots = Args.count("the number of slots", count, Integer.MAX_VALUE));
+    }
+
+    /** Sets how long the lock outlasts a holder that has crashed. Default: the client's TTL. */
+    public Mutex ttl(Duration ttl) {
+        return with(copy -> copy.ttlMs = Lease.Settings.ttl(ttl));
+    }
+
+    /** Sets how long to wait before a {@link BusyException}. Zero does not wait. Default: no limit. */
+    public Mutex timeout(Duration timeout) {
+        return with(copy -> copy.timeoutMs = Args.timeout(timeout));
+    }
+
+    /** Keeps others from the lock for a time, of at most a minute, after a hold has ended without a release. */
+    public Mutex lockDelay(Duration delay) {
+        return with(copy -> copy.lockDelay = Duration.ofMillis(Args.millis("the lock-delay", delay, 0, 60_000)));
+    }
+
+    /** Takes the lock in a session, whose TTL then applies. */
+    public Mutex session(Session owner) {
+        return with(copy -> copy.session = owner.of(locks.leases));
+    }
+
+    /**
+     * Runs code under the lock, and releases that when the code and the tasks of {@link Hold#executor} have ended. A
+     * thread can take an exclusive lock again. The code's exception passes through unchanged, and a failed release is
+     * only logged. {@link ConclaveException#ran} tells whether an error of the client has come after the code's start.
+     *
+     * @throws LostException if the lock was lost before its release
+     */
+    public <T extends @Nullable Object, E extends Throwable> T call(Task<Hold, T, E> code) throws E {
+        Objects.requireNonNull(code);
+        Locks.Owned owned = own(timeoutMs, code);
+        Ending<T> ending;
+        ConclaveException loss;
+        try {
+            ending = Ending.run(owned.hold, code);
+        } finally {
+            loss = disown(owned) ? owned.hold.leave() : owned.hold.holding.loss();
+        }
+        return ending.<E>report(loss);
+    }
+
+    /** Like {@link #call}, for code without a result. */
+    public <E extends Throwable> void run(Action<Hold, E> code) throws E {
+        call(Ending.taskOf(code));
+    }
+
+    /** Takes the lock. The hold belongs to no thread and is not reentrant, and the caller must close it. */
+    public Hold acquire() {
+        return acquire(timeoutMs);
+    }
+
+    /** Like {@link #acquire}, but does not wait, and returns nothing if the lock is not free. */
+    public Optional<Hold> tryAcquire() {
+        return unlessBusy(() -> acquire(0));
+    }
+
+    /**
+     * Returns the lock as a {@link Lock} without conditions, which is reentrant if it is exclusive. Its holds have no
+     * block, so nothing signals or fences the thread, and {@code unlock} throws a {@link LostException} after a loss.
+     */
+    public Lock asLock() {
+        return new ThreadLock(this);
+    }
+
+    static <T> Optional<T> unlessBusy(Supplier<T> request) {
+        try {
+            return Optional.of(request.get());
+        } catch (BusyException e) {
+            if (e.is(Reason.DEADLOCK)) {
+                throw e;
+            }
+            return Optional.empty();
+        }
+    }
+
+    /** Takes the lock for the calling thread, or counts the exclusive hold that it has. */
+    Locks.Owned own(double waitMs, Object taker) {
+        Locks.Owned owned = shared ? null : find(taker);
+        if (owned != null && owned.hold.holding.lifetime.aborted() && owned.hold.holding.loss() == null) {
+            owned = null; // the application has released it
+        }
+        if (owned != null) {
+            owned.hold.holding.checkHeld();
+            owned.count++;
+            return owned;
+        }
+        owned = new Locks.Owned(acquire(waitMs), taker);
+        locks.owned().add(owned);
+        return owned;
+    }
+
+    /** Returns the calling thread's newest hold of this lock. A shared one must be that of the taker. */
+    Locks.@Nullable Owned find(Object taker) {
+        List<Locks.Owned> all = locks.owned();
+        for (int i = all.size() - 1; i >= 0; i--) {
+            Hold hold = all.get(i).hold;
+            if (hold.name().equals(name)
+                    && (shared ? all.get(i).taker == taker : hold.isExclusive())
+                    && (session == null || session.lease == hold.holding.lease)) {
+                return all.get(i);
+            }
+        }
+        return null;
+    }
+
+    /** Undoes one call of {@link #own}, and reports whether the hold must be released. */
+    boolean disown(Locks.Owned owned) {
+        return --owned.count == 0 && locks.owned().remove(owned);
+    }
+
+    private Hold acquire(double waitMs) {
+        List<Wire.HoldRef> keeps = locks.keeps();
+        try (Wait wait = new Wait(locks.leases, "lock \"" + name + "\"", waitMs, locks.leases.rpc.closing)) {
+            // The server must see a nested request, to detect a deadlock.
+            if (shared || session != null || !wait.blocks() || !keeps.isEmpty()) {
+                return new Hold(send(wait, keeps), !shared);
+            }
+            locks.admit(name, wait);
+            Wait.Won won;
+            try {
+                won = send(wait, keeps);
+            } catch (RuntimeException | Error e) {
+                locks.leave(name);
+                throw e;
+            }
+            won.seat().freed.thenRun(() -> locks.leave(name));
+            return new Hold(won, true);
+        }
+    }
+
+    private Wait.Won send(Wait wait, List<Wire.HoldRef> keeps) {
+        return wait.acquire(
+                session, ttlMs, shared, lease -> shared ? share(lease, wait, keeps) : whole(lease, wait, keeps));
+    }
+
+    private Acquisition.Plan<?> whole(Lease lease, Wait wait, List<Wire.HoldRef> keeps) {
+        return new Acquisition.Plan<>(
+                new Wire.AcquireMutexRequest()
+                        .name(name)
+                        .leaseId(lease.id)
+                        .card(lease.card)
+                        .lockDelay(lockDelay)
+                        .waitField(wait.duration())
+                        .waitForever(wait.forever())
+                        .keeps(keeps),
+                wait.blocks() ? () -> new Wire.CancelAcquireRequest().name(name).leaseId(lease.id) : null,
+                granted -> List.of(new GrantKey(Wire.LostKind.MUTEX, name, granted.token, 0, 0)),
+                key -> new Wire.ReleaseMutexRequest().name(name).token(key.token()));
+    }
+
+    private Acquisition.Plan<?> share(Lease lease, Wait wait, List<Wire.HoldRef> keeps) {
+        long ask = lease.asks.incrementAndGet();
+        List<Wire.LockPart> parts =
+                List.of(new Wire.LockPart().name(name).units(1).room(slots));
+        return new Acquisition.Plan<>(
+                new Wire.AcquireLocksRequest()
+                        .parts(parts)
+                        .ask(ask)
+                        .leaseId(lease.id)
+                        .card(lease.card)
+                        .lockDelay(lockDelay)
+                        .waitField(wait.duration())
+                        .waitForever(wait.forever())
+                        .keeps(keeps),
+                wait.blocks()
+                        ? () -> new Wire.CancelLocksRequest()
+                                .names(List.of(name))
+                                .ask(ask)
+                                .leaseId(lease.id)
+                        : null,
+                granted -> List.of(new GrantKey(
+                        Wire.LostKind.MUTEX,
+                        name,
+                        granted.token,
+                        granted.slots.isEmpty() ? 0 : granted.slots.get(0),
+                        0)),
+                key -> new Wire.ReleaseLocksRequest().holds(List.of(key.toHoldRef())));
+    }
+
+    @Override
+    public String toString() {
+        return "lock \"" + name + "\"";
+    }
+}

@@ -1,0 +1,81 @@
+package io.github.conclavehq.conclave;
+
+import java.util.List;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** One operation of a transaction. */
+public final class Op {
+    final Function<Rpc, Wire.TxnOp> wire;
+    /** The grant that it releases or acks. */
+    final @Nullable Grant ends;
+
+    private Op(Function<Rpc, Wire.TxnOp> wire, @Nullable Grant ends) {
+        this.wire = wire;
+        this.ends = ends;
+    }
+
+    private static Op of(Wire.TxnOp op) {
+        return new Op(rpc -> op, null);
+    }
+
+    private static Op put(String key, Wire.Value value, long leaseId) {
+        return of(new Wire.TxnOp()
+                .put(new Wire.PutRequest()
+                        .key(Args.name("the key", key))
+                        .value(value)
+                        .leaseId(leaseId)));
+    }
+
+    /** Writes a key. */
+    public static Op put(String key, String value) {
+        return put(key, Values.of(value), 0);
+    }
+
+    /** Writes a key. */
+    public static Op put(String key, byte[] value) {
+        return put(key, Values.of(value), 0);
+    }
+
+    /** Writes a key that ends with a lease, from {@link Conclave#grantLease} or {@link Session#id}. */
+    public static Op put(String key, String value, long leaseId) {
+        return put(key, Values.of(value), leaseId);
+    }
+
+    /** Reads keys. */
+    public static Op get(Span span) {
+        return of(new Wire.TxnOp().range(new Wire.RangeRequest().span(span.wire)));
+    }
+
+    /** Deletes keys. */
+    public static Op delete(Span span) {
+        return of(new Wire.TxnOp().delete(new Wire.DeleteRequest().span(span.wire)));
+    }
+
+    /** Adds a job. */
+    public static Op enqueue(String queue, NewJob job) {
+        Args.name("the name of a queue", queue);
+        return new Op(
+                rpc -> new Wire.TxnOp()
+                        .enqueue(job.toWire(queue, rpc.config.jobHeaders().get())),
+                null);
+    }
+
+    /**
+     * Releases a hold or resigns a term, which also guards both branches. The grant ends for the application before the
+     * transaction is sent, and is released whatever its outcome.
+     */
+    public static Op release(Tenure tenure) {
+        Wire.TxnOp op = tenure instanceof Term
+                ? new Wire.TxnOp()
+                        .resign(new Wire.ResignRequest().name(tenure.name()).term(tenure.token()))
+                : new Wire.TxnOp()
+                        .releaseLocks(new Wire.ReleaseLocksRequest().holds(List.of(tenure.holding.key.toHoldRef())));
+        return new Op(rpc -> op, tenure);
+    }
+
+    /** Finishes a job with its result so far. If that takes effect, the outcome of its handler no longer matters. */
+    public static Op ack(Job job) {
+        return new Op(rpc -> new Wire.TxnOp().ackJob(job.claim.ack()), job);
+    }
+}

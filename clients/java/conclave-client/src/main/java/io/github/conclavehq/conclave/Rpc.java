@@ -1,0 +1,87 @@
+package io.github.conclavehq.conclave;
+
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
+
+/** What all calls of a client share. */
+final class Rpc {
+    static final double ATTEMPT_TIMEOUT_MS = 5000;
+    private static final double WARN_INTERVAL_MS = 5000;
+
+    final Config config;
+    final Log log;
+    final Threads threads = new Threads();
+    final Endpoints endpoints;
+    final Credentials credentials;
+    /** Aborts when the client begins to close. */
+    final Signal closing = new Signal();
+    /** Aborts when its cleanup has ended too. */
+    final Signal stopped = new Signal();
+
+    final RequestIds ids = new RequestIds();
+    /** Waits would hold back the done_below of other calls. */
+    final RequestIds waitIds = new RequestIds();
+
+    private final AtomicReference<@Nullable String> address = new AtomicReference<>();
+    private volatile double warnedAt = -Time.FOREVER;
+
+    Rpc(Config config, Log log) {
+        this.config = config;
+        this.log = log;
+        endpoints = new Endpoints(config.endpoints().stream()
+                .map(uri -> new Endpoint(uri, config.tls(), threads))
+                .toList());
+        credentials = new Credentials(this, config.login());
+        if (config.namespace().equals("default") || config.namespace().contains("@")) {
+            address.set(config.namespace());
+        }
+    }
+
+    /** Returns the namespace as name@id, so that no request reaches a recreated one. The first call resolves it. */
+    String namespace(Signal signal, double timeoutMs) {
+        String name = config.namespace();
+        if (address.get() == null) {
+            Wire.Namespace found = new Call<>(this, new Wire.ListNamespacesRequest().name(name))
+                    .until(signal).timeout(timeoutMs).run().namespaces.stream()
+                            .filter(namespace -> namespace.name.equals(name))
+                            .findFirst()
+                            .orElseThrow(() -> Errors.of(
+                                    Reason.NAMESPACE_NOT_FOUND,
+                                    "namespace \"" + name
+                                            + "\" does not exist, or the user has no permission in it; check"
+                                            + " CONCLAVE_NAMESPACE and the user's roles, or run: conclave namespace create "
+                                            + name));
+            address.compareAndSet(null, name + "@" + Integer.toUnsignedString(found.id));
+        }
+        return Objects.requireNonNull(address.get());
+    }
+
+    /** Sends a request to one node. */
+    <O> O attempt(
+            Endpoint node, Request<O> request, Signal signal, double timeoutMs, Runnable rejected, Runnable sending)
+            throws Failure {
+        Endpoint.Reply<O> reply = credentials.authorize(
+                node,
+                signal,
+                timeoutMs,
+                rejected,
+                (token, leftMs) -> node.call(request, token, signal, leftMs, sending));
+        endpoints.follow(node, reply.leader());
+        return reply.message();
+    }
+
+    /** Logs a retry. Persistent failures are warnings, at a limited rate. */
+    void logRetry(Method method, Failure failure, boolean persistent) {
+        boolean warn = persistent && Time.ms() - warnedAt > WARN_INTERVAL_MS;
+        if (warn) {
+            warnedAt = Time.ms();
+        }
+        log.retry(warn, method.name() + " failed, retrying: " + failure.getMessage());
+    }
+
+    void stop() {
+        stopped.abort(closing.reason());
+        endpoints.all.forEach(Endpoint::close);
+    }
+}

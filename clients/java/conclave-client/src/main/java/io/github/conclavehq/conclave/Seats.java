@@ -1,0 +1,108 @@
+package io.github.conclavehq.conclave;
+
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The names that a session uses. A name stays in use until its release or cancellation is confirmed, because a new
+ * request would find the old grant, and a late cancellation would remove it.
+ */
+final class Seats {
+    private final Map<String, List<Seat>> taken = new HashMap<>();
+    private int count;
+    private double idleSince = Time.ms();
+    private boolean retired;
+
+    /** One request and its grant. Only requests for shared holds can have the same name. */
+    final class Seat implements AutoCloseable {
+        final CompletableFuture<@Nullable Void> freed = new CompletableFuture<>();
+        final String name;
+        private final boolean shared;
+        volatile boolean granted;
+        /** Set while its release or cancellation is in progress. */
+        volatile boolean leaving;
+
+        private Seat(String name, boolean shared) {
+            this.name = name;
+            this.shared = shared;
+        }
+
+        @Override
+        public void close() {
+            free(this);
+            freed.complete(null);
+        }
+    }
+
+    /** Takes a seat in a session that many callers share, unless the name is in use or the session is full. */
+    synchronized @Nullable Seat tryTake(String name, boolean shared) {
+        return retired || count >= Grants.MAX_CHECKED || conflict(name, shared) != null ? null : add(name, shared);
+    }
+
+    /** Takes a seat, after any cleanup of an earlier request. */
+    Seat take(String name, boolean shared, Signal signal) {
+        while (true) {
+            signal.check();
+            Seat other;
+            synchronized (this) {
+                other = conflict(name, shared);
+                if (other == null) {
+                    return add(name, shared);
+                }
+            }
+            if (!other.leaving) {
+                throw Errors.of(
+                        other.granted ? Reason.ALREADY_HELD : Reason.ALREADY_WAITING,
+                        "this session already uses " + name + "; threads that exclude each other need a session each");
+            }
+            signal.await(other.freed, Time.FOREVER);
+        }
+    }
+
+    private @Nullable Seat conflict(String name, boolean shared) {
+        List<Seat> seats = taken.get(name);
+        return seats == null || (shared && seats.get(0).shared) ? null : seats.get(0);
+    }
+
+    private Seat add(String name, boolean shared) {
+        Seat seat = new Seat(name, shared);
+        taken.computeIfAbsent(name, absent -> new ArrayList<>(1)).add(seat);
+        count++;
+        return seat;
+    }
+
+    private synchronized void free(Seat seat) {
+        List<Seat> seats = taken.get(seat.name);
+        if (seats != null && seats.remove(seat)) {
+            count--;
+            idleSince = Time.ms();
+            if (seats.isEmpty()) {
+                taken.remove(seat.name);
+            }
+        }
+    }
+
+    /** Makes {@link #tryTake} fail from now on. */
+    synchronized void retire() {
+        retired = true;
+    }
+
+    /** Retires the session if it has had no seats for a time, and reports that. */
+    synchronized boolean retireIfIdle(double ms) {
+        boolean idle = count == 0 && Time.ms() - idleSince >= ms;
+        retired |= idle;
+        return idle;
+    }
+
+    /** Completes when the seats that are taken now are free. */
+    synchronized CompletableFuture<Void> freed() {
+        return Threads.all(taken.values().stream()
+                .flatMap(List::stream)
+                .map(seat -> seat.freed)
+                .toList());
+    }
+}

@@ -1,0 +1,98 @@
+package io.github.conclavehq.conclave;
+
+import java.io.EOFException;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.ByteBuffer;
+import java.util.function.BooleanSupplier;
+import org.apache.hc.core5.http.ClassicHttpResponse;
+import org.apache.hc.core5.http.message.BasicClassicHttpRequest;
+import org.jspecify.annotations.Nullable;
+
+/** One request for a stream, on a connection of its own. It ends when its signal aborts. */
+final class ServerStream<O> implements AutoCloseable {
+    private static final int PREFIX_BYTES = 5;
+    private static final int LAST = 2;
+
+    final Endpoint node;
+    final Signal signal;
+    private final Request<O> request;
+    private @Nullable Connection connection;
+    private InputStream content = InputStream.nullInputStream();
+
+    ServerStream(Endpoint node, Request<O> request, Signal... parents) {
+        this.node = node;
+        this.request = request;
+        signal = new Signal(parents);
+    }
+
+    /** Reports whether the request may have been sent. */
+    boolean sent() {
+        return connection != null;
+    }
+
+    /** Connects, and returns the first message. It sends nothing unless the request is still wanted by then. */
+    O open(String token, BooleanSupplier wanted) throws Failure {
+        byte[] json = Json.encode(request);
+        byte[] body = ByteBuffer.allocate(PREFIX_BYTES + json.length)
+                .put((byte) 0)
+                .putInt(json.length)
+                .put(json)
+                .array();
+        BasicClassicHttpRequest head = node.head(request, "application/connect+json", token);
+        head.addHeader("Connection", "close"); // or a proxy may delay the close of a stream that it has cut
+        try {
+            if (connection != null) { // the node has rejected an earlier token
+                connection.close();
+                connection = null;
+            }
+            Connection opened = node.connect(signal);
+            if (!wanted.getAsBoolean()) {
+                opened.close();
+                throw Failure.unavailable("the attempt was postponed");
+            }
+            connection = opened;
+            ClassicHttpResponse response = opened.post(head, body);
+            if (response.getCode() != 200) {
+                throw Failure.ofResponse(node.url, response.getCode(), Connection.body(response));
+            }
+            content = Connection.content(response);
+        } catch (IOException e) {
+            throw Failure.ofNetwork(node.url, e, sent(), signal);
+        }
+        return next();
+    }
+
+    /** Returns the next message. Any end of the stream is a failure. */
+    O next() throws Failure {
+        try {
+            ByteBuffer prefix = ByteBuffer.wrap(read(PREFIX_BYTES));
+            boolean last = (prefix.get() & LAST) != 0;
+            int length = prefix.getInt();
+            if (length < 0 || length > Connection.MAX_MESSAGE_BYTES) {
+                throw new IOException("a message is too large");
+            }
+            byte[] message = read(length);
+            if (last) {
+                throw Failure.ofResponse(node.url, 200, message);
+            }
+            return Json.decode(request, message);
+        } catch (IOException e) {
+            throw Failure.ofNetwork(node.url, e, true, signal);
+        }
+    }
+
+    private byte[] read(int length) throws IOException {
+        byte[] bytes = content.readNBytes(length);
+        if (bytes.length < length) {
+            throw new EOFException("the stream was cut");
+        }
+        return bytes;
+    }
+
+    @Override
+    public void close() {
+        signal.abort(Errors.RELEASED);
+        signal.close();
+    }
+}

@@ -1,0 +1,71 @@
+package io.github.conclavehq.conclave;
+
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/** Counts the handlers of a worker. */
+final class Slots {
+    /** How many handlers may be abandoned whatever the concurrency. */
+    private static final int MIN_ABANDONED = 10;
+
+    private final int concurrency;
+    private final Set<Slot> busy = new HashSet<>();
+    private int abandoned;
+    private CompletableFuture<@Nullable Void> vacated = new CompletableFuture<>();
+
+    /** A thread for jobs, and the one that it has now. */
+    static final class Slot {
+        volatile Claim claim;
+
+        Slot(Claim claim) {
+            this.claim = claim;
+        }
+    }
+
+    Slots(int concurrency) {
+        this.concurrency = concurrency;
+    }
+
+    synchronized int free() {
+        return concurrency - busy.size();
+    }
+
+    synchronized List<Slot> busy() {
+        return List.copyOf(busy);
+    }
+
+    synchronized Slot fill(Claim claim) {
+        Slot slot = new Slot(claim);
+        busy.add(slot);
+        return slot;
+    }
+
+    synchronized void vacate(Slot slot) {
+        busy.remove(slot);
+        vacated.complete(null);
+        vacated = new CompletableFuture<>();
+    }
+
+    /** Changes the number of abandoned handlers, and reports whether there are too many. */
+    synchronized boolean countAbandoned(int change) {
+        abandoned += change;
+        return abandoned > Math.max(concurrency, MIN_ABANDONED);
+    }
+
+    /** Waits until some slots are free, a time has passed or a signal aborts. */
+    void awaitFree(int count, double timeoutMs, Signal signal) {
+        double deadline = Time.ms() + timeoutMs;
+        CompletableFuture<?> changed;
+        do {
+            synchronized (this) {
+                if (free() >= count) {
+                    return;
+                }
+                changed = vacated;
+            }
+        } while (signal.await(changed, deadline - Time.ms()));
+    }
+}

@@ -1,0 +1,150 @@
+package io.github.conclavehq.conclave;
+
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
+
+/** A hold or a term, which lasts until it is released or lost. */
+public abstract sealed class Tenure extends Grant implements AutoCloseable permits Hold, Term {
+    private final Seats.Seat seat;
+    private final AtomicBoolean finished = new AtomicBoolean();
+    /** The reason of {@link #invalidate}. The server may still have such a grant. */
+    private volatile @Nullable ConclaveException invalidated;
+
+    Tenure(Wait.Won won) {
+        super(won.holding());
+        seat = won.seat();
+        holding.blocks.count(holding.lease.rpc.config.exitOnLoss());
+        holding.lifetime.listen(reason -> {
+            if (!needsRelease()) {
+                seat.close();
+            }
+        });
+    }
+
+    /** Reports whether nobody else has the same token, as other readers and the other slots of a semaphore may. */
+    public abstract boolean isExclusive();
+
+    /**
+     * Ends the grant as lost, because a resource has seen a higher token. Its blocks are signaled, and it is released
+     * as usual in case the server still has it.
+     */
+    public final synchronized void invalidate(String why) {
+        if (holding.held()) {
+            ConclaveException loss = holding.key.loss(why);
+            invalidated = loss;
+            holding.displace(loss);
+            holding.lease.rpc.log.warn(loss.getMessage());
+        }
+    }
+
+    /**
+     * Releases the grant at once, even if blocks still run. Further calls do nothing. If the cluster is unreachable,
+     * it throws after the client's timeout, and the release continues in the background.
+     *
+     * @throws LostException if the grant had been lost
+     */
+    public final void release() {
+        ConclaveException loss = finish();
+        if (loss != null) {
+            throw new LostException(loss.reason(), loss.getMessage(), null);
+        }
+    }
+
+    /** Like {@link #release}, but first waits for the grant's blocks, unless the calling thread is in one. */
+    @Override
+    public final void close() {
+        if (!finished.get() && !Block.grants().contains(this)) {
+            holding.blocks.drain();
+        }
+        release();
+    }
+
+    /** Waits for the blocks, releases the grant and returns its loss. A failure of the release is only logged. */
+    final @Nullable ConclaveException leave() {
+        if (finished.get()) {
+            return holding.loss();
+        }
+        holding.blocks.drain();
+        try {
+            return finish();
+        } catch (ConclaveException e) {
+            holding.lease.rpc.log.warn("the release of " + this + " was not confirmed: " + e.getMessage());
+            return holding.loss();
+        }
+    }
+
+    /** Returns the loss if the grant was lost, and throws if the release fails. */
+    private @Nullable ConclaveException finish() {
+        if (!end()) {
+            return null;
+        }
+        ConclaveException found = needsRelease() ? sendRelease() : null;
+        return holding.loss() != null ? holding.loss() : found;
+    }
+
+    /** Ends the grant for the application, and reports whether this was the first call to do so. */
+    final boolean end() {
+        if (finished.getAndSet(true)) {
+            return false;
+        }
+        holding.blocks.dismiss();
+        seat.leaving = true;
+        if (holding.held()) {
+            holding.end(Errors.RELEASED);
+        }
+        return true;
+    }
+
+    final boolean needsRelease() {
+        return holding.lifetime.reason() == Errors.RELEASED || holding.lifetime.reason() == invalidated;
+    }
+
+    /** Records that a transaction has released the grant. */
+    final void releasedByTxn() {
+        seat.close();
+    }
+
+    /** Releases the grant on a thread of the client, for as long as the session lasts. */
+    final void releaseInBackground() {
+        continueRelease(new Call<>(holding.lease.rpc, holding.release).until(holding.lease.validity));
+    }
+
+    private @Nullable ConclaveException sendRelease() {
+        Call<?> call = new Call<>(holding.lease.rpc, holding.release).until(holding.lease.validity);
+        try {
+            call.sendUninterruptibly();
+            settle(call, null);
+            return null;
+        } catch (ConclaveException e) {
+            if ((Errors.isOutage(e) || e.is(Reason.INTERRUPTED)) && holding.lease.valid()) {
+                continueRelease(call);
+                throw e;
+            }
+            settle(call, e);
+            if (Errors.isGone(e) || e.is(Reason.NAMESPACE_NOT_FOUND)) {
+                return holding.key.loss(e.getMessage());
+            }
+            throw e;
+        }
+    }
+
+    private void continueRelease(Call<?> call) {
+        holding.lease.rpc.threads.run(() -> {
+            try {
+                call.timeout(Time.FOREVER).send();
+                settle(call, null);
+            } catch (ConclaveException e) {
+                settle(call, e);
+            }
+        });
+    }
+
+    /** Ends a release that is no longer retried. */
+    private void settle(Call<?> call, @Nullable ConclaveException error) {
+        if (error != null && !Errors.isGone(error)) {
+            holding.lease.giveUp(this + " could not be released", error);
+        }
+        call.close();
+        seat.close();
+    }
+}

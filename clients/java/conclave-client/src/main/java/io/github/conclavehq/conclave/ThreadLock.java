@@ -1,0 +1,86 @@
+package io.github.conclavehq.conclave;
+
+import java.time.Duration;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReadWriteLock;
+
+/** A mutex as a {@link Lock}, whose holds belong to threads. */
+record ThreadLock(Mutex mutex) implements Lock {
+    /** The two sides of one mutex. */
+    record Pair(Lock readLock, Lock writeLock) implements ReadWriteLock {}
+
+    @Override
+    public void lock() {
+        takeUninterruptibly(Time.FOREVER);
+    }
+
+    @Override
+    public void lockInterruptibly() throws InterruptedException {
+        take(Time.FOREVER);
+    }
+
+    @Override
+    public boolean tryLock() {
+        return takeUninterruptibly(0);
+    }
+
+    @Override
+    public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
+        return take(Args.timeout(Duration.ofNanos(Math.max(0, unit.toNanos(time)))));
+    }
+
+    /** After an interrupt, the thread joins the wait queue again. */
+    private boolean takeUninterruptibly(double waitMs) {
+        boolean interrupted = false;
+        try {
+            while (true) {
+                try {
+                    return take(waitMs);
+                } catch (InterruptedException e) {
+                    interrupted = true;
+                }
+            }
+        } finally {
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
+    }
+
+    private boolean take(double waitMs) throws InterruptedException {
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        try {
+            if (waitMs == Time.FOREVER) {
+                mutex.own(waitMs, mutex);
+                return true;
+            }
+            return Mutex.unlessBusy(() -> mutex.own(waitMs, mutex)).isPresent();
+        } catch (ConclaveException e) {
+            if (e.is(Reason.INTERRUPTED) && Thread.interrupted()) {
+                throw new InterruptedException("the wait for " + mutex + " was interrupted");
+            }
+            throw e;
+        }
+    }
+
+    @Override
+    public void unlock() {
+        Locks.Owned owned = mutex.find(mutex);
+        if (owned == null) {
+            throw new IllegalMonitorStateException("this thread does not hold " + mutex);
+        }
+        ConclaveException loss = mutex.disown(owned) ? owned.hold.leave() : owned.hold.holding.loss();
+        if (loss != null) {
+            throw new LostException(loss.reason(), loss.getMessage(), null);
+        }
+    }
+
+    @Override
+    public Condition newCondition() {
+        throw new UnsupportedOperationException("a distributed lock has no conditions");
+    }
+}

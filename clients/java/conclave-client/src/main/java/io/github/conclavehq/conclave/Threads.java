@@ -1,0 +1,107 @@
+package io.github.conclavehq.conclave;
+
+import java.util.Collection;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Future;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadFactory;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The client's own platform threads, which the application cannot exhaust. They are daemons, and end when they have
+ * been idle for a while, because timers for blocks and presence streams can outlast the client's close.
+ */
+final class Threads {
+    static final long IDLE_SECONDS = 3;
+
+    private final ScheduledThreadPoolExecutor timer = new ScheduledThreadPoolExecutor(1, daemons("conclave-timer"));
+    private final Executor pool = pool(daemons("conclave-io"));
+
+    Threads() {
+        timer.setRemoveOnCancelPolicy(true);
+        timer.setKeepAliveTime(IDLE_SECONDS, TimeUnit.SECONDS);
+        timer.allowCoreThreadTimeOut(true);
+    }
+
+    static ThreadFactory daemons(String name) {
+        return task -> {
+            Thread thread = new Thread(null, task, name, 0, false);
+            thread.setDaemon(true);
+            return thread;
+        };
+    }
+
+    /** Returns a pool in which no task waits for another. */
+    static ExecutorService pool(ThreadFactory factory) {
+        return new ThreadPoolExecutor(
+                0, Integer.MAX_VALUE, IDLE_SECONDS, TimeUnit.SECONDS, new SynchronousQueue<>(), factory);
+    }
+
+    /** Starts a task that may block. */
+    void run(Runnable task) {
+        pool.execute(task);
+    }
+
+    <T> CompletableFuture<T> supply(Supplier<T> task) {
+        return CompletableFuture.supplyAsync(task, pool);
+    }
+
+    /** Runs a task on the timer's thread. It must not block, and must not call the application. */
+    Future<?> after(double ms, Runnable task) {
+        return timer.schedule(task, (long) (ms * 1e6), TimeUnit.NANOSECONDS);
+    }
+
+    static void cancel(@Nullable Future<?> timer) {
+        if (timer != null) {
+            timer.cancel(false);
+        }
+    }
+
+    /** Reports whether a future completes within a time. An interrupt ends no wait, and its flag is kept. */
+    static boolean join(Future<?> future, double ms) {
+        double deadline = Time.ms() + ms;
+        boolean interrupted = false;
+        try {
+            while (true) {
+                try {
+                    return await(future, deadline - Time.ms());
+                } catch (InterruptedException e) {
+                    interrupted = true;
+                }
+            }
+        } finally {
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
+    }
+
+    /** Reports whether a future completes within a time, with any outcome. */
+    static boolean await(Future<?> future, double ms) throws InterruptedException {
+        try {
+            if (ms == Time.FOREVER) {
+                future.get();
+            } else {
+                future.get((long) (ms * 1e6), TimeUnit.NANOSECONDS);
+            }
+            return true;
+        } catch (ExecutionException | CancellationException e) {
+            return true;
+        } catch (TimeoutException e) {
+            return false;
+        }
+    }
+
+    static CompletableFuture<Void> all(Collection<? extends CompletableFuture<?>> futures) {
+        return CompletableFuture.allOf(futures.toArray(new CompletableFuture<?>[0]));
+    }
+}

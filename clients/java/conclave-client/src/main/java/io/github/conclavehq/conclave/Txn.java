@@ -1,0 +1,96 @@
+package io.github.conclavehq.conclave;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.stream.Stream;
+
+/** Builds a transaction, which evaluates its conditions and runs one of two lists of operations in one commit. */
+public final class Txn {
+    private final Caller caller;
+    private final List<Guard> guards = new ArrayList<>();
+    private final List<Compare> compares = new ArrayList<>();
+    private final List<Op> success = new ArrayList<>();
+    private final List<Op> failure = new ArrayList<>();
+
+    Txn(Caller caller) {
+        this.caller = caller;
+    }
+
+    /** Makes the whole transaction fail unless some grants are current. */
+    public Txn guard(Guard... more) {
+        guards.addAll(List.of(more));
+        return this;
+    }
+
+    /** Adds conditions. */
+    public Txn when(Compare... conditions) {
+        compares.addAll(List.of(conditions));
+        return this;
+    }
+
+    /** Adds operations that run if all conditions are true. */
+    public Txn then(Op... ops) {
+        success.addAll(List.of(ops));
+        return this;
+    }
+
+    /** Adds operations that run if a condition is false. */
+    public Txn otherwise(Op... ops) {
+        failure.addAll(List.of(ops));
+        return this;
+    }
+
+    /** Sends the transaction. */
+    public TxnResult commit() {
+        Rpc rpc = caller.rpc();
+        List<Grant> ending = Stream.concat(success.stream(), failure.stream())
+                .map(op -> op.ends)
+                .filter(Objects::nonNull)
+                .distinct()
+                .toList();
+        for (Grant grant : ending) {
+            Args.require(grant.holding.lease.rpc == rpc, grant + " belongs to another client");
+            grant.holding.checkHeld();
+        }
+        Stream<Guard> fences = ending.stream().filter(Tenure.class::isInstance).map(Grant::guard);
+        Wire.TxnRequest request = new Wire.TxnRequest()
+                .guards(Guard.toWire(Stream.concat(guards.stream(), fences).toArray(Guard[]::new)))
+                .compares(compares.stream().map(compare -> compare.wire).toList())
+                .success(success.stream().map(op -> op.wire.apply(rpc)).toList())
+                .failure(failure.stream().map(op -> op.wire.apply(rpc)).toList());
+        List<Grant> begun = new ArrayList<>();
+        List<Op> ran = List.of();
+        try {
+            ending.forEach(grant -> begin(grant, begun));
+            Wire.TxnResponse response = caller.call(request);
+            ran = response.succeeded ? success : failure;
+            return new TxnResult(response);
+        } finally {
+            for (Grant grant : begun) {
+                finish(grant, ran.stream().anyMatch(op -> op.ends == grant));
+            }
+        }
+    }
+
+    private static void begin(Grant grant, List<Grant> begun) {
+        if (grant instanceof Tenure tenure) {
+            if (!tenure.end()) {
+                throw Errors.RELEASED.copy();
+            }
+        } else {
+            grant.holding.beginAck();
+        }
+        begun.add(grant);
+    }
+
+    private static void finish(Grant grant, boolean applied) {
+        if (!(grant instanceof Tenure tenure)) {
+            grant.holding.endAck(applied);
+        } else if (applied) {
+            tenure.releasedByTxn();
+        } else if (tenure.needsRelease()) {
+            tenure.releaseInBackground();
+        }
+    }
+}

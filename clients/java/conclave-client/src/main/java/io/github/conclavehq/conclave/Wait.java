@@ -1,0 +1,109 @@
+package io.github.conclavehq.conclave;
+
+import java.time.Duration;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** One request for a lock or a term, with its time limit. */
+final class Wait implements AutoCloseable {
+    /** The longest timeout that the server accepts. */
+    private static final double MAX_SERVER_WAIT_MS = 600_000;
+    /** How long after the timeout the client gives up if the server has not responded. */
+    private static final double SLACK_MS = 1000;
+    /** The minimum time for opening a session, which may include a TLS handshake and a login. */
+    private static final double MIN_OPEN_MS = 5000;
+
+    final Signal signal;
+    private final Leases leases;
+    private final String what;
+    private final double timeoutMs;
+    private final double deadline;
+
+    /** A grant that is held, and its seat. */
+    record Won(Holding holding, Seats.Seat seat) {}
+
+    /** The wait also ends with the signal to a block in which it runs. A block that is already cleaning up may wait. */
+    Wait(Leases leases, String what, double timeoutMs, Signal end) {
+        this.leases = leases;
+        this.what = what;
+        this.timeoutMs = timeoutMs;
+        deadline = Time.ms() + timeoutMs;
+        signal = Block.within(end);
+    }
+
+    /** Reports whether the request joins the wait queue. */
+    boolean blocks() {
+        return timeoutMs > 0;
+    }
+
+    double leftMs() {
+        return Math.max(1, deadline - Time.ms());
+    }
+
+    boolean forever() {
+        return leftMs() > MAX_SERVER_WAIT_MS;
+    }
+
+    /** Returns the timeout for the server. */
+    @Nullable
+    Duration duration() {
+        return blocks() && !forever() ? Time.duration(leftMs()) : null;
+    }
+
+    ConclaveException timedOut() {
+        return Errors.of(Reason.WAIT_TIMEOUT, what + " was not granted within " + (long) timeoutMs + " ms");
+    }
+
+    /** Sends the request in the application's session, or else in a shared one. */
+    Won acquire(@Nullable Session session, long ttlMs, boolean shared, Function<Lease, Acquisition.Plan<?>> plan) {
+        if (session != null) {
+            Lease lease = session.lease;
+            startTimer();
+            try (Signal scope = new Signal(signal, lease.lifetime)) {
+                return acquire(lease, lease.seats.take(what, shared, scope), plan);
+            }
+        }
+        Lease.Settings settings = leases.settings(ttlMs);
+        double began = Time.ms();
+        while (true) {
+            double openMs =
+                    Math.min(leases.rpc.config.timeoutMs(), blocks() ? Math.max(leftMs(), MIN_OPEN_MS) : Time.FOREVER);
+            Leases.Place place = leases.share(settings, what, shared, signal, openMs);
+            try {
+                startTimer();
+                return acquire(place.lease(), place.seat(), plan);
+            } catch (ConclaveException e) {
+                // The session may have been revoked, or its user deleted, before the request.
+                if (e.is(Reason.NOT_OWNER)) {
+                    place.lease().seats.retire();
+                }
+                boolean ended = e.is(Reason.SESSION_LOST, Reason.NOT_OWNER) && !signal.aborted();
+                if (!ended || !place.reused() || Time.ms() - began > Rpc.ATTEMPT_TIMEOUT_MS) {
+                    throw e;
+                }
+                leases.rpc.log.debug(place.lease() + " has ended; using another");
+            }
+        }
+    }
+
+    private void startTimer() {
+        signal.abortAfter(leases.rpc.threads, blocks() ? leftMs() + SLACK_MS : Time.FOREVER, this::timedOut);
+    }
+
+    private Won acquire(Lease lease, Seats.Seat seat, Function<Lease, Acquisition.Plan<?>> plan) {
+        Holding holding = new Acquisition<>(lease, seat, plan.apply(lease))
+                .run(signal)
+                .holdings()
+                .get(0);
+        if (!holding.held()) {
+            seat.close();
+            holding.lifetime.check();
+        }
+        return new Won(holding, seat);
+    }
+
+    @Override
+    public void close() {
+        signal.close();
+    }
+}
