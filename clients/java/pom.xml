@@ -54,8 +54,8 @@
           <configuration>
             <showWarnings>true</showWarnings>
             <compilerArgs>
-              <!-- "try" rejects a resource that only marks a scope. -->
-              <arg>-Xlint:all,-try,-processing</arg>
+              <!-- "try" rejects a resource that only marks a scope. Exceptions have no stable serial form. -->
+              <arg>-Xlint:all,-try,-serial,-processing</arg>
               <arg>-Werror</arg>
               <!-- Otherwise each concatenation is linked at its first use, which delays the first signal of a loss. -->
               <arg>-XDstringConcat=inline</arg>

@@ -48,20 +48,35 @@ public final class WireGenerator {
             RESULT_EXPIRED A job's result was removed with the job.
             """;
 
-    /** A Java type. Json has a method to read and one to write it, whose names end with the codec. */
-    private record Scalar(String type, String boxed, String codec, String zero) {}
+    /** A Java type, with its default value and the code that reads it from p and writes it to g. */
+    private record Scalar(String type, String boxed, String zero, String read, String write) {
+        /** Returns a type for which the class Json has methods. */
+        static Scalar of(String type, String boxed, String zero, String codec) {
+            return new Scalar(type, boxed, zero, "Json.read" + codec + "(p)", "Json.write" + codec + "(g, %s);");
+        }
+    }
 
     private static final Map<String, Scalar> SCALARS = Map.of(
-            "string", new Scalar("String", "String", "String", "\"\""),
-            "bool", new Scalar("boolean", "Boolean", "Boolean", "false"),
-            "int32", new Scalar("int", "Integer", "Int", "0"),
-            "uint32", new Scalar("int", "Integer", "Int", "0"),
-            "int64", new Scalar("long", "Long", "Long", "0"),
-            "uint64", new Scalar("long", "Long", "Unsigned", "0"),
-            "bytes", new Scalar("byte[]", "byte[]", "Bytes", "null"),
-            "google.protobuf.Duration", new Scalar("Duration", "Duration", "Duration", "null"),
-            "google.protobuf.Timestamp", new Scalar("Instant", "Instant", "Instant", "null"),
-            "map<string, string>", new Scalar("Map<String, String>", "", "Map", "Map.of()"));
+            "string",
+            new Scalar("String", "String", "\"\"", "Json.readString(p)", "g.writeString(%s);"),
+            "bool",
+            new Scalar("boolean", "Boolean", "false", "p.getBooleanValue()", "g.writeBoolean(%s);"),
+            "int32",
+            new Scalar("int", "Integer", "0", "(int) Json.readLong(p)", "g.writeNumber(%s);"),
+            "uint32",
+            new Scalar("int", "Integer", "0", "(int) Json.readLong(p)", "g.writeNumber(%s);"),
+            "int64",
+            Scalar.of("long", "Long", "0", "Long"),
+            "uint64",
+            Scalar.of("long", "Long", "0", "Unsigned"),
+            "bytes",
+            new Scalar("byte[]", "byte[]", "null", "p.getBinaryValue()", "g.writeBinary(%s);"),
+            "google.protobuf.Duration",
+            Scalar.of("Duration", "Duration", "null", "Duration"),
+            "google.protobuf.Timestamp",
+            Scalar.of("Instant", "Instant", "null", "Instant"),
+            "map<string, string>",
+            Scalar.of("Map<String, String>", "", "Map.of()", "Map"));
 
     private record Field(String type, String name, boolean repeated, boolean optional) {}
 
@@ -237,7 +252,7 @@ public final class WireGenerator {
         line("      for (Json.beginObject(p); Json.nextField(p); ) {\n        switch (p.currentName()) {");
         for (Field field : fields) {
             Scalar scalar = SCALARS.get(field.type());
-            String read = scalar == null ? field.type() + ".read(p)" : "Json.read" + scalar.codec() + "(p)";
+            String read = scalar == null ? field.type() + ".read(p)" : scalar.read();
             String code = field.repeated()
                     ? "{ m.%s = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.%<s.add(%s); }"
                     : "m.%s = %s;";
@@ -251,7 +266,7 @@ public final class WireGenerator {
         Scalar scalar = SCALARS.get(field.type());
         String name = nameOf(field);
         String zero = zeroOf(field);
-        String write = scalar == null ? "%s.write(g);" : "Json.write" + scalar.codec() + "(g, %s);";
+        String write = scalar == null ? "%s.write(g);" : scalar.write();
         String present =
                 zero.equals("\"\"") || zero.endsWith(".of()") ? "!" + name + ".isEmpty()" : name + " != " + zero;
         String code = field.repeated()

@@ -62,7 +62,7 @@ func cellsOf(client *client) (cells []cell) {
 // blockClients returns the clients of the matrix. The Python ones also run with the interpreter in
 // CONCLAVE_TEST_NEWEST_PYTHON.
 func blockClients(t *testing.T) []*client {
-	all, newest := append(slices.Clone(clients), wrapper), os.Getenv("CONCLAVE_TEST_NEWEST_PYTHON")
+	all, newest := slices.Concat(clients, []*client{wrapper}, javaVariants(t)), os.Getenv("CONCLAVE_TEST_NEWEST_PYTHON")
 	if newest == "" {
 		if os.Getenv("CI") != "" {
 			t.Fatal("CONCLAVE_TEST_NEWEST_PYTHON is not set; run make test/clients/conformance")

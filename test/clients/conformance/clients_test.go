@@ -24,6 +24,10 @@ type client struct {
 	// dir has the source. build and run are commands in it; the Go client and the CLI have neither.
 	dir        string
 	build, run []string
+	// artifact is a file in dir that make builds before the tests.
+	artifact string
+	// quick, if set, has the only cases of TestProduction. TestSlowInProduction then has all others.
+	quick []string
 	// extra has the cases of optionalCases that apply to it.
 	extra []string
 	// partitions is set if it has partition groups. With unreachable, some forms of code get no signal:
@@ -47,6 +51,18 @@ var clients = []*client{
 		name: "typescript", dir: "../../../clients/typescript", extra: ownSessions,
 		build: []string{"npm", "run", "--silent", "build:test"}, run: []string{"node", "build/test/driver.js"},
 	},
+	javaClient,
+}
+
+// hasBalancer reports whether the driver knows the operation "request".
+func (c *client) hasBalancer() bool { return !c.isJava() }
+
+// isSlow reports whether TestProduction has no time for a case.
+func (c *client) isSlow(name string) bool {
+	if c.quick != nil {
+		return !slices.Contains(c.quick, name)
+	}
+	return isSlow(name)
 }
 
 // command returns a new process of a driver.
@@ -80,9 +96,13 @@ func (c *client) driver(t *testing.T) command {
 	if err == nil && c.build != nil {
 		_, err = os.Stat(filepath.Join(c.dir, "node_modules"))
 	}
+	if err == nil && c.artifact != "" {
+		_, err = os.Stat(filepath.Join(c.dir, c.artifact))
+	}
 	if err != nil && os.Getenv("CI") == "" {
 		t.Skipf("run make test/clients/conformance: %v", err)
 	}
+	testkit.Must(t, err)
 	if c.build != nil {
 		c.built.Do(func() { c.err = run(commandIn(c.dir, c.build...)()) })
 	}
@@ -105,6 +125,9 @@ func (c *client) mutated(t *testing.T, m mutant) command {
 	c.driver(t)
 	original, err := filepath.Abs(c.dir)
 	testkit.Must(t, err)
+	if c.isJava() {
+		m.File = filepath.Join(javaSources, m.File)
+	}
 	source, err := os.ReadFile(filepath.Join(original, m.File))
 	testkit.Must(t, err)
 	text, dir := string(source), t.TempDir()
@@ -113,6 +136,9 @@ func (c *client) mutated(t *testing.T, m mutant) command {
 			t.Fatalf("%s has %q %d times; update the mutant", m.File, find, n)
 		}
 		text = strings.Replace(text, find, m.Replace[i], 1)
+	}
+	if c.isJava() {
+		return c.javaMutant(t, dir, m.File, text)
 	}
 	if c.run == nil {
 		file, overlay, binary := filepath.Join(dir, "mutant.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "driver")

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
@@ -37,29 +38,29 @@ var securedCases = slices.AppendSeq([]string{"OneLogin", "ReplacedCertificates",
 
 func TestOpen(t *testing.T) {
 	testtier.Full(t)
-	runCases(t, openCluster(t), func(name string) bool { return !slices.Contains(securedCases, name) })
+	runCases(t, openCluster(t), func(_ *client, name string) bool { return !slices.Contains(securedCases, name) })
 }
 
 func TestProduction(t *testing.T) {
 	c, _ := productionCluster(t)
-	runCases(t, c, func(name string) bool { return !isSlow(name) })
+	runCases(t, c, func(of *client, name string) bool { return !of.isSlow(name) })
 }
 
 // TestSlowInProduction runs the cases that TestProduction has no time for.
 func TestSlowInProduction(t *testing.T) {
 	testtier.Full(t)
 	c, _ := productionCluster(t)
-	runCases(t, c, isSlow)
+	runCases(t, c, (*client).isSlow)
 }
 
-func runCases(t *testing.T, c *cluster, selected func(name string) bool) {
+func runCases(t *testing.T, c *cluster, selected func(of *client, name string) bool) {
 	for _, client := range append(clients, wrapper) {
 		t.Run(client.name, func(t *testing.T) {
 			t.Parallel()
 			start := client.driver(t)
 			for _, name := range slices.Sorted(maps.Keys(cases)) {
 				if client != wrapper && (wrapperCases[name] != nil || slices.Contains(optionalCases, name) && !slices.Contains(client.extra, name)) ||
-					!selected(name) {
+					strings.HasPrefix(name, "Balancer") && !client.hasBalancer() || !selected(client, name) {
 					continue
 				}
 				t.Run(name, func(t *testing.T) {
@@ -94,7 +95,7 @@ func caseNamed(name string, of *client) func(*rig) {
 func TestMutants(t *testing.T) {
 	testtier.Full(t)
 	c, _ := productionCluster(t)
-	for _, client := range append(clients, wrapper) {
+	for _, client := range append(clients, interruptingJava, wrapper) {
 		t.Run(client.name, func(t *testing.T) {
 			var mutants []mutant
 			list, err := os.ReadFile(filepath.Join("mutants", client.name+".json"))

@@ -56,9 +56,9 @@ final class Acquisition<O> {
             if (!signal.aborted()) { // its reason may be about another session
                 lease.loseIfGone(e);
             }
-            ConclaveException failure = !lease.alive()
-                    ? lease.lifetime.reason().copy()
-                    : signal.aborted() ? signal.reason().copy() : explain(e);
+            // The outcome of a request that is undone is not unknown.
+            ConclaveException failure = signal.aborted() ? signal.reason().copy() : Errors.behind(e);
+            failure = lease.alive() ? failure : lease.lifetime.reason().copy();
             O known = response;
             seat.leaving = true;
             if (lease.valid() && (known != null || e.is(Reason.OUTCOME_UNKNOWN))) {
@@ -70,11 +70,6 @@ final class Acquisition<O> {
             }
             throw failure;
         }
-    }
-
-    /** The outcome of a request that is undone is not unknown, so the cause is reported instead. */
-    private static ConclaveException explain(ConclaveException error) {
-        return error.is(Reason.OUTCOME_UNKNOWN) && error.getCause() instanceof ConclaveException cause ? cause : error;
     }
 
     /**

@@ -4,8 +4,6 @@ import org.jspecify.annotations.Nullable;
 
 /** The credentials are wrong, or the user lacks a permission. */
 public final class AuthException extends ConclaveException {
-    private static final long serialVersionUID = 1;
-
     AuthException(Reason reason, String message, @Nullable Throwable cause) {
         super(reason, message, cause);
     }

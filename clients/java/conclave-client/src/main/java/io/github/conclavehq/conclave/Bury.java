@@ -2,8 +2,6 @@ package io.github.conclavehq.conclave;
 
 /** Makes a job dead without further attempts. A handler throws it or returns it. */
 public final class Bury extends RuntimeException {
-    private static final long serialVersionUID = 1;
-
     /** Buries the job with a reason. */
     public Bury(String reason) {
         super(reason);

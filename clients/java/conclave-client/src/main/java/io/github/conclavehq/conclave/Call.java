@@ -79,26 +79,17 @@ final class Call<O> implements AutoCloseable {
     /** Like {@link #send}, but an interrupt only causes another attempt. Its flag is kept. */
     O sendUninterruptibly() {
         double deadline = Time.ms() + timeoutMs;
-        boolean interrupted = false;
-        try {
-            while (true) {
-                interrupted |= Thread.interrupted();
-                try {
-                    return send();
-                } catch (ConclaveException e) {
-                    boolean byInterrupt = e.is(Reason.INTERRUPTED)
-                            || (e.getCause() instanceof ConclaveException cause && cause.is(Reason.INTERRUPTED));
-                    timeoutMs = deadline - Time.ms();
-                    if (!byInterrupt || timeoutMs <= 0) {
-                        throw e;
-                    }
+        return Threads.uninterruptibly(() -> {
+            try {
+                return send();
+            } catch (ConclaveException e) {
+                timeoutMs = deadline - Time.ms();
+                if (Errors.behind(e).is(Reason.INTERRUPTED) && timeoutMs > 0 && Thread.interrupted()) {
+                    throw new InterruptedException();
                 }
+                throw e;
             }
-        } finally {
-            if (interrupted) {
-                Thread.currentThread().interrupt();
-            }
-        }
+        });
     }
 
     /** Sends the request until it has a response or cannot be retried. It can be called again after a failure. */

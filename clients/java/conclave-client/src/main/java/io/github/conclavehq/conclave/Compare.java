@@ -38,11 +38,6 @@ public final class Compare {
         return new Compare(key, Wire.CompareTarget.VALUE, relation, 0, Values.of(value));
     }
 
-    /** Compares the value. */
-    public static Compare value(String key, Is relation, byte[] value) {
-        return new Compare(key, Wire.CompareTarget.VALUE, relation, 0, Values.of(value));
-    }
-
     /** Compares the number of writes since the key was created. */
     public static Compare version(String key, Is relation, long version) {
         return new Compare(key, Wire.CompareTarget.VERSION, relation, version, null);
@@ -51,10 +46,5 @@ public final class Compare {
     /** Compares the revision of the last write. */
     public static Compare modRevision(String key, Is relation, long revision) {
         return new Compare(key, Wire.CompareTarget.MOD_REVISION, relation, revision, null);
-    }
-
-    /** Compares the revision that created the key. */
-    public static Compare createRevision(String key, Is relation, long revision) {
-        return new Compare(key, Wire.CompareTarget.CREATE_REVISION, relation, revision, null);
     }
 }

@@ -6,8 +6,6 @@ import org.jspecify.annotations.Nullable;
 
 /** The base class of the client's errors. An invalid argument causes an {@link IllegalArgumentException} instead. */
 public class ConclaveException extends RuntimeException {
-    private static final long serialVersionUID = 1;
-
     private final Reason reason;
     private volatile boolean ran;
     transient Wire.@Nullable ErrorInfo info;

@@ -57,27 +57,16 @@ record Ending<T extends @Nullable Object>(
         } else {
             return null;
         }
-        Ending<?> ending = outcome(future);
+        Ending<?> ending = Threads.uninterruptibly(() -> outcome(future));
         Ending<?> inner = ending.value() instanceof Ending<?> failed ? failed : settle(ending.value());
         return inner != null ? inner : ending;
     }
 
-    private static Ending<?> outcome(Future<?> future) {
-        boolean interrupted = false;
+    private static Ending<?> outcome(Future<?> future) throws InterruptedException {
         try {
-            while (true) {
-                try {
-                    return new Ending<>(future.get(), null, false, null);
-                } catch (InterruptedException e) {
-                    interrupted = true;
-                } catch (ExecutionException | CancellationException e) {
-                    return new Ending<>(null, e, false, null);
-                }
-            }
-        } finally {
-            if (interrupted) {
-                Thread.currentThread().interrupt();
-            }
+            return new Ending<>(future.get(), null, false, null);
+        } catch (ExecutionException | CancellationException e) {
+            return new Ending<>(null, e, false, null);
         }
     }
 

@@ -182,17 +182,12 @@ final class Endpoint {
         return !closed && idle.size() < MAX_IDLE && idle.add(connection);
     }
 
-    /** Closes the idle connections, which may be silent after a failure. */
-    void disconnect() {
-        for (Connection connection = poll(); connection != null; connection = poll()) {
-            connection.close();
-        }
-    }
-
     void close() {
         synchronized (this) {
             closed = true;
         }
-        disconnect();
+        for (Connection connection = poll(); connection != null; connection = poll()) {
+            connection.close();
+        }
     }
 }

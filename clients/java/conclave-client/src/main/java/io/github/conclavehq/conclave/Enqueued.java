@@ -1,11 +1,6 @@
 package io.github.conclavehq.conclave;
 
-/**
- * The result of adding a job.
- *
- * @param id the job's ID
- * @param duplicate whether an unfinished job has the deduplication ID, in which case the ID is that job's
- */
+/** The result of adding a job. For a duplicate, the ID is that of the unfinished job with the deduplication ID. */
 public record Enqueued(long id, boolean duplicate) {
     static Enqueued of(Wire.EnqueueResponse response) {
         return new Enqueued(response.jobId, response.duplicate);

@@ -38,6 +38,11 @@ final class Errors {
         return of(Reason.OUTCOME_UNKNOWN, message + "; read the state before repeating it", cause);
     }
 
+    /** Returns what has ended a call whose outcome is unknown, and any other error as it is. */
+    static ConclaveException behind(ConclaveException error) {
+        return error.is(Reason.OUTCOME_UNKNOWN) && error.getCause() instanceof ConclaveException cause ? cause : error;
+    }
+
     /** Reports whether an error says nothing about a request, because no response has arrived. */
     static boolean isOutage(ConclaveException error) {
         return error instanceof UnavailableException || error instanceof OutcomeUnknownException;

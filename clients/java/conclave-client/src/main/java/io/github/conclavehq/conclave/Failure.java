@@ -9,8 +9,6 @@ import org.jspecify.annotations.Nullable;
 
 /** The failure of one attempt, with what the retry rules need to know about it. */
 final class Failure extends Exception {
-    private static final long serialVersionUID = 1;
-
     final ConclaveException error;
     /** The request may have taken effect. */
     boolean unknown;

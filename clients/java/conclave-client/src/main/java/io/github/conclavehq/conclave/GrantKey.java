@@ -1,12 +1,14 @@
 package io.github.conclavehq.conclave;
 
-import java.util.Objects;
 import java.util.Set;
-import org.jspecify.annotations.Nullable;
 
 /** Identifies a hold, a term or a claim. */
 record GrantKey(Wire.LostKind kind, String name, long token, int slot, long jobId) {
     private static final Set<String> BY_ADMINISTRATOR = Set.of("broken", "handed over", "canceled", "buried", "kicked");
+
+    static GrantKey hold(String name, long token, int slot) {
+        return new GrantKey(Wire.LostKind.MUTEX, name, token, slot, 0);
+    }
 
     static GrantKey of(Wire.Lost lost) {
         return new GrantKey(lost.kind, lost.name, lost.token, lost.slot, lost.jobId);
@@ -52,22 +54,6 @@ record GrantKey(Wire.LostKind kind, String name, long token, int slot, long jobI
                 new Wire.Guard()
                         .mutex(new Wire.MutexGuard().name(name).token(token).slot(slot));
         };
-    }
-
-    // A record's own methods are linked at their first call, which could delay the first loss.
-    @Override
-    public boolean equals(@Nullable Object other) {
-        return other instanceof GrantKey key
-                && kind == key.kind
-                && name.equals(key.name)
-                && token == key.token
-                && slot == key.slot
-                && jobId == key.jobId;
-    }
-
-    @Override
-    public int hashCode() {
-        return Objects.hash(name, token, slot, jobId);
     }
 
     @Override

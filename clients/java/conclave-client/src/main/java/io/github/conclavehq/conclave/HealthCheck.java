@@ -1,8 +1,5 @@
 package io.github.conclavehq.conclave;
 
-import java.net.InetSocketAddress;
-import java.net.Proxy;
-import java.net.Socket;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -12,16 +9,6 @@ import java.time.Duration;
 public interface HealthCheck {
     /** Runs the check. Its thread is interrupted after the timeout. */
     void run(Duration timeout) throws Exception;
-
-    /** Returns a check that opens a TCP connection. */
-    static HealthCheck tcp(String host, int port) {
-        Args.name("the host", host);
-        return timeout -> {
-            try (Socket socket = new Socket(Proxy.NO_PROXY)) {
-                socket.connect(new InetSocketAddress(host, port), (int) timeout.toMillis());
-            }
-        };
-    }
 
     /** Returns a check that requires a status below 400 from an http or https URL. */
     static HealthCheck http(URI url) {

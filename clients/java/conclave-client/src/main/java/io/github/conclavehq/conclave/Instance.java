@@ -1,19 +1,8 @@
 package io.github.conclavehq.conclave;
 
-import java.util.HashMap;
 import java.util.Map;
 
-/**
- * One running copy of a service.
- *
- * @param service the name of the service
- * @param id its ID, which is unique within the service
- * @param address where it accepts requests
- * @param status whether it should get requests
- * @param weight its relative share of them
- * @param zone its zone, or an empty string
- * @param metadata what else its clients need to know
- */
+/** One running copy of a service. Its weight is its relative share of the requests. */
 public record Instance(
         String service,
         String id,
@@ -43,10 +32,15 @@ public record Instance(
         return new Instance(wire.service, wire.id, wire.address, status, wire.weight, wire.zone, wire.metadata);
     }
 
-    Instance with(Status newStatus, int newWeight, Map<String, String> changes) {
-        Map<String, String> merged = new HashMap<>(metadata);
-        merged.putAll(changes);
-        merged.values().removeIf(String::isEmpty);
-        return new Instance(service, id, address, newStatus, newWeight, zone, merged);
+    Instance with(Status changed) {
+        return new Instance(service, id, address, changed, weight, zone, metadata);
+    }
+
+    Wire.Instance toWire() {
+        Wire.Instance wire = new Wire.Instance().service(service).id(id).address(address);
+        return wire.status(Wire.InstanceStatus.valueOf(status.name()))
+                .weight(weight)
+                .zone(zone)
+                .metadata(metadata);
     }
 }

@@ -62,16 +62,6 @@ public final class Job extends Grant {
         return claim.job.maxAttempts;
     }
 
-    /** Returns its group, or an empty string. */
-    public String group() {
-        return claim.job.group;
-    }
-
-    /** Returns its lane, or an empty string. */
-    public String lane() {
-        return claim.job.lane;
-    }
-
     /** Records what the handler is doing, for people. A long note is shortened. */
     public void progress(String note) {
         holding.checkHeld();

@@ -5,7 +5,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Optional;
 
 /** A queue of jobs, each of which one worker at a time claims. */
 public final class JobQueue {
@@ -93,28 +92,9 @@ public final class JobQueue {
         return new WorkerBuilder(leases, name);
     }
 
-    /** Returns the state of a job, or nothing if the queue does not have it. */
-    public Optional<JobInfo> job(long id) {
-        try {
-            return Optional.of(
-                    new JobInfo(caller.call(new Wire.GetJobRequest().queue(name).jobId(id)).job));
-        } catch (ConclaveException e) {
-            if (e.is(Reason.JOB_NOT_FOUND, Reason.QUEUE_NOT_FOUND)) {
-                return Optional.empty();
-            }
-            throw e;
-        }
-    }
-
     /** Removes a job in any state. Its handler is signaled. */
     public void cancel(long id, String reason) {
         caller.call(new Wire.CancelJobRequest().queue(name).jobId(id).reason(Objects.requireNonNull(reason)));
-    }
-
-    /** Makes a dead or delayed job ready. */
-    public void kick(long id) {
-        Args.require(id > 0, "the ID of a job must be positive");
-        caller.call(new Wire.KickJobsRequest().queue(name).jobId(id));
     }
 
     /** Counts the jobs in each state. */

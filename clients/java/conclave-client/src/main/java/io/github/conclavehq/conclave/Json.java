@@ -72,24 +72,12 @@ final class Json {
         return in.getText();
     }
 
-    static boolean readBoolean(JsonParser in) throws IOException {
-        return in.getBooleanValue();
-    }
-
-    static int readInt(JsonParser in) throws IOException {
-        return (int) readLong(in);
-    }
-
     static long readLong(JsonParser in) throws IOException {
         return Long.parseLong(in.getText());
     }
 
     static long readUnsigned(JsonParser in) throws IOException {
         return Long.parseUnsignedLong(in.getText());
-    }
-
-    static byte[] readBytes(JsonParser in) throws IOException {
-        return in.getBinaryValue();
     }
 
     static Duration readDuration(JsonParser in) throws IOException {
@@ -108,28 +96,12 @@ final class Json {
         return map;
     }
 
-    static void writeString(JsonGenerator out, String value) throws IOException {
-        out.writeString(value);
-    }
-
-    static void writeBoolean(JsonGenerator out, boolean value) throws IOException {
-        out.writeBoolean(value);
-    }
-
-    static void writeInt(JsonGenerator out, int value) throws IOException {
-        out.writeNumber(value);
-    }
-
     static void writeLong(JsonGenerator out, long value) throws IOException {
         out.writeString(Long.toString(value));
     }
 
     static void writeUnsigned(JsonGenerator out, long value) throws IOException {
         out.writeString(Long.toUnsignedString(value));
-    }
-
-    static void writeBytes(JsonGenerator out, byte[] value) throws IOException {
-        out.writeBinary(value);
     }
 
     static void writeDuration(JsonGenerator out, Duration value) throws IOException {

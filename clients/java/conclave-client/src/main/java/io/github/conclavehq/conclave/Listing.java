@@ -4,12 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The keys of a span at one revision. To follow them without a gap, watch from the next revision.
- *
- * @param entries the keys, in order
- * @param revision the revision at which they were read
- */
+/** The keys of a span at one revision. To follow them without a gap, watch from the next revision. */
 public record Listing(List<KeyValue> entries, long revision) {
     /** Reads all pages at the revision of the first. */
     static Listing read(Caller caller, Span span) {

@@ -4,8 +4,6 @@ import org.jspecify.annotations.Nullable;
 
 /** A session, hold, term or claim was lost. If a block has failed after the loss, its exception is the cause. */
 public final class LostException extends ConclaveException {
-    private static final long serialVersionUID = 1;
-
     private volatile boolean completed;
     private transient volatile @Nullable Object result;
 

@@ -195,7 +195,7 @@ public final class Mutex {
                         .waitForever(wait.forever())
                         .keeps(keeps),
                 wait.blocks() ? () -> new Wire.CancelAcquireRequest().name(name).leaseId(lease.id) : null,
-                granted -> List.of(new GrantKey(Wire.LostKind.MUTEX, name, granted.token, 0, 0)),
+                granted -> List.of(GrantKey.hold(name, granted.token, 0)),
                 key -> new Wire.ReleaseMutexRequest().name(name).token(key.token()));
     }
 
@@ -219,12 +219,7 @@ public final class Mutex {
                                 .ask(ask)
                                 .leaseId(lease.id)
                         : null,
-                granted -> List.of(new GrantKey(
-                        Wire.LostKind.MUTEX,
-                        name,
-                        granted.token,
-                        granted.slots.isEmpty() ? 0 : granted.slots.get(0),
-                        0)),
+                won -> List.of(GrantKey.hold(name, won.token, won.slots.isEmpty() ? 0 : won.slots.get(0))),
                 key -> new Wire.ReleaseLocksRequest().holds(List.of(key.toHoldRef())));
     }
 

@@ -4,8 +4,6 @@ import java.time.Duration;
 
 /** Returns a job to its queue without using an attempt. A handler throws it or returns it. */
 public final class Postpone extends RuntimeException {
-    private static final long serialVersionUID = 1;
-
     final Duration delay;
 
     /** Makes the job ready again after a time. */

@@ -2,11 +2,8 @@ package io.github.conclavehq.conclave;
 
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
-import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -19,7 +16,7 @@ public final class Registration extends Loop {
     /** Is held during a request about the instance, so that no update overwrites a later one. */
     private final ReentrantLock turn = new ReentrantLock(true);
     /** The last known state, which is registered again after an outage. */
-    private final AtomicReference<Instance> instance;
+    private volatile Instance instance;
     /** The sessions that may own the instance, oldest first. */
     private final List<Long> former = new ArrayList<>();
     /** The session of the last registration. */
@@ -32,12 +29,12 @@ public final class Registration extends Loop {
     Registration(Leases leases, Instance first, Lease.Settings settings) {
         super(leases, "instance \"" + first.id() + "\" of service \"" + first.service() + "\"");
         this.settings = settings;
-        instance = new AtomicReference<>(first);
+        instance = first;
     }
 
     /** Returns the last known state. */
     public Instance instance() {
-        return instance.get();
+        return instance;
     }
 
     /** Reports whether this process has the instance in the registry now. */
@@ -46,27 +43,20 @@ public final class Registration extends Loop {
         return !stop.aborted() && lease != null && lease.alive();
     }
 
-    /** Changes the status. A change that fails during an outage is repeated in the background. */
+    /** Changes the status. If that fails, it is repeated in the background. */
     public void setStatus(Instance.Status status) {
-        change(
-                before -> before.with(status, before.weight(), Map.of()),
-                new Wire.UpdateInstanceRequest().status(Wire.InstanceStatus.valueOf(status.name())));
-    }
-
-    /** Changes the relative share of the requests. */
-    public void setWeight(int weight) {
-        Args.require(weight >= 0, "the weight must not be negative");
-        change(
-                before -> before.with(before.status(), weight, Map.of()),
-                new Wire.UpdateInstanceRequest().weight(weight));
-    }
-
-    /** Merges entries into the metadata. An empty value removes its entry. */
-    public void putMetadata(Map<String, String> entries) {
-        Map<String, String> copy = Map.copyOf(entries);
-        change(
-                before -> before.with(before.status(), before.weight(), copy),
-                new Wire.UpdateInstanceRequest().metadata(copy));
+        turn.lock();
+        try {
+            stop.check();
+            instance = instance.with(Objects.requireNonNull(status));
+            unsent = true;
+            Lease lease = owner;
+            if (lease != null && lease.alive()) {
+                update(lease);
+            }
+        } finally {
+            turn.unlock();
+        }
     }
 
     /** Tells clients to send no new requests. Close the registration once the open ones are done. */
@@ -78,7 +68,7 @@ public final class Registration extends Loop {
     void reportHealth(Instance.Status status, String problem) {
         turn.lock();
         try {
-            if (instance().status() != status && instance().status() != Instance.Status.DRAINING) {
+            if (instance.status() != status && instance.status() != Instance.Status.DRAINING) {
                 rpc.log.retry(!problem.isEmpty(), this + " is " + status + " after its health check" + problem);
                 setStatus(status);
             }
@@ -89,32 +79,20 @@ public final class Registration extends Loop {
         }
     }
 
-    private void change(UnaryOperator<Instance> change, Wire.UpdateInstanceRequest request) {
+    /** Sends any new status, and learns an administrator's changes. That needs no permission to read. */
+    private void update(Lease lease) {
         turn.lock();
         try {
-            stop.check();
-            Instance before = instance.getAndUpdate(change);
-            Lease lease = owner;
-            try {
-                if (lease != null && lease.alive()) {
-                    update(lease, request);
-                }
-            } catch (ConclaveException e) {
-                if (!Errors.isTransient(e) && instance().status() != Instance.Status.DRAINING) {
-                    instance.set(before); // a rejected change must not fail the next registration
-                } else {
-                    unsent = true;
-                }
-                throw e;
+            Wire.UpdateInstanceRequest request = new Wire.UpdateInstanceRequest().service(instance.service());
+            request.id(instance.id()).leaseId(lease.id);
+            if (unsent) {
+                request.status(instance.toWire().status).weight(instance.weight() == 0 ? 0 : null);
             }
+            instance = Instance.of(lease.call(request, stop, rpc.config.timeoutMs()).instance);
+            unsent = false;
         } finally {
             turn.unlock();
         }
-    }
-
-    private Instance update(Lease lease, Wire.UpdateInstanceRequest request) {
-        request.service(instance().service()).id(instance().id()).leaseId(lease.id);
-        return Instance.of(lease.call(request, stop, rpc.config.timeoutMs()).instance);
     }
 
     void registerFirst(double timeoutMs) {
@@ -154,7 +132,7 @@ public final class Registration extends Loop {
         try (Signal over = new Signal(stop, lease.lifetime)) {
             for (over.pause(settings.ttlMs() / 3.0); !over.aborted(); over.pause(settings.ttlMs() / 3.0)) {
                 try {
-                    refresh(lease);
+                    update(lease);
                 } catch (ConclaveException e) {
                     if (e.is(Reason.INSTANCE_NOT_FOUND, Reason.INSTANCE_EXISTS) && hasLease(lease, over)) {
                         throw Errors.of(Reason.LOST, "another client has deregistered " + this);
@@ -162,27 +140,6 @@ public final class Registration extends Loop {
                     rpc.log.retry(!over.aborted(), "checking " + this + " failed, retrying: " + e.getMessage());
                 }
             }
-        }
-    }
-
-    /**
-     * Repeats the last change if it has failed, and otherwise learns an administrator's changes. An empty update
-     * changes nothing, and needs no permission to read.
-     */
-    private void refresh(Lease lease) {
-        turn.lock();
-        try {
-            Wire.UpdateInstanceRequest request = new Wire.UpdateInstanceRequest();
-            if (unsent) {
-                Instance wanted = instance();
-                request.status(Wire.InstanceStatus.valueOf(wanted.status().name()))
-                        .weight(wanted.weight())
-                        .metadata(wanted.metadata());
-            }
-            instance.set(update(lease, request));
-            unsent = false;
-        } finally {
-            turn.unlock();
         }
     }
 
@@ -222,25 +179,12 @@ public final class Registration extends Loop {
         standby = null;
         turn.lock();
         try {
-            Instance now = instance();
-            Wire.InstanceStatus status =
-                    Wire.InstanceStatus.valueOf(now.status().name());
+            Wire.Instance wanted = instance.toWire().leaseId(lease.id).card(lease.card);
             // In a registration, the weight 0 means 1, so such an instance must not serve before the update.
-            takeOver(
-                    lease,
-                    timeoutMs,
-                    new Wire.Instance()
-                            .service(now.service())
-                            .id(now.id())
-                            .address(now.address())
-                            .weight(now.weight())
-                            .zone(now.zone())
-                            .metadata(now.metadata())
-                            .leaseId(lease.id)
-                            .card(lease.card)
-                            .status(now.weight() == 0 ? Wire.InstanceStatus.STARTING : status));
-            if (now.weight() == 0) {
-                update(lease, new Wire.UpdateInstanceRequest().weight(0).status(status));
+            takeOver(lease, timeoutMs, wanted.weight == 0 ? wanted.status(Wire.InstanceStatus.STARTING) : wanted);
+            unsent = wanted.weight == 0;
+            if (unsent) {
+                update(lease);
             }
             owner = lease;
             former.clear();

@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave;
 
+import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
@@ -42,17 +43,14 @@ final class Rpc {
     String namespace(Signal signal, double timeoutMs) {
         String name = config.namespace();
         if (address.get() == null) {
-            Wire.Namespace found = new Call<>(this, new Wire.ListNamespacesRequest().name(name))
-                    .until(signal).timeout(timeoutMs).run().namespaces.stream()
-                            .filter(namespace -> namespace.name.equals(name))
-                            .findFirst()
-                            .orElseThrow(() -> Errors.of(
-                                    Reason.NAMESPACE_NOT_FOUND,
-                                    "namespace \"" + name
-                                            + "\" does not exist, or the user has no permission in it; check"
-                                            + " CONCLAVE_NAMESPACE and the user's roles, or run: conclave namespace create "
-                                            + name));
-            address.compareAndSet(null, name + "@" + Integer.toUnsignedString(found.id));
+            Call<Wire.ListNamespacesResponse> call = new Call<>(this, new Wire.ListNamespacesRequest().name(name));
+            List<Wire.Namespace> found = call.until(signal).timeout(timeoutMs).run().namespaces;
+            if (found.size() != 1 || !found.get(0).name.equals(name)) {
+                String message = "namespace \"" + name + "\" does not exist, or the user has no permission in it;"
+                        + " check CONCLAVE_NAMESPACE and the user's roles, or run: conclave namespace create " + name;
+                throw Errors.of(Reason.NAMESPACE_NOT_FOUND, message);
+            }
+            address.compareAndSet(null, name + "@" + Integer.toUnsignedString(found.get(0).id));
         }
         return Objects.requireNonNull(address.get());
     }
@@ -61,12 +59,8 @@ final class Rpc {
     <O> O attempt(
             Endpoint node, Request<O> request, Signal signal, double timeoutMs, Runnable rejected, Runnable sending)
             throws Failure {
-        Endpoint.Reply<O> reply = credentials.authorize(
-                node,
-                signal,
-                timeoutMs,
-                rejected,
-                (token, leftMs) -> node.call(request, token, signal, leftMs, sending));
+        Credentials.Attempt<Endpoint.Reply<O>> send = (token, ms) -> node.call(request, token, signal, ms, sending);
+        Endpoint.Reply<O> reply = credentials.authorize(node, signal, timeoutMs, rejected, send);
         endpoints.follow(node, reply.leader());
         return reply.message();
     }

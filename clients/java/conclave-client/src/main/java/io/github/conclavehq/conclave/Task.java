@@ -5,10 +5,6 @@ import org.jspecify.annotations.Nullable;
 /**
  * Code that runs under a grant. If it returns a {@code Future} or a {@code CompletionStage}, its block lasts until that
  * has completed. A {@code Stream} or a {@code Publisher} is rejected, because its code would run later.
- *
- * @param <G> the grant
- * @param <T> the result
- * @param <E> the checked exception, if there is one
  */
 @FunctionalInterface
 public interface Task<G extends Grant, T extends @Nullable Object, E extends Throwable> {

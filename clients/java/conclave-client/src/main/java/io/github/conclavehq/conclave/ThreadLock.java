@@ -13,7 +13,7 @@ record ThreadLock(Mutex mutex) implements Lock {
 
     @Override
     public void lock() {
-        takeUninterruptibly(Time.FOREVER);
+        Threads.uninterruptibly(() -> take(Time.FOREVER)); // after an interrupt, it joins the wait queue again
     }
 
     @Override
@@ -23,30 +23,12 @@ record ThreadLock(Mutex mutex) implements Lock {
 
     @Override
     public boolean tryLock() {
-        return takeUninterruptibly(0);
+        return Threads.uninterruptibly(() -> take(0));
     }
 
     @Override
     public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
         return take(Args.timeout(Duration.ofNanos(Math.max(0, unit.toNanos(time)))));
-    }
-
-    /** After an interrupt, the thread joins the wait queue again. */
-    private boolean takeUninterruptibly(double waitMs) {
-        boolean interrupted = false;
-        try {
-            while (true) {
-                try {
-                    return take(waitMs);
-                } catch (InterruptedException e) {
-                    interrupted = true;
-                }
-            }
-        } finally {
-            if (interrupted) {
-                Thread.currentThread().interrupt();
-            }
-        }
     }
 
     private boolean take(double waitMs) throws InterruptedException {

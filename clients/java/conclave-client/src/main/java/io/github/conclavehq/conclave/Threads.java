@@ -66,14 +66,18 @@ final class Threads {
         }
     }
 
-    /** Reports whether a future completes within a time. An interrupt ends no wait, and its flag is kept. */
-    static boolean join(Future<?> future, double ms) {
-        double deadline = Time.ms() + ms;
+    /** A wait that an interrupt ends. */
+    interface Interruptible<T> {
+        T await() throws InterruptedException;
+    }
+
+    /** Repeats a wait after each interrupt, and keeps the flag. */
+    static <T> T uninterruptibly(Interruptible<T> wait) {
         boolean interrupted = false;
         try {
             while (true) {
                 try {
-                    return await(future, deadline - Time.ms());
+                    return wait.await();
                 } catch (InterruptedException e) {
                     interrupted = true;
                 }
@@ -83,6 +87,12 @@ final class Threads {
                 Thread.currentThread().interrupt();
             }
         }
+    }
+
+    /** Like {@link #await}, but an interrupt does not end the wait. */
+    static boolean join(Future<?> future, double ms) {
+        double deadline = Time.ms() + ms;
+        return uninterruptibly(() -> await(future, deadline - Time.ms()));
     }
 
     /** Reports whether a future completes within a time, with any outcome. */

@@ -11,8 +11,6 @@ import java.util.function.Supplier;
 /**
  * A sequence of changes that resumes by itself after an outage. One thread at a time reads it, and any thread can close
  * it, which ends the iteration. An interrupt of the reader causes {@link Reason#INTERRUPTED}.
- *
- * @param <T> a change
  */
 public final class Watch<T> implements Iterable<T>, AutoCloseable {
     private final Signal signal;

@@ -1,0 +1,107 @@
+package io.github.conclavehq.conclave.driver;
+
+import io.github.conclavehq.conclave.ConclaveException;
+import io.github.conclavehq.conclave.Grant;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Stream;
+
+/** The application's code for the request block, in each form. */
+final class BlockCode {
+    private final Operation op;
+    private final Executor pool;
+    private final boolean interrupts;
+    private final String form;
+
+    BlockCode(Operation op, Executor pool, boolean interrupts) {
+        this.op = op;
+        this.pool = pool;
+        this.interrupts = interrupts;
+        form = op.text("form");
+    }
+
+    Object call(Grant grant) throws Exception {
+        switch (form) {
+            case "lazy":
+                return Stream.of(grant).peek(this::runUnchecked);
+            case "wrapped":
+                return CompletableFuture.runAsync(() -> runUnchecked(grant), pool);
+            case "elsewhere", "task", "executor":
+                FutureTask<Object> task = new FutureTask<>(() -> run(grant));
+                // An interrupt ends the wait below, so only the grant's executor keeps the task in the block.
+                (interrupts ? grant.executor(pool) : pool).execute(task);
+                return task.get();
+            default:
+                return run(grant);
+        }
+    }
+
+    private void runUnchecked(Grant grant) {
+        try {
+            run(grant);
+        } catch (InterruptedException e) {
+            throw new CompletionException(e);
+        }
+    }
+
+    private Object run(Grant grant) throws InterruptedException {
+        Operation.Waiting waiting = new Operation.Waiting(grant, new CompletableFuture<>());
+        op.blocks.add(waiting);
+        if (form.equals("busy")) {
+            fillCommonPool();
+        }
+        op.emit("enter");
+        while (form.equals("blocking")) {
+            Thread.onSpinWait();
+        }
+        try {
+            // A wrapped block's code has no block of its own, so it gets no interrupt.
+            String failure = interrupts && !form.equals("wrapped") ? awaitInterrupt(waiting) : Driver.await(waiting);
+            op.emit("exit");
+            if (!failure.isEmpty()) {
+                throw new Declined(failure);
+            }
+        } catch (ConclaveException | InterruptedException signal) {
+            cleanUp();
+            if (!form.equals("swallowing")) {
+                throw signal;
+            }
+        }
+        return "";
+    }
+
+    private static String awaitInterrupt(Operation.Waiting waiting) throws InterruptedException {
+        try {
+            return waiting.finished().get();
+        } catch (ExecutionException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    private void cleanUp() {
+        op.emit("signaled");
+        while (form.equals("never")) {
+            Thread.interrupted();
+            LockSupport.park();
+        }
+        try {
+            Thread.sleep(interrupts && form.equals("swallowing") ? Long.MAX_VALUE : op.number("linger_ms"));
+        } catch (InterruptedException again) {
+            // A second signal ends the cleanup.
+        }
+        op.emit("exit");
+    }
+
+    private void fillCommonPool() {
+        for (int i = 0; i < 2 * ForkJoinPool.getCommonPoolParallelism() + 8; i++) {
+            ForkJoinPool.commonPool().submit(() -> Files.readAllBytes(Path.of(op.text("value"))));
+        }
+    }
+}

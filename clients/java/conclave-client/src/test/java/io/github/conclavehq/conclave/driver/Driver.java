@@ -1,0 +1,417 @@
+package io.github.conclavehq.conclave.driver;
+
+import io.github.conclavehq.conclave.Bury;
+import io.github.conclavehq.conclave.ClientBuilder;
+import io.github.conclavehq.conclave.Compare;
+import io.github.conclavehq.conclave.Conclave;
+import io.github.conclavehq.conclave.ConclaveException;
+import io.github.conclavehq.conclave.Election;
+import io.github.conclavehq.conclave.Enqueued;
+import io.github.conclavehq.conclave.Grant;
+import io.github.conclavehq.conclave.Guard;
+import io.github.conclavehq.conclave.HealthCheck;
+import io.github.conclavehq.conclave.Hold;
+import io.github.conclavehq.conclave.Instance;
+import io.github.conclavehq.conclave.Job;
+import io.github.conclavehq.conclave.JobEnd;
+import io.github.conclavehq.conclave.Leader;
+import io.github.conclavehq.conclave.Loop;
+import io.github.conclavehq.conclave.LostException;
+import io.github.conclavehq.conclave.Mutex;
+import io.github.conclavehq.conclave.NewJob;
+import io.github.conclavehq.conclave.Op;
+import io.github.conclavehq.conclave.Postpone;
+import io.github.conclavehq.conclave.Reason;
+import io.github.conclavehq.conclave.RegistrationBuilder;
+import io.github.conclavehq.conclave.Session;
+import io.github.conclavehq.conclave.Span;
+import io.github.conclavehq.conclave.Term;
+import io.github.conclavehq.conclave.Watch;
+import io.github.conclavehq.conclave.WorkerBuilder;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ThreadFactory;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** The driver of test/clients/conformance, whose README describes the requests. It uses only the public API. */
+public final class Driver {
+    private static final Duration FOREVER = Duration.ofDays(1000);
+
+    private final Map<Long, Operation> operations = new ConcurrentHashMap<>();
+    private final ThreadLocal<Map<String, String>> trace = ThreadLocal.withInitial(Map::of);
+    private final CompletableFuture<Void> terminated = new CompletableFuture<>();
+    private final ThreadFactory threads = Boolean.getBoolean("driver.virtual") ? virtualThreads() : Thread::new;
+    private final boolean interrupts = Boolean.getBoolean("driver.interrupts");
+    private final Executor pool = task -> threads.newThread(task).start();
+    private final DriverLog log;
+    private final Conclave client;
+
+    private Driver() throws ReflectiveOperationException {
+        String grace = System.getenv("DRIVER_RELEASE_ON_DISCONNECT_MS");
+        log = new DriverLog(grace != null);
+        ClientBuilder builder = Conclave.builder()
+                .logger(log)
+                .jobHeaders(trace::get)
+                .interruptOnLoss(interrupts)
+                .exitOnLoss(System.getenv("DRIVER_EXIT_ON_LOSS") != null);
+        if (grace != null) {
+            builder.releaseOnDisconnect(Duration.ofMillis(Long.parseLong(grace)));
+        }
+        client = builder.build();
+        onSigterm(() -> terminated.complete(null));
+    }
+
+    public static void main(String[] args) throws Exception {
+        Driver driver = new Driver();
+        BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+        for (String line = in.readLine(); line != null; line = in.readLine()) {
+            Operation op = new Operation(line);
+            driver.operations.put(op.number("id"), op);
+            driver.pool.execute(() -> driver.serve(op));
+        }
+        System.exit(0);
+    }
+
+    private static ThreadFactory virtualThreads() throws ReflectiveOperationException {
+        Object builder = Thread.class.getMethod("ofVirtual").invoke(null);
+        return (ThreadFactory)
+                Class.forName("java.lang.Thread$Builder").getMethod("factory").invoke(builder);
+    }
+
+    /** A shutdown hook would end the driver. The compiler warns about any direct use of this class. */
+    private static void onSigterm(Runnable action) throws ReflectiveOperationException {
+        Class<?> signal = Class.forName("sun.misc.Signal");
+        Class<?> handler = Class.forName("sun.misc.SignalHandler");
+        Object proxy = java.lang.reflect.Proxy.newProxyInstance(
+                Driver.class.getClassLoader(), new Class<?>[] {handler}, (self, method, arguments) -> {
+                    action.run();
+                    return null;
+                });
+        signal.getMethod("handle", signal, handler)
+                .invoke(null, signal.getConstructor(String.class).newInstance("TERM"), proxy);
+    }
+
+    private void serve(Operation op) {
+        try {
+            run(op);
+            op.respond();
+        } catch (Exception | Error e) {
+            op.fail(e);
+        }
+    }
+
+    private void run(Operation op) throws Exception {
+        String name = op.text("name");
+        Conclave timed = op.option(client, "timeout_ms", Conclave::withTimeout);
+        switch (op.text("op")) {
+            case "put" -> {
+                Guard[] guards =
+                        op.has("guard") ? new Guard[] {hold(op, "guard").guard()} : new Guard[0];
+                op.respond("revision", client.put(op.text("key"), op.text("value"), guards));
+            }
+            case "add" -> timed.counter(name).add(1);
+            case "enqueue" -> enqueue(op);
+            case "session" -> {
+                Session session = client.openSession(op.time("ttl_ms"));
+                op.subject.complete(session);
+                session.onLoss(op::emitLoss);
+            }
+            case "lock" -> lock(op);
+            case "enter" -> {
+                Hold hold = mutex(op).acquire();
+                op.subject.complete(hold);
+                op.respond("token", hold.token());
+            }
+            case "check" -> op.respond("held", passes(hold(op, "of")));
+            case "stall" -> stall(op);
+            case "skip" -> op.respond("held", hold(op, "of").remaining().compareTo(op.time("skip_ms")) > 0);
+            case "commit" ->
+                timed.txn()
+                        .when(Compare.missing(op.text("key")))
+                        .then(Op.put(op.text("key"), "v"), Op.release(hold(op, "of")))
+                        .commit();
+            case "block_log" -> log.blocked = true;
+            case "release" -> release(earlier(op, "of"));
+            case "cancel" -> earlier(op, "of").canceled.complete(null);
+            case "lead" -> until(op.canceled, election(op).start(term -> lead(op, term)));
+            case "work" -> {
+                op.subject.complete(client);
+                until(op.canceled, worker(op, "claim_ms").startCalling(job -> handle(op, job)));
+            }
+            case "finish" -> finish(op);
+            case "progress" -> job(op).progress(op.text("value"));
+            case "step" ->
+                client.txn()
+                        .then(Op.ack(job(op)), Op.enqueue(name, NewJob.of("next")))
+                        .commit();
+            case "follow" -> follow(op);
+            case "register" -> register(op);
+            case "watch" ->
+                forward(
+                        op,
+                        client.watch(Span.prefix(op.text("key")), op.number("revision")),
+                        change -> op.emit(
+                                "change",
+                                "key",
+                                change.key(),
+                                "value",
+                                change.entry().map(entry -> entry.text()).orElse(""),
+                                "revision",
+                                change.revision()));
+            case "observe" ->
+                forward(
+                        op,
+                        client.election(name).observe(),
+                        leader -> op.emit(
+                                "leader", "token", leader.map(Leader::token).orElse(0L)));
+            case "discover" ->
+                forward(
+                        op,
+                        client.registry().watch(name),
+                        all -> op.emit(
+                                "instances",
+                                "ids",
+                                all.stream().map(Instance::id).toList()));
+            case "block" -> block(op);
+            case "close" -> client.close();
+            default -> throw new IllegalArgumentException("unknown request " + op.text("op"));
+        }
+    }
+
+    private Operation earlier(Operation op, String field) {
+        return operations.get(op.number(field));
+    }
+
+    private Hold hold(Operation op, String field) {
+        return (Hold) earlier(op, field).subject.join();
+    }
+
+    private Job job(Operation op) {
+        return (Job) earlier(op, "of").jobs.get(op.number("job")).grant();
+    }
+
+    private static boolean passes(Grant grant) {
+        try {
+            grant.check();
+            return true;
+        } catch (ConclaveException e) {
+            return false;
+        }
+    }
+
+    /** Waits for the request finish, and returns its text. It throws the grant's signal. */
+    static String await(Operation.Waiting waiting) {
+        CompletableFuture<Object> signaled = new CompletableFuture<>();
+        waiting.grant().onSignal(signaled::complete);
+        if (CompletableFuture.anyOf(waiting.finished(), signaled).join() instanceof ConclaveException signal) {
+            throw signal;
+        }
+        return waiting.finished().join();
+    }
+
+    private static void until(CompletableFuture<Void> end, Loop loop) throws InterruptedException {
+        end.thenRun(loop::stop);
+        loop.join();
+    }
+
+    private static <T> void forward(Operation op, Watch<T> watch, Consumer<T> emit) {
+        op.canceled.thenRun(watch::close);
+        watch.forEach(emit);
+    }
+
+    private Mutex mutex(Operation op) {
+        Mutex mutex = op.has("slots")
+                ? client.semaphore(op.text("name"), (int) op.number("slots"))
+                : client.mutex(op.text("name"));
+        mutex = op.flag("shared") ? mutex.shared() : mutex;
+        mutex = op.option(op.option(mutex, "ttl_ms", Mutex::ttl), "timeout_ms", Mutex::timeout);
+        Operation outermost = op;
+        while (outermost.has("inside")) {
+            outermost = earlier(outermost, "inside");
+        }
+        return outermost.has("session")
+                ? mutex.session((Session) earlier(outermost, "session").subject.join())
+                : mutex;
+    }
+
+    private void lock(Operation op) {
+        if (!op.has("inside")) {
+            keep(op);
+            return;
+        }
+        CompletableFuture<Void> ended = new CompletableFuture<>();
+        hold(op, "inside").executor(pool).execute(() -> {
+            try {
+                keep(op);
+            } catch (RuntimeException e) {
+                op.fail(e);
+            }
+            ended.complete(null);
+        });
+        ended.join();
+    }
+
+    /** Holds a lock in a block, until the request release. A lost hold stays open, so that its release fails. */
+    private void keep(Operation op) {
+        Thread caller = Thread.currentThread();
+        op.canceled.thenRun(caller::interrupt);
+        mutex(op).run(hold -> {
+            CompletableFuture<String> over = new CompletableFuture<>();
+            op.blocks.add(new Operation.Waiting(hold, over));
+            op.subject.complete(hold);
+            op.respond("token", hold.token());
+            hold.onSignal(why -> {
+                if (why instanceof LostException) {
+                    op.emitLoss(why);
+                } else {
+                    over.complete("");
+                }
+            });
+            over.join();
+        });
+    }
+
+    private void release(Operation of) throws Exception {
+        try {
+            if (of.subject.join() instanceof Hold hold) {
+                hold.release();
+            } else {
+                ((AutoCloseable) of.subject.join()).close();
+            }
+        } finally {
+            of.blocks.forEach(block -> block.finished().complete(""));
+        }
+    }
+
+    /** The stop takes effect before the thread that has waited for the command continues. */
+    private void stall(Operation op) throws Exception {
+        Grant grant = op.has("job") ? job(op) : hold(op, "of");
+        passes(grant);
+        Process kill = new ProcessBuilder(
+                        "sh", "-c", "kill -STOP " + ProcessHandle.current().pid())
+                .start();
+        kill.getInputStream().read();
+        op.respond("held", passes(grant));
+    }
+
+    private Election election(Operation op) {
+        return op.option(client.election(op.text("name")), "ttl_ms", Election::ttl)
+                .value(op.text("value"));
+    }
+
+    private static void lead(Operation op, Term term) {
+        op.emit("elected", "token", term.token());
+        try {
+            term.sleep(FOREVER);
+        } catch (LostException e) {
+            op.emitLoss(e);
+        }
+    }
+
+    private void enqueue(Operation op) {
+        trace.set(op.has("trace") ? Map.of("traceparent", op.text("trace")) : Map.of());
+        NewJob job = NewJob.of(op.text("value"));
+        job = op.option(op.option(job, "backoff_ms", NewJob::backoff), "max_backoff_ms", NewJob::maxBackoff);
+        job = op.has("key") ? job.header("traceparent", op.text("key")) : job;
+        Enqueued added = op.flag("txn")
+                ? client.txn().then(Op.enqueue(op.text("name"), job)).commit().enqueued(0)
+                : client.queue(op.text("name")).enqueue(job);
+        op.respond("job", added.id());
+    }
+
+    private WorkerBuilder worker(Operation op, String claimField) {
+        WorkerBuilder worker = client.queue(op.text("name")).worker().threadFactory(threads);
+        op.option(worker, claimField, WorkerBuilder::claimFor);
+        op.option(worker, "grace_ms", WorkerBuilder::grace);
+        op.option(worker, "ttl_ms", WorkerBuilder::ttl);
+        return op.has("concurrency") ? worker.concurrency((int) op.number("concurrency")) : worker;
+    }
+
+    private static @Nullable Object handle(Operation op, Job job) {
+        Operation.Waiting waiting = new Operation.Waiting(job, new CompletableFuture<>());
+        op.jobs.put(job.id(), waiting);
+        op.emit(
+                "job",
+                "job",
+                job.id(),
+                "value",
+                job.text(),
+                "attempt",
+                job.attempt(),
+                "token",
+                job.token(),
+                "key",
+                job.key(),
+                "headers",
+                job.headers());
+        try {
+            String text = await(waiting);
+            return switch (text) {
+                case "" -> null;
+                case "Later" -> new Postpone(Duration.ofHours(1));
+                case "Bury" -> new Bury("buried by the test");
+                default -> throw new Declined(text);
+            };
+        } catch (ConclaveException signal) {
+            op.emit("lost", "job", job.id(), "error", signal.reason().name(), "message", signal.getMessage());
+            throw signal;
+        }
+    }
+
+    private void finish(Operation op) {
+        Operation of = earlier(op, "of");
+        List<Operation.Waiting> all = op.has("job") ? List.of(of.jobs.get(op.number("job"))) : List.copyOf(of.blocks);
+        all.forEach(waiting -> waiting.finished().complete(op.text("value")));
+    }
+
+    private void follow(Operation op) {
+        JobEnd end = client.queue(op.text("name")).await(op.text("key"), FOREVER);
+        String loss = end.resultLoss()
+                .map(reason -> reason == Reason.RESULT_DROPPED ? "dropped" : "expired")
+                .orElse("");
+        op.respond(
+                "job",
+                end.id(),
+                "outcome",
+                end.outcome().name().toLowerCase(Locale.ROOT),
+                "loss",
+                loss,
+                "value",
+                op.flag("read") ? end.resultText() : "");
+    }
+
+    private void register(Operation op) {
+        RegistrationBuilder instance =
+                client.registry().instance(op.text("name"), op.text("value")).id(op.text("key"));
+        op.option(instance, "ttl_ms", RegistrationBuilder::ttl);
+        if (op.has("check")) {
+            instance.check(
+                    HealthCheck.https(URI.create(op.text("check")), Path.of(op.text("ca"))), op.time("every_ms"));
+        }
+        op.subject.complete(op.flag("background") ? instance.registerInBackground() : instance.register());
+    }
+
+    private void block(Operation op) throws Exception {
+        BlockCode code = new BlockCode(op, pool, interrupts);
+        switch (op.text("grant")) {
+            case "lock" -> {
+                terminated.thenRunAsync(client::close, pool); // as a shutdown hook does
+                mutex(op).call(code::call);
+            }
+            case "term" -> until(terminated, election(op).startCalling(code::call));
+            case "job" -> until(terminated, worker(op, "ttl_ms").startCalling(code::call));
+            default -> throw new IllegalArgumentException("unknown grant " + op.text("grant"));
+        }
+    }
+}
