@@ -1,6 +1,9 @@
 package conformance
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // exitLost is the exit code of a process that exit_on_loss has ended.
 const exitLost = 4
@@ -15,6 +18,10 @@ func (r *rig) guarded(grant *grantKind, form string) *scene {
 
 // exitsFirst requires that the process has exited when the successor starts.
 func (s *scene) exitsFirst() {
+	if s.client.isJava() {
+		s.haltsFirst()
+		return
+	}
 	var state string
 	s.compete(func() { state = s.driver.state() })
 	s.await("the grant to pass on", s.succeeded)
@@ -23,12 +30,27 @@ func (s *scene) exitsFirst() {
 	s.exited()
 }
 
+// haltsFirst requires that the code's heartbeat has ended when the successor starts. A JVM that has halted all of
+// its threads remains for about 300 ms if one is blocked in I/O.
+func (s *scene) haltsFirst() {
+	s.compete(s.markSuccessor)
+	s.await("the grant to pass on", s.succeeded)
+	s.must(s.successor.err)
+	s.exited()
+	s.require(s.happened("beat"), "the code has no heartbeat")
+	successor := s.driver.position("successor", "") // it is missing if the process had exited
+	s.driver.mu.Lock()
+	late := successor >= 0 && slices.ContainsFunc(s.driver.events[successor:], func(m message) bool { return m.Event == "beat" })
+	s.driver.mu.Unlock()
+	s.require(!late, "the successor started beside the code")
+}
+
 // exited requires the exit of a process that has lost its grant. Code that blocks the runtime may have to be
 // ended by other means, with another code.
 func (s *scene) exited() {
 	s.await("the process to exit", s.driver.exited)
 	code := s.driver.cmd.ProcessState.ExitCode()
-	s.require(code == exitLost || code != 0 && s.form == "blocking", "the exit code is %d", code)
+	s.require(code == exitLost || code != 0 && s.form == "blocking" && !s.client.isJava(), "the exit code is %d", code)
 }
 
 // survives requires that the driver still works after its time to stop.

@@ -68,12 +68,8 @@ final class Follower<O> implements AutoCloseable {
         stream = opened;
         opened.signal.abortAfter(
                 rpc.threads, idleMs == Time.FOREVER ? idleMs : Rpc.ATTEMPT_TIMEOUT_MS, Errors::timedOut);
-        return rpc.credentials.authorize(
-                stay.node(),
-                opened.signal,
-                Time.FOREVER,
-                () -> {},
-                (token, timeoutMs) -> opened.open(token, () -> true));
+        Credentials.Attempt<O> open = (token, timeoutMs) -> opened.open(token, () -> true);
+        return rpc.credentials.authorize(stay.node(), opened.signal, Time.FOREVER, () -> {}, open);
     }
 
     private O read(ServerStream<O> open) throws Failure {

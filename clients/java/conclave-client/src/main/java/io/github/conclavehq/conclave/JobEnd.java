@@ -56,12 +56,10 @@ public final class JobEnd {
 
     private Wire.@Nullable Value result() {
         resultLoss().ifPresent(loss -> {
-            throw Errors.of(
-                    loss,
-                    "the result of job " + id()
-                            + (loss == Reason.RESULT_DROPPED
-                                    ? " was dropped at a disk limit or size quota; free space before a rerun"
-                                    : " has expired; read results sooner, or retain jobs for longer"));
+            String why = loss == Reason.RESULT_DROPPED
+                    ? " was dropped at a disk limit or size quota; free space before a rerun"
+                    : " has expired; read results sooner, or retain jobs for longer";
+            throw Errors.of(loss, "the result of job " + id() + why);
         });
         return wire.job == null ? null : wire.job.result;
     }

@@ -25,11 +25,6 @@ public final class KeyValue {
         return Values.bytes(wire.value);
     }
 
-    /** Returns the revision that created the key. */
-    public long createRevision() {
-        return wire.createRevision;
-    }
-
     /** Returns the revision of this version. */
     public long modRevision() {
         return wire.modRevision;

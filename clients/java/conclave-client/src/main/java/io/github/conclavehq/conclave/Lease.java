@@ -51,8 +51,8 @@ final class Lease {
     record Settings(long ttlMs, long graceMs) {
         Settings {
             if (graceMs * 2 > ttlMs) {
-                throw new IllegalArgumentException("releaseOnDisconnect must be at most half the TTL of " + ttlMs
-                        + " ms, not " + graceMs + " ms; lower it, or raise the TTL");
+                throw new IllegalArgumentException(
+                        "releaseOnDisconnect must be at most half the TTL of " + ttlMs + " ms");
             }
         }
 
@@ -134,20 +134,16 @@ final class Lease {
     /** Handles an error of a request that names the lease. Only the server's own errors count. */
     void loseIfGone(ConclaveException error) {
         if (error.info != null && error.is(Reason.LEASE_NOT_FOUND, Reason.NAMESPACE_NOT_FOUND, Reason.SESSION_LOST)) {
-            lose(
-                    explain(Errors.of(Reason.SESSION_LOST, "the server has ended the session: " + error.getMessage())),
-                    true);
+            String message = "the server has ended the session: " + error.getMessage();
+            lose(explain(Errors.of(Reason.SESSION_LOST, message)), true);
         }
     }
 
     boolean loseIfOtherCluster(long responder) {
         boolean other = responder != 0 && responder != clusterId;
         if (other) {
-            lose(
-                    Errors.of(
-                            Reason.SESSION_LOST,
-                            "the session was lost: another cluster responds, such as a restored one"),
-                    true);
+            String message = "the session was lost: another cluster responds, such as one restored from a backup";
+            lose(Errors.of(Reason.SESSION_LOST, message), true);
         }
         return other;
     }
@@ -155,12 +151,8 @@ final class Lease {
     /** Lets the session expire, because its renewals may keep a grant that the application does not hold. */
     void giveUp(String problem, ConclaveException cause) {
         if (alive()) {
-            lose(
-                    Errors.of(
-                            Reason.SESSION_LOST,
-                            "the session was given up: " + problem + ": " + cause.getMessage(),
-                            cause),
-                    false);
+            String message = "the session was given up: " + problem + ": " + cause.getMessage();
+            lose(Errors.of(Reason.SESSION_LOST, message, cause), false);
         }
     }
 

@@ -61,10 +61,9 @@ final class Presence {
 
     /** Returns the error of a session that a disconnect has ended. */
     ConclaveException expiry() {
+        String setting = "a releaseOnDisconnect of " + lease.settings.graceMs() + " ms";
         return Errors.of(
-                Reason.SESSION_EXPIRED,
-                "the session expired after a disconnect, with a releaseOnDisconnect of " + lease.settings.graceMs()
-                        + " ms: " + problem);
+                Reason.SESSION_EXPIRED, "the session expired after a disconnect, with " + setting + ": " + problem);
     }
 
     /** Starts the streams. The result completes when the session can be used (rule 1), or has ended. */
@@ -184,12 +183,9 @@ final class Presence {
 
     private void attempt(PresenceSlot slot, ServerStream<Wire.WatchLeaseResponse> stream, boolean avoids) {
         try (stream) {
-            Wire.WatchLeaseResponse first = rpc.credentials.authorize(
-                    stream.node,
-                    stream.signal,
-                    Time.FOREVER,
-                    null,
-                    (token, timeoutMs) -> stream.open(token, () -> mayAttempt(slot)));
+            Credentials.Attempt<Wire.WatchLeaseResponse> open =
+                    (token, ms) -> stream.open(token, () -> mayAttempt(slot));
+            var first = rpc.credentials.authorize(stream.node, stream.signal, Time.FOREVER, null, open);
             stream.signal.abortAfter(rpc.threads, Time.FOREVER, Errors::timedOut);
             stream.node.silentAt = -Time.FOREVER;
             if (first.attached == null) {
@@ -261,12 +257,7 @@ final class Presence {
     /** Reads an attached stream until it ends or is replaced. */
     private void follow(PresenceSlot slot, ServerStream<Wire.WatchLeaseResponse> stream) {
         while (true) {
-            Future<?> silence = rpc.threads.after(
-                    ttlMs,
-                    () -> update(slot, stream, () -> {
-                        slot.silent = true;
-                        slot.cursor++;
-                    }));
+            Future<?> silence = rpc.threads.after(ttlMs, () -> update(slot, stream, slot::fallSilent));
             try {
                 Wire.WatchLeaseResponse message = stream.next();
                 lease.grants.report(message.lost);

@@ -41,6 +41,11 @@ final class PresenceSlot {
         return stream != null && !silent && !broken;
     }
 
+    void fallSilent() {
+        silent = true;
+        cursor++;
+    }
+
     /** Selects the next endpoint in turn. The endpoint of the client's calls does not matter. */
     Endpoint choose(List<Endpoint> all, PresenceSlot other) {
         List<Endpoint> inTurn = new ArrayList<>(all);

@@ -63,11 +63,6 @@ public final class Schedule {
                 caller.call(new Wire.CreateScheduleRequest().schedule(schedule).replace(true)).next);
     }
 
-    /** Returns up to ten next times, and none while the schedule is paused. */
-    public List<Instant> next() {
-        return List.copyOf(caller.call(new Wire.GetScheduleRequest().name(name)).schedule.next);
-    }
-
     /** Makes a job now, and returns its ID. */
     public long runNow() {
         return caller.call(new Wire.RunScheduleRequest().name(name)).jobId;

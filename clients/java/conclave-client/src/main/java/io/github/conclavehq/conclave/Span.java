@@ -19,9 +19,4 @@ public final class Span {
     public static Span prefix(String prefix) {
         return new Span(new Wire.Span().key(Objects.requireNonNull(prefix)).prefix(true));
     }
-
-    /** Selects the keys from one up to, but without, another. */
-    public static Span range(String from, String to) {
-        return new Span(new Wire.Span().key(Objects.requireNonNull(from)).end(Args.name("the end of a range", to)));
-    }
 }

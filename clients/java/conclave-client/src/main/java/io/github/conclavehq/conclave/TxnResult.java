@@ -30,11 +30,6 @@ public final class TxnResult {
         return range.kvs.stream().map(KeyValue::new).toList();
     }
 
-    /** Returns the number of keys that an {@link Op#delete} has deleted. */
-    public long deleted(int index) {
-        return expect(wire.responses.get(index).delete, "delete").deleted;
-    }
-
     /** Returns the job of an {@link Op#enqueue}. */
     public Enqueued enqueued(int index) {
         return Enqueued.of(expect(wire.responses.get(index).enqueue, "enqueue"));

@@ -15,6 +15,8 @@ import java.util.stream.Stream;
 
 /** The application's code for the request block, in each form. */
 final class BlockCode {
+    private static final long BEAT_NANOS = 20_000_000;
+
     private final Operation op;
     private final Executor pool;
     private final boolean interrupts;
@@ -58,8 +60,11 @@ final class BlockCode {
             fillCommonPool();
         }
         op.emit("enter");
-        while (form.equals("blocking")) {
-            Thread.onSpinWait();
+        for (long beat = System.nanoTime(); form.equals("blocking"); Thread.onSpinWait()) {
+            if (System.nanoTime() - beat > BEAT_NANOS) {
+                beat = System.nanoTime();
+                op.emit("beat");
+            }
         }
         try {
             // A wrapped block's code has no block of its own, so it gets no interrupt.
@@ -89,7 +94,10 @@ final class BlockCode {
         op.emit("signaled");
         while (form.equals("never")) {
             Thread.interrupted();
-            LockSupport.park();
+            LockSupport.parkNanos(BEAT_NANOS);
+            if (System.getenv("DRIVER_EXIT_ON_LOSS") != null) {
+                op.emit("beat");
+            }
         }
         try {
             Thread.sleep(interrupts && form.equals("swallowing") ? Long.MAX_VALUE : op.number("linger_ms"));

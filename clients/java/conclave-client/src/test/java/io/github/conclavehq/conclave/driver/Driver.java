@@ -251,7 +251,7 @@ public final class Driver {
             return;
         }
         CompletableFuture<Void> ended = new CompletableFuture<>();
-        hold(op, "inside").executor(pool).execute(() -> {
+        within(op, () -> {
             try {
                 keep(op);
             } catch (RuntimeException e) {
@@ -260,6 +260,17 @@ public final class Driver {
             ended.complete(null);
         });
         ended.join();
+    }
+
+    /** Runs a task in the blocks of all locks that enclose a request. */
+    private void within(Operation op, Runnable task) {
+        if (op.has("inside")) {
+            within(
+                    earlier(op, "inside"),
+                    () -> hold(op, "inside").executor(pool).execute(task));
+        } else {
+            task.run();
+        }
     }
 
     /** Holds a lock in a block, until the request release. A lost hold stays open, so that its release fails. */
