@@ -85,7 +85,7 @@ public final class Candidacy extends Loop {
 
     /** Reports whether an exception is the result of the signal, or of an interrupt that came with it. */
     private static boolean isSignal(@Nullable Throwable error, Holding holding) {
-        ConclaveException signal = holding.signal.reason();
+        ConclaveException signal = holding.signal.aborted() ? holding.signal.reason() : Errors.RELEASED;
         Throwable cause = error;
         for (int depth = 0; cause != null && depth < 16; depth++, cause = cause.getCause()) {
             boolean interrupt = cause instanceof InterruptedException

@@ -89,14 +89,8 @@ final class Claim {
     void begin() {
         boolean stale = (job.unconfirmed && !job.mayStart) || requested.ageMs() > claimMs / 3.0;
         Time since = stale ? extend(holding.signal, claimMs, "") : requested;
-        Deadline started = new Deadline(
-                lease.rpc.threads,
-                since,
-                claimMs,
-                0,
-                () -> lose(
-                        "its claim was not extended in time; the cluster was unreachable or the process was paused",
-                        false));
+        String why = "its claim was not extended in time; the cluster was unreachable or the process was paused";
+        Deadline started = new Deadline(lease.rpc.threads, since, claimMs, 0, () -> lose(why, false));
         deadline = started;
         started.schedule();
         Future<?> limit =

@@ -178,11 +178,6 @@ public final class Conclave implements AutoCloseable {
         return new RateLimit(caller, name, RateLimit.rate(tokens, period));
     }
 
-    /** Returns a rate limit whose rate an administrator has set. */
-    public RateLimit rateLimit(String name) {
-        return new RateLimit(caller, name, null);
-    }
-
     /**
      * Makes any unary call of the API, such as {@code QueueFlowService/PauseQueue}, with its request and response in
      * JSON. The client adds the namespace and the request ID. An attempt has at most 5 s, so do not use it to wait.

@@ -80,6 +80,9 @@ final class Endpoint {
                 }
                 return new Reply<>(Json.decode(request, received), header(response, "Conclave-Leader"));
             } catch (IOException e) {
+                if (attempt.aborted() && !signal.aborted()) {
+                    disconnect(); // the others may be silent too
+                }
                 throw Failure.ofNetwork(url, e, connection != null, attempt);
             } finally {
                 if (connection != null && !(reusable && keep(connection))) {
@@ -182,12 +185,14 @@ final class Endpoint {
         return !closed && idle.size() < MAX_IDLE && idle.add(connection);
     }
 
-    void close() {
-        synchronized (this) {
-            closed = true;
-        }
-        for (Connection connection = poll(); connection != null; connection = poll()) {
-            connection.close();
-        }
+    /** Closes the idle connections. */
+    synchronized void disconnect() {
+        idle.forEach(Connection::close);
+        idle.clear();
+    }
+
+    synchronized void close() {
+        closed = true;
+        disconnect();
     }
 }

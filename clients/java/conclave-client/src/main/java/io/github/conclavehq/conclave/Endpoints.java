@@ -34,7 +34,17 @@ final class Endpoints {
     /** Moves to the next node, unless another call has already left the failed one. */
     void failOver(Endpoint failed) {
         failed.failedAt = Time.ms();
-        move(failed, all.get((all.indexOf(failed) + 1) % all.size()));
+        if (all.size() > 1) {
+            move(failed, all.get((all.indexOf(failed) + 1) % all.size()));
+        }
+    }
+
+    /** Gives up the connections to a silent node. A single endpoint may stand for several, so its waits move too. */
+    void reconnect(Endpoint silent) {
+        silent.disconnect();
+        if (all.size() == 1) {
+            move(silent, silent);
+        }
     }
 
     /** Moves to the leader if one of its URLs is configured. */
@@ -45,14 +55,14 @@ final class Endpoints {
         followedAt = Time.ms();
         List<String> urls = List.of(leaderUrls.split(","));
         all.stream()
-                .filter(node -> urls.contains(node.url) && Time.ms() - node.failedAt > DISTRUST_MS)
+                .filter(node -> node != from && urls.contains(node.url) && Time.ms() - node.failedAt > DISTRUST_MS)
                 .findFirst()
                 .ifPresent(leader -> move(from, leader));
     }
 
     private void move(Endpoint from, Endpoint to) {
         Stay before = current();
-        if (before.node() == from && from != to && stay.compareAndSet(before, new Stay(to, new Signal()))) {
+        if (before.node() == from && stay.compareAndSet(before, new Stay(to, new Signal()))) {
             before.left().abort(MOVED);
         }
     }

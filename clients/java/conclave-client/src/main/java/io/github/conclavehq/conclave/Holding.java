@@ -48,7 +48,11 @@ final class Holding {
         if (job != null) {
             job.poll();
         }
-        return !lifetime.aborted();
+        boolean ended = lifetime.aborted();
+        if (ended) {
+            signal.abort(lifetime.reason()); // another thread may not have passed it on yet
+        }
+        return !ended;
     }
 
     void checkHeld() {

@@ -74,14 +74,14 @@ final class Keeper {
             if (failure.failOver) {
                 rpc.endpoints.failOver(node);
             }
-            rpc.log.retry(
-                    current.backoff().failures() == rpc.endpoints.all.size(),
-                    lease + ": retrying a renewal, " + (long) lease.deadline.leftMs() + " ms left: "
-                            + failure.getMessage());
+            boolean persistent = current.backoff().failures() == rpc.endpoints.all.size();
+            rpc.log.retry(persistent, lease + ": retrying a renewal: " + failure.getMessage());
             rpc.threads.after(Math.min(current.backoff().next(1), ttlMs / 10), () -> start(current));
         };
-        Future<?> slow =
-                rpc.threads.after(ttlMs / 5, () -> retry.accept(Failure.unavailable("no response from " + node.url)));
+        Future<?> slow = rpc.threads.after(ttlMs / 5, () -> {
+            rpc.endpoints.reconnect(node);
+            retry.accept(Failure.unavailable("no response from " + node.url));
+        });
         rpc.threads.run(() -> {
             try {
                 attempt(node, current);

@@ -176,7 +176,8 @@ final class Leases {
     /** Closes the idle shared sessions, and forgets those that have ended. */
     private void sweep() {
         for (Lease lease : shared) {
-            if (lease.seats.retireIfIdle(IDLE_MS)) {
+            // A close would make exitOnLoss forget a lost hold that the application has not released.
+            if (lease.running.isEmpty() && lease.seats.retireIfIdle(IDLE_MS)) {
                 shared.remove(lease);
                 lease.close();
             }

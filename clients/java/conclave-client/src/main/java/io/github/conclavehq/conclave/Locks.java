@@ -26,14 +26,12 @@ final class Locks {
     /** A hold that belongs to a thread, and how often that has taken it. */
     static final class Owned {
         final Hold hold;
-        /** The object that has taken a shared hold. */
-        final Object taker;
-
         int count = 1;
+        /** The part of the count that is from a Lock, and not from a block. */
+        int locked;
 
-        Owned(Hold hold, Object taker) {
+        Owned(Hold hold) {
             this.hold = hold;
-            this.taker = taker;
         }
     }
 
@@ -53,9 +51,7 @@ final class Locks {
 
     /** Returns the holds that the calling thread does not release before its next wait has ended. */
     List<Wire.HoldRef> keeps() {
-        if (owned().isEmpty() && Block.grants().isEmpty()) {
-            return List.of();
-        }
+
         return Stream.concat(Block.grants().stream(), owned().stream().map(own -> own.hold))
                 .filter(grant -> grant instanceof Hold && grant.holding.lease.rpc == leases.rpc && grant.isHeld())
                 .distinct()

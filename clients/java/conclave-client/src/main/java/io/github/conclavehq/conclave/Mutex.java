@@ -6,6 +6,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.locks.Lock;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -79,13 +80,13 @@ public final class Mutex {
      */
     public <T extends @Nullable Object, E extends Throwable> T call(Task<Hold, T, E> code) throws E {
         Objects.requireNonNull(code);
-        Locks.Owned owned = own(timeoutMs, code);
+        Locks.Owned owned = own(timeoutMs);
         Ending<T> ending;
         ConclaveException loss;
         try {
             ending = Ending.run(owned.hold, code);
         } finally {
-            loss = disown(owned) ? owned.hold.leave() : owned.hold.holding.loss();
+            loss = disown(owned);
         }
         return ending.<E>report(loss);
     }
@@ -125,28 +126,26 @@ public final class Mutex {
     }
 
     /** Takes the lock for the calling thread, or counts the exclusive hold that it has. */
-    Locks.Owned own(double waitMs, Object taker) {
-        Locks.Owned owned = shared ? null : find(taker);
-        if (owned != null && owned.hold.holding.lifetime.aborted() && owned.hold.holding.loss() == null) {
-            owned = null; // the application has released it
-        }
+    Locks.Owned own(double waitMs) {
+        Locks.Owned owned = shared ? null : find(own -> own.hold.isHeld() || own.hold.holding.loss() != null);
         if (owned != null) {
             owned.hold.holding.checkHeld();
             owned.count++;
             return owned;
         }
-        owned = new Locks.Owned(acquire(waitMs), taker);
+        owned = new Locks.Owned(acquire(waitMs));
         locks.owned().add(owned);
         return owned;
     }
 
-    /** Returns the calling thread's newest hold of this lock. A shared one must be that of the taker. */
-    Locks.@Nullable Owned find(Object taker) {
+    /** Returns the calling thread's newest hold of this lock that meets a condition. */
+    Locks.@Nullable Owned find(Predicate<Locks.Owned> condition) {
         List<Locks.Owned> all = locks.owned();
         for (int i = all.size() - 1; i >= 0; i--) {
             Hold hold = all.get(i).hold;
             if (hold.name().equals(name)
-                    && (shared ? all.get(i).taker == taker : hold.isExclusive())
+                    && hold.isExclusive() != shared
+                    && condition.test(all.get(i))
                     && (session == null || session.lease == hold.holding.lease)) {
                 return all.get(i);
             }
@@ -154,9 +153,10 @@ public final class Mutex {
         return null;
     }
 
-    /** Undoes one call of {@link #own}, and reports whether the hold must be released. */
-    boolean disown(Locks.Owned owned) {
-        return --owned.count == 0 && locks.owned().remove(owned);
+    /** Undoes one call of {@link #own}, releases the hold after the last, and returns its loss. */
+    @Nullable
+    ConclaveException disown(Locks.Owned owned) {
+        return --owned.count == 0 && locks.owned().remove(owned) ? owned.hold.leave() : owned.hold.holding.loss();
     }
 
     private Hold acquire(double waitMs) {

@@ -1,7 +1,6 @@
 package io.github.conclavehq.conclave;
 
 import java.time.Duration;
-import org.jspecify.annotations.Nullable;
 
 /** A token bucket that all clients share. Waiters are served in order. */
 public final class RateLimit {
@@ -11,9 +10,9 @@ public final class RateLimit {
 
     private final Caller caller;
     private final String name;
-    private final Wire.@Nullable Rate rate;
+    private final Wire.Rate rate;
 
-    RateLimit(Caller caller, String name, Wire.@Nullable Rate rate) {
+    RateLimit(Caller caller, String name, Wire.Rate rate) {
         this.caller = caller;
         this.name = Args.name("the name of a rate limit", name);
         this.rate = rate;
@@ -28,14 +27,8 @@ public final class RateLimit {
 
     /** Returns a copy whose bucket has another size. Default: the tokens of one period. */
     public RateLimit burst(int tokens) {
-        Args.require(rate != null, "a burst requires a rate");
-        return new RateLimit(
-                caller,
-                name,
-                new Wire.Rate()
-                        .tokens(rate.tokens)
-                        .period(rate.period)
-                        .burst(Args.count("the burst", tokens, MAX_TOKENS)));
+        Wire.Rate copy = new Wire.Rate().tokens(rate.tokens).period(rate.period);
+        return new RateLimit(caller, name, copy.burst(Args.count("the burst", tokens, MAX_TOKENS)));
     }
 
     /** Takes tokens, and returns when the caller may proceed. An interrupt ends the wait, and returns the tokens. */

@@ -55,9 +55,8 @@ final class Seats {
                 }
             }
             if (!other.leaving) {
-                throw Errors.of(
-                        other.granted ? Reason.ALREADY_HELD : Reason.ALREADY_WAITING,
-                        "this session already uses " + name + "; threads that exclude each other need a session each");
+                String message = "this session already uses " + name + "; give each thread its own, or none";
+                throw Errors.of(other.granted ? Reason.ALREADY_HELD : Reason.ALREADY_WAITING, message);
             }
             signal.await(other.freed, Time.FOREVER);
         }

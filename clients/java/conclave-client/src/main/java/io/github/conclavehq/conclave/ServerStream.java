@@ -24,6 +24,7 @@ final class ServerStream<O> implements AutoCloseable {
         this.node = node;
         this.request = request;
         signal = new Signal(parents);
+        signal.listen(reason -> signal.close());
     }
 
     /** Reports whether the request may have been sent. */
@@ -93,6 +94,5 @@ final class ServerStream<O> implements AutoCloseable {
     @Override
     public void close() {
         signal.abort(Errors.RELEASED);
-        signal.close();
     }
 }

@@ -1,6 +1,7 @@
 package io.github.conclavehq.conclave;
 
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /** A hold or a term, which lasts until it is released or lost. */
@@ -8,7 +9,7 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     private final Seats.Seat seat;
     private final AtomicBoolean finished = new AtomicBoolean();
     /** The reason of {@link #invalidate}. The server may still have such a grant. */
-    private volatile @Nullable ConclaveException invalidated;
+    private final AtomicReference<@Nullable ConclaveException> invalidated = new AtomicReference<>();
 
     Tenure(Wait.Won won) {
         super(won.holding());
@@ -28,13 +29,9 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
      * Ends the grant as lost, because a resource has seen a higher token. Its blocks are signaled, and it is released
      * as usual in case the server still has it.
      */
-    public final synchronized void invalidate(String why) {
-        if (holding.held()) {
-            ConclaveException loss = holding.key.loss(why);
-            invalidated = loss;
-            holding.displace(loss);
-            holding.lease.rpc.log.warn(loss.getMessage());
-        }
+    public final void invalidate(String why) {
+        invalidated.compareAndSet(null, holding.key.loss(why));
+        holding.missing(invalidated.get());
     }
 
     /**
@@ -96,7 +93,7 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     }
 
     final boolean needsRelease() {
-        return holding.lifetime.reason() == Errors.RELEASED || holding.lifetime.reason() == invalidated;
+        return holding.lifetime.reason() == Errors.RELEASED || holding.lifetime.reason() == invalidated.get();
     }
 
     /** Records that a transaction has released the grant. */

@@ -37,10 +37,10 @@ record ThreadLock(Mutex mutex) implements Lock {
         }
         try {
             if (waitMs == Time.FOREVER) {
-                mutex.own(waitMs, mutex);
+                mutex.own(waitMs).locked++;
                 return true;
             }
-            return Mutex.unlessBusy(() -> mutex.own(waitMs, mutex)).isPresent();
+            return Mutex.unlessBusy(() -> mutex.own(waitMs).locked++).isPresent();
         } catch (ConclaveException e) {
             if (e.is(Reason.INTERRUPTED) && Thread.interrupted()) {
                 throw new InterruptedException("the wait for " + mutex + " was interrupted");
@@ -51,11 +51,12 @@ record ThreadLock(Mutex mutex) implements Lock {
 
     @Override
     public void unlock() {
-        Locks.Owned owned = mutex.find(mutex);
+        Locks.Owned owned = mutex.find(own -> own.locked > 0);
         if (owned == null) {
             throw new IllegalMonitorStateException("this thread does not hold " + mutex);
         }
-        ConclaveException loss = mutex.disown(owned) ? owned.hold.leave() : owned.hold.holding.loss();
+        owned.locked--;
+        ConclaveException loss = mutex.disown(owned);
         if (loss != null) {
             throw new LostException(loss.reason(), loss.getMessage(), null);
         }

@@ -231,9 +231,7 @@ public final class Worker extends Loop {
             rpc.log.warn("abandoning the handler of " + holding.key + ", which ignores its signal");
             if (slots.countAbandoned(1) && !stop.aborted()) {
                 fail(Errors.of(
-                        Reason.HANDLERS_ABANDONED,
-                        "too many handlers of queue \"" + settings.queue()
-                                + "\" ignore their signals; restart the process"));
+                        Reason.HANDLERS_ABANDONED, "too many handlers ignore their signals; restart the process"));
             }
             idle.thenRun(() -> slots.countAbandoned(-1));
             slots.vacate(slot);

@@ -1,0 +1,199 @@
+package io.github.conclavehq.conclave;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Flow;
+import java.util.concurrent.Future;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+class BlockTest extends ClientTestBase {
+    @Test
+    void aCheckedExceptionPassesThrough() {
+        IOException failure = new IOException("declined");
+        assertSame(
+                failure, assertThrows(IOException.class, () -> client.mutex("m").run(hold -> {
+                    throw failure;
+                })));
+        assertFalse(isLocked("m"));
+    }
+
+    @Test
+    void anErrorSaysWhetherTheBlockRan() {
+        rival.mutex("busy").acquire();
+        Mutex busy = client.mutex("busy").timeout(Duration.ZERO);
+        assertFalse(
+                assertThrows(BusyException.class, () -> busy.run(hold -> {})).ran());
+        assertTrue(assertThrows(BusyException.class, () -> client.mutex("m").run(hold -> busy.run(inner -> {})))
+                .ran());
+    }
+
+    @Test
+    void onlyTheInnerBlockHasCompleted() {
+        LostException lost = assertThrows(LostException.class, () -> client.mutex("outer")
+                .run(outer -> client.mutex("inner").run(inner -> breakLock("inner"))));
+        assertTrue(lost.ran());
+        assertFalse(lost.completed());
+    }
+
+    @Test
+    void aLossHasTheBlocksExceptionAsItsCause() {
+        IOException failure = new IOException("declined");
+        LostException lost =
+                assertThrows(LostException.class, () -> client.mutex("m").run(hold -> {
+                    breakLock("m");
+                    throw failure;
+                }));
+        assertSame(failure, lost.getCause());
+    }
+
+    @Test
+    void aReturnedFutureKeepsTheLock() throws Exception {
+        CompletableFuture<String> work = new CompletableFuture<>();
+        Future<CompletableFuture<String>> call = pool.submit(() -> client.withLock("m", hold -> work));
+        TestNode.until("the client to await the future", () -> work.getNumberOfDependents() > 0);
+        assertTrue(isLocked("m"));
+        work.complete("done");
+        assertSame(work, call.get());
+        assertFalse(isLocked("m"));
+    }
+
+    @Test
+    void lazyResultsAreRejected() {
+        fails(Reason.INVALID_ARGUMENT, () -> client.withLock("m", hold -> Stream.of(1)));
+        fails(Reason.INVALID_ARGUMENT, () -> client.withLock("m", hold -> (Flow.Publisher<String>) subscriber -> {}));
+        fails(
+                Reason.INVALID_ARGUMENT,
+                () -> client.withLock("m", hold -> CompletableFuture.completedFuture(IntStream.of(1))));
+    }
+
+    @Test
+    void tasksOfTheExecutorBelongToAllEnclosingBlocks() throws Exception {
+        BlockingQueue<Runnable> queued = new LinkedBlockingQueue<>();
+        List<String> seen = new ArrayList<>();
+        Future<?> call = pool.submit(
+                () -> client.mutex("outer").run(outer -> client.mutex("inner").run(inner -> inner.executor(queued::add)
+                        .execute(() -> Block.grants().forEach(grant -> {
+                            grant.verify();
+                            seen.add(grant.name());
+                        })))));
+        queued.take().run();
+        call.get();
+        assertEquals(List.of("outer", "inner"), seen);
+        assertEquals(List.of(), Block.grants());
+        assertThrows(IllegalStateException.class, Hold::current);
+    }
+
+    @Test
+    void aRejectedTaskDoesNotKeepTheLock() {
+        pool.shutdown();
+        Hold ended = client.withLock("m", hold -> {
+            assertThrows(
+                    RejectedExecutionException.class, () -> hold.executor(pool).execute(() -> {}));
+            return hold;
+        });
+        assertThrows(RejectedExecutionException.class, () -> ended.executor(Runnable::run)
+                .execute(() -> {}));
+    }
+
+    @Test
+    void anotherThreadCanEndAnEnteredBlock() throws Exception {
+        Hold hold = client.mutex("m").acquire();
+        Block block = hold.enter();
+        assertSame(hold, Hold.current());
+        Future<?> closing = pool.submit(hold::close);
+        hold.verify();
+        pool.submit(block::close).get();
+        closing.get();
+        assertEquals(List.of(), Block.grants());
+        assertFalse(isLocked("m"));
+    }
+
+    @Test
+    void aLossEndsANestedWait() throws Exception {
+        rival.mutex("busy").acquire();
+        Future<?> call = pool.submit(
+                () -> client.mutex("m").run(hold -> client.mutex("busy").acquire()));
+        awaitWaiters("busy", 1);
+        breakLock("m");
+        assertInstanceOf(
+                LostException.class,
+                assertThrows(ExecutionException.class, call::get).getCause());
+        TestNode.until("the wait to end", () -> !describe("busy").contains("waiters"));
+    }
+
+    @Test
+    void closingReleasesTheHoldsThatNoBlockUses() {
+        client.mutex("idle").acquire();
+        client.mutex("ended").run(hold -> {});
+        Block block = client.mutex("running").acquire().enter();
+        client.close();
+        TestNode.until("the release", () -> !isLocked("idle"));
+        assertTrue(isLocked("running"));
+        block.close();
+        TestNode.until("the revocation", () -> !isLocked("running"));
+    }
+
+    @Test
+    void interruptsAreRepeatedAndEndWithTheBlock() {
+        try (Conclave interrupting =
+                TestNode.builder(namespace).interruptOnLoss(true).build()) {
+            LostException lost = assertThrows(
+                    LostException.class, () -> interrupting.mutex("m").run(hold -> {
+                        pool.submit(() -> breakLock("m"));
+                        assertThrows(InterruptedException.class, () -> new CountDownLatch(1).await());
+                        TestNode.until("another interrupt", Thread.currentThread()::isInterrupted);
+                    }));
+            assertTrue(lost.completed());
+            assertFalse(Thread.interrupted());
+        }
+    }
+
+    @Test
+    void aLeaderResignsAfterTheBlocksOfItsTerm() throws Exception {
+        Candidacy candidacy = client.election("e").value("here").start();
+        TestNode.until("the term", () -> candidacy.term().isPresent());
+        Term term = candidacy.term().orElseThrow();
+        term.call(same -> {
+            candidacy.close();
+            fails(Reason.STOPPED, same::check);
+            assertEquals(Optional.empty(), candidacy.term());
+            same.verify();
+            assertEquals("here", rival.election("e").leader().orElseThrow().value());
+            return null;
+        });
+        candidacy.join();
+        assertEquals(Optional.empty(), rival.election("e").leader());
+    }
+
+    @Test
+    void aCampaignWaitsAndALeaderProclaims() {
+        try (Term term = client.election("e").campaign()) {
+            assertEquals(Optional.empty(), rival.election("e").tryCampaign(Duration.ofMillis(20)));
+            term.proclaim("new");
+            assertEquals(
+                    new Leader(
+                            term.token(),
+                            "new",
+                            client.election("e").leader().orElseThrow().identity()),
+                    rival.election("e").leader().orElseThrow());
+        }
+    }
+}
