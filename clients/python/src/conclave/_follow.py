@@ -28,6 +28,9 @@ _ADVICE = {
 
 
 class _WithResult(Payload):
+    def __reduce__(self) -> tuple[Any, ...]:  # the default reads `result`, which can raise
+        return type(self), tuple(object.__getattribute__(self, name) for name in self.__slots__)
+
     if not TYPE_CHECKING:  # a type checker would accept any attribute
 
         def __getattribute__(self, name: str) -> Any:
@@ -48,7 +51,7 @@ class JobAttempt:
     ended_at: datetime | None
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, slots=True)
 class JobInfo(_WithResult):
     """The state of a job."""
 
@@ -82,7 +85,7 @@ class JobInfo(_WithResult):
         return self.body
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, slots=True)
 class JobEnd(_WithResult):
     """How a job has ended. `text` and `json()` decode its result."""
 
