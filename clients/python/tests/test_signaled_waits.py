@@ -2,6 +2,7 @@
 
 import asyncio
 import multiprocessing
+import socket
 import time
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import suppress
@@ -193,6 +194,53 @@ def test_loss_cancels_the_tasks_except_for_cleanup(run, client):
         proceed.set()
         await asyncio.gather(cleanup, detached)
         assert child.cancelled()
+
+
+def test_code_after_a_lost_block_is_not_its_work(run, client, work):
+    @run
+    async def _(aio_client):
+        with pytest.raises(conclave.LockLost):
+            async with aio_client.lock("m"):
+                call = asyncio.get_running_loop().run_in_executor(None, work)
+                await work.running()
+                client.call(api.BREAK_MUTEX, {"name": "m", "reason": "test"})
+                await call
+        async with aio_client.lock("next"):
+            assert await asyncio.gather(asyncio.sleep(0.3, "a"), asyncio.sleep(0.3, "b")) == ["a", "b"]
+        work.proceed.set()
+
+
+def test_cleanup_that_a_callback_starts_is_not_canceled(run, client):
+    """asyncpg cancels a statement in this way."""
+
+    @run
+    async def _(aio_client):
+        def cancel_statement(_):
+            cleanups.append(asyncio.create_task(asyncio.sleep(0.3, "sent")))
+
+        cleanups = []
+        with pytest.raises(conclave.LockLost):
+            async with aio_client.lock("m"):
+                waiter = asyncio.Future()
+                waiter.add_done_callback(cancel_statement)
+                client.call(api.BREAK_MUTEX, {"name": "m", "reason": "test"})
+                await waiter
+        assert await asyncio.gather(*cleanups) == ["sent"]
+
+
+def test_slow_name_lookup_keeps_nothing(run, client, work, monkeypatch):
+    def lookup(host, *args, resolve=socket.getaddrinfo, **options):
+        return work() if host == "slow.invalid" else resolve(host, *args, **options)
+
+    monkeypatch.setattr(socket, "getaddrinfo", lookup)
+
+    @run
+    async def _(aio_client):
+        with pytest.raises(TimeoutError):
+            async with aio_client.lock("m"), asyncio.timeout(0.1):
+                await asyncio.get_running_loop().getaddrinfo("slow.invalid", 80)
+        assert "hold" not in mutex(client)
+        work.proceed.set()
 
 
 def test_own_cancellation_spares_the_tasks(run, client):

@@ -64,15 +64,9 @@ def _before_fork() -> None:
         sleep(_POLL)
 
 
-def _after_fork_in_child() -> None:
-    global _pid
-    _pid = 0  # in a new PID namespace, the child can have its parent's ID
-    notice_fork()
-
-
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(
         before=_before_fork,
         after_in_parent=lambda: _forking.discard(get_ident()),
-        after_in_child=_after_fork_in_child,
+        after_in_child=notice_fork,
     )

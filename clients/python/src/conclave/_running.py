@@ -38,6 +38,11 @@ def open_blocks(context: Context | None = None) -> list["Running"]:
     return [each for each in blocks if not each.stopped.fired]
 
 
+def leave(blocks: Sequence[object]) -> None:
+    """Takes the current task out of blocks, whose other work may still be running."""
+    _inside.set(tuple(each for each in open_blocks() if each not in blocks))
+
+
 def cut_short(call: Callable[[], T], under: Sequence["Running"], error: Error | None = None) -> T:
     """Makes a call that must not keep code from stopping after the loss of a grant that it runs `under`.
 

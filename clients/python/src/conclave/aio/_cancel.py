@@ -5,6 +5,7 @@ afterwards. So the client wraps the functions of asyncio and anyio that start or
 """
 
 import asyncio
+import socket
 import sys
 import weakref
 from collections.abc import Callable
@@ -14,7 +15,6 @@ from functools import partial
 from typing import Any
 
 from .._clock import now
-from .._log import log
 from .._running import PATIENCE, Running, open_blocks
 from .._signal import Signal
 from .._work import end_of
@@ -100,10 +100,7 @@ class Recorder:
             vars(anyio).update(_conclave_wrapped=True, run_sync=partial(_record_anyio, anyio.run_sync))
         if not hasattr(loop, "_conclave_recorder"):
             own = cls(loop)
-            try:
-                vars(loop).update(_conclave_recorder=own, create_task=own._task, run_in_executor=own._call)
-            except TypeError as error:
-                log.warning("a block on this event loop must itself stop its tasks and threads: %s", error)
+            vars(loop).update(_conclave_recorder=own, create_task=own._task, run_in_executor=own._call)
 
     def _task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:
         task = self._create(coro, **options)
@@ -111,7 +108,7 @@ class Recorder:
             parent, done = asyncio.current_task(self._loop), Signal()
             self._began[task] = self._began.get(parent or task, now())
             lost = sys.exception() and any(block.grant.ended.fired for block in blocks)
-            if lost or parent in self._cleanups or (parent and parent.cancelling() and is_canceled()):
+            if lost or parent in self._cleanups or ((not parent or parent.cancelling()) and is_canceled()):
                 self._cleanups.add(task)  # as under `shield`: it counts, but may finish
             for block in blocks:
                 task.add_done_callback(partial(_note_failure, block))
@@ -128,7 +125,7 @@ class Recorder:
             Canceler(task, block, lambda: True, patient=True).follow(block.work.stopping)
 
     def _call(self, executor: Executor | None, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:
-        if not open_blocks():
+        if func is socket.getaddrinfo or not open_blocks():  # a lookup changes nothing
             return self._submit(executor, func, *args)
         if executor is None:  # the default executor is private
             waiter = self._submit(None, _run, call := Future[Any](), func, *args)

@@ -9,7 +9,7 @@ from typing import Self, TypeVar
 from .. import _owned, api
 from .._core import Core
 from .._log import log
-from .._running import Running
+from .._running import Running, leave
 from .._values import Seconds, to_timeout
 from .._work import is_orderly
 from ..errors import Error
@@ -148,6 +148,7 @@ class Block:
         for each in (block._sync for block in blocks if last):
             if isinstance(each, _owned.Fenced) and not each._work_left(is_orderly(raised)):
                 each._running.stop()  # at once, because the thread of the release may start late
+        leave([block._running for block in blocks if last])
         await run_to_end(core, lambda: ending._exit(loss or raised))
         if loss is not None:
             raise loss from raised
