@@ -6,8 +6,8 @@ SHELL       := bash
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 .PHONY: help build packages image manifest run fuzz soak generate bench clean ci ci-full
-.PHONY: test test-product test-slow test-cluster test-timed test-system test-libraries test-production test-remote test-harness test-packages
-.PHONY: sim sim-short faults race race-build bench-database lint lint-code lint-windows check-generated check-breaking console vuln
+.PHONY: test test-product test-slow test-cluster test-timed test-system test-libraries test-java test-production test-remote test-harness test-packages
+.PHONY: sim sim-short faults race race-build bench-database lint lint-code lint-java lint-windows check-generated check-breaking console vuln
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
 # compiles all dependencies again. The binary is stripped, so the compiler need not write DWARF.
@@ -38,6 +38,9 @@ ORMS := test/clients/database/orms/node_modules/.prisma
 
 OLDEST_ORMS := test/clients/database/oldest/node_modules/.prisma
 
+MAVEN := mvn --batch-mode --quiet --file clients/java/pom.xml
+JAR   := clients/java/conclave-client/target/conclave-client.jar
+
 CONTENDERS := benchmarks/contenders/node_modules/bullmq
 
 # A prefix for commands that need Python and its tools.
@@ -45,6 +48,9 @@ PYTHON = PATH="$$($(CURDIR)/.ci/python):$$PATH"
 
 # A further prefix for the tests that also run in the newest version of Python.
 NEWEST_PYTHON = CONCLAVE_TEST_NEWEST_PYTHON=$$($(CURDIR)/.ci/newest-python)/python3
+
+# A prefix for the tests that also run on virtual threads.
+NEWEST_JAVA = CONCLAVE_TEST_NEWEST_JAVA=$$($(CURDIR)/.ci/newest-java)/java
 
 # The tests start hundreds of Python processes, each of which would otherwise compile the client.
 COMPILE_PYTHON = for bin in $$(.ci/python) $$(.ci/newest-python); do "$$bin/python3" -m compileall -q clients/python/src clients/python/tests/driver*.py; done
@@ -176,7 +182,7 @@ test/e2e/shop: NEEDS = $(PYTHON)
 test-system: build
 	$(TEST) $(if $(REGULAR),,-timeout=30m) -p=2 ./test/e2e/discovery ./test/e2e/monitoring ./test/e2e/rights ./test/docs/... ./test/released ./test/rig/...
 
-test/clients: test-libraries test/clients/conformance test/clients/database ## Test all clients, also with databases; needs Node.js and micromamba
+test/clients: test-libraries test-java test/clients/conformance test/clients/database ## Test all clients, also with databases; needs Node.js, Maven and micromamba
 
 # The unit tests of the Python and TypeScript clients.
 test-libraries: build $(BUF) $(TSC)
@@ -184,14 +190,18 @@ test-libraries: build $(BUF) $(TSC)
 	$(PYTHON) CONCLAVE_TEST_BINARY=$(BINARY) clients/python/check
 	cd clients/typescript && npm run --silent generate && CONCLAVE_TEST_BINARY=$(BINARY) npm --silent test
 
+# The unit tests of the Java libraries. The stress tests are in the full tier.
+test-java: build
+	CONCLAVE_TEST_BINARY=$(BINARY) $(MAVEN) test $(if $(REGULAR),-DexcludedGroups=stress)
+
 # The regular tier needs neither Kubernetes nor MySQL.
 REGULAR = $(filter regular,$(TIER))
 
-# With an empty build cache, the full tier takes about 45 minutes on two cores.
-test/clients/conformance: build $(BUF) $(TSC)
+# With an empty build cache, the full tier takes about 70 minutes on two cores.
+test/clients/conformance: build $(BUF) $(TSC) $(JAR)
 	$(COMPILE_PYTHON)
 	cd clients/typescript && npm run --silent generate
-	$(PYTHON) $(NEWEST_PYTHON) $(if $(REGULAR),,$(KUBERNETES) CONCLAVE_TEST_UWSGI=$$(.ci/uwsgi)/uwsgi) $(TEST) $(if $(REGULAR),,-timeout=75m) ./$@/...
+	$(PYTHON) $(NEWEST_PYTHON) $(if $(REGULAR),,$(KUBERNETES) $(NEWEST_JAVA) CONCLAVE_TEST_UWSGI=$$(.ci/uwsgi)/uwsgi) $(TEST) $(if $(REGULAR),,-timeout=120m) ./$@/...
 
 # These tests mostly wait for timeouts and failovers, so more run at once than there are cores.
 test/clients/database: build $(BUF) $(TSC) $(ORMS) $(if $(REGULAR),,$(OLDEST_ORMS))
@@ -262,7 +272,7 @@ race:
 race-build:
 	CGO_ENABLED=1 go list -race -test -export ./cluster $(CONCURRENT) >/dev/null
 
-lint: lint-code ## Run the formatters and analyzers, and check the rules in internal/lint
+lint: lint-code lint-java ## Run the formatters and analyzers, and check the rules in internal/lint
 	$(TEST) ./internal/lint
 
 lint-code: $(BUF) $(VITE) $(TSC)
@@ -279,6 +289,10 @@ lint-code: $(BUF) $(VITE) $(TSC)
 	vet=$$(go -C tools tool -n $(MODULE)/tools/vet) && for module in $(MODULES); do (cd "$$module" && GOGC=200 "$$vet" ./...); done
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
 	staticcheck=$$($(TOOL) -n staticcheck) && for module in test/clients/database examples/gocron examples/outbox; do (cd "$$module" && GOGC=400 "$$staticcheck" ./...); done
+
+# The compiler's warnings are errors in every build.
+lint-java:
+	$(MAVEN) spotless:check
 
 # Vet the SDK and the CLI for Windows.
 lint-windows:
@@ -320,7 +334,7 @@ bench-database: build
 	go -C benchmarks run . -conclave $(BINARY) -workloads 'river-outbox-*' $(ARGS)
 
 clean: ## Remove what was built; data directories stay
-	rm -rf bin dist tools/buf/node_modules console/node_modules clients/typescript/node_modules test/clients/database/*/node_modules
+	rm -rf bin dist tools/buf/node_modules console/node_modules clients/typescript/node_modules test/clients/database/*/node_modules clients/java/target clients/java/*/target
 
 ci: ## Run what CI runs; needs root on Debian
 	.ci/run
@@ -340,6 +354,10 @@ $(VITE): console/package-lock.json
 $(TSC): clients/typescript/package-lock.json
 	npm ci --prefix clients/typescript --ignore-scripts --no-audit --no-fund
 	touch $@
+
+# This also compiles the drivers, and checks the Javadoc.
+$(JAR): $(shell find clients/java -name target -prune -o -type f -print) $(wildcard proto/conclave/v1/*.proto)
+	$(MAVEN) package -Prelease -DskipTests
 
 # Generating needs no schema engine, and naming one keeps Prisma from downloading it.
 $(ORMS) $(OLDEST_ORMS): %/node_modules/.prisma: %/package-lock.json test/clients/database/orms/schema.prisma

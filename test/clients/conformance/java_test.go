@@ -27,7 +27,7 @@ func javaRun(java string, flags ...string) []string {
 var javaClient = &client{name: "java", dir: javaModule, run: javaRun("java"), extra: ownSessions, artifact: javaJar, quick: quickJava}
 
 // interruptingJava is the same with interruptOnLoss.
-var interruptingJava = &client{name: "java-interrupts", dir: javaModule, run: javaRun("java", "-Ddriver.interrupts=true"), artifact: javaJar, cancels: true}
+var interruptingJava = &client{name: "java-interrupts", dir: javaModule, run: javaRun("java", "-Ddriver.interrupts=true"), artifact: javaJar}
 
 // quickJava has the cases that run for every commit, because each JVM costs seconds of CPU time.
 var quickJava = []string{

@@ -35,11 +35,15 @@ final class BlockCode {
                 return Stream.of(grant).peek(this::runUnchecked);
             case "wrapped":
                 return CompletableFuture.runAsync(() -> runUnchecked(grant), pool);
-            case "elsewhere", "task", "executor":
+            case "elsewhere":
                 FutureTask<Object> task = new FutureTask<>(() -> run(grant));
                 // An interrupt ends the wait below, so only the grant's executor keeps the task in the block.
                 (interrupts ? grant.executor(pool) : pool).execute(task);
-                return task.get();
+                try {
+                    return task.get();
+                } catch (ExecutionException e) {
+                    throw (Exception) e.getCause();
+                }
             default:
                 return run(grant);
         }

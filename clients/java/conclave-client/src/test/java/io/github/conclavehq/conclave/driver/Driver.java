@@ -418,7 +418,9 @@ public final class Driver {
         switch (op.text("grant")) {
             case "lock" -> {
                 terminated.thenRunAsync(client::close, pool); // as a shutdown hook does
-                mutex(op).call(code::call);
+                if (mutex(op).call(code::call) instanceof CompletableFuture<?> result) {
+                    result.join();
+                }
             }
             case "term" -> until(terminated, election(op).startCalling(code::call));
             case "job" -> until(terminated, worker(op, "ttl_ms").startCalling(code::call));

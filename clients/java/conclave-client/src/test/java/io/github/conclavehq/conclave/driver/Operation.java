@@ -18,6 +18,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -85,7 +86,8 @@ final class Operation {
         }
     }
 
-    void fail(Throwable error) {
+    void fail(Throwable thrown) {
+        Throwable error = thrown instanceof CompletionException ? thrown.getCause() : thrown;
         if (!(error instanceof ConclaveException own)) {
             respond("error", error instanceof Declined ? "APPLICATION" : "OTHER", "message", error.toString());
             return;
