@@ -290,9 +290,9 @@ lint-code: $(BUF) $(VITE) $(TSC)
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
 	staticcheck=$$($(TOOL) -n staticcheck) && for module in test/clients/database examples/gocron examples/outbox; do (cd "$$module" && GOGC=400 "$$staticcheck" ./...); done
 
-# The compiler's warnings are errors in every build.
+# Check the format, and compile with Error Prone. The compiler's own warnings fail every build.
 lint-java:
-	$(MAVEN) spotless:check
+	$(MAVEN) -Plint spotless:check compile
 
 # Vet the SDK and the CLI for Windows.
 lint-windows:

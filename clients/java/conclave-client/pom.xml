@@ -57,6 +57,13 @@
         </executions>
       </plugin>
       <plugin>
+        <artifactId>maven-surefire-plugin</artifactId>
+        <configuration>
+          <!-- With less, CompletableFuture does not use the common pool. -->
+          <argLine>-Djava.util.concurrent.ForkJoinPool.common.parallelism=2</argLine>
+        </configuration>
+      </plugin>
+      <plugin>
         <artifactId>maven-jar-plugin</artifactId>
         <configuration>
           <!-- Otherwise a second build would shade the shaded jar. -->

@@ -2,7 +2,6 @@ package io.github.conclavehq.conclave;
 
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Future;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -130,7 +129,7 @@ final class Acquisition<O> {
     private O withdraw() {
         Supplier<Request<?>> cancel = plan.cancel();
         try (Signal pending = new Signal(lease.validity)) {
-            Future<?> canceled = cancel == null
+            CompletableFuture<?> canceled = cancel == null
                     ? CompletableFuture.completedFuture(0)
                     : lease.rpc.threads.supply(() -> cancelUntil(pending, cancel));
             try {

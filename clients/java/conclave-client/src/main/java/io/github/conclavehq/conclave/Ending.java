@@ -51,6 +51,7 @@ record Ending<T extends @Nullable Object>(
             CompletableFuture<@Nullable Object> copy = new CompletableFuture<>();
             stage.whenComplete(
                     (result, error) -> copy.complete(error == null ? result : new Ending<>(null, error, false, null)));
+            Threads.join(copy, Time.FOREVER);
             future = copy;
         } else if (value instanceof Future<?> returned) {
             future = returned;

@@ -4,7 +4,10 @@ import java.io.FileDescriptor;
 import java.io.FileOutputStream;
 import java.lang.management.ManagementFactory;
 import java.nio.charset.StandardCharsets;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 
 /** Ends the process for exitOnLoss. */
 final class Exit {
@@ -34,7 +37,9 @@ final class Exit {
                 return true;
             });
             Threads.daemons("conclave-exit").newThread(written).start();
-            Threads.join(written, waitMs);
+            written.get((long) (waitMs * 1e6), TimeUnit.NANOSECONDS);
+        } catch (InterruptedException | ExecutionException | TimeoutException e) {
+            // The exit must not depend on standard error.
         } finally {
             Runtime.getRuntime().halt(CODE);
         }

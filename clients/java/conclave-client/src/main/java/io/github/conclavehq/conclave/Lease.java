@@ -43,7 +43,7 @@ final class Lease {
     /** Set by the first of a loss and the revocation. */
     private final AtomicBoolean decided = new AtomicBoolean();
     /** Whether the server has ended the session, rather than this client. */
-    private volatile boolean displaced;
+    volatile boolean displaced;
 
     private volatile boolean lost;
 

@@ -1,6 +1,7 @@
 package io.github.conclavehq.conclave;
 
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -56,7 +57,7 @@ final class Log {
 
     /** Waits briefly for the records so far, because the process may be about to exit. */
     void flush() {
-        Threads.join(writer.submit(() -> {}), 250);
+        Threads.join(CompletableFuture.runAsync(() -> {}, writer), 250);
     }
 
     /** Each level has its own limit, so that a backlog leaves room for errors. */

@@ -118,7 +118,8 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
                 throw e;
             }
             settle(call, e);
-            if (Errors.isGone(e) || e.is(Reason.NAMESPACE_NOT_FOUND)) {
+            // The server may have ended the session before the block had ended.
+            if (Errors.isGone(e) || e.is(Reason.NAMESPACE_NOT_FOUND) || holding.lease.displaced) {
                 return holding.key.loss(e.getMessage());
             }
             throw e;

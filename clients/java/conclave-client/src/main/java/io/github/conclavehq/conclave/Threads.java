@@ -1,12 +1,11 @@
 package io.github.conclavehq.conclave;
 
 import java.util.Collection;
-import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
+import java.util.concurrent.Phaser;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadFactory;
@@ -90,21 +89,20 @@ final class Threads {
     }
 
     /** Like {@link #await}, but an interrupt does not end the wait. */
-    static boolean join(Future<?> future, double ms) {
+    static boolean join(CompletableFuture<?> future, double ms) {
         double deadline = Time.ms() + ms;
         return uninterruptibly(() -> await(future, deadline - Time.ms()));
     }
 
-    /** Reports whether a future completes within a time, with any outcome. */
-    static boolean await(Future<?> future, double ms) throws InterruptedException {
+    /**
+     * Reports whether a future completes within a time. In the common pool, its own methods would run other tasks on
+     * this thread meanwhile, and those could re-enter the thread's locks.
+     */
+    static boolean await(CompletableFuture<?> future, double ms) throws InterruptedException {
+        Phaser done = new Phaser(1);
+        future.whenComplete((value, error) -> done.arrive());
         try {
-            if (ms == Time.FOREVER) {
-                future.get();
-            } else {
-                future.get((long) (ms * 1e6), TimeUnit.NANOSECONDS);
-            }
-            return true;
-        } catch (ExecutionException | CancellationException e) {
+            done.awaitAdvanceInterruptibly(0, (long) (Math.max(0, ms) * 1e6), TimeUnit.NANOSECONDS);
             return true;
         } catch (TimeoutException e) {
             return false;

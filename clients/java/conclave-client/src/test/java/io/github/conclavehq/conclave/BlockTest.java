@@ -17,6 +17,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Flow;
+import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
@@ -73,6 +74,18 @@ class BlockTest extends ClientTestBase {
         work.complete("done");
         assertSame(work, call.get());
         assertFalse(isLocked("m"));
+    }
+
+    @Test
+    void theClientRunsNoOtherTaskOfTheCommonPoolInABlock() throws Exception {
+        for (int i = 0; i < 100; i++) {
+            CompletableFuture<List<Grant>> seen = new CompletableFuture<>();
+            ForkJoinPool.commonPool()
+                    .execute(() ->
+                            seen.complete(client.withLock("m", hold -> CompletableFuture.supplyAsync(Block::grants))
+                                    .join()));
+            assertEquals(List.of(), seen.get());
+        }
     }
 
     @Test
