@@ -1,0 +1,186 @@
+package io.github.conclavehq.conclave.sql;
+
+import io.github.conclavehq.conclave.Tenure;
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+
+/** Begins and ends the fenced transactions of one connection. */
+final class FencedConnection {
+    private static final Pattern BEGIN =
+            Pattern.compile("(?i)\\s*(START\\s+TRANSACTION|BEGIN\\s*(;|$|WORK|TRANSACTION|ISOLATION|READ))");
+
+    final Connection proxy;
+    private final Fence fence;
+    private final Connection target;
+    private final Lock lock = new ReentrantLock();
+    private @Nullable Dialect dialect;
+    /** Whether the open transaction has sent a statement. */
+    private boolean used;
+    /** The holders that it has checked. */
+    private List<Tenure> checked = List.of();
+    /** Why it could not begin. The commit repeats that, because frameworks can swallow an exception. */
+    private @Nullable SQLException failure;
+    /** The thread of a fenced transaction. It remains after a rollback, which other threads' work may outlast. */
+    private @Nullable Thread owner;
+
+    FencedConnection(Fence fence, Connection target) {
+        this.fence = fence;
+        this.target = target;
+        proxy = Proxies.of(Connection.class, target, (method, args, call) -> switch (method.getName()) {
+            case "createStatement" -> statement(Statement.class, (Statement) call.call(), "");
+            case "prepareStatement", "prepareCall" ->
+                statement(method.getReturnType(), (Statement) call.call(), args[0]);
+            // The rollback to a savepoint from before the check would remove the fence.
+            case "setSavepoint" -> locked(() -> execute(call));
+            case "commit" -> locked(() -> commit(call));
+            case "setAutoCommit" -> locked(() -> (boolean) args[0] ? commit(call) : open(call));
+            case "rollback" -> args == null ? locked(() -> end(call)) : call.call();
+            case "close" -> locked(() -> end(call));
+            default -> call.call();
+        });
+    }
+
+    private @Nullable Object locked(Callable<?> call) throws Exception {
+        lock.lock();
+        try (AutoCloseable unlock = lock::unlock) {
+            return call.call();
+        }
+    }
+
+    private Object statement(Class<?> type, Statement statement, Object prepared) {
+        boolean ofBlock = !fence.holders().isEmpty();
+        return Proxies.of(type, statement, (method, args, call) -> {
+            if (!method.getName().startsWith("execute")) {
+                return method.getName().equals("getConnection") ? proxy : guard(call.call());
+            }
+            return locked(() -> {
+                boolean inBlock = !fence.holders().isEmpty();
+                if (ofBlock && !inBlock && checked.isEmpty()) {
+                    throw Fence.misuse("the statement was created in a fenced block, and cannot run outside it");
+                }
+                if (inBlock && target.getAutoCommit()) {
+                    String sql = String.valueOf(args == null ? prepared : args[0]);
+                    if (BEGIN.matcher(sql).lookingAt()) {
+                        throw Fence.misuse("begin a fenced transaction with setAutoCommit(false), not with SQL");
+                    }
+                    statement.setFetchSize(0); // the fence's commit would close a cursor
+                }
+                return guard(execute(call));
+            });
+        });
+    }
+
+    /** Wraps a result set that can write. */
+    private @Nullable Object guard(@Nullable Object result) throws SQLException {
+        if (!(result instanceof ResultSet rows) || rows.getConcurrency() == ResultSet.CONCUR_READ_ONLY) {
+            return result;
+        }
+        return Proxies.of(ResultSet.class, rows, (method, args, call) -> switch (method.getName()) {
+            case "insertRow", "updateRow", "deleteRow", "refreshRow" -> locked(() -> execute(call));
+            default -> call.call();
+        });
+    }
+
+    private @Nullable Object open(Callable<?> autocommitOff) throws Exception {
+        owner = used ? owner : null;
+        return autocommitOff.call();
+    }
+
+    private @Nullable Object execute(Callable<?> statement) throws Exception {
+        if (owner != null && owner != Thread.currentThread()) {
+            throw Fence.misuse("another thread's fenced transaction has this connection; give each thread its own");
+        }
+        requireValid();
+        List<Tenure> holders = fence.holders();
+        if (used && !checked.containsAll(holders)) {
+            throw Fence.misuse("the connection is already in a transaction that began without one of " + holders
+                    + ", so its reads may be outdated; take the lock first, and then begin the transaction");
+        }
+        if (!used && !target.getAutoCommit()) {
+            owner = holders.isEmpty() ? null : Thread.currentThread();
+            begin(holders);
+        }
+        if (used || holders.isEmpty()) {
+            return statement.call();
+        }
+        target.setAutoCommit(false);
+        try (AutoCloseable mode = () -> target.setAutoCommit(true);
+                AutoCloseable unlessCommitted = this::abandon) {
+            begin(holders);
+            Object result = statement.call();
+            proxy.commit();
+            return result;
+        }
+    }
+
+    private void requireValid() throws SQLException {
+        if (failure != null) {
+            throw failure;
+        }
+        for (Tenure holder : checked) {
+            Stamp.requireHeld(holder);
+        }
+    }
+
+    private void begin(List<Tenure> holders) throws SQLException {
+        used = true;
+        if (!holders.isEmpty()) {
+            try {
+                dialect = dialect == null ? Dialect.of(target) : dialect;
+                checked = holders;
+                requireValid();
+                dialect.begin(fence.stamps(holders));
+            } catch (Exception e) {
+                failure = e instanceof SQLException cause ? cause : new SQLException(e);
+                throw failure;
+            }
+        }
+    }
+
+    /** Runs a call that commits, unless the fence rejects the transaction. In that case, it rolls back. */
+    private @Nullable Object commit(Callable<?> commit) throws Exception {
+        try (AutoCloseable unlessCommitted = this::abandon) {
+            requireValid();
+            if (!checked.isEmpty()) {
+                dialect.prepareCommit();
+                owner = null;
+            }
+            commit.call();
+            checked = List.of();
+            return null;
+        }
+    }
+
+    private @Nullable Object end(Callable<?> rollbackOrClose) throws Exception {
+        try (AutoCloseable always = rollbackOrClose::call) {
+            abandon();
+            return null;
+        }
+    }
+
+    /** Forgets the transaction. It rolls back a fenced one, or else ends the connection, so that nothing commits it. */
+    private void abandon() throws Exception {
+        boolean fenced = !checked.isEmpty();
+        checked = List.of();
+        used = false;
+        failure = null;
+        try {
+            if (fenced) {
+                target.rollback();
+                dialect.restore();
+            }
+        } catch (Exception e) {
+            try (AutoCloseable discard = () -> target.abort(Runnable::run)) {
+                throw e;
+            }
+        }
+    }
+}
