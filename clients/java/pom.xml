@@ -18,6 +18,7 @@
 
   <modules>
     <module>conclave-client</module>
+    <module>conclave-junit</module>
   </modules>
 
   <properties>
