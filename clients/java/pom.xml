@@ -19,6 +19,7 @@
   <modules>
     <module>conclave-client</module>
     <module>conclave-junit</module>
+    <module>database-tests</module>
   </modules>
 
   <properties>

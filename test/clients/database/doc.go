@@ -1,8 +1,8 @@
 // Package database tests the SQL fence and the outbox of all clients against PostgreSQL and MariaDB, which it
 // starts itself. It is a module of its own, so that the product does not depend on their drivers.
 //
-// The tests control worker processes: godriver, driver.py, and test/sql-driver.ts of the TypeScript
-// client. A worker reads one JSON request from each line, and writes one response:
+// The tests control worker processes: godriver, driver.py, test/sql-driver.ts of the TypeScript client, and
+// clients/java/database-tests. A worker reads one JSON request from each line, and writes one response:
 //
 //	open      connects to a namespace, and to a database in a style (a driver and its mode)
 //	lock      acquires a mutex, a shared hold, a semaphore or a term, and returns its token

@@ -37,7 +37,7 @@ func TestNoUpdateIsLost(t *testing.T) {
 	for _, s := range servers {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			if losses := increment(t, s, fenced); len(losses) > 0 {
+			if losses := increment(t, s, fenced, mainDrivers); len(losses) > 0 {
 				t.Errorf("updates were lost: %v", losses)
 			}
 		})
@@ -51,7 +51,7 @@ func TestWeakerMethodsLoseUpdates(t *testing.T) {
 		for _, m := range []method{noToken, tokenWithWrite, plainSelect} {
 			t.Run(s.name+"/"+string(m), func(t *testing.T) {
 				t.Parallel()
-				losses := increment(t, s, m)
+				losses := increment(t, s, m, mainDrivers)
 				for i, f := range schedule {
 					if losses[faultName(i, f)] == 0 {
 						t.Errorf("no update was lost at %s", faultName(i, f))
@@ -78,13 +78,13 @@ type workload struct {
 	acknowledged atomic.Int64
 }
 
-// increment returns the number of lost updates for each phase that lost any.
-func increment(t *testing.T, s *server, m method) map[string]int64 {
+// increment returns the number of lost updates for each phase that lost any. It uses the three drivers of the server.
+func increment(t *testing.T, s *server, m method, drivers []driver) map[string]int64 {
 	l := &workload{T: t, method: m, db: newSchema(t, s), cluster: profile.ForTest(t, profile.Config{Binary: conclaveBinary(t)})}
 	l.db.exec(t, "CREATE TABLE ledger (n bigint NOT NULL)")
 	l.db.exec(t, "CREATE TABLE recorded (token bigint NOT NULL)")
 	l.db.exec(t, "INSERT INTO recorded VALUES (0)")
-	for _, d := range mainDrivers {
+	for _, d := range drivers {
 		if d.server == s {
 			w := startWorker(t, l.cluster, d)
 			w.do(t, w.opening(l.db))

@@ -90,6 +90,9 @@ func missingTable(s *scene) {
 }
 
 func wrongDialect(s *scene) {
+	if s.w.language == "java" {
+		s.Skip("the fence asks the driver for the dialect")
+	}
 	for _, dialect := range []string{pick(s.db.server, "mysql", "postgres"), "sqlite"} {
 		s.reopen(func(r *request) { r.Dialect = dialect })
 		s.do(lock(s.name+dialect, longTTL))
@@ -100,7 +103,7 @@ func wrongDialect(s *scene) {
 func endedHold(s *scene) {
 	s.lock()
 	s.do(begin, commit, unlock)
-	s.try(begin).fails(s, map[string]string{"go": "stale"}[s.w.language])
+	s.try(begin).fails(s, map[string]string{"go": "stale", "java": "stale"}[s.w.language])
 
 	// Whether or not the holder has noticed the break, it cannot lower its successor's token.
 	token := s.lock()
@@ -141,6 +144,9 @@ func sharedConnection(s *scene) {
 	if s.w.pooled() {
 		s.Skip("each transaction has its own connection")
 	}
+	if s.w.language == "java" {
+		s.Skip("FenceTest covers the threads of a JDBC connection")
+	}
 	s.lock()
 	for range 2 { // before and after Advance
 		if begun := s.do(request{Op: "compete"}); begun != "1" {
@@ -153,7 +159,7 @@ func sharedConnection(s *scene) {
 func commitInside(s *scene) {
 	s.lock()
 	s.do(begin, statement(pick(s.db.server, "COMMIT", "CREATE TABLE implicit_commit (n int)")))
-	if s.db.server != postgres || s.w.style == "psycopg" { // the others are now in autocommit mode
+	if s.db.server != postgres || s.w.style == "psycopg" || s.w.language == "java" { // the others are now in autocommit mode
 		s.do(add)
 	}
 	s.try(commit).fails(s, "", "inside its")

@@ -67,6 +67,8 @@ func command(t testing.TB, language string) *exec.Cmd {
 			unavailable(t, err)
 		}
 		return exec.Command(python, "-B", "driver.py")
+	case "java":
+		return java(t, javaPackage+".Worker")
 	case "typescript":
 		if _, err := os.Stat(typescriptDir + "/node_modules/pg"); err != nil {
 			unavailable(t, err)

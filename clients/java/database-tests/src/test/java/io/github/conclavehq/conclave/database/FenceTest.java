@@ -1,0 +1,313 @@
+package io.github.conclavehq.conclave.database;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.github.conclavehq.conclave.Block;
+import io.github.conclavehq.conclave.Conclave;
+import io.github.conclavehq.conclave.Hold;
+import io.github.conclavehq.conclave.LostException;
+import io.github.conclavehq.conclave.junit.Sandbox;
+import io.github.conclavehq.conclave.junit.TestServer;
+import io.github.conclavehq.conclave.sql.Fence;
+import io.github.conclavehq.conclave.sql.FenceOriginException;
+import io.github.conclavehq.conclave.sql.StaleFenceException;
+import java.lang.reflect.Proxy;
+import java.sql.Connection;
+import java.sql.DatabaseMetaData;
+import java.sql.DriverManager;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Savepoint;
+import java.sql.Statement;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.FutureTask;
+import java.util.logging.Logger;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.ThrowingConsumer;
+
+/** Covers what only JDBC has. The worker runs the cases of all languages. */
+class FenceTest extends DatabaseCase {
+    private static final Executor NEW_THREAD = task -> new Thread(task).start();
+    private static final String ROWS = "SELECT count(*) FROM conclave_fence";
+
+    /** Each adds 1 to the balance, in autocommit mode or in a transaction. */
+    private static final Map<String, ThrowingConsumer<Connection>> WRITES = Map.of(
+            "statement", connection -> run(connection, ADD),
+            "prepared", connection -> connection.prepareStatement(ADD).executeUpdate(),
+            "callable", connection -> connection.prepareCall("CALL add_one()").execute(),
+            "statement's connection",
+                    connection -> run(connection.createStatement().getConnection(), ADD),
+            "batch",
+                    connection -> {
+                        PreparedStatement batch = connection.prepareStatement(ADD);
+                        batch.addBatch();
+                        batch.executeBatch();
+                    },
+            "repeatable read",
+                    connection -> {
+                        connection.setTransactionIsolation(Connection.TRANSACTION_REPEATABLE_READ);
+                        run(connection, ADD);
+                    },
+            "executor", connection -> on(Hold.current().executor(NEW_THREAD), () -> run(connection, ADD)));
+
+    private static void on(Executor executor, Callable<?> work) throws Throwable {
+        FutureTask<?> task = new FutureTask<>(work);
+        executor.execute(task);
+        try {
+            task.get();
+        } catch (ExecutionException e) {
+            throw e.getCause();
+        }
+    }
+
+    private void write(Hold hold, String form, boolean autocommit) throws Throwable {
+        try (Block block = hold.enter();
+                Connection connection = fenced.getConnection()) {
+            connection.setAutoCommit(autocommit);
+            WRITES.get(form).accept(connection);
+            assertEquals(autocommit, connection.getAutoCommit());
+            connection.setAutoCommit(true);
+        }
+    }
+
+    private void lose(Hold hold) {
+        sandbox.breakLock(hold.name());
+        assertThrows(LostException.class, hold::verify);
+    }
+
+    /** The holders cannot reach the cluster, so only the database tells them of their successors. */
+    @Test
+    void rejectsEachFormOfWriteAndEndsTheHold() throws Throwable {
+        TestServer server = TestServer.start();
+        try (server;
+                Conclave cutOff = Conclave.builder()
+                        .environment(Map.of("CONCLAVE_ENDPOINTS", server.endpoint()))
+                        .ttl(Duration.ofMinutes(5))
+                        .timeout(Duration.ofMillis(300))
+                        .build()) {
+            Map<Hold, ThrowingConsumer<Hold>> writes = new HashMap<>();
+            for (String form : WRITES.keySet()) {
+                for (boolean autocommit : List.of(true, false)) {
+                    Hold hold = acquire(cutOff, form + autocommit);
+                    writes.put(hold, own -> write(own, form, autocommit));
+                    write(hold, form, autocommit);
+                }
+            }
+            server.close();
+            run(plain, "UPDATE conclave_fence SET token = token + 1000");
+            writes.forEach((hold, write) -> {
+                assertTrue(hold.isHeld());
+                assertThrows(StaleFenceException.class, () -> write.accept(hold), hold.name());
+                assertFalse(hold.isHeld());
+            });
+            assertValue(writes.size(), BALANCE);
+        }
+    }
+
+    private static Hold acquire(Conclave impatient, String name) {
+        return impatient.mutex(name).timeout(Duration.ofMinutes(1)).acquire();
+    }
+
+    @Test
+    void fencesAnUpdatableResultSet() throws SQLException {
+        try (Connection connection = fenced.getConnection()) {
+            ResultSet rows = connection
+                    .createStatement(ResultSet.TYPE_FORWARD_ONLY, ResultSet.CONCUR_UPDATABLE)
+                    .executeQuery("SELECT id, balance FROM account");
+            rows.next();
+            Hold hold = client.mutex("a").acquire();
+            try (Block block = hold.enter()) {
+                rows.updateInt("balance", 1);
+                rows.updateRow();
+                lose(hold);
+                rows.updateInt("balance", 2);
+                assertThrows(StaleFenceException.class, rows::updateRow);
+            }
+        }
+        assertValue(1, BALANCE);
+    }
+
+    @Test
+    void commitRepeatsASwallowedRejection() throws SQLException {
+        client.mutex("a").run(hold -> {
+            try (Connection connection = transaction()) {
+                run(connection, ADD);
+                connection.commit();
+                run(plain, "UPDATE conclave_fence SET origin = 'other@7'");
+                assertThrows(FenceOriginException.class, () -> run(connection, ADD));
+                assertThrows(FenceOriginException.class, () -> run(connection, ADD));
+                assertThrows(FenceOriginException.class, connection::commit);
+            }
+        });
+        assertValue(1, BALANCE);
+    }
+
+    @Test
+    void turningAutocommitOnChecksTheHold() throws SQLException {
+        Hold hold = client.mutex("a").acquire();
+        try (Block block = hold.enter();
+                Connection connection = transaction()) {
+            run(connection, ADD);
+            lose(hold);
+            assertThrows(StaleFenceException.class, () -> connection.setAutoCommit(true));
+            connection.setAutoCommit(true);
+        }
+        assertValue(0, BALANCE);
+    }
+
+    @Test
+    void transactionMustEndBeforeTheRelease() throws SQLException {
+        try (Connection connection = transaction()) {
+            client.withLock("a", hold -> run(connection, ADD));
+            assertThrows(StaleFenceException.class, connection::commit);
+        }
+        assertValue(0, BALANCE);
+    }
+
+    @Test
+    void rollbackToTheFirstSavepointKeepsTheFence() throws SQLException {
+        client.mutex("a").run(hold -> {
+            try (Connection connection = transaction()) {
+                Savepoint first = connection.setSavepoint();
+                run(connection, ADD);
+                connection.rollback(first);
+                assertThrows(SQLException.class, () -> run(plain, "SELECT id FROM conclave_fence FOR UPDATE NOWAIT"));
+                run(connection, ADD);
+                connection.commit();
+            }
+        });
+        assertValue(1, BALANCE);
+    }
+
+    @Test
+    void firstTransactionMayBeReadOnlyAndSerializable() throws SQLException {
+        client.mutex("a").run(hold -> {
+            try (Connection connection = transaction()) {
+                connection.setReadOnly(true);
+                connection.setTransactionIsolation(Connection.TRANSACTION_SERIALIZABLE);
+                assertEquals("0", run(connection, BALANCE));
+                assertValue(hold.token(), "SELECT token FROM conclave_fence");
+                connection.commit();
+                assertThrows(SQLException.class, () -> run(connection, ADD));
+            }
+        });
+    }
+
+    @Test
+    void checksAllHoldsButNoneThatCameLater() throws SQLException {
+        client.mutex("a").run(a -> client.mutex("b").run(b -> {
+            try (Connection connection = transaction()) {
+                run(connection, ADD);
+                assertValue(2, ROWS);
+                assertFails("take the lock first", () -> client.withLock("c", c -> run(connection, ADD)));
+                connection.commit();
+            }
+        }));
+        assertValue(1, BALANCE);
+    }
+
+    @Test
+    void nestedTransactionDoesNotWaitForTheOuterOne() throws SQLException {
+        client.mutex("a").ttl(Duration.ofMinutes(5)).run(hold -> {
+            try (Connection outer = transaction();
+                    Connection inner = Fence.create().connection(DriverManager.getConnection(URL))) {
+                run(outer, BALANCE);
+                run(inner, ADD);
+            }
+        });
+        assertValue(1, BALANCE);
+    }
+
+    @Test
+    void otherThreadsCannotJoinOrContinueATransaction() throws Throwable {
+        client.mutex("a").run(hold -> {
+            try (Connection connection = transaction()) {
+                Executor own = hold.executor(NEW_THREAD);
+                run(connection, ADD);
+                assertFails("its own", () -> on(own, () -> run(connection, ADD)));
+                assertFails("its own", () -> on(NEW_THREAD, () -> run(connection, ADD)));
+                connection.rollback();
+                connection.setAutoCommit(true);
+                assertFails("its own", () -> on(own, () -> run(connection, ADD)));
+                connection.setAutoCommit(false);
+                on(own, () -> run(connection, ADD));
+                connection.commit();
+            }
+        });
+        assertValue(1, BALANCE);
+    }
+
+    @Test
+    void autocommitKeepsItsBehavior() throws SQLException {
+        client.mutex("a").run(hold -> {
+            try (Connection connection = fenced.getConnection();
+                    Statement statement = connection.createStatement()) {
+                assertSame(connection, connection.unwrap(Connection.class));
+                assertFails("missing", () -> run(connection, "SELECT missing FROM account"));
+                assertFails("setAutoCommit(false)", () -> run(connection, " begin"));
+                statement.setFetchSize(1);
+                ResultSet rows = statement.executeQuery("SELECT 1 UNION SELECT 2 UNION SELECT 3");
+                assertTrue(rows.next() && rows.next() && rows.next());
+                assertTrue(connection.getAutoCommit());
+            }
+        });
+    }
+
+    @Test
+    void fencesOnlyTheSelectedBlocks() throws SQLException {
+        try (Connection connection = Fence.create()
+                .only(hold -> hold.name().equals("selected"))
+                .dataSource(pool)
+                .getConnection()) {
+            run(connection, ADD);
+            client.semaphore("other", 2).call(hold -> run(connection, ADD));
+            assertValue(0, ROWS);
+            client.withLock("selected", hold -> run(connection, ADD));
+            assertValue(1, ROWS);
+        }
+        assertValue(3, BALANCE);
+    }
+
+    @Test
+    void replacesTheRowOfAnEarlierSandbox() throws Throwable {
+        try (Sandbox earlier = TestServer.shared().sandbox()) {
+            write(earlier.client().mutex("a").acquire(), "statement", true);
+        }
+        run(plain, "UPDATE conclave_fence SET token = token + 1000");
+        write(client.mutex("a").acquire(), "statement", true);
+        assertValue(2, BALANCE);
+    }
+
+    @Test
+    void warnsOnceOfAnUntestedDriver() throws SQLException {
+        List<String> warnings = new ArrayList<>();
+        Logger logger = Logger.getLogger(Fence.class.getPackageName());
+        logger.setFilter(record -> !warnings.add(record.getMessage()));
+        DatabaseMetaData renamed = replace(DatabaseMetaData.class, plain.getMetaData(), "getDriverName", "Other");
+        for (Connection connection : List.of(plain, replace(Connection.class, plain, "getMetaData", renamed))) {
+            client.withLock("a", hold -> run(Fence.create().connection(connection), ADD));
+            client.withLock("a", hold -> run(Fence.create().connection(connection), ADD));
+        }
+        logger.setFilter(null);
+        assertEquals(List.of("the SQL fence is not tested with Other; see docs/database.md"), warnings);
+    }
+
+    private static <T> T replace(Class<T> type, T target, String name, Object result) {
+        return type.cast(Proxy.newProxyInstance(
+                FenceTest.class.getClassLoader(),
+                new Class<?>[] {type},
+                (self, method, args) -> method.getName().equals(name) ? result : method.invoke(target, args)));
+    }
+}
