@@ -43,6 +43,8 @@ JAR   := clients/java/conclave-client/target/conclave-client.jar
 
 CONTENDERS := benchmarks/contenders/node_modules/bullmq
 
+JAVA_CONTENDER := benchmarks/contenders/java/target/classes/Contender.class
+
 # A prefix for commands that need Python and its tools.
 PYTHON = PATH="$$($(CURDIR)/.ci/python):$$PATH"
 
@@ -92,7 +94,8 @@ build: ## Build the static binary bin/conclave
 	go build -o $(PROGRAM) \
 		-ldflags='-s -w -funcalign=16 -X $(INFO).Version=$(VERSION) -X $(INFO).built=$(COMMIT)' ./cmd/conclave
 
-packages: build ## Build release archives, .deb, .rpm and SBOMs in dist/
+packages: build ## Build release archives, .deb, .rpm, jars and SBOMs in dist/
+	$(MAVEN) package -Prelease -DskipTests
 	VERSION=$(VERSION) PLATFORMS='$(PLATFORMS)' deploy/package/build
 
 # The CAs that the images trust, for OIDC issuers and databases. The default is Debian's copy of Mozilla's,
@@ -204,7 +207,7 @@ test/clients/conformance: build $(BUF) $(TSC) $(JAR)
 	$(PYTHON) $(NEWEST_PYTHON) $(if $(REGULAR),,$(KUBERNETES) $(NEWEST_JAVA) CONCLAVE_TEST_UWSGI=$$(.ci/uwsgi)/uwsgi) $(TEST) $(if $(REGULAR),,-timeout=120m) ./$@/...
 
 # These tests mostly wait for timeouts and failovers, so more run at once than there are cores.
-test/clients/database: build $(BUF) $(TSC) $(ORMS) $(if $(REGULAR),,$(OLDEST_ORMS))
+test/clients/database: build $(BUF) $(TSC) $(JAR) $(ORMS) $(if $(REGULAR),,$(OLDEST_ORMS))
 	cd clients/typescript && npm run --silent generate
 	cd $@ && $(PYTHON) $(DJANGO_TASKS) $(if $(REGULAR),,$(MYSQL) $(LIBRARIES)) $(TEST) $(if $(REGULAR),-parallel=8,-parallel=3 -timeout=30m) ./...
 
@@ -324,7 +327,7 @@ vuln:
 console: $(VITE)
 	cd console && npm run --silent generate && npm run --silent build
 
-bench: $(BUF) $(TSC) $(CONTENDERS) ## Measure against etcd and other peers; takes over an hour
+bench: $(BUF) $(TSC) $(CONTENDERS) $(JAVA_CONTENDER) ## Measure against etcd and other peers; takes over an hour
 	cd clients/typescript && npm run --silent generate && npm run --silent build
 	coredns=$$(.ci/conda coredns coredns) && PATH="$$coredns:$$PATH" go -C benchmarks run . $(ARGS)
 
@@ -369,3 +372,8 @@ $(ORMS) $(OLDEST_ORMS): %/node_modules/.prisma: %/package-lock.json test/clients
 $(CONTENDERS): benchmarks/contenders/package-lock.json
 	npm ci --prefix benchmarks/contenders --ignore-scripts --no-audit --no-fund
 	touch $@
+
+$(JAVA_CONTENDER): benchmarks/contenders/java/Contender.java benchmarks/contenders/java/pom.xml $(JAR)
+	rm -rf benchmarks/contenders/java/target
+	mvn --batch-mode --quiet --file $(<D) dependency:copy-dependencies
+	javac -cp '$(JAR):$(<D)/target/dependency/*' -proc:none -d $(@D) $<

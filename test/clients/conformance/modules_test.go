@@ -86,13 +86,14 @@ func TestFeatureTable(t *testing.T) {
 		}
 		return found
 	}
-	known := []map[string]bool{words("sdk/*.go"), words("clients/python/src/conclave/*.py"), words("clients/typescript/src/*.ts", "clients/typescript/src/gen/conclave/v1/*.ts")}
+	known := []map[string]bool{words("sdk/*.go"), words("clients/python/src/conclave/*.py"), words("clients/typescript/src/*.ts", "clients/typescript/src/gen/conclave/v1/*.ts"),
+		words(filepath.Join("clients/java/conclave-client", javaSources, "*.java"), filepath.Join("clients/java/conclave-client", javaSources, "sql/*.java"), "proto/conclave/v1/*.proto")}
 	for line := range strings.Lines(string(page)) {
 		cells := strings.Split(line, "|")
-		if len(cells) != 7 || !strings.Contains(line, "`") {
+		if len(cells) != 8 || !strings.Contains(line, "`") {
 			continue
 		}
-		for column, cell := range cells[2:6] {
+		for column, cell := range cells[2:7] {
 			if strings.TrimSpace(cell) == "" {
 				t.Errorf("an empty cell in %s", line)
 			}

@@ -53,7 +53,8 @@ func (i installation) write(t *testing.T, name, text string) {
 
 // builders turn the snippets of a language into programs.
 var builders = map[string]func(*testing.T, []snippet) installation{
-	"go": buildGoSnippets,
+	"go":   buildGoSnippets,
+	"java": buildJavaSnippets,
 	"python": func(t *testing.T, all []snippet) installation {
 		env := []string{"PYTHONPATH=" + absolute(t, checkout+"/clients/python/src")}
 		i := installation{t.TempDir(), env, func(name string) []string { return []string{"python3", "-u", name + ".py"} }}

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/manual"
 )
 
 const (
@@ -51,6 +53,19 @@ func TestJavaWithOtherDrivers(t *testing.T) {
 func testJava(t *testing.T, drivers []driver) {
 	t.Run("cases", func(t *testing.T) { runCases(t, pinned, drivers) })
 	t.Run("end", func(t *testing.T) { endWithWorkInFlight(t, pinned, drivers) })
+}
+
+func TestManualJava(t *testing.T) {
+	testtier.Full(t)
+	i, file := newInvoices(t, postgres), filepath.Join(t.TempDir(), "Example.java")
+	p := newPostbox(t, i.db, sharedCluster(t))
+	pool := fmt.Sprintf(`var pool = new org.postgresql.ds.PGSimpleDataSource(); pool.setUrl("jdbc:postgresql://127.0.0.1:%d/%s?user=postgres");`, postgres.port, i.db.database)
+	testkit.Must(t, os.WriteFile(file, []byte(manual.JavaProgram("Example", pool, manual.Blocks(t, "jdbc.md", "Fence a transaction", 1)[0])), 0o600))
+	cmd := java(t, file)
+	cmd.Env = append(launch.Environment(), environment(t, p.cluster)...)
+	testkit.Must(t, run(cmd))
+	i.wantSent("Java")
+	p.awaitRows(1)
 }
 
 // TestJDBC runs the JUnit tests of the module database-tests.

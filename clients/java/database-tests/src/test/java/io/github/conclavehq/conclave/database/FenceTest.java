@@ -2,6 +2,7 @@ package io.github.conclavehq.conclave.database;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -26,6 +27,7 @@ import java.sql.Savepoint;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -33,6 +35,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.FutureTask;
+import java.util.function.BooleanSupplier;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.ThrowingConsumer;
@@ -95,12 +98,14 @@ class FenceTest extends DatabaseCase {
                 Conclave cutOff = Conclave.builder()
                         .environment(Map.of("CONCLAVE_ENDPOINTS", server.endpoint()))
                         .ttl(Duration.ofMinutes(5))
-                        .timeout(Duration.ofMillis(300))
+                        .timeout(Duration.ofSeconds(1))
                         .build()) {
             Map<Hold, ThrowingConsumer<Hold>> writes = new HashMap<>();
             for (String form : WRITES.keySet()) {
                 for (boolean autocommit : List.of(true, false)) {
-                    Hold hold = acquire(cutOff, form + autocommit);
+                    Hold hold = cutOff.mutex(form + autocommit)
+                            .timeout(Duration.ofMinutes(1))
+                            .acquire();
                     writes.put(hold, own -> write(own, form, autocommit));
                     write(hold, form, autocommit);
                 }
@@ -114,10 +119,6 @@ class FenceTest extends DatabaseCase {
             });
             assertValue(writes.size(), BALANCE);
         }
-    }
-
-    private static Hold acquire(Conclave impatient, String name) {
-        return impatient.mutex(name).timeout(Duration.ofMinutes(1)).acquire();
     }
 
     @Test
@@ -165,6 +166,41 @@ class FenceTest extends DatabaseCase {
             connection.setAutoCommit(true);
         }
         assertValue(0, BALANCE);
+    }
+
+    @Test
+    void interruptDoesNotEndAQueryButItsCommitFails() throws Exception {
+        Thread holder = Thread.currentThread();
+        FutureTask<?> breaker = new FutureTask<>(() -> {
+            await(() -> Arrays.toString(holder.getStackTrace()).contains("NioSocketImpl.read"));
+            sandbox.breakLock("a");
+            await(holder::isInterrupted);
+            return run(plain, "ROLLBACK");
+        });
+        run(plain, "BEGIN");
+        run(plain, ADD);
+        try (Conclave interrupting = sandbox.builder().interruptOnLoss(true).build()) {
+            LostException lost = assertThrows(
+                    LostException.class, () -> interrupting.mutex("a").run(hold -> {
+                        try (Connection connection = transaction()) {
+                            PreparedStatement waits = connection.prepareStatement(ADD);
+                            run(connection, "SELECT 1");
+                            NEW_THREAD.execute(breaker);
+                            assertEquals(1, waits.executeUpdate());
+                            connection.commit();
+                        }
+                    }));
+            assertInstanceOf(StaleFenceException.class, lost.getCause());
+        }
+        breaker.get();
+        assertValue(0, BALANCE);
+    }
+
+    /** If the condition never holds, the test's timeout applies. */
+    private static void await(BooleanSupplier condition) throws InterruptedException {
+        while (!condition.getAsBoolean()) {
+            Thread.sleep(5);
+        }
     }
 
     @Test
