@@ -80,7 +80,9 @@ final class FencedConnection {
 
     /** Wraps a result set that can write. */
     private @Nullable Object guard(@Nullable Object result) throws SQLException {
-        if (!(result instanceof ResultSet rows) || rows.getConcurrency() == ResultSet.CONCUR_READ_ONLY) {
+        if (!(result instanceof ResultSet rows)
+                || rows.isClosed()
+                || rows.getConcurrency() == ResultSet.CONCUR_READ_ONLY) {
             return result;
         }
         return Proxies.of(ResultSet.class, rows, (method, args, call) -> switch (method.getName()) {

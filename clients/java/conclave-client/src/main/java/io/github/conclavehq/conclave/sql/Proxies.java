@@ -3,6 +3,7 @@ package io.github.conclavehq.conclave.sql;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
+import java.util.Objects;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 
@@ -17,6 +18,7 @@ final class Proxies {
 
     /** Returns a proxy that has its own identity, and unwraps to itself if it has the requested type. */
     static <T> T of(Class<T> type, Object target, Interceptor interceptor) {
+        Objects.requireNonNull(target);
         return type.cast(Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type}, (self, method, args) -> {
             try {
                 return switch (method.getName()) {
