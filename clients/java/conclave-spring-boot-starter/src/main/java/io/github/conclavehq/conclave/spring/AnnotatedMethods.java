@@ -1,0 +1,136 @@
+package io.github.conclavehq.conclave.spring;
+
+import java.lang.annotation.Annotation;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Future;
+import org.jspecify.annotations.Nullable;
+import org.springframework.aop.Advisor;
+import org.springframework.aop.framework.Advised;
+import org.springframework.aop.framework.AopProxyUtils;
+import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
+import org.springframework.aop.scope.ScopedProxyUtils;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.core.KotlinDetector;
+import org.springframework.core.MethodIntrospector;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.core.annotation.AnnotationUtils;
+import org.springframework.scheduling.annotation.Async;
+import org.springframework.util.ClassUtils;
+
+/** Finds the beans' annotated methods, and stops the application's start if one of them would be unprotected. */
+final class AnnotatedMethods {
+    /** The results whose code runs after the method has returned. */
+    private static final Set<String> LAZY = Set.of(
+            "java.util.stream.BaseStream",
+            "java.util.concurrent.Callable",
+            "java.util.concurrent.Flow$Publisher",
+            "org.reactivestreams.Publisher",
+            "kotlinx.coroutines.flow.Flow",
+            "org.springframework.web.context.request.async.DeferredResult",
+            "org.springframework.web.context.request.async.WebAsyncTask",
+            "org.springframework.web.servlet.mvc.method.annotation.ResponseBodyEmitter",
+            "org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody");
+
+    private final ConfigurableListableBeanFactory beans;
+
+    AnnotatedMethods(ConfigurableListableBeanFactory beans) {
+        this.beans = beans;
+    }
+
+    /** A method of the class of a bean. */
+    record Found<A extends Annotation>(String bean, Class<?> type, Method method, A annotation) {
+        void require(boolean condition, String otherwise) {
+            if (!condition) {
+                throw new IllegalStateException(this + " " + otherwise);
+            }
+        }
+
+        boolean isAsync() {
+            return AnnotatedElementUtils.hasAnnotation(method, Async.class)
+                    || AnnotatedElementUtils.hasAnnotation(type, Async.class);
+        }
+
+        @Override
+        public String toString() {
+            return "@" + annotation.annotationType().getSimpleName() + " method " + type.getName() + "."
+                    + method.getName();
+        }
+    }
+
+    /** Returns the methods with an annotation, also of lazy beans, and checks that a proxy can intercept them. */
+    <A extends Annotation> List<Found<A>> find(Class<A> kind) {
+        List<Found<A>> all = new ArrayList<>();
+        for (String bean : beans.getBeanNamesForType(Object.class)) {
+            Class<?> type = ScopedProxyUtils.isScopedTarget(bean) ? null : typeOf(bean);
+            if (type != null && AnnotationUtils.isCandidateClass(type, kind)) {
+                MethodIntrospector.MetadataLookup<A> lookup =
+                        method -> AnnotatedElementUtils.findMergedAnnotation(method, kind);
+                MethodIntrospector.selectMethods(type, lookup)
+                        .forEach((method, annotation) -> all.add(new Found<>(bean, type, method, annotation)));
+            }
+        }
+        all.forEach(AnnotatedMethods::checkSignature);
+        return all;
+    }
+
+    /** Like {@link #find}, and also checks that an advisor of this starter intercepts each of them. */
+    <A extends Annotation> List<Found<A>> findIntercepted(Class<A> kind) {
+        List<Found<A>> all = find(kind);
+        all.stream()
+                .filter(found -> beans.containsSingleton(found.bean) && !beans.isFactoryBean(found.bean))
+                .forEach(this::checkProxy);
+        return all;
+    }
+
+    private @Nullable Class<?> typeOf(String bean) {
+        Class<?> type = AutoProxyUtils.determineTargetClass(beans, bean);
+        return type == null ? null : ClassUtils.getUserClass(type);
+    }
+
+    private static void checkSignature(Found<?> found) {
+        Method method = found.method;
+        int hidden = Modifier.PRIVATE | Modifier.FINAL | Modifier.STATIC;
+        found.require(
+                (method.getModifiers() & hidden) == 0,
+                "must not be private, final or static, because a proxy has to intercept it");
+        found.require(
+                !isLazy(method.getReturnType()) && !KotlinDetector.isSuspendingFunction(method),
+                "must finish its work before it returns, so it cannot be reactive or suspending, or return a stream or a callback");
+    }
+
+    static boolean isFuture(Class<?> type) {
+        return Future.class.isAssignableFrom(type) || CompletionStage.class.isAssignableFrom(type);
+    }
+
+    private static boolean isLazy(@Nullable Class<?> type) {
+        return type != null
+                && (LAZY.contains(type.getName())
+                        || isLazy(type.getSuperclass())
+                        || Arrays.stream(type.getInterfaces()).anyMatch(AnnotatedMethods::isLazy));
+    }
+
+    private void checkProxy(Found<?> found) {
+        for (Object bean = beans.getSingleton(found.bean);
+                bean instanceof Advised proxy;
+                bean = AopProxyUtils.getSingletonTarget(bean)) {
+            for (Advisor advisor : proxy.getAdvisors()) {
+                if (advisor instanceof Advisors.Intercepting own
+                        && own.annotation == found.annotation.annotationType()) {
+                    return;
+                }
+                found.require(
+                        !Transactions.begins(advisor, found.method, found.type),
+                        "would commit after its release, because the transaction's advice comes first; remove the order from @EnableTransactionManagement");
+            }
+        }
+        found.require(
+                false,
+                "has no proxy; its bean may have been created too early, as by a BeanPostProcessor that needs it");
+    }
+}

@@ -1,0 +1,63 @@
+package io.github.conclavehq.conclave.spring;
+
+import io.github.conclavehq.conclave.Grant;
+import io.micrometer.observation.Observation;
+import java.lang.annotation.Annotation;
+import java.lang.reflect.Method;
+import java.util.Objects;
+import org.aopalliance.intercept.MethodInterceptor;
+import org.aopalliance.intercept.MethodInvocation;
+import org.jspecify.annotations.Nullable;
+import org.springframework.aop.support.AopUtils;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+
+/** Applies the rules that {@link Locked} and {@link LeaderOnly} have in common. */
+final class Blocks {
+    private static final boolean HAS_JPA = Transactions.isPresent("org.springframework.orm.jpa.EntityManagerHolder")
+            && Transactions.isPresent("jakarta.persistence.EntityManager");
+
+    private final OpenBlocks open;
+    private final Observations observations;
+
+    Blocks(OpenBlocks open, Observations observations) {
+        this.open = open;
+        this.observations = observations;
+    }
+
+    static Class<?> typeOf(MethodInvocation call) {
+        return AopUtils.getTargetClass(Objects.requireNonNull(call.getThis()));
+    }
+
+    static <A extends Annotation> A annotationOf(MethodInvocation call, Class<A> kind) {
+        Method method = AopUtils.getMostSpecificMethod(call.getMethod(), typeOf(call));
+        return Objects.requireNonNull(AnnotatedElementUtils.findMergedAnnotation(method, kind));
+    }
+
+    /**
+     * Rejects a call whose changes would be committed after its block, and otherwise runs the code that opens the
+     * block. A {@code reentrant} call is already in one.
+     */
+    @Nullable
+    Object enter(MethodInvocation call, boolean reentrant, MethodInterceptor opener) throws Throwable {
+        if (!reentrant && Transactions.isActive() && !Transactions.suspends(call.getMethod(), typeOf(call))) {
+            throw new IllegalStateException(
+                    describe(call) + " was called in a transaction, which would commit after its lock or term has"
+                            + " ended; call it outside, or give it @Transactional(propagation = REQUIRES_NEW)");
+        }
+        return open.during(() -> opener.invoke(call));
+    }
+
+    /** Runs the method. The calling thread must be in a block of the grant. */
+    @Nullable
+    Object run(MethodInvocation call, Grant grant, String template, boolean reentrant) throws Throwable {
+        Observation.CheckedCallable<@Nullable Object, Throwable> code = call::proceed;
+        if (HAS_JPA && !reentrant && !Transactions.isActive()) {
+            code = () -> OpenInView.around(describe(call), call::proceed);
+        }
+        return observations.block(template, grant, code);
+    }
+
+    private static String describe(MethodInvocation call) {
+        return typeOf(call).getName() + "." + call.getMethod().getName();
+    }
+}

@@ -1,0 +1,30 @@
+package io.github.conclavehq.conclave.spring;
+
+import io.github.conclavehq.conclave.Job;
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+
+/**
+ * Calls a bean's method for each job of a queue. It takes the body, the {@link Job}, both or neither. The job is done
+ * once the method and its transaction have succeeded, and a returned value becomes its result. All attributes may have
+ * placeholders.
+ */
+@Documented
+@Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
+@Retention(RetentionPolicy.RUNTIME)
+public @interface JobListener {
+    /** The name of the queue. */
+    String queue();
+
+    /** The number of jobs that this process runs at a time. */
+    int concurrency() default 1;
+
+    /** Makes the server enqueue a job without a body at these times: five fields, or {@code @every 90s}. */
+    String cron() default "";
+
+    /** The time zone of {@link #cron}. */
+    String zone() default "UTC";
+}

@@ -1,0 +1,23 @@
+package io.github.conclavehq.conclave.spring;
+
+import io.github.conclavehq.conclave.Term;
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+
+/**
+ * Runs a bean's method only in the process that leads an election. Elsewhere, a call does nothing, and returns null or
+ * an empty {@code Optional}. {@link Term#current} returns the term.
+ */
+@Documented
+@Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
+@Retention(RetentionPolicy.RUNTIME)
+public @interface LeaderOnly {
+    /** The name of the election, which may have placeholders. */
+    String value() default "${spring.application.name}";
+
+    /** As for {@link Locked}. If one method of an election is fenced, all are. */
+    boolean fenced() default false;
+}

@@ -1,0 +1,86 @@
+package io.github.conclavehq.conclave.spring;
+
+import io.github.conclavehq.conclave.Block;
+import io.github.conclavehq.conclave.Conclave;
+import io.github.conclavehq.conclave.Hold;
+import java.lang.reflect.Method;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import org.aopalliance.intercept.MethodInterceptor;
+import org.aopalliance.intercept.MethodInvocation;
+import org.jspecify.annotations.Nullable;
+import org.springframework.aop.support.AopUtils;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.boot.convert.DurationStyle;
+import org.springframework.core.MethodClassKey;
+import org.springframework.core.env.Environment;
+
+/** Implements {@link Locked}. */
+final class Locks implements MethodInterceptor, SmartInitializingSingleton {
+    private final Conclave client;
+    private final Environment environment;
+    private final AnnotatedMethods methods;
+    private final Blocks blocks;
+    private final Fencing fencing;
+    private final Observations observations;
+    private final Map<MethodClassKey, Settings> known = new ConcurrentHashMap<>();
+
+    private record Settings(String template, LockName name, Duration timeout, boolean fenced) {}
+
+    Locks(
+            Conclave client,
+            Environment environment,
+            AnnotatedMethods methods,
+            Blocks blocks,
+            Fencing fencing,
+            Observations observations) {
+        this.client = client;
+        this.environment = environment;
+        this.methods = methods;
+        this.blocks = blocks;
+        this.fencing = fencing;
+        this.observations = observations;
+    }
+
+    @Override
+    public void afterSingletonsInstantiated() {
+        methods.findIntercepted(Locked.class).forEach(found -> settings(found.annotation(), found.method()));
+    }
+
+    private Settings settings(Locked locked, Method method) {
+        if (locked.fenced()) {
+            fencing.requireFor(method);
+        }
+        String template = environment.resolveRequiredPlaceholders(locked.value());
+        Duration timeout = DurationStyle.detectAndParse(environment.resolveRequiredPlaceholders(locked.timeout()));
+        return new Settings(template, new LockName(template, method), timeout, locked.fenced());
+    }
+
+    @Override
+    public @Nullable Object invoke(MethodInvocation invocation) throws Throwable {
+        Class<?> type = Blocks.typeOf(invocation);
+        Settings settings = known.computeIfAbsent(
+                new MethodClassKey(invocation.getMethod(), type),
+                key -> settings(
+                        Blocks.annotationOf(invocation, Locked.class),
+                        AopUtils.getMostSpecificMethod(invocation.getMethod(), type)));
+        String name = settings.name.of(invocation.getArguments());
+        boolean reentrant = Block.grants().stream()
+                .anyMatch(grant -> grant instanceof Hold hold
+                        && hold.isExclusive()
+                        && hold.isHeld()
+                        && hold.name().equals(name));
+        return blocks.enter(invocation, reentrant, call -> {
+            try (Observations.Wait wait = observations.lockWait(settings.template)) {
+                return client.mutex(name).timeout(settings.timeout).call(hold -> {
+                    wait.granted();
+                    if (settings.fenced || !reentrant) {
+                        fencing.set(hold, settings.fenced);
+                    }
+                    return blocks.run(call, hold, settings.template, reentrant);
+                });
+            }
+        });
+    }
+}

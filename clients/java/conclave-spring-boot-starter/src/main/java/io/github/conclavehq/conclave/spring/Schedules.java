@@ -1,0 +1,57 @@
+package io.github.conclavehq.conclave.spring;
+
+import io.github.conclavehq.conclave.Conclave;
+import io.github.conclavehq.conclave.ConclaveException;
+import io.github.conclavehq.conclave.NewJob;
+import io.github.conclavehq.conclave.OutcomeUnknownException;
+import io.github.conclavehq.conclave.UnavailableException;
+import java.time.Duration;
+import java.time.ZoneId;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+
+/** Creates or replaces the schedules of the listeners. Each is named {@code spring/QUEUE}. */
+final class Schedules {
+    private static final Log LOG = LogFactory.getLog(Schedules.class);
+    private static final Duration PATIENCE = Duration.ofSeconds(2);
+
+    private final Conclave client;
+    private final BooleanSupplier running;
+    private final List<Runnable> setters = new ArrayList<>();
+
+    Schedules(Conclave client, BooleanSupplier running) {
+        this.client = client.withTimeout(PATIENCE);
+        this.running = running;
+    }
+
+    void add(String queue, String cron, ZoneId zone) {
+        setters.add(
+                () -> client.schedule("spring/" + queue).zone(zone).noOverlap().set(cron, queue, NewJob.of("")));
+    }
+
+    /** Fails if the cluster rejects a schedule. During an outage, it returns, and tries again in the background. */
+    void set() {
+        try {
+            setters.forEach(Runnable::run);
+        } catch (UnavailableException | OutcomeUnknownException e) {
+            LOG.warn("cannot set the schedules yet, retrying: " + e.getMessage());
+            CompletableFuture.delayedExecutor(PATIENCE.toSeconds(), TimeUnit.SECONDS)
+                    .execute(this::retry);
+        }
+    }
+
+    private void retry() {
+        try {
+            if (running.getAsBoolean()) {
+                set();
+            }
+        } catch (ConclaveException e) {
+            LOG.error("the cluster has rejected a schedule; correct that, and restart the application", e);
+        }
+    }
+}
