@@ -208,8 +208,9 @@ test/clients/conformance: build $(BUF) $(TSC) $(JAR)
 
 # These tests mostly wait for timeouts and failovers, so more run at once than there are cores.
 test/clients/database: build $(BUF) $(TSC) $(JAR) $(ORMS) $(if $(REGULAR),,$(OLDEST_ORMS))
+	$(if $(REGULAR),,$(MAVEN) install -Pboot4 -DskipTests)
 	cd clients/typescript && npm run --silent generate
-	cd $@ && $(PYTHON) $(DJANGO_TASKS) $(if $(REGULAR),,$(MYSQL) $(LIBRARIES)) $(TEST) $(if $(REGULAR),-parallel=8,-parallel=3 -timeout=30m) ./...
+	cd $@ && $(PYTHON) $(DJANGO_TASKS) $(if $(REGULAR),,$(MYSQL) $(LIBRARIES)) $(TEST) $(if $(REGULAR),-parallel=8,-parallel=3 -timeout=60m) ./...
 
 test/compat: build test/compat/kubernetes ## Run etcd's tools and clients, Kubernetes and the Helm chart; needs root
 	$(TEST) $(call tier,full) ./rpc/etcdv2

@@ -20,6 +20,9 @@
     <module>conclave-client</module>
     <module>conclave-junit</module>
     <module>database-tests</module>
+    <module>conclave-shedlock</module>
+    <module>conclave-spring-boot-starter</module>
+    <module>spring-tests</module>
   </modules>
 
   <properties>

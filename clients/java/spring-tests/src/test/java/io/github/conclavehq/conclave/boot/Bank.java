@@ -1,0 +1,52 @@
+package io.github.conclavehq.conclave.boot;
+
+import io.github.conclavehq.conclave.Term;
+import io.github.conclavehq.conclave.spring.LeaderOnly;
+import io.github.conclavehq.conclave.spring.Locked;
+import java.util.Optional;
+import net.javacrumbs.shedlock.spring.annotation.EnableSchedulerLock;
+import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.transaction.annotation.Propagation;
+import org.springframework.transaction.annotation.Transactional;
+
+/** Runs any code under each combination of annotations. */
+@EnableAutoConfiguration
+@EnableSchedulerLock(defaultLockAtMostFor = "1m")
+class Bank {
+    @Locked(value = "account/#{#id}", fenced = true)
+    @Transactional
+    public void book(long id, Runnable code) {
+        code.run();
+    }
+
+    @Locked(value = "account/#{#id}", fenced = true)
+    public void withoutTransaction(long id, Runnable code) {
+        code.run();
+    }
+
+    @Locked(value = "account/#{#id}", fenced = true)
+    @Transactional(propagation = Propagation.REQUIRES_NEW)
+    public void separately(long id, Runnable code) {
+        code.run();
+    }
+
+    @Locked(value = "account/#{#id}", timeout = "0")
+    @Transactional
+    public void unfenced(Long id, Runnable code) {
+        code.run();
+    }
+
+    @LeaderOnly(fenced = true)
+    @Transactional
+    public Optional<Long> lead(Runnable code) {
+        code.run();
+        return Optional.of(Term.current().token());
+    }
+
+    @SchedulerLock(name = "report")
+    @Transactional
+    public void report(Runnable code) {
+        code.run();
+    }
+}

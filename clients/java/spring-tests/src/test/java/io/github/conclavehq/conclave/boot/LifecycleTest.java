@@ -1,0 +1,212 @@
+package io.github.conclavehq.conclave.boot;
+
+import static io.github.conclavehq.conclave.boot.Applications.assertFails;
+import static io.github.conclavehq.conclave.boot.Applications.eventually;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.github.conclavehq.conclave.Conclave;
+import io.github.conclavehq.conclave.ConclaveException;
+import io.github.conclavehq.conclave.Hold;
+import io.github.conclavehq.conclave.Job;
+import io.github.conclavehq.conclave.LostException;
+import io.github.conclavehq.conclave.NewJob;
+import io.github.conclavehq.conclave.Term;
+import io.github.conclavehq.conclave.junit.ConclaveTest;
+import io.github.conclavehq.conclave.junit.Sandbox;
+import io.github.conclavehq.conclave.spring.JobListener;
+import io.github.conclavehq.conclave.spring.LeaderOnly;
+import io.github.conclavehq.conclave.spring.Locked;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.observation.DefaultMeterObservationHandler;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.micrometer.observation.Observation;
+import io.micrometer.observation.ObservationHandler;
+import io.micrometer.observation.ObservationRegistry;
+import io.micrometer.observation.transport.ReceiverContext;
+import io.micrometer.observation.transport.SenderContext;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.UUID;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.context.ApplicationContext;
+
+@ConclaveTest
+@Timeout(120)
+final class LifecycleTest {
+    static class Service {
+        @LeaderOnly
+        public Optional<String> lead(Runnable code) {
+            code.run();
+            return Optional.of("led");
+        }
+
+        @Locked("m/#{#key}")
+        public void lock(Object key, Runnable code) {
+            code.run();
+        }
+
+        @JobListener(queue = "echo", concurrency = 2)
+        public CompletableFuture<String> echo(String body, Job job) {
+            return CompletableFuture.completedFuture(body + job.headers().getOrDefault("trace", ""));
+        }
+
+        @JobListener(queue = "nightly", cron = "0 3 * * *", zone = "Europe/Berlin")
+        public void nightly() {}
+    }
+
+    private static SpringApplicationBuilder service(Sandbox sandbox) {
+        return Applications.on(sandbox, Applications.Plain.class, Service.class);
+    }
+
+    private static boolean leads(ApplicationContext context) {
+        return context.getBean(Service.class).lead(() -> {}).isPresent();
+    }
+
+    private static String echo(Conclave client, String body) {
+        long id = client.queue("echo")
+                .enqueue(NewJob.of(body).retain(Duration.ofHours(1)))
+                .id();
+        return client.queue("echo").await(id, Duration.ofMinutes(1)).resultText();
+    }
+
+    @Test
+    void leaderResignsAfterItsBlocks(Sandbox sandbox) {
+        try (var first = service(sandbox).run()) {
+            eventually(() -> leads(first));
+            try (var second = service(sandbox).run()) {
+                first.getBean(Service.class).lead(() -> {
+                    new Thread(first::close).start();
+                    assertThrows(ConclaveException.class, () -> Term.current().sleep(Duration.ofMinutes(1)));
+                    assertTrue(sandbox.client()
+                            .election("shop")
+                            .tryCampaign(Duration.ofMillis(300))
+                            .isEmpty());
+                    assertFalse(leads(second));
+                });
+                eventually(() -> leads(second));
+            }
+        }
+    }
+
+    /** Spring does not wait for a scheduled task on a virtual thread. */
+    @Test
+    void clientOutlastsAnOpenBlock(Sandbox sandbox) {
+        var context = service(sandbox).run();
+        CompletableFuture<Void> closed = new CompletableFuture<>();
+        context.getBean(Service.class).lock("a", () -> {
+            closed.completeAsync(
+                    () -> {
+                        context.close();
+                        return null;
+                    },
+                    task -> new Thread(task).start());
+            assertThrows(TimeoutException.class, () -> closed.get(1, TimeUnit.SECONDS));
+            Hold.current().check();
+        });
+        closed.join();
+    }
+
+    @Test
+    void lifecycleRestarts(Sandbox sandbox) {
+        try (var context = service(sandbox).run()) {
+            assertTrue(sandbox.client().schedule("spring/nightly").runNow() > 0);
+            eventually(() -> leads(context));
+            context.stop();
+            assertFalse(leads(context));
+            assertTrue(sandbox.client().election("shop").leader().isEmpty());
+            context.start();
+            eventually(() -> leads(context));
+            assertEquals("again", echo(sandbox.client(), "again"));
+        }
+    }
+
+    @Test
+    void startsDuringAnOutage(Sandbox sandbox) throws IOException {
+        try (var unused = new java.net.Socket()) {
+            unused.bind(new java.net.InetSocketAddress("127.0.0.1", 0));
+            try (var context = service(sandbox)
+                    .run("--conclave.endpoints=127.0.0.1:" + unused.getLocalPort(), "--conclave.timeout=300ms")) {
+                assertFalse(leads(context));
+            }
+        }
+    }
+
+    @Test
+    void nameNeedsAStableText(Sandbox sandbox) {
+        try (var context = service(sandbox).run()) {
+            Service service = context.getBean(Service.class);
+            UUID key = UUID.randomUUID();
+            service.lock(key, () -> assertEquals("m/" + key, Hold.current().name()));
+            assertFails("cannot convert", () -> service.lock(new Object(), () -> {}));
+        }
+    }
+
+    @Test
+    @SuppressWarnings("deprecation") // Boot 3 has no other constructor of the handler
+    void observationsHaveMetersAndPassTheTrace(Sandbox sandbox) {
+        MeterRegistry meters = new SimpleMeterRegistry();
+        ObservationRegistry registry = ObservationRegistry.create();
+        BlockingQueue<String> traces = new LinkedBlockingQueue<>();
+        registry.observationConfig()
+                .observationHandler(new DefaultMeterObservationHandler(meters))
+                .observationHandler(new ObservationHandler<>() {
+                    @Override
+                    public boolean supportsContext(Observation.Context context) {
+                        return true;
+                    }
+
+                    @Override
+                    public void onStart(Observation.Context context) {
+                        if (context instanceof SenderContext<?> sender) {
+                            send(sender);
+                        } else if (context instanceof ReceiverContext<?> receiver) {
+                            receive(receiver);
+                        }
+                    }
+
+                    private <C> void send(SenderContext<C> context) {
+                        context.getSetter().set(context.getCarrier(), "trace", "42");
+                    }
+
+                    private <C> void receive(ReceiverContext<C> context) {
+                        traces.add(context.getGetter().get(context.getCarrier(), "trace"));
+                    }
+                });
+        try (var context = service(sandbox)
+                .initializers(each -> each.getBeanFactory().registerSingleton("observations", registry))
+                .run()) {
+            assertEquals("job 42", echo(context.getBean(Conclave.class), "job "));
+            assertEquals("42", traces.peek());
+            assertThrows(
+                    LostException.class, () -> context.getBean(Service.class).lock("a", () -> {
+                        sandbox.breakLock("m/a");
+                        Hold.current().verify();
+                    }));
+            assertEquals(
+                    1,
+                    meters.get("conclave.block.lost")
+                            .tag("name", "m/#{#key}")
+                            .counter()
+                            .count());
+            assertEquals(
+                    1,
+                    meters.get("conclave.lock.wait")
+                            .tag("granted", "true")
+                            .timer()
+                            .count());
+            assertEquals(
+                    1, meters.get("conclave.job").tag("queue", "echo").timer().count());
+        }
+    }
+}

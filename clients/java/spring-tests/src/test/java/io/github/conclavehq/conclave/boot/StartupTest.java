@@ -1,0 +1,146 @@
+package io.github.conclavehq.conclave.boot;
+
+import static io.github.conclavehq.conclave.boot.Applications.assertFails;
+
+import io.github.conclavehq.conclave.junit.ConclaveTest;
+import io.github.conclavehq.conclave.junit.Sandbox;
+import io.github.conclavehq.conclave.spring.JobListener;
+import io.github.conclavehq.conclave.spring.LeaderOnly;
+import io.github.conclavehq.conclave.spring.Locked;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
+import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.context.annotation.Lazy;
+import org.springframework.scheduling.annotation.Async;
+import org.springframework.transaction.annotation.EnableTransactionManagement;
+import org.springframework.transaction.annotation.Transactional;
+import reactor.core.publisher.Mono;
+
+/** An annotation that could not protect its method stops the application's start. */
+@ConclaveTest
+final class StartupTest {
+    static class Private {
+        @Locked("a")
+        private void run() {}
+    }
+
+    static class Final {
+        @LeaderOnly
+        public final void run() {}
+    }
+
+    @Lazy
+    static class Static {
+        @Locked("a")
+        public static void run() {}
+    }
+
+    static class Reactive {
+        @Locked("a")
+        public Mono<String> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class Misspelled {
+        @Locked("account/#{#acount}")
+        public void run(long account) {}
+    }
+
+    static class WithoutDataSource {
+        @Locked(value = "a", fenced = true)
+        public void run() {}
+    }
+
+    static class Primitive {
+        @LeaderOnly
+        public int run() {
+            return 1;
+        }
+    }
+
+    @EnableTransactionManagement(order = 0)
+    static class TransactionFirst {
+        @Locked("a")
+        @Transactional
+        public void run() {}
+    }
+
+    static class TooEarly implements BeanPostProcessor, org.springframework.core.PriorityOrdered {
+        @Override
+        public int getOrder() {
+            return 0;
+        }
+
+        @Locked("a")
+        public void run() {}
+    }
+
+    static class SixFields {
+        @JobListener(queue = "q", cron = "0 0 3 * * *")
+        public void run() {}
+    }
+
+    static class InvalidCron {
+        @JobListener(queue = "q", cron = "99 3 * * *")
+        public void run() {}
+    }
+
+    static class AsyncListener {
+        @JobListener(queue = "q")
+        @Async
+        public void run() {}
+    }
+
+    static class WithoutJackson {
+        @JobListener(queue = "q")
+        public void run(List<String> body) {}
+    }
+
+    static class FutureTask {
+        @SchedulerLock(name = "a")
+        public CompletableFuture<String> run() {
+            return new CompletableFuture<>();
+        }
+    }
+
+    static Stream<Arguments> mistakes() {
+        return Stream.of(
+                Arguments.of(Private.class, "must not be private"),
+                Arguments.of(Final.class, "must not be private, final"),
+                Arguments.of(Static.class, "or static"),
+                Arguments.of(Reactive.class, "cannot be reactive"),
+                Arguments.of(Misspelled.class, "#acount, which is no parameter"),
+                Arguments.of(WithoutDataSource.class, "set conclave.fence.data-source"),
+                Arguments.of(Primitive.class, "cannot return a primitive"),
+                Arguments.of(TransactionFirst.class, "would commit after its release"),
+                Arguments.of(TooEarly.class, "has no proxy"),
+                Arguments.of(SixFields.class, "five fields"),
+                Arguments.of(InvalidCron.class, "99"),
+                Arguments.of(AsyncListener.class, "must not be @Async"),
+                Arguments.of(WithoutJackson.class, "need a Jackson mapper"),
+                Arguments.of(FutureTask.class, "returns a future"));
+    }
+
+    @ParameterizedTest
+    @MethodSource("mistakes")
+    void mistakeIsReported(Class<?> bean, String message, Sandbox sandbox) {
+        assertFails(message, () -> Applications.on(sandbox, Applications.Plain.class, bean)
+                .properties("logging.level.root=OFF")
+                .run()
+                .close());
+    }
+
+    @Test
+    void unknownDataSourceIsReported(Sandbox sandbox) {
+        assertFails("none named \"typo\"", () -> Applications.on(sandbox, Applications.Plain.class)
+                .run("--conclave.fence.data-source=typo", "--logging.level.root=OFF")
+                .close());
+    }
+}
