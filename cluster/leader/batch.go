@@ -25,6 +25,8 @@ type batch struct {
 	// filling. Guarded by Leader.mu until taken is set.
 	commands [][]byte
 	bytes    int
+	// urgent is set once it has a command that is not a plain renewal.
+	urgent bool
 	// round is its position in the queue: see fair.go. keepsTurn is set if no batch may pass it.
 	round     uint64
 	keepsTurn bool
@@ -66,6 +68,7 @@ func (b *batch) fits(size int) bool {
 func (b *batch) add(command []byte) Place {
 	b.commands = append(b.commands, command)
 	b.bytes += len(command)
+	b.urgent = b.urgent || !entry.IsHeartbeat(command)
 	return Place{batch: b, slot: len(b.commands) - 1}
 }
 

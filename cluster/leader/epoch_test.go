@@ -147,6 +147,22 @@ func TestTimersExpire(t *testing.T) {
 	})
 }
 
+// Other commands get their turn between the steps of a compaction, and no lease ends later for it (promise T3).
+func TestCompactionPausesBetweenSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShard(t)
+		s.config.NextLeaseDue = func() (int64, bool) { return 8012, true }
+		s.due.Store(-1) // always due
+		defer close(s.elect(1))
+		for _, want := range []int64{8000, 8005, 8010, 8012} {
+			if clock := s.expired(1); clock != want {
+				t.Errorf("a step at %d, want %d", clock, want)
+			}
+		}
+		s.due.Store(0)
+	})
+}
+
 // A lease that is granted within a millisecond does not end before its time, by any fraction.
 // Promise T3
 func TestNoTimerIsEarly(t *testing.T) {

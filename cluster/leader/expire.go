@@ -13,6 +13,9 @@ import (
 // delay other commands.
 const expireLimit = 500
 
+// stepPause is the time between two steps of a compaction.
+const stepPause = 5 * time.Millisecond
+
 // maxClockLag is how far, in milliseconds, the log's clock may be behind the leader's
 // while a timer runs. If the leader fails, that time is lost, and timers fire later by
 // as much (promise T3).
@@ -52,8 +55,23 @@ func (l *Leader) expire(ctx context.Context, moved <-chan struct{}) {
 			if !l.expireDue(ctx, expiry, maxClockLag) && !pause.Unless(ctx, moved, proposePause) {
 				return
 			}
+			if wait := l.pauseAfterStep(); wait > 0 && !pause.Unless(ctx, moved, wait) {
+				return
+			}
 		}
 	}
+}
+
+// pauseAfterStep returns how long the next step of a compaction waits, or 0 if there is none. Its timer
+// is always due, so other commands would queue behind one step after another. No lease waits for the pause.
+func (l *Leader) pauseAfterStep() time.Duration {
+	if next, ok := l.state.NextDue(); !ok || next > 0 {
+		return 0
+	}
+	if due, ok := l.config.NextLeaseDue(); ok {
+		return min(stepPause, l.clock.timeUntil(due))
+	}
+	return stepPause
 }
 
 // expireDue proposes the expiry of due timers and waits until it is applied. If none is

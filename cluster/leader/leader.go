@@ -145,8 +145,10 @@ type Leader struct {
 		looking       bool
 		gather        gather
 		window        pipelining.Window
-		// turn calls flush when the window's pace admits the next entry.
+		// turn calls flush when the next entry has waited for the window's pace, or for more renewals.
 		turn *time.Timer
+		// renewed is when the last batch with only renewals was taken.
+		renewed time.Time
 	}
 }
 

@@ -38,7 +38,7 @@ func (l *Leader) dequeue() *batch {
 	defer l.mu.Unlock()
 	for l.mu.serving && !l.mu.held && !l.mu.proposing && len(l.mu.queue) > 0 {
 		now := time.Now()
-		if len(l.mu.queue) == 1 && l.mu.gather.waits(l.mu.ops) || !l.admitsLocked(now) {
+		if len(l.mu.queue) == 1 && (l.renewalsWaitLocked(now) || l.mu.gather.waits(l.mu.ops)) || !l.admitsLocked(now) {
 			return nil
 		}
 		next := l.mu.queue[0]
@@ -46,6 +46,9 @@ func (l *Leader) dequeue() *batch {
 		l.mu.queue = l.mu.queue[1:]
 		l.mu.gather.wanted = 0
 		next.taken = true
+		if !next.urgent {
+			l.mu.renewed = now
+		}
 		n := countLive(next.commands)
 		l.mu.ops -= n
 		l.mu.bytes -= next.bytes
@@ -70,14 +73,19 @@ func (l *Leader) admitsLocked(now time.Time) bool {
 		return false
 	}
 	ok, wait := l.mu.window.Admit(now, l.config.RoundTrip(), len(l.mu.flights))
+	l.flushAfterLocked(wait)
+	return ok
+}
+
+// flushAfterLocked calls flush after a wait, if that is positive. It replaces the previous wait.
+func (l *Leader) flushAfterLocked(wait time.Duration) {
 	switch {
-	case wait == 0:
+	case wait <= 0:
 	case l.mu.turn == nil:
 		l.mu.turn = time.AfterFunc(wait, l.flush)
 	default:
 		l.mu.turn.Reset(wait)
 	}
-	return ok
 }
 
 // lastFlightLocked returns the last batch in flight, nil if there is none.

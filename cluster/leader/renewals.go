@@ -10,6 +10,20 @@ import (
 // costs a read per renewal, and ordinary waits are shorter.
 const stallAfter = 20 * time.Millisecond
 
+// Entries with only renewals are renewalPause apart, unless one has manyRenewals. Renewals arrive evenly, so
+// each would otherwise cost an entry and an fsync. The pause must be shorter than stallAfter (promise T6).
+const renewalPause, manyRenewals = stallAfter / 2, 256
+
+// renewalsWaitLocked reports whether the only queued batch waits for more renewals. Any other command ends the wait.
+func (l *Leader) renewalsWaitLocked(now time.Time) bool {
+	next, wait := l.mu.queue[0], renewalPause-now.Sub(l.mu.renewed)
+	if next.urgent || wait <= 0 || len(next.commands) >= manyRenewals {
+		return false
+	}
+	l.flushAfterLocked(wait)
+	return true
+}
+
 // protectRenewals keeps a stall of this shard from expiring a lease whose renewal arrived in time
 // (promise T6). If the next entry's clock would pass the deadline of a lease that has a renewal in
 // that entry or in the queue, the clock is set back to just before the deadline: it stood still for

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
@@ -139,4 +140,53 @@ func TestPassingEntryDoesNotExpireARenewedLease(t *testing.T) {
 		}
 		s.apply(last)
 	})
+}
+
+// Renewals wait for each other, but not for so long that they need protection (promise T6).
+func TestRenewalsShareAnEntry(t *testing.T) {
+	for name, c := range map[string]struct {
+		last *logv1.Command // nil: no further command arrives
+		want time.Duration
+	}{
+		"only renewals": {want: renewalPause},
+		"a put":         {last: &logv1.Command{Body: &logv1.Command_Put{Put: &logv1.Put{}}}, want: 3 * time.Millisecond},
+		"a presence stream": {
+			last: &logv1.Command{Body: &logv1.Command_RenewLease{RenewLease: &logv1.RenewLease{Attach: &logv1.PresenceStream{}}}},
+			want: 3 * time.Millisecond,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newShard(t)
+				defer close(s.elect(1))
+				synctest.Wait()
+				submit := func(command *logv1.Command) {
+					if _, err := s.Submit(nil, [][]byte{s.encodeCommand(command)}, nil); err != nil {
+						t.Fatal(err)
+					}
+				}
+				renewal := &logv1.Command{Body: &logv1.Command_RenewLease{RenewLease: &logv1.RenewLease{LeaseId: 7}}}
+				start := time.Now()
+				submit(renewal)
+				s.apply(<-s.proposed)
+				if waited := time.Since(start); waited != 0 {
+					t.Errorf("the first renewal waited for %v", waited)
+				}
+				commands := 3
+				for range commands {
+					submit(renewal)
+					<-time.After(time.Millisecond)
+				}
+				if c.last != nil {
+					submit(c.last)
+					commands++
+				}
+				e := <-s.proposed
+				if after := time.Since(start); len(e.Commands) != commands || after != c.want || after >= stallAfter {
+					t.Errorf("an entry with %d commands after %v, want %d after %v", len(e.Commands), after, commands, c.want)
+				}
+				s.apply(e)
+			})
+		})
+	}
 }

@@ -16,7 +16,7 @@ const (
 	// renewTogether is how many renewals of a stream are committed together, and
 	// waitingRenewals how many wait while others are.
 	renewTogether   = 1000
-	waitingRenewals = 64
+	waitingRenewals = 256
 	// renewTimeout is how long etcd tries to renew a lease.
 	renewTimeout = 7 * time.Second
 	// renewPause is how long to wait before a renewal is retried.

@@ -17,6 +17,8 @@ import (
 	"fmt"
 	"math"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -152,7 +154,16 @@ func Internal(command *logv1.Command, floor uint64) *logv1.Command {
 	return command
 }
 
-var renewLeaseField = new(logv1.Command).ProtoReflect().Descriptor().Fields().ByName("renew_lease").Number()
+var (
+	renewLeaseField = new(logv1.Command).ProtoReflect().Descriptor().Fields().ByName("renew_lease").Number()
+	attachField     = new(logv1.RenewLease).ProtoReflect().Descriptor().Fields().ByName("attach").Number()
+)
+
+// IsHeartbeat reports whether an encoded command renews a lease, and attaches no presence stream.
+func IsHeartbeat(encoded []byte) bool {
+	renewal, n := protowire.ConsumeBytes(fieldOf(encoded, renewLeaseField))
+	return n > 0 && fieldOf(renewal, attachField) == nil
+}
 
 // Renewal returns the lease that an encoded command renews. It decodes no other command.
 func Renewal(encoded []byte) (namespace uint32, lease int64, ok bool) {
