@@ -57,7 +57,7 @@ func (k *keeper) check() {
 // run renews the lease a third of the TTL after it sent the last successful renewal. It ends with ctx,
 // the deadline's context.
 func (k *keeper) run(ctx context.Context) {
-	timer := time.NewTimer(k.interval())
+	timer := time.NewTimer(k.untilRenewal(0))
 	defer timer.Stop()
 	for first := true; ; {
 		select {
@@ -82,7 +82,7 @@ func (k *keeper) run(ctx context.Context) {
 				close(k.renewed)
 				first = false
 			}
-			timer.Reset(k.interval() - time.Since(a.sent.monotonic)) // the timer's own clock; see suspendWatch
+			timer.Reset(k.untilRenewal(time.Since(a.sent.monotonic))) // the timer's own clock; see suspendWatch
 		case ctx.Err() != nil, k.endIfGone(err):
 			return
 		default:
@@ -157,11 +157,16 @@ func (k *keeper) endIfGone(err error) bool {
 	return gone
 }
 
-// interval returns the time to the next renewal, randomized to spread the
-// renewals of sessions that began together.
-func (k *keeper) interval() time.Duration {
+// gridStart is the origin of the times at which this process sends renewals.
+var gridStart = time.Now()
+
+// untilRenewal returns the time to the next renewal, if the last one was sent so long ago. It is randomized to
+// spread the renewals of sessions that began together, and rounded down to one of 300 times in each TTL, so that
+// those of one process share writes and log entries.
+func (k *keeper) untilRenewal(elapsed time.Duration) time.Duration {
 	third := k.ttl / 3
-	return third - rand.N(third/10+1)
+	wait := third - rand.N(third/10+1) - elapsed
+	return wait - max((time.Since(gridStart)+wait)%(third/100+1), 0)
 }
 
 // sessionRenewal is one attempt to renew a session's lease and confirm its grants.

@@ -5,14 +5,14 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/sessions"
 )
 
 // stamp is a moment in this process, by the monotonic clock, which stops while
-// the machine is suspended, and by the boot clock, which does not. The wall clock
-// plays no part.
+// the machine is suspended, and by the boot clock, which does not.
 type stamp struct {
 	monotonic time.Time
 	boot      time.Duration // 0 if the system has no such clock
@@ -26,11 +26,36 @@ func now() stamp {
 
 // age returns the time since the moment, by whichever clock shows more.
 func (s stamp) age() time.Duration {
-	age := time.Since(s.monotonic)
+	at := time.Now()
+	age := at.Sub(s.monotonic)
 	if s.boot != 0 {
-		age = max(age, sinceBoot()-s.boot)
+		age = max(age, recentSinceBoot(at)-s.boot)
 	}
 	return age + sessions.Passed(s.cluster, s.monotonic)
+}
+
+// bootReading is a reading of the boot clock, and the other clocks just before it.
+type bootReading struct {
+	monotonic  time.Time
+	wall, boot time.Duration
+}
+
+var lastBoot atomic.Pointer[bootReading]
+
+// recentSinceBoot is sinceBoot without a system call for every check of a hold. It reuses a reading while
+// both the monotonic clock and the wall clock, which a suspend advances, are within a millisecond of it.
+// So a wrong wall clock only causes another reading. The result can be a millisecond too high, which is safe.
+func recentSinceBoot(at time.Time) time.Duration {
+	wall := time.Duration(at.UnixNano())
+	if last := lastBoot.Load(); last != nil {
+		ran := max(at.Sub(last.monotonic), wall-last.wall)
+		if ran < time.Millisecond && wall >= last.wall {
+			return last.boot + ran
+		}
+	}
+	boot := sinceBoot()
+	lastBoot.Store(&bootReading{at, wall, boot})
+	return boot
 }
 
 // in returns the moment for a grant of a cluster.

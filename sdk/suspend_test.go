@@ -31,3 +31,26 @@ func TestSuspendEndsTheSessionPromptly(t *testing.T) {
 		}
 	})
 }
+
+// Promise T5: a reading from before a suspend is not reused, although the monotonic clock has stood still.
+func TestBootClockIsReadAgain(t *testing.T) {
+	if sinceBoot() == 0 {
+		t.Skip("this system has no separate boot clock")
+	}
+	defer lastBoot.Store(nil)
+	for name, c := range map[string]struct {
+		ran, wall time.Duration
+		reused    bool
+	}{
+		"just read":           {ran: 300 * time.Microsecond, wall: 300 * time.Microsecond, reused: true},
+		"suspended":           {wall: time.Hour},
+		"suspended, set back": {wall: -time.Hour},
+		"wall clock stands":   {ran: time.Millisecond},
+	} {
+		at, before := time.Now(), sinceBoot()
+		lastBoot.Store(&bootReading{at.Add(-c.ran), time.Duration(at.UnixNano()) - c.wall, before - time.Hour})
+		if got := recentSinceBoot(at); c.reused && got != before-time.Hour+c.ran || !c.reused && got < before {
+			t.Errorf("%s: the boot clock is %v from its value", name, got-before)
+		}
+	}
+}
