@@ -1,7 +1,6 @@
 package mvcc
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
@@ -30,8 +29,8 @@ func New(w Writer, ns keys.Namespace) KV { return KV{Snapshot: Read(w, ns), w: w
 
 // Put writes a version of a key at a revision, and returns the event if wanted is set.
 // number is the number of earlier events of the revision. The caller must check that
-// the key has not changed at this revision, and that the lease exists. The event has
-// copies of key and value.
+// the key has not changed at this revision, and that the lease exists. The event shares
+// its key and value with the record, so they must not be changed.
 func (kv KV) Put(revision int64, number uint32, key, value []byte, lease int64, wanted bool) *queryv1.KVEvent {
 	next := version{create: revision, mod: revision, number: 1, lease: lease, value: value}
 	return kv.write(number, key, next, true, wanted)
@@ -54,13 +53,14 @@ func (kv KV) write(number uint32, key []byte, next version, counted, wanted bool
 			next.create, next.number = old.create, old.number+1
 		}
 	}
-	kv.w.Set(at, encodeLatest(at, next))
+	record := encodeLatest(at, next)
+	kv.w.Set(at, record)
 	kv.recordChange(next.mod, number, change{kind: queryv1.KVEvent_TYPE_PUT, previous: old.mod, key: key})
 	kv.attach(old.lease, next.lease, key)
 	if !wanted {
 		return nil
 	}
-	key, next.value = bytes.Clone(key), bytes.Clone(next.value)
+	key, next.value = slices.Clip(at[keys.HeaderLen:]), slices.Clip(record[len(record)-len(next.value):])
 	event := &queryv1.KVEvent{Type: queryv1.KVEvent_TYPE_PUT, Kv: next.keyValue(key)}
 	if old.mod != 0 {
 		event.Previous = old.keyValue(key)

@@ -33,7 +33,7 @@ type Batch struct {
 	changes uint64
 	// coldBytes is the size of the changes of cold records, including those rolled back.
 	coldBytes int
-	// lastRead is the last record that Get read from Pebble. A transaction compares a key and then writes it.
+	// lastRead is the last committed record that Get read. A transaction compares a key and then writes it.
 	lastRead struct{ key, value []byte }
 	err      error
 }
@@ -76,19 +76,27 @@ func (b *Batch) Get(key []byte) []byte {
 	if b.rangeDeleted(view(key)) {
 		return nil
 	}
+	if !bytes.Equal(key, b.lastRead.key) {
+		b.lastRead.value = b.committed(key)
+		b.lastRead.key = append(b.lastRead.key[:0], key...)
+	}
+	return b.lastRead.value
+}
+
+// committed returns the value of a cold record after the last commit.
+func (b *Batch) committed(key []byte) []byte {
 	if value, ok := b.db.recent.get(view(key), newest); ok {
 		return value
 	}
-	if bytes.Equal(key, b.lastRead.key) {
-		return b.lastRead.value
+	if value, ok := b.db.merged.get(view(key)); ok {
+		return value
 	}
-	// Waiting for every new key, such as the next record of a client's responses, would end the overlap with the insert.
-	if c := b.db.underway.Load(); c != nil && b.db.recent.mayLack(view(key), c.number) {
-		b.fail(b.db.settle())
+	// Waiting for every new key, such as the next record of a client's responses, would end the overlap with the insertion.
+	if in := b.db.underway.Load(); in != nil && b.db.recent.mayLack(view(key), in.number) {
+		b.fail(in.wait())
 	}
 	value, err := get(b.db.pebble, key)
 	b.fail(err)
-	b.lastRead.key, b.lastRead.value = append(b.lastRead.key[:0], key...), value
 	return value
 }
 

@@ -1,19 +1,15 @@
 package store
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // Commit writes the batch. If it fails, the store must no longer be used, because its
 // memory is ahead of the disk.
 //
-// When Commit returns, a large batch may still be on its way into Pebble (aside.go). Its failure
-// is then returned by the next Commit.
+// When Commit returns, Pebble may not have the batch yet (merge.go). A failure to insert it is
+// returned by a later Commit, and by every later View and Sync.
 func (b *Batch) Commit() error {
 	if b.err != nil {
 		return b.err
@@ -23,14 +19,15 @@ func (b *Batch) Commit() error {
 		return nil
 	}
 	d := b.db
-	if err := d.settle(); err != nil {
-		return fmt.Errorf("store: commit: %w", err)
-	}
-	number := d.commits.Load() + 1
-	d.recent.forget(b.ranges, number)
 	d.hotRecords.Store(int64(d.hot.Len()))
+	if len(b.ranges) > 0 || len(b.copies) > 0 { // those apply to what Pebble has
+		if err := d.settle(); err != nil {
+			return fmt.Errorf("store: commit: %w", err)
+		}
+		d.recent.forget(b.ranges, d.nextCommit())
+	}
 	if copies := b.pendingCopies(); len(copies) > 0 {
-		if err := b.ingest(copies, number); err != nil {
+		if err := b.ingest(copies, d.nextCommit()); err != nil {
 			if d.log.checkDamage(err) {
 				return ErrDamaged
 			}
@@ -38,15 +35,7 @@ func (b *Batch) Commit() error {
 		}
 		return nil
 	}
-	c := &commitment{number: number, batch: d.pebble.NewBatch()}
-	if err := b.write(c); err != nil {
-		return fmt.Errorf("store: commit: %w", errors.Join(err, c.batch.Close()))
-	}
-	if c.batch.Count() >= d.aside {
-		d.insertAside(c)
-		return nil
-	}
-	if err := d.insert(c); err != nil {
+	if err := b.merge(); err != nil {
 		return fmt.Errorf("store: commit: %w", err)
 	}
 	return nil
@@ -68,52 +57,30 @@ func (b *Batch) empty() bool {
 	return len(b.dirty) == 0 && len(b.ranges) == 0 && len(b.copies) == 0
 }
 
-// write adds all changes to a Pebble batch: first the ranges, then the last value of
-// every changed record, table by table. It updates recent and gaps before Pebble has
-// the changes. It counts the bytes by cold table and by namespace.
-func (b *Batch) write(c *commitment) error {
-	out, commit := c.batch, c.number
-	c.runs = b.db.runs[:0]
-	gaps := &b.db.gaps
-	gaps.beginCommit(commit)
-	defer gaps.endCommit()
-	for _, r := range b.ranges {
-		if err := out.DeleteRange([]byte(r.from), []byte(r.to), nil); err != nil {
-			return err
-		}
+// merge adds the batch to the commits that wait for Pebble. It updates recent and gaps before Pebble
+// has the changes.
+func (b *Batch) merge() error {
+	d, m := b.db, &b.db.merged
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	commit := d.nextCommit()
+	add := func(r mergedRecord) {
+		d.remember(r.key, r.value, commit)
+		d.gaps.write(r.key, r.value)
+		m.addLocked(r)
 	}
-	// Pebble finds a key's position faster if it is next to the previous one.
-	slices.SortFunc(b.dirty, func(x, y *hotRecord) int { return strings.Compare(x.key, y.key) })
+	d.gaps.beginCommit(commit)
 	for _, record := range b.dirty {
-		b.db.remember(record.key, record.value, commit)
-		gaps.write(record.key, record.value)
-		c.runs = countRecord(c.runs, record.key, record.value)
-		if err := writeRecord(out, record.key, record.value); err != nil {
-			return err
-		}
+		add(mergedRecord{key: record.key, value: record.value, created: record.created})
 	}
 	for i := range b.lanes {
-		err := b.lanes[i].each(func(w *write) error {
-			b.db.remember(w.key, w.value, commit)
-			gaps.write(w.key, w.value)
-			c.runs = countRecord(c.runs, w.key, w.value)
-			c.written[i] += int64(len(w.key) + len(w.value))
-			return writeRecord(out, w.key, w.value)
-		})
-		if err != nil {
-			return err
-		}
+		b.lanes[i].each(func(w *write) { add(mergedRecord{key: w.key, value: w.value}) })
 	}
-	b.db.runs = c.runs
-	return nil
-}
-
-// writeRecord adds one record to a Pebble batch; a nil value deletes it.
-func writeRecord(out *pebble.Batch, key string, value []byte) error {
-	if value == nil {
-		return out.Delete(bytesOf(key), nil)
+	d.gaps.endCommit()
+	if len(b.ranges) > 0 || m.bytes.Load() >= m.limit {
+		return d.beginInsertLocked(slices.Clone(b.ranges))
 	}
-	return out.Set(bytesOf(key), value, nil)
+	return d.updateWitness()
 }
 
 // reset empties the batch and keeps its memory.

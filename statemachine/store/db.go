@@ -47,10 +47,11 @@ type DB struct {
 	gaps    gaps
 	// scanSteps counts the entries that scans have read in Pebble, including dead ones.
 	scanSteps atomic.Int64
-	// underway is the last commit that was inserted aside; nil if there was none. Those with
-	// at least aside records are.
-	underway atomic.Pointer[commitment]
-	aside    uint32
+	// merged has the commits that wait for Pebble, and underway is the last insertion, if there was one.
+	// One with at least aside records has its own goroutine.
+	merged   merged
+	underway atomic.Pointer[insertion]
+	aside    int
 	// hotRecords is the size of hot after the last commit, for metrics.
 	hotRecords atomic.Int64
 	// hotUse estimates the memory that hot takes.
@@ -63,7 +64,7 @@ type DB struct {
 	// unflushed is how many bytes were written to each cold table since the last call
 	// of flush, by its index in coldTables.
 	unflushed [len(coldTables)]atomic.Int64
-	// runs is the buffer for the runs of a commit, which is settled before the next one.
+	// runs is the buffer for the runs of an insertion, which ends before the next one begins.
 	runs []namespaceRun
 
 	mu struct {
@@ -97,6 +98,7 @@ func Open(dir string, opts Options) (_ *DB, err error) {
 	d := &DB{
 		pebble: db, log: log, disk: disk, witness: w,
 		aside:  cmp.Or(opts.aside, asideRecords),
+		merged: merged{limit: min(maxMergedBytes, int64(po.MemTableSize)/memTableParts), index: make(map[string]int)},
 		recent: newRecent(cached - cached/headsPart), heads: newHeads(cached / headsPart),
 	}
 	po.EnsureDefaults()

@@ -4,8 +4,8 @@
 // # Who uses it how
 //
 // The apply goroutine is the only writer. It opens a Batch, reads and changes records
-// through it, and commits it: each Raft update is one batch and one Pebble commit
-// (promise S1). All other goroutines read through a View, which is the state after one
+// through it, and commits it: each Raft update is one batch, which Pebble gets
+// atomically (promise S1). All other goroutines read through a View, which is the state after one
 // commit. It waits for nobody, except when it is opened: until Pebble has the last commit.
 //
 // # Where records are
@@ -20,8 +20,8 @@
 // keys.Where returns whether a table is hot, cold or derived. A batch changes hot
 // records in the map at once, and collects changes of cold records in an overlay.
 // Commit writes the final value of every changed record, so undoing a part of a batch
-// (Mark, Rollback) leaves no trace in Pebble. A large commit is inserted into Pebble while
-// the apply goroutine goes on; who needs it there waits (aside.go). Recently used records
+// (Mark, Rollback) leaves no trace in Pebble. Consecutive commits are merged until
+// a view, a scan or a flush needs them in Pebble, or they are large (merge.go). Recently used records
 // of tables that are read record by record are cached in memory (recent.go, ring.go). A commit that
 // copies a large range is streamed into a file instead (copy.go, ingest.go). Scans skip
 // spans in which an earlier scan found only deleted records (gaps.go).

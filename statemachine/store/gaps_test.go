@@ -105,6 +105,9 @@ func TestScansSkipReplacedValues(t *testing.T) {
 				batch.Set(coldKey(i), nil)
 			}
 			commit(t, batch)
+			if err := db.settle(); err != nil { // or Pebble would get only the last version
+				t.Fatal(err)
+			}
 		}
 		if found := keysIn(openView(t, db), coldKey(0), coldKey(records)); len(found) != records {
 			t.Fatalf("found %d of %d records", len(found), records)

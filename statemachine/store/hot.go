@@ -5,6 +5,8 @@ package store
 type hotRecord struct {
 	key   string
 	value []byte
+	// created is set if the record did not exist before the last batch that made it dirty.
+	created bool
 }
 
 // findHot finds a hot or derived record. It checks the changed records first, because
@@ -40,7 +42,7 @@ func (b *Batch) setHot(record *hotRecord, value []byte, persist bool) {
 		}
 		b.changed[record.key] = record
 		b.dirty = append(b.dirty, record)
-		u.kind = undoHot
+		u.kind, record.created = undoHot, record.value == nil
 	}
 	b.replaceHot(record, value)
 	b.pushUndo(u)

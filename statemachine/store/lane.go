@@ -154,10 +154,9 @@ func (l *lane) makeOrder() {
 	}
 }
 
-// each calls visit for the changes to write, in the order in which they were made:
-// sorting them costs more than it saves in Pebble. It skips changes known to be
-// superseded.
-func (l *lane) each(visit func(w *write) error) error {
+// each calls visit for the changes to write, in the order in which they were made. It skips changes
+// known to be superseded.
+func (l *lane) each(visit func(w *write)) {
 	if l.indexed > 0 { // a record that the batch has read is often changed again
 		l.makeIndex()
 	}
@@ -165,11 +164,8 @@ func (l *lane) each(visit func(w *write) error) error {
 		if l.writes[i].superseded || i+1 < len(l.writes) && l.writes[i+1].key == l.writes[i].key {
 			continue
 		}
-		if err := visit(&l.writes[i]); err != nil {
-			return err
-		}
+		visit(&l.writes[i])
 	}
-	return nil
 }
 
 // reset empties the lane and keeps its memory.

@@ -46,10 +46,7 @@ func TestLaneMatchesAPlainMap(t *testing.T) {
 			}
 		}
 		written := map[string]string{}
-		_ = l.each(func(w *write) error {
-			written[w.key] = string(w.value)
-			return nil
-		})
+		l.each(func(w *write) { written[w.key] = string(w.value) })
 		if !maps.Equal(written, states[len(states)-1]) {
 			t.Fatalf("seed %d: %v is written, not %v", seed, written, states[len(states)-1])
 		}
@@ -79,10 +76,7 @@ func TestLaneLeavesOutWhatIsSuperseded(t *testing.T) {
 	l.removeLast()
 	l.removeLast()
 	var written []string
-	_ = l.each(func(w *write) error {
-		written = append(written, string(w.value))
-		return nil
-	})
+	l.each(func(w *write) { written = append(written, string(w.value)) })
 	if !slices.Equal(written, []string{"7"}) {
 		t.Errorf("%v are written, not the last alone", written)
 	}

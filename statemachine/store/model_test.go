@@ -61,11 +61,13 @@ type harness struct {
 	// model is the committed state, and next the state with the batch.
 	model, next model
 	steps       int
+	// merging leaves out the ranges, copies and scans that would give each commit to Pebble by itself.
+	merging bool
 }
 
 func (h *harness) open() {
 	h.t.Helper()
-	db, err := Open("db", Options{FS: h.fs, MemTableBytes: 64 << 10, RecentBytes: h.rng.IntN(2) << 15, aside: h.rng.Uint32N(3) * 8})
+	db, err := Open("db", Options{FS: h.fs, MemTableBytes: 64 << 10, RecentBytes: h.rng.IntN(2) << 15, aside: h.rng.IntN(3) * 8})
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -75,13 +77,20 @@ func (h *harness) open() {
 func (h *harness) begin() {
 	h.batch = h.db.NewBatch()
 	h.next = maps.Clone(h.model)
+	if h.rng.IntN(8) == 0 {
+		h.merging = !h.merging
+	}
 }
 
 // change makes one random change on both sides.
 func (h *harness) change() {
 	h.steps++
 	key := randomKey(h.rng)
-	switch p := h.rng.IntN(100); {
+	p := h.rng.IntN(100)
+	if h.merging {
+		p = 4 + h.rng.IntN(91)
+	}
+	switch {
 	case p < 4:
 		h.copyRange()
 	case p < 60:
@@ -164,6 +173,9 @@ func (h *harness) check() {
 	if (got != nil) != found || string(got) != want {
 		h.t.Fatalf("step %d: Get(%x) = %q, want %q (%v)", h.steps, key, got, want, found)
 	}
+	if h.merging && keys.Where(keys.TableOf(key)) == keys.Cold {
+		return
+	}
 	to := keys.After(key[:keys.HeaderLen])
 	scan := h.batch.Scan
 	if h.rng.IntN(2) == 0 {
@@ -192,6 +204,9 @@ func (h *harness) end() {
 			h.t.Fatal(err)
 		}
 		h.model = h.next
+	}
+	if h.rng.IntN(3) > 0 { // a view would keep the next commit from merging with this one
+		return
 	}
 	if diff := cmp.Diff(h.model.persisted().list("", "\xff"), contents(h.t, h.db)); diff != "" {
 		h.t.Fatalf("step %d: on disk (-want +got):\n%s", h.steps, diff)

@@ -91,7 +91,7 @@ type Options struct {
 
 	// For tests; 0 means the constant of that name.
 	slowAfter time.Duration
-	aside     uint32 // asideRecords
+	aside     int // asideRecords
 }
 
 // pebbleOptions returns Pebble's options for o, the logger in them, and what ends the
@@ -136,6 +136,8 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 		opts.Levels[i].IndexBlockSize = indexBlockBytes
 		opts.Levels[i].BlockSize = blockBytes
 	}
+	// This is MinLZ where that is faster than Snappy. It also compresses better.
+	opts.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionFastest })
 	opts.Experimental.ValueSeparationPolicy = separation(&logger.opened)
 	opts.Experimental.SpanPolicyFunc = logger.splits.policy
 	// Pebble would compact the tables that scans pass. It counts large values that a scan skips, so

@@ -28,7 +28,7 @@ func (d *DB) StateBytes() int64 {
 		return 0
 	}
 	defer d.views.Done()
-	return d.log.memory.bytes() + d.tableBytes()
+	return d.merged.bytes.Load() + d.log.memory.bytes() + d.tableBytes()
 }
 
 // MemoryBytes estimates how much was written to a cold table, in all namespaces, and is not in

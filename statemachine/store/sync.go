@@ -27,6 +27,9 @@ func (d *DB) BeginSync() error {
 		return err
 	}
 	defer d.views.Done()
+	if err := d.settle(); err != nil {
+		return fmt.Errorf("store: sync: %w", err)
+	}
 	if _, err := d.pebble.AsyncFlush(); err != nil {
 		return fmt.Errorf("store: sync: %w", err)
 	}
