@@ -1,13 +1,16 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/memory"
+	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/node/internal/connlimit"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/etcd"
@@ -28,9 +31,10 @@ type buffers struct {
 	replicas   *memory.Replicas
 	// charged is the size of the memtables that count as state.
 	charged int64
-	// cache cannot grow, so it has the size for memory.MaxReplicas. What exceeds storage.Tables is reserved
-	// until unreserve is called.
+	// cache cannot grow, so it has the size for memory.MaxReplicas. What exceeds storage.Tables and growth is
+	// reserved until unreserve is called.
 	cache     *store.Cache
+	growth    int64
 	unreserve func()
 	files     *store.FileCache
 }
@@ -107,8 +111,7 @@ func (b *buffers) forShard(c cluster.MachineConfig) (_ store.Options, excess int
 	}
 	if shards := min(max(c.DataShards, 1), memory.MaxReplicas); shards > b.dataShards {
 		b.dataShards, b.storage = shards, b.budget.Storage(shards)
-		b.unreserve()
-		b.unreserve = b.cache.Reserve(int(b.cache.MaxSize() - b.storage.Tables))
+		b.resizeLocked()
 	}
 	with := func(sizes memory.Shard) store.Options {
 		return store.Options{Cache: b.cache, Files: b.files, MemTableBytes: uint64(sizes.MemTable), RecentBytes: int(sizes.Recent)}
@@ -133,6 +136,24 @@ func (b *buffers) forShard(c cluster.MachineConfig) (_ store.Options, excess int
 		b.charged -= excess
 		replicas.Return(sizes)
 	}
+}
+
+// grow lets the cache grow with the size of the state, until ctx is done.
+func (b *buffers) grow(ctx context.Context, stateBytes func() int64) {
+	for running := true; running; running = pause.For(ctx, 10*time.Second) {
+		growth := b.budget.CacheGrowth(stateBytes())
+		b.mu.Lock()
+		if b.cache != nil && growth > b.growth {
+			b.growth = growth
+			b.resizeLocked()
+		}
+		b.mu.Unlock()
+	}
+}
+
+func (b *buffers) resizeLocked() {
+	b.unreserve()
+	b.unreserve = b.cache.Reserve(int(max(b.cache.MaxSize()-b.storage.Tables-b.growth, 0)))
 }
 
 // close releases the cache, after all replicas are closed.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -19,6 +20,21 @@ func TestReplicasShareOneCache(t *testing.T) {
 		}
 		if got, want := b.parts()["tables"], b.budget.Storage(memory.MaxReplicas).Tables; got != want {
 			t.Errorf("limit %d: a cache of %d bytes, want %d", limit, got, want)
+		}
+	}
+}
+
+func TestCacheGrowsWithTheState(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for limit, want := range map[int64]int64{0: 64 << 20, 1 << 30: 0} {
+		b := buffers{budget: memory.Divide(memory.Limit{Bytes: limit})}
+		defer b.close()
+		b.forShard(cluster.MachineConfig{Shard: 2, DataShards: 1})
+		for _, state := range []int64{1 << 30, 1 << 20} {
+			if b.grow(ended, func() int64 { return state }); b.growth != want {
+				t.Errorf("limit %d, state %d: the cache has grown by %d, want %d", limit, state, b.growth, want)
+			}
 		}
 	}
 }

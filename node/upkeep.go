@@ -21,6 +21,7 @@ func (n *Node) keepUp(ctx context.Context, s *config.Server) {
 	n.sampler, n.keys = inspect.NewSampler(n.cluster, n.log), inspect.NewKeyCounter(n.cluster, n.log)
 	n.series = inspect.NewSeries(n.cluster, n.sampler)
 	n.serving.Go(func() { n.liveness.run(ctx, n.cluster.Condition, n.cluster.Works) })
+	n.serving.Go(func() { n.buffers.grow(ctx, n.cluster.StateBytes) })
 	n.serving.Go(func() { n.keys.Run(ctx) })
 	n.serving.Go(func() { n.series.Run(ctx) })
 	n.serving.Go(func() {

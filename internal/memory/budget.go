@@ -43,8 +43,8 @@ type Budget struct {
 // parts have their largest sizes.
 func Divide(limit Limit) Budget {
 	b := Budget{
-		Limit: limit, LogBuffer: 8 * mib, Unapplied: 128 * mib, Queue: 64 * mib, Requests: 256 * mib,
-		Calls: 32 << 10, Streams: 50_000, Pipelined: 256 << 10, Waits: 256 << 10, WatchBuffer: 16 * mib, GCHeadroom: 48 * mib,
+		Limit: limit, LogBuffer: 4 * mib, Unapplied: 128 * mib, Queue: 64 * mib, Requests: 256 * mib,
+		Calls: 32 << 10, Streams: 50_000, Pipelined: 256 << 10, Waits: 256 << 10, WatchBuffer: 16 * mib, GCHeadroom: 24 * mib,
 		DNSCache: 32 * mib, Connections: 10_000,
 	}
 	if limit.Bytes == 0 {
@@ -107,7 +107,7 @@ func (b Budget) Storage(dataShards int) Storage {
 	n := int64(max(dataShards, 1))
 	s := Storage{Tables: b.tables, Recent: b.recent, System: Shard{MemTable: 512 * kib, Recent: 256 * kib}}
 	if b.Limit.Bytes == 0 {
-		s.Tables, s.Recent = (64+26*n)*mib, (53+5*n)*mib
+		s.Tables, s.Recent = (14+26*n)*mib, (11+5*n)*mib
 	}
 	// An eighth always remains for blocks.
 	s.Data = Shard{
@@ -115,4 +115,13 @@ func (b Budget) Storage(dataShards int) Storage {
 		Recent:   (s.Recent - s.System.Recent) / n,
 	}
 	return s
+}
+
+// CacheGrowth returns what a state of that size on disk adds to Storage.Tables, for its filters and indexes.
+// Under a limit, the cache has its full size from the start.
+func (b Budget) CacheGrowth(stateBytes int64) int64 {
+	if b.Limit.Bytes != 0 {
+		return 0
+	}
+	return min(stateBytes/16/mib, 256) * mib
 }

@@ -14,6 +14,8 @@ const (
 	minHeadroom = 4 * mib
 	// gcInterval is the time between collections that is worth more headroom.
 	gcInterval = 500 * time.Millisecond
+	// Up to tailHeadroom, so is tailInterval: at a low load, collections decide the slowest percent of the calls.
+	tailHeadroom, tailInterval = 24 * mib, 5 * time.Second
 )
 
 // pacing starts the only pacer of the process.
@@ -60,9 +62,11 @@ func pace(p pacer) {
 func (p *pacer) percent(heap heapStats, now time.Time) int {
 	elapsed := max(now.Sub(p.at), time.Millisecond)
 	// A short burst, as at startup, predicts little. So the headroom at most doubles each time.
-	perInterval := uint64(float64(heap.allocated-p.allocated) * min(2, float64(gcInterval)/float64(elapsed)))
+	allocatedIn := func(interval time.Duration) uint64 {
+		return min(uint64(float64(heap.allocated-p.allocated)*min(2, float64(interval)/float64(elapsed))), p.most)
+	}
+	headroom := max(allocatedIn(gcInterval), min(allocatedIn(tailInterval), tailHeadroom), heap.scanned, minHeadroom)
 	p.at, p.allocated = now, heap.allocated
-	headroom := max(min(perInterval, p.most), heap.scanned, minHeadroom)
 	// The runtime also scales its minimum heap of 4 MiB by the percentage.
 	return int(max(headroom*100/max(heap.base, 4*mib), 1))
 }

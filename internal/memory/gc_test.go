@@ -16,7 +16,8 @@ func TestHeadroom(t *testing.T) {
 	}{
 		{"empty heap", 0, 0, 0, 100},
 		{"quiet node", 16 * mib, 2 * mib, mib, 25},
-		{"headroom follows the allocation rate", 16 * mib, 2 * mib, 16 * mib, 50},
+		{"headroom follows the allocation rate", 16 * mib, 2 * mib, 2 * mib, 50},
+		{"low load", 16 * mib, 2 * mib, 16 * mib, 150},
 		{"busy node", 16 * mib, 2 * mib, 900 * mib, 200},
 		{"buffers earn no headroom", 320 * mib, 8 * mib, 900 * mib, 10},
 		{"state does", 1000 * mib, 600 * mib, mib, 60},
