@@ -1,12 +1,15 @@
 package cluster
 
 import (
+	"context"
+
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/membership"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/cluster/internal/upgrade"
 )
 
 // SystemShard is the Raft shard that has the nodes, the namespaces and the users.
@@ -102,3 +105,14 @@ type (
 	// Conversion describes the data that was written to a Draft.
 	Conversion = recovery.Conversion
 )
+
+// Upgrade is the state of a rolling upgrade.
+type Upgrade = upgrade.State
+
+// Upgrade returns the state of the upgrade as this node sees it. It needs no quorum.
+func (c *Cluster) Upgrade(ctx context.Context) (Upgrade, error) { return c.upgrade.State(ctx), nil }
+
+// FinalizeUpgrade activates the newest command format. Nodes cannot be rolled back afterwards.
+func (c *Cluster) FinalizeUpgrade(ctx context.Context) (Upgrade, error) {
+	return c.upgrade.Finalize(ctx)
+}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // caller says who a call comes from. Without one in its context, a call comes from nobody.
@@ -91,4 +92,31 @@ func notLoggedIn() *logv1.Refusal {
 
 func invalidToken() *logv1.Refusal {
 	return &logv1.Refusal{Reason: logv1.Reason_REASON_INVALID_TOKEN, Detail: "the token has expired or was revoked; log in again"}
+}
+
+type waitingKey struct{}
+
+// Waiting returns a context in which to wait for what a command asked for. Whatever is
+// answered there needs the rights of the command, too: they may go while it waits.
+func Waiting(ctx context.Context, cmd *logv1.Command) context.Context {
+	return context.WithValue(ctx, waitingKey{}, cmd)
+}
+
+// waited calls found for the rights of the command for whose outcome a context waits.
+func waited(ctx context.Context, found func(entry.Need)) {
+	cmd, _ := ctx.Value(waitingKey{}).(*logv1.Command)
+	if cmd == nil {
+		return
+	}
+	eachNeed(cmd, found)
+}
+
+// eachNeed calls found for the rights that a command needs.
+func eachNeed(cmd *logv1.Command, found func(entry.Need)) {
+	encoded, err := cmd.MarshalVT()
+	if err != nil {
+		found(entry.Need{Right: logv1.Right_RIGHT_NOBODY})
+		return
+	}
+	entry.Needs(encoded, found)
 }

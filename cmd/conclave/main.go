@@ -12,8 +12,10 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/runner"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/server"
 )
 
 func main() {
@@ -32,4 +34,23 @@ func arguments(args []string) []string {
 		return append([]string{"etcd"}, args[1:]...)
 	}
 	return args[1:]
+}
+
+// stopSignals returns the signals that stop the command in args.
+func stopSignals(args []string) []os.Signal {
+	stops := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
+		stops = append(stops, syscall.SIGHUP)
+	}
+	if !server.IsCommand(args) { // a server prints its goroutines on SIGQUIT
+		stops = append(stops, syscall.SIGQUIT)
+	}
+	return stops
+}
+
+// listen starts buffering stop signals, so that none is lost while the program waits for a hold.
+func listen(args []string) <-chan os.Signal {
+	signals := make(chan os.Signal, 16)
+	signal.Notify(signals, stopSignals(args)...)
+	return signals
 }

@@ -3,6 +3,7 @@ package match
 
 import (
 	"bytes"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 )
@@ -40,3 +41,9 @@ func Preview(data []byte, limit int) []byte {
 	}
 	return bytes.Clone(data[:end])
 }
+
+// variable matches quoted text, email addresses, and words that contain a digit.
+var variable = regexp.MustCompile(`"[^"]*"|\B'[^']*'|[\w.+-]+@[\w.-]*\w|[\w-]*\d[\w-]*`)
+
+// Pattern replaces the parts of an error message that usually differ between its occurrences by "*".
+func Pattern(message string) string { return variable.ReplaceAllLiteralString(message, "*") }

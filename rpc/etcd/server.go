@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -157,3 +158,55 @@ func (s *Server) untilDrained(ctx context.Context) (_ context.Context, done func
 		cancel(nil)
 	}
 }
+
+// Clients derive the server's features from its version, so it is that of the etcd whose
+// API is served, not Conclave's own.
+const (
+	// Version is the release of etcd whose API is served.
+	Version = "3.7.3"
+	// clusterVersion is etcd's version of the cluster and of the stored state.
+	clusterVersion = "3.7.0"
+	// MinorVersion is the version in metrics, and in responses about downgrades.
+	MinorVersion = "3.7"
+)
+
+// Versions returns the fields of etcd's /version.
+func Versions() map[string]string {
+	return map[string]string{
+		"etcdserver":  Version,
+		"etcdcluster": clusterVersion,
+		"storage":     clusterVersion,
+	}
+}
+
+// Tuning has the settings of etcd that bound its clients. Zero means the default.
+type Tuning struct {
+	// MaxTxnOps bounds a transaction's compares, and each of its lists of operations. Nested
+	// transactions share the limit. Default 128, as in etcd.
+	MaxTxnOps int
+	// MaxRequestBytes bounds a request, not counting its framing. Default 1.5 MiB, as in etcd.
+	MaxRequestBytes int
+	// MaxStreams bounds the open calls of a connection. Default 16384. Without a bound, a
+	// client that resets streams as fast as it opens them could start any number of calls.
+	MaxStreams uint32
+	// A client that pings more often than KeepaliveMinTime is disconnected. Default 5s.
+	KeepaliveMinTime time.Duration
+	// A client that is silent for KeepaliveInterval gets a ping, and is disconnected if it
+	// does not answer within KeepaliveTimeout. Otherwise half-open connections would be kept
+	// for hours. Defaults 1m and 20s.
+	KeepaliveInterval, KeepaliveTimeout time.Duration
+	// NoGateway leaves out the API in JSON.
+	NoGateway bool
+}
+
+func (t *Tuning) fill() {
+	t.MaxTxnOps = cmp.Or(t.MaxTxnOps, 128)
+	t.MaxRequestBytes = cmp.Or(t.MaxRequestBytes, maxRequestBytes)
+	t.MaxStreams = cmp.Or(t.MaxStreams, 16<<10)
+	t.KeepaliveMinTime = cmp.Or(t.KeepaliveMinTime, 5*time.Second)
+	t.KeepaliveInterval = cmp.Or(t.KeepaliveInterval, time.Minute)
+	t.KeepaliveTimeout = cmp.Or(t.KeepaliveTimeout, 20*time.Second)
+}
+
+// maxMessageBytes bounds a message, with its framing.
+func (t *Tuning) maxMessageBytes() int { return t.MaxRequestBytes + maxOverheadBytes }

@@ -1,6 +1,8 @@
 package etcd
 
 import (
+	"slices"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -68,4 +70,27 @@ func (w *watchStream) sendFragments(res *pb.WatchResponse) error {
 		events = events[fit:]
 	}
 	return nil
+}
+
+// watchKind is what watches with the same responses have in common.
+type watchKind struct {
+	key, end                string
+	prevKV, noPut, noDelete bool
+}
+
+func kindOf(req *pb.WatchCreateRequest) watchKind {
+	kind := watchKind{
+		key: string(req.GetKey()), end: string(req.GetRangeEnd()), prevKV: req.GetPrevKv(),
+		noPut:    slices.Contains(req.GetFilters(), pb.WatchCreateRequest_NOPUT),
+		noDelete: slices.Contains(req.GetFilters(), pb.WatchCreateRequest_NODELETE),
+	}
+	if kind.key == "" {
+		kind.key = "\x00" // the first key
+	}
+	return kind
+}
+
+// empty reports whether no key can be in the range.
+func (k watchKind) empty() bool {
+	return k.end != "" && k.end != "\x00" && k.key >= k.end
 }

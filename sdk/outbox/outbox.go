@@ -18,6 +18,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
+	"runtime"
+	"slices"
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
@@ -97,6 +100,28 @@ func add[Result any](ctx context.Context, o *Outbox, exec func(context.Context, 
 	}
 	if _, err := exec(ctx, o.table.insertStatement(), queue, body, options); err != nil {
 		return fmt.Errorf("outbox: inserting a job (this needs the table conclave_outbox, and a database of the dialect %q): %w", o.table.dialect, err)
+	}
+	return nil
+}
+
+// transactionMethods are the names of method values that exist only within a transaction.
+var transactionMethods = []string{"github.com/jackc/pgx/v5.Tx.Exec-fm", "database/sql.(*Tx).ExecContext-fm"}
+
+// isTransactionMethod saves the round trips of requireTransaction for the usual arguments of AddFunc.
+func isTransactionMethod(exec any) bool {
+	return slices.Contains(transactionMethods, runtime.FuncForPC(reflect.ValueOf(exec).Pointer()).Name())
+}
+
+// requireTransaction runs statements that fail in autocommit mode.
+func requireTransaction[Result any](ctx context.Context, dialect sqlfence.Dialect, exec func(context.Context, string, ...any) (Result, error)) error {
+	probe := []string{"SAVEPOINT conclave_probe", "RELEASE SAVEPOINT conclave_probe"}
+	if dialect == sqlfence.Postgres {
+		probe = []string{"LOCK TABLE conclave_outbox IN ROW EXCLUSIVE MODE"} // which the insert takes anyway
+	}
+	for _, statement := range probe {
+		if _, err := exec(ctx, statement); err != nil {
+			return fmt.Errorf("outbox: adding a job needs an open transaction, and the table conclave_outbox: %w", err)
+		}
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/leader"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -68,4 +69,43 @@ func (e *RemovedError) Error() string {
 	return fmt.Sprintf("node %q was removed from the cluster, and its data directory is of no use any more; "+
 		"to have it back, run `conclave member add %s --peer-urls URL` on another node, "+
 		"and start this one with an empty directory and --initial-cluster-state existing", e.Name, e.Name)
+}
+
+// FitError is the ErrNoSpace of a restore that would bring a node to a limit.
+type FitError struct {
+	Node, Resource, Remedy string
+	// Needed and Available are in bytes. Needed is 0 if it is unknown.
+	Needed, Available int64
+}
+
+// Error returns the cause and the remedy.
+func (e *FitError) Error() string {
+	if e.Needed == 0 {
+		return fmt.Sprintf("the restore needs more %s than node %s has available: %s", e.Resource, e.Node, e.Remedy)
+	}
+	return fmt.Sprintf("the restore needs %.1f MiB of %s, and node %s has %.1f MiB available: %s",
+		float64(e.Needed)/(1<<20), e.Resource, e.Node, float64(max(0, e.Available))/(1<<20), e.Remedy)
+}
+
+// Unwrap returns ErrNoSpace.
+func (e *FitError) Unwrap() error { return ErrNoSpace }
+
+// QuotaError rejects a command because its namespace is over a quota. It matches ErrNoSpace for the
+// size quota, and ErrOverloaded for the write quota.
+type QuotaError struct {
+	// Message names the namespace and the quota.
+	Message string
+	// RetryAfter is when the write quota admits the next command. It is 0 for the size quota.
+	RetryAfter time.Duration
+}
+
+// Error returns the message.
+func (e *QuotaError) Error() string { return e.Message }
+
+// Unwrap returns ErrNoSpace or ErrOverloaded.
+func (e *QuotaError) Unwrap() error {
+	if e.RetryAfter > 0 {
+		return ErrOverloaded
+	}
+	return ErrNoSpace
 }

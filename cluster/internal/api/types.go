@@ -1,8 +1,10 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"strconv"
+	"time"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -72,3 +74,14 @@ func FormatID(id uint64) string { return fmt.Sprintf("%016x", id) }
 
 // ParseID is the inverse of FormatID.
 func ParseID(s string) (uint64, error) { return strconv.ParseUint(s, 16, 64) }
+
+// callTimeout is the timeout of calls whose context has no deadline.
+const callTimeout = 10 * time.Second
+
+// WithDefaultTimeout adds a timeout of ten seconds to a context without a deadline.
+func WithDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, callTimeout)
+}

@@ -12,9 +12,13 @@ import (
 	"path/filepath"
 	"regexp"
 
+	"github.com/lni/dragonboat/v4/config"
+	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
+	"github.com/conclavehq/conclave/cluster/transport"
+	"github.com/conclavehq/conclave/internal/callstack"
 )
 
 // The engine's snapshot files have a header, blocks with a checksum each, the total
@@ -138,4 +142,27 @@ func checkBlocks(blocks io.Reader, left int64) error {
 		}
 	}
 	return nil
+}
+
+var errSendsNoSnapshot = errors.New("a damaged replica sends no snapshot")
+
+// hostRegistry keeps a damaged replica from beginning a snapshot. After a stream that fails, Dragonboat pauses
+// the messages of all shards to that node, so repeated attempts would cost the intact shards their quorum.
+type hostRegistry struct {
+	*transport.Registry
+	host *Host
+}
+
+// Create implements config.NodeRegistryFactory.
+func (h hostRegistry) Create(id string, connections uint64, valid config.TargetValidator) (raftio.INodeRegistry, error) {
+	_, err := h.Registry.Create(id, connections, valid)
+	return h, err
+}
+
+// Resolve implements raftio.INodeRegistry.
+func (h hostRegistry) Resolve(shard, replica uint64) (addr, connKey string, err error) {
+	if r, ok := h.host.Replica(shard); ok && r.Damage() != nil && callstack.Has("/transport.(*Transport).getStreamSink") {
+		return "", "", errSendsNoSnapshot
+	}
+	return h.Registry.Resolve(shard, replica)
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	conclave "github.com/conclavehq/conclave/sdk"
 )
 
 // Text is user data in JSON output: a string if it is valid UTF-8, otherwise {"base64": …}.
@@ -110,4 +112,26 @@ func FormatSize(n int64) string {
 // OneLine joins the lines of a text with spaces.
 func OneLine(text string) string {
 	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' }), " ")
+}
+
+// Card is a session's owner metadata in JSON output.
+type Card struct {
+	Identity string            `json:"identity,omitempty"`
+	Host     string            `json:"host,omitempty"`
+	PID      int64             `json:"pid,omitempty"`
+	Purpose  string            `json:"purpose,omitempty"`
+	Since    *time.Time        `json:"since,omitempty"`
+	Labels   map[string]string `json:"labels,omitempty"`
+}
+
+// NewCard converts owner metadata for JSON output. It returns nil for nil.
+func NewCard(c *conclave.Card) *Card {
+	if c == nil {
+		return nil
+	}
+	view := &Card{Identity: c.Identity, Host: c.Host, PID: c.PID, Purpose: c.Purpose, Labels: c.Labels}
+	if !c.Since.IsZero() {
+		view.Since = &c.Since
+	}
+	return view
 }
