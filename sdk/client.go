@@ -28,6 +28,7 @@ type Client struct {
 	requestTimeout time.Duration
 	jobHeaders     jobs.Hook
 	exitOnLoss     bool
+	created        time.Time
 
 	user        *credentials // nil without WithUser or WithIDTokenFile
 	connections *connection.Pool
@@ -110,6 +111,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		requestTimeout: cfg.requestTimeout,
 		jobHeaders:     cfg.jobHeaders,
 		exitOnLoss:     cfg.exitOnLoss,
+		created:        time.Now(),
 		scheme:         cfg.scheme(),
 		user:           cfg.user,
 		hints:          hints{off: cfg.fixed},

@@ -40,6 +40,8 @@ type keeper struct {
 	hurry chan struct{}
 	// renewed is closed after the first renewal.
 	renewed chan struct{}
+	// created is when its client was, and the origin of the times at which that sends renewals.
+	created time.Time
 }
 
 func newKeeper(d *deadline, ttl time.Duration, log *slog.Logger, prepare func() renewal) *keeper {
@@ -157,16 +159,13 @@ func (k *keeper) endIfGone(err error) bool {
 	return gone
 }
 
-// gridStart is the origin of the times at which this process sends renewals.
-var gridStart = time.Now()
-
 // untilRenewal returns the time to the next renewal, if the last one was sent so long ago. It is randomized to
 // spread the renewals of sessions that began together, and rounded down to one of 300 times in each TTL, so that
-// those of one process share writes and log entries.
+// those of one client share writes and log entries.
 func (k *keeper) untilRenewal(elapsed time.Duration) time.Duration {
 	third := k.ttl / 3
 	wait := third - rand.N(third/10+1) - elapsed
-	return wait - max((time.Since(gridStart)+wait)%(third/100+1), 0)
+	return wait - max(time.Now().Add(wait).Sub(k.created)%(third/100+1), 0)
 }
 
 // sessionRenewal is one attempt to renew a session's lease and confirm its grants.

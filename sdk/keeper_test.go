@@ -205,3 +205,21 @@ func TestKeeperCountsTheIntervalFromTheSend(t *testing.T) {
 		}
 	})
 }
+
+func TestRenewalsOfAClientShareTimes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ttl = 30 * time.Second
+		k, times := &keeper{ttl: ttl, created: time.Now()}, map[time.Time]bool{}
+		for range 1000 {
+			<-time.After(time.Millisecond)
+			wait := k.untilRenewal(0)
+			if wait > ttl/3 || wait < ttl/4 {
+				t.Fatalf("the next renewal is in %v", wait)
+			}
+			times[time.Now().Add(wait)] = true
+		}
+		if len(times) < 10 || len(times) > 21 {
+			t.Errorf("sessions that began within a second renew at %d different times", len(times))
+		}
+	})
+}
