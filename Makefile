@@ -5,7 +5,7 @@ SHELL       := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help build packages image manifest run fuzz soak generate bench clean ci ci-full
+.PHONY: help build packages image manifest run fuzz soak generate bench profile clean ci ci-full
 .PHONY: test test-product test-slow test-cluster test-timed test-system test-libraries test-production test-remote test-harness test-packages
 .PHONY: sim sim-short faults race race-build bench-database lint lint-code lint-windows check-generated check-breaking console vuln
 
@@ -78,14 +78,19 @@ INFO     = $(MODULE)/internal/version
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 PROGRAM   ?= bin/
 
+# Releases are optimized with this CPU profile. That compiles all dependencies again, so `make build` has none.
+PROFILE := cmd/conclave/cpu.pgo
+PGO     ?= off
+
 # The binary that tests start.
 CONCLAVE_TEST_BINARY ?= $(CURDIR)/bin/conclave
 BINARY := "$(CONCLAVE_TEST_BINARY)"
 
 build: ## Build the static binary bin/conclave
-	go build -o $(PROGRAM) \
+	go build -pgo=$(PGO) -o $(PROGRAM) \
 		-ldflags='-s -w -funcalign=16 -X $(INFO).Version=$(VERSION) -X $(INFO).built=$(COMMIT)' ./cmd/conclave
 
+packages image: export PGO := $(PROFILE)
 packages: build ## Build release archives, .deb, .rpm and SBOMs in dist/
 	VERSION=$(VERSION) PLATFORMS='$(PLATFORMS)' deploy/package/build
 
@@ -313,6 +318,13 @@ console: $(VITE)
 bench: $(BUF) $(TSC) $(CONTENDERS) ## Measure against etcd and other peers; takes over an hour
 	cd clients/typescript && npm run --silent generate && npm run --silent build
 	coredns=$$(.ci/conda coredns coredns) && PATH="$$coredns:$$PATH" go -C benchmarks run . $(ARGS)
+
+# Refresh the profile of release builds, from the main uses; takes a few minutes.
+PROFILED := put-64,get-256,lock-256,mutex-32,etcd-client-put-256,watch-delay,heartbeats,kubernetes,jetstream-0ms-enqueue,jetstream-0ms-backlog-256
+profile: build
+	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && \
+		go -C benchmarks run . -conclave $(BINARY) -systems conclave -pairs 1 -duration 6s -workloads $(PROFILED) -profiles "$$dir" && \
+		go tool pprof -proto -output=$(PROFILE) "$$dir"/*.prof
 
 # Measure the SQL fence on PostgreSQL, and the outbox beside River; takes a few minutes.
 bench-database: build

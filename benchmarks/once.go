@@ -41,8 +41,9 @@ func (s *stage) once(ctx context.Context, w workload.Workload, sys system.System
 		sys = system.Conclave{}
 	}
 	var flags []string
+	var profiled bool
 	if sys.Name() == (system.Conclave{}).Name() {
-		flags = w.Flags
+		flags, profiled = w.Flags, s.profiles != ""
 	}
 	if w.EtcdClient && sys == (system.Conclave{}) {
 		sys = system.ConclaveAsEtcd{}
@@ -60,12 +61,16 @@ func (s *stage) once(ctx context.Context, w workload.Workload, sys system.System
 		sys = system.Production{Secured: system.Secured{System: sys, Dir: dir}}
 	}
 	cluster, err := system.Start(ctx, sys, program, dir, system.Layout{
-		Nodes: w.Nodes, RoundTrip: w.RoundTrip, RemoteClients: w.RemoteClients, OwnDisks: w.OwnDisks, Flags: flags,
+		Nodes: w.Nodes, RoundTrip: w.RoundTrip, RemoteClients: w.RemoteClients, OwnDisks: w.OwnDisks, Flags: flags, Debug: profiled,
 	})
 	if err != nil {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, cluster.Stop()) }()
+	if profiled {
+		stop := cluster.Profile(ctx, s.profiles, w.Name)
+		defer func() { err = errors.Join(err, stop()) }()
+	}
 	if loader, ok := sys.(system.Loader); ok && w.Recipe != "" {
 		return loader.Load(ctx, cluster.Endpoints(), w.Recipe, workload.RecipeCallers, 10*s.warmup, duration) // Java compiles meanwhile
 	}

@@ -36,6 +36,7 @@ type options struct {
 	clients  int
 	systems  string
 	dir, out string
+	profiles string
 	keep     bool
 	programs programs
 }
@@ -69,6 +70,7 @@ func parse(args []string) (options, error) {
 	f.StringVar(&o.systems, "systems", "", "what to measure, such as conclave (default: all)")
 	f.StringVar(&o.dir, "dir", "", "where the servers keep their data (default: the system's directory for temporary files)")
 	f.StringVar(&o.out, "out", ".", "directory of RESULTS.md, which only a full run with the default settings writes; empty: none")
+	f.StringVar(&o.profiles, "profiles", "", "a directory for CPU profiles of Conclave's nodes; the workloads must stop no node")
 	f.BoolVar(&o.keep, "keep", false, "leave the servers' data and logs behind")
 	f.StringVar(&o.programs.etcd, "etcd", "", "an etcd program to use instead of building one; -backup uses etcdctl and etcdutl beside it")
 	f.StringVar(&o.programs.conclave, "conclave", "", "a conclave program to use instead of building one")

@@ -77,7 +77,7 @@ func (s *stage) build(ctx context.Context) error {
 		}
 		s.binaries[name] = absolute
 	}
-	if (s.programs.etcd != "" || s.programs.baseline != "") && s.programs.conclave != "" {
+	if (s.programs.etcd != "" || s.programs.baseline != "" || s.systems == "conclave") && s.programs.conclave != "" {
 		return nil
 	}
 	module, err := filepath.Abs(".")

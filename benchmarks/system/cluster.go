@@ -38,6 +38,8 @@ type Layout struct {
 	OwnDisks bool
 	// Flags follow the system's arguments.
 	Flags []string
+	// Debug makes Conclave's nodes serve profiles at their spare URLs.
+	Debug bool
 }
 
 // unreplicated is a system that always runs as one node.
@@ -205,6 +207,9 @@ func (c *Cluster) startNode(n Node) (*process, error) {
 		}
 	}
 	arguments := append(c.system.Arguments(n, c.nodes), c.layout.Flags...)
+	if c.layout.Debug {
+		arguments = append(arguments, "--listen-debug-url="+n.SpareURL)
+	}
 	return start(n.Name, n.Dir+".log", c.program, arguments...)
 }
 

@@ -2,6 +2,7 @@ package system
 
 import (
 	"context"
+	"fmt"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -17,6 +18,8 @@ type Objects interface {
 	ListKeys(ctx context.Context, prefix string) (int, error)
 	// CountKeys returns the number of keys with a prefix.
 	CountKeys(ctx context.Context, prefix string) (int, error)
+	// WatchUpdates watches a prefix from a revision until it has seen n changes, each with the previous version.
+	WatchUpdates(ctx context.Context, prefix string, from int64, n int) error
 }
 
 // Store implements Objects.
@@ -72,4 +75,24 @@ func (e etcdClient) CountKeys(ctx context.Context, prefix string) (int, error) {
 		return 0, err
 	}
 	return int(response.Count), nil
+}
+
+// WatchUpdates implements Objects.
+func (e etcdClient) WatchUpdates(ctx context.Context, prefix string, from int64, n int) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for response := range e.c.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(from), clientv3.WithPrevKV()) {
+		if err := response.Err(); err != nil {
+			return err
+		}
+		for _, event := range response.Events {
+			if event.PrevKv == nil {
+				return fmt.Errorf("the update of %s lacks the previous version", event.Kv.Key)
+			}
+		}
+		if n -= len(response.Events); n <= 0 {
+			return nil
+		}
+	}
+	return fmt.Errorf("the watch has ended before its last %d events", n)
 }

@@ -40,7 +40,7 @@ func network() []Workload {
 			Run: func(ctx context.Context, b *Bench) error { return runLatency(ctx, b, "put", "leader", rate) },
 		})
 	}
-	all = append(all, saturated(), handOff(2), handOff(20), manyClients(), kubernetes())
+	all = append(all, saturated(), handOff(2), handOff(20), manyClients(), kubernetes(), sustainedKubernetes())
 	all = slices.Concat(all, failovers(), unwellNodes())
 	for i := range all {
 		all[i].Group, all[i].Nodes = "network", max(all[i].Nodes, 3)
@@ -136,15 +136,7 @@ func manyClients() Workload {
 		Name: "clients-500", Title: "Put, 500 clients",
 		Figures: []Figure{Rate},
 		Run: func(ctx context.Context, b *Bench) error {
-			for len(b.Clients) < clients {
-				client, err := b.Cluster.Dial(ctx)
-				if err != nil {
-					return err
-				}
-				defer client.Close()
-				b.Clients = append(b.Clients, client)
-			}
-			return put(ctx, b, clients, keySpace)
+			return b.withClients(ctx, clients, func() error { return put(ctx, b, clients, keySpace) })
 		},
 	}
 }

@@ -26,13 +26,24 @@ func manySessions() Workload {
 		Figures: []Figure{
 			extra("server_cores", "CPU", "cores"), extra("resident_mib", "memory", "MiB"), extra("sessions_lost", "lost sessions", ""),
 		},
-		Run: runManySessions,
+		Run: func(ctx context.Context, b *Bench) error { return runSessions(ctx, b, manyTTL) },
 	}
 }
 
-func runManySessions(ctx context.Context, b *Bench) error {
+// heartbeats gives each session a client and connections of its own, as the instances of services have.
+func heartbeats() Workload {
+	w := manySessions()
+	w.Name, w.Title = "heartbeats", "3,000 clients with one session each, TTL of 10 s, 3 nodes"
+	w.Nodes, w.Size, w.Duration = 3, 3000, 10*time.Second
+	w.Run = func(ctx context.Context, b *Bench) error {
+		return b.withClients(ctx, b.Size, func() error { return runSessions(ctx, b, 10*time.Second) })
+	}
+	return w
+}
+
+func runSessions(ctx context.Context, b *Bench, ttl time.Duration) error {
 	began := time.Now()
-	all, err := makeSessions(ctx, b, b.Size)
+	all, err := makeSessions(ctx, b, b.Size, ttl)
 	if err != nil {
 		return err
 	}
@@ -57,7 +68,7 @@ func runManySessions(ctx context.Context, b *Bench) error {
 
 // makeSessions makes them many at a time. They are not closed: the cluster they
 // live in is thrown away.
-func makeSessions(ctx context.Context, b *Bench, n int) ([]system.Session, error) {
+func makeSessions(ctx context.Context, b *Bench, n int, ttl time.Duration) ([]system.Session, error) {
 	all := make([]system.Session, n)
 	var next atomic.Int64
 	group, ctx := errgroup.WithContext(ctx)
@@ -68,7 +79,7 @@ func makeSessions(ctx context.Context, b *Bench, n int) ([]system.Session, error
 				if i >= n {
 					return nil
 				}
-				s, err := b.Client(i).Session(ctx, manyTTL)
+				s, err := b.Client(i).Session(ctx, ttl)
 				if err != nil {
 					return fmt.Errorf("session %d: %w", i, err)
 				}

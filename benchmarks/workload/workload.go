@@ -81,6 +81,19 @@ type Bench struct {
 // Client is the one that a caller uses.
 func (b *Bench) Client(caller int) system.Client { return b.Clients[caller%len(b.Clients)] }
 
+// withClients calls run while there are n clients.
+func (b *Bench) withClients(ctx context.Context, n int, run func() error) error {
+	for len(b.Clients) < n {
+		client, err := b.Cluster.Dial(ctx)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		b.Clients = append(b.Clients, client)
+	}
+	return run()
+}
+
 // operation is one step of a closed loop.
 type operation func() error
 
