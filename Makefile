@@ -319,11 +319,12 @@ bench: $(BUF) $(TSC) $(CONTENDERS) ## Measure against etcd and other peers; take
 	cd clients/typescript && npm run --silent generate && npm run --silent build
 	coredns=$$(.ci/conda coredns coredns) && PATH="$$coredns:$$PATH" go -C benchmarks run . $(ARGS)
 
-# Refresh the profile of release builds, from the main uses; takes a few minutes.
+# Refresh the profile of release builds, from the main uses; takes a few minutes. A profile names
+# its binary, so that is copied out of the checkout.
 PROFILED := put-64,get-256,lock-256,mutex-32,etcd-client-put-256,watch-delay,heartbeats,kubernetes,jetstream-0ms-enqueue,jetstream-0ms-backlog-256
 profile: build
-	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && \
-		go -C benchmarks run . -conclave $(BINARY) -systems conclave -pairs 1 -duration 6s -workloads $(PROFILED) -profiles "$$dir" && \
+	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && cp $(BINARY) "$$dir" && \
+		go -C benchmarks run . -conclave "$$dir/conclave" -systems conclave -pairs 1 -duration 6s -workloads $(PROFILED) -profiles "$$dir" && \
 		go tool pprof -proto -output=$(PROFILE) "$$dir"/*.prof
 
 # Measure the SQL fence on PostgreSQL, and the outbox beside River; takes a few minutes.

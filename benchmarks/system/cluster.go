@@ -38,7 +38,7 @@ type Layout struct {
 	OwnDisks bool
 	// Flags follow the system's arguments.
 	Flags []string
-	// Debug makes Conclave's nodes serve profiles at their spare URLs.
+	// Debug makes Conclave's nodes serve profiles.
 	Debug bool
 }
 
@@ -57,10 +57,10 @@ func Start(ctx context.Context, s System, program, dir string, layout Layout) (*
 	if _, ok := s.(unreplicated); ok {
 		layout.Nodes = 1
 	}
-	for urls := range slices.Chunk(launch.URLs(5*layout.Nodes), 5) {
+	for urls := range slices.Chunk(launch.URLs(6*layout.Nodes), 6) {
 		name := fmt.Sprintf("n%d", len(c.nodes)+1)
 		n := Node{
-			Name: name, Dir: filepath.Join(dir, name), SpareURL: urls[2],
+			Name: name, Dir: filepath.Join(dir, name), SpareURL: urls[2], debugURL: urls[5],
 			ClientURL: urls[0], ClientListenURL: urls[0], PeerURL: urls[1], PeerListenURL: urls[1],
 		}
 		if layout.RoundTrip > 0 {
@@ -208,7 +208,7 @@ func (c *Cluster) startNode(n Node) (*process, error) {
 	}
 	arguments := append(c.system.Arguments(n, c.nodes), c.layout.Flags...)
 	if c.layout.Debug {
-		arguments = append(arguments, "--listen-debug-url="+n.SpareURL)
+		arguments = append(arguments, "--listen-debug-url="+n.debugURL)
 	}
 	return start(n.Name, n.Dir+".log", c.program, arguments...)
 }

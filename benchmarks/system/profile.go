@@ -19,7 +19,7 @@ func (c *Cluster) Profile(ctx context.Context, dir, name string) (stop func() er
 	for _, n := range c.nodes {
 		group.Go(func() error {
 			for {
-				if err := saveProfile(ctx, n.SpareURL, dir, name+"-"+n.Name); ctx.Err() != nil {
+				if err := saveProfile(ctx, n.debugURL, dir, name+"-"+n.Name); ctx.Err() != nil {
 					return nil
 				} else if err != nil {
 					return fmt.Errorf("cannot profile %s: %w", n.Name, err)

@@ -92,6 +92,7 @@ type Node struct {
 	Name, Dir string
 	// ClientURL and PeerURL are where it is reached. SpareURL is free for another listener.
 	ClientURL, PeerURL, SpareURL string
+	debugURL                     string
 	// These differ from ClientURL and PeerURL if a proxy is in between.
 	ClientListenURL, PeerListenURL string
 }
