@@ -60,7 +60,7 @@ DJANGO_TASKS = CONCLAVE_TEST_DJANGO_TASKS=$$($(CURDIR)/.ci/django-tasks)
 LIBRARIES = CONCLAVE_TEST_OLDEST_LIBRARIES=$$($(CURDIR)/.ci/database-libraries oldest) CONCLAVE_TEST_NEWEST_LIBRARIES=$$($(CURDIR)/.ci/database-libraries newest)
 
 # The Python programs outside clients/python.
-SCRIPTS := benchmarks/contenders/contender.py examples/shop/web/app.py test/clients/database/driver.py test/clients/database/orms
+SCRIPTS := benchmarks/contenders/contender.py benchmarks/contenders/django_site examples/shop/web/app.py test/clients/database/driver.py test/clients/database/orms
 
 # Own code, without what is generated or installed.
 GOFILES = $$(find . -name '*.go' -not -path './proto/gen/*' -not -path '*/node_modules/*')

@@ -42,9 +42,9 @@ func Page() []Section {
 			"A process with 30 instances is killed, and a watcher times their removal. Each has its own session with a TTL of 10 s, and without `release_on_disconnect`."),
 		section("Job queues", `jetstream-0ms-enqueue jetstream-0ms-backlog-1 jetstream-0ms-backlog-16 jetstream-0ms-backlog-256 jetstream-0ms-wake
 			jetstream-10ms-enqueue jetstream-10ms-backlog-1 jetstream-10ms-backlog-16 jetstream-10ms-backlog-256 jetstream-10ms-wake
-			bullmq-backlog-16 bullmq-limit pg-boss-limit river-backlog-256`,
-			"Conclave and JetStream have three nodes; **BullMQ, pg-boss and River are not replicated**. The 10 ms in a name are the round trip between all nodes and the client.\n"+
-				"Handlers do nothing, except under the limit, which allows 400 jobs a second."),
+			bullmq-backlog-16 bullmq-limit pg-boss-limit river-backlog-256 django-wake django-backlog`,
+			"Conclave and JetStream have three nodes; **BullMQ, pg-boss, River and django-tasks-db are not replicated**. The 10 ms in a name are the round trip between all nodes and the client.\n"+
+				"Handlers do nothing, except under the limit, which allows 400 jobs a second. django-tasks-db polls every 50 ms."),
 		section("Outbox", "river-outbox-flow river-outbox-wake river-outbox-cpu",
 			"Producers add jobs in PostgreSQL transactions. Only the latency is measured with the outbox's optional trigger."),
 		section("Keys and watches", `put-1 put-64 nodes3-put-1 get-256 txn-256 etcd-client-put-256 etcd-client-get-256 lease-64

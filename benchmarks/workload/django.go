@@ -1,0 +1,37 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+)
+
+// djangoTasks compares conclave.django with django-tasks-db, which polls every 50 ms instead of every second.
+func djangoTasks() []Workload {
+	workload := func(measure, title string, figure Figure) Workload {
+		return Workload{
+			Name: "django-" + measure, Title: title, Group: "queues", Nodes: 3, Peer: "postgres", Against: "django-tasks-db",
+			Figures: []Figure{figure}, Run: func(ctx context.Context, b *Bench) error { return runDjango(ctx, b, measure) },
+		}
+	}
+	return []Workload{
+		workload("wake", "Django, from enqueue to start", extra("wake", "median latency", "ms")),
+		workload("backlog", "Django, backlog, 4 slots", extra("backlog", "throughput", "/s")),
+	}
+}
+
+func runDjango(ctx context.Context, b *Bench, measure string) error {
+	const script = `set -e; backport=$(../.ci/django-tasks); bin=$(../.ci/python)
+		PYTHONPATH=contenders:../clients/python/src:$backport exec "$bin/python3" -B -m django_site "$@"`
+	cmd := exec.CommandContext(ctx, "bash", "-c", script, "django", measure, b.Cluster.System(), strings.Join(b.Cluster.Endpoints(), ","))
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return fmt.Errorf("the Django project has failed: %w", err)
+	}
+	b.Extra[measure], err = strconv.ParseFloat(strings.TrimSpace(string(out)), 64)
+	return err
+}
