@@ -152,7 +152,7 @@ func TestCompactionPausesBetweenSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newShard(t)
 		s.config.NextLeaseDue = func() (int64, bool) { return 8012, true }
-		s.due.Store(-1) // always due
+		s.due.Store(1) // always due
 		defer close(s.elect(1))
 		for _, want := range []int64{8000, 8005, 8010, 8012} {
 			if clock := s.expired(1); clock != want {

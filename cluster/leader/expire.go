@@ -62,10 +62,10 @@ func (l *Leader) expire(ctx context.Context, moved <-chan struct{}) {
 	}
 }
 
-// pauseAfterStep returns how long the next step of a compaction waits, or 0 if there is none. Its timer
-// is always due, so other commands would queue behind one step after another. No lease waits for the pause.
+// pauseAfterStep returns how long the next step of a compaction or another backlog of timers waits, or 0 if there
+// is none. Those are always due, so other commands would queue behind one step after another. No lease waits for the pause.
 func (l *Leader) pauseAfterStep() time.Duration {
-	if next, ok := l.state.NextDue(); !ok || next > 0 {
+	if next, ok := l.state.NextDue(); !ok || next >= l.state.Clock() {
 		return 0
 	}
 	if due, ok := l.config.NextLeaseDue(); ok {

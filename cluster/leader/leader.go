@@ -147,8 +147,8 @@ type Leader struct {
 		window        pipelining.Window
 		// turn calls flush when the next entry has waited for the window's pace, or for more renewals.
 		turn *time.Timer
-		// renewed is when the last batch with only renewals was taken.
-		renewed time.Time
+		// renewed is when the last batch with only renewals was taken, and renewedAlone the last with one that had waited.
+		renewed, renewedAlone time.Time
 	}
 }
 

@@ -47,7 +47,9 @@ func (l *Leader) dequeue() *batch {
 		l.mu.gather.wanted = 0
 		next.taken = true
 		if !next.urgent {
-			l.mu.renewed = now
+			if l.mu.renewed = now; len(next.commands) == 1 && now.Sub(next.opened) >= renewalPause/2 {
+				l.mu.renewedAlone = now
+			}
 		}
 		n := countLive(next.commands)
 		l.mu.ops -= n

@@ -10,14 +10,19 @@ import (
 // costs a read per renewal, and ordinary waits are shorter.
 const stallAfter = 20 * time.Millisecond
 
-// Entries with only renewals are renewalPause apart, unless one has manyRenewals. Renewals arrive evenly, so
-// each would otherwise cost an entry and an fsync. The pause must be shorter than stallAfter (promise T6).
-const renewalPause, manyRenewals = stallAfter / 2, 256
+const (
+	// Entries with only renewals are renewalPause apart, unless one has manyRenewals. Renewals arrive evenly, so
+	// each would otherwise cost an entry and an fsync. One on etcd's stream can wait twice: for the previous
+	// ones, and for itself. Both must take less than stallAfter (promise T6).
+	renewalPause, manyRenewals = stallAfter / 4, 256
+	// After a renewal has waited and stayed alone, none waits for loneRenewals. Its caller may renew many leases in turn.
+	loneRenewals = 4 * renewalPause
+)
 
 // renewalsWaitLocked reports whether the only queued batch waits for more renewals. Any other command ends the wait.
 func (l *Leader) renewalsWaitLocked(now time.Time) bool {
 	next, wait := l.mu.queue[0], renewalPause-now.Sub(l.mu.renewed)
-	if next.urgent || wait <= 0 || len(next.commands) >= manyRenewals {
+	if next.urgent || wait <= 0 || len(next.commands) >= manyRenewals || now.Sub(l.mu.renewedAlone) < loneRenewals {
 		return false
 	}
 	l.flushAfterLocked(wait)

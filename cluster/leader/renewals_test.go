@@ -190,3 +190,26 @@ func TestRenewalsShareAnEntry(t *testing.T) {
 		})
 	}
 }
+
+// A caller that renews many leases in turn seldom waits, because nothing would join its renewals.
+func TestSerialRenewalsSeldomWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShard(t)
+		defer close(s.elect(1))
+		synctest.Wait()
+		const renewals, commit = 200, time.Millisecond
+		start := time.Now()
+		for range renewals {
+			renewal := s.encodeCommand(&logv1.Command{Body: &logv1.Command_RenewLease{RenewLease: &logv1.RenewLease{LeaseId: 7}}})
+			if _, err := s.Submit(nil, [][]byte{renewal}, nil); err != nil {
+				t.Fatal(err)
+			}
+			e := <-s.proposed
+			<-time.After(commit)
+			s.apply(e)
+		}
+		if took := time.Since(start); took > renewals*commit*5/4 {
+			t.Errorf("%d commits of %v took %v", renewals, commit, took)
+		}
+	})
+}

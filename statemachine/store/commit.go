@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -35,7 +36,8 @@ func (b *Batch) Commit() error {
 		}
 		return nil
 	}
-	if err := b.merge(); err != nil {
+	// The witness needs an fsync, so it is not updated under the lock that views take.
+	if err := cmp.Or(b.merge(), d.updateWitness()); err != nil {
 		return fmt.Errorf("store: commit: %w", err)
 	}
 	return nil
@@ -77,10 +79,10 @@ func (b *Batch) merge() error {
 		b.lanes[i].each(func(w *write) { add(mergedRecord{key: w.key, value: w.value}) })
 	}
 	d.gaps.endCommit()
-	if len(b.ranges) > 0 || m.bytes.Load() >= m.limit {
-		return d.beginInsertLocked(slices.Clone(b.ranges))
+	if len(b.ranges) == 0 && m.bytes.Load() < m.limit {
+		return nil
 	}
-	return d.updateWitness()
+	return d.beginInsertLocked(slices.Clone(b.ranges))
 }
 
 // reset empties the batch and keeps its memory.

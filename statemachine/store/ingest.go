@@ -39,7 +39,7 @@ func (b *Batch) ingest(copies []*rangeCopy, commit uint64) error {
 		return err
 	}
 	d.log.manifestMoved.Store(true)
-	return d.publish(commit)
+	return errors.Join(d.publish(commit), d.updateWitness())
 }
 
 // createTable creates an SSTable, which Close syncs.

@@ -105,7 +105,7 @@ func (d *DB) nextCommit() uint64 {
 	return d.commits.Load() + 1
 }
 
-// settle returns when Pebble has all commits. After an error, it always returns that one.
+// settle returns when Pebble has all commits. It waits for the disk only while all memtables are full. After an error, it always returns that one.
 func (d *DB) settle() error {
 	if d.merged.bytes.Load() > 0 {
 		d.merged.mu.Lock()
@@ -191,5 +191,5 @@ func (d *DB) publish(commit uint64) error {
 		return err
 	}
 	d.unsynced.Store(true)
-	return d.updateWitness()
+	return nil
 }

@@ -1,6 +1,14 @@
 package store
 
-import "testing"
+import (
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+)
 
 // Only the net effect of consecutive commits reaches Pebble, and it includes the deletion of an older record.
 func TestCommitsAreMerged(t *testing.T) {
@@ -38,5 +46,35 @@ func TestMergedCommitsAreBounded(t *testing.T) {
 		if waiting := db.merged.bytes.Load(); waiting >= maxMergedBytes {
 			t.Fatalf("%d bytes wait for Pebble", waiting)
 		}
+	}
+}
+
+// A node whose disk hangs must still report its status.
+func TestViewDoesNotWaitForTheWitness(t *testing.T) {
+	var hangs atomic.Bool
+	hung, resume := make(chan struct{}), make(chan struct{})
+	db, err := Open("db", Options{FS: errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if strings.HasPrefix(filepath.Base(op.Path), witnessFile) && hangs.Swap(false) {
+			close(hung)
+			<-resume
+		}
+		return nil
+	}))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	hangs.Store(true)
+	db.log.manifestMoved.Store(true)
+	batch, committed := db.NewBatch(), make(chan error)
+	batch.Set(coldKey(1), []byte("v"))
+	go func() { committed <- batch.Commit() }()
+	<-hung
+	if got := contents(t, db); len(got) != 1 {
+		t.Errorf("the view has %v", got)
+	}
+	close(resume)
+	if err := <-committed; err != nil {
+		t.Error(err)
 	}
 }

@@ -136,7 +136,7 @@ func (o Options) pebbleOptions() (*pebble.Options, *logger, io.Closer) {
 		opts.Levels[i].IndexBlockSize = indexBlockBytes
 		opts.Levels[i].BlockSize = blockBytes
 	}
-	// This is MinLZ where that is faster than Snappy. It also compresses better.
+	// This is MinLZ where that is faster than Snappy. Its output can be a tenth larger for text, and is smaller for repetitive values.
 	opts.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionFastest })
 	opts.Experimental.ValueSeparationPolicy = separation(&logger.opened)
 	opts.Experimental.SpanPolicyFunc = logger.splits.policy

@@ -27,9 +27,6 @@ func (v *View) SpanBytes(from, to []byte) int64 {
 		return 0
 	}
 	d := v.db
-	if d.settle() != nil { // the next commit fails
-		return d.DiskBytes()
-	}
 	// Read this first: what is flushed meanwhile then counts twice, not never.
 	inMemory := min(d.unflushed[laneOf(keys.TableOf(from))].Load(), d.PendingBytes())
 	onDisk, err := d.pebble.EstimateDiskUsage(from, to)

@@ -54,6 +54,7 @@ func TestSpanBytes(t *testing.T) {
 	batch := db.NewBatch()
 	batch.Set(coldKey(records), make([]byte, size))
 	commit(t, batch)
+	view = openView(t, db)
 	want(coldKey(100), coldKey(200), 100*size, 100*size)
 	want(coldKey(records), all, size, 2*size)
 }

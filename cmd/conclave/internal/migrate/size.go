@@ -15,7 +15,7 @@ const (
 // Size estimates what the contents of an archive take on each node that stores them.
 type Size struct{ Memory, Disk int64 }
 
-// add counts a block of an archive. Nodes compress their files with Snappy.
+// add counts a block of an archive. Nodes compress with Snappy or MinLZ, whose output can be a tenth larger.
 func (s *Size) add(keys []archive.Key, leases []archive.Lease) {
 	s.Memory += int64(len(leases)) * leaseMemory
 	var block []byte
