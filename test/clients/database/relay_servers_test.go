@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -85,7 +86,9 @@ func relayWithCredentials(p *postbox, files string) {
 	setPassword("wrong")
 	p.says(1, "password", once...)
 	setPassword("\ufeffp%@ss/1\r\n")
-	p.says(1, "unknown authority", append(once, "--database-cacert", files+"/other.pem")...)
+	otherCA := slices.Clone(once)
+	otherCA[slices.Index(once, files+"/ca.pem")] = files + "/other.pem"
+	p.says(1, "unknown authority", otherCA...)
 	p.says(1, "x509", append(once, strings.Replace(source, "127.0.0.1", "localhost", 1))...)
 	defer p.startRelay(flags...).Kill()
 	p.add("first")
