@@ -40,6 +40,8 @@ type keeper struct {
 	hurry chan struct{}
 	// renewed is closed after the first renewal.
 	renewed chan struct{}
+	// created is when its client was, and the origin of the times at which that sends renewals.
+	created time.Time
 }
 
 func newKeeper(d *deadline, ttl time.Duration, log *slog.Logger, prepare func() renewal) *keeper {
@@ -57,7 +59,7 @@ func (k *keeper) check() {
 // run renews the lease a third of the TTL after it sent the last successful renewal. It ends with ctx,
 // the deadline's context.
 func (k *keeper) run(ctx context.Context) {
-	timer := time.NewTimer(k.interval())
+	timer := time.NewTimer(k.untilRenewal(0))
 	defer timer.Stop()
 	for first := true; ; {
 		select {
@@ -82,7 +84,7 @@ func (k *keeper) run(ctx context.Context) {
 				close(k.renewed)
 				first = false
 			}
-			timer.Reset(k.interval() - time.Since(a.sent.monotonic)) // the timer's own clock; see suspendWatch
+			timer.Reset(k.untilRenewal(time.Since(a.sent.monotonic))) // the timer's own clock; see suspendWatch
 		case ctx.Err() != nil, k.endIfGone(err):
 			return
 		default:
@@ -157,11 +159,13 @@ func (k *keeper) endIfGone(err error) bool {
 	return gone
 }
 
-// interval returns the time to the next renewal, randomized to spread the
-// renewals of sessions that began together.
-func (k *keeper) interval() time.Duration {
+// untilRenewal returns the time to the next renewal, if the last one was sent so long ago. It is randomized to
+// spread the renewals of sessions that began together, and rounded down to one of 300 times in each TTL, so that
+// those of one client share writes and log entries.
+func (k *keeper) untilRenewal(elapsed time.Duration) time.Duration {
 	third := k.ttl / 3
-	return third - rand.N(third/10+1)
+	wait := third - rand.N(third/10+1) - elapsed
+	return wait - max(time.Now().Add(wait).Sub(k.created)%(third/100+1), 0)
 }
 
 // sessionRenewal is one attempt to renew a session's lease and confirm its grants.
