@@ -100,10 +100,11 @@
         <configuration>
           <!-- Boot binds the properties by the names of parameters, and IDEs complete them from the processor's metadata. -->
           <parameters>true</parameters>
-          <annotationProcessorPaths>
+          <annotationProcessorPaths combine.children="append">
             <path>
               <groupId>org.springframework.boot</groupId>
               <artifactId>spring-boot-configuration-processor</artifactId>
+              <version>3.5.16</version>
             </path>
           </annotationProcessorPaths>
           <!-- Spring's classes have annotations whose types they do not bring. -->

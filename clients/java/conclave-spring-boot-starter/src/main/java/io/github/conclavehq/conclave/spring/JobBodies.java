@@ -48,7 +48,7 @@ public final class JobBodies {
     /** Fails unless values of a type can be converted. */
     void require(Type type) {
         if (type != String.class && type != byte[].class && type != void.class && type != Void.class) {
-            json.get();
+            Objects.requireNonNull(json.get());
         }
     }
 
