@@ -37,6 +37,9 @@ final class AnnotatedMethods {
             "org.springframework.web.servlet.mvc.method.annotation.ResponseBodyEmitter",
             "org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody");
 
+    private static final String BEAN_OVERRIDES =
+            "org.springframework.test.context.bean.override.internalBeanOverrideRegistry";
+
     private final ConfigurableListableBeanFactory beans;
 
     AnnotatedMethods(ConfigurableListableBeanFactory beans) {
@@ -49,6 +52,11 @@ final class AnnotatedMethods {
             if (!condition) {
                 throw new IllegalStateException(this + " " + otherwise);
             }
+        }
+
+        /** It takes a name, because an application need not have the annotation. */
+        boolean has(String other) {
+            return AnnotatedElementUtils.isAnnotated(method, other);
         }
 
         boolean isAsync() {
@@ -100,6 +108,9 @@ final class AnnotatedMethods {
                 (method.getModifiers() & hidden) == 0,
                 "must not be private, final or static, because a proxy has to intercept it");
         found.require(
+                !found.has("jakarta.annotation.PostConstruct") && !found.has("jakarta.annotation.PreDestroy"),
+                "is a lifecycle callback, which Spring calls without the proxy; use an ApplicationRunner");
+        found.require(
                 !isLazy(method.getReturnType()) && !KotlinDetector.isSuspendingFunction(method),
                 "must finish its work before it returns, so it cannot be reactive or suspending, or return a stream or a callback");
     }
@@ -129,8 +140,9 @@ final class AnnotatedMethods {
                         "would commit after its release, because the transaction's advice comes first; remove the order from @EnableTransactionManagement");
             }
         }
+        // A test's mock, as of @MockitoBean, has no proxy and runs no code.
         found.require(
-                false,
+                beans.containsBean(BEAN_OVERRIDES),
                 "has no proxy; its bean may have been created too early, as by a BeanPostProcessor that needs it");
     }
 }

@@ -10,6 +10,7 @@ import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Schedulers;
 
 /** Connects Spring Cloud to the registry. */
@@ -41,6 +42,16 @@ class DiscoveryConfiguration {
         @Override
         public String description() {
             return services.description();
+        }
+
+        @Override
+        public int getOrder() {
+            return services.getOrder();
+        }
+
+        @Override
+        public Mono<Void> reactiveProbe() {
+            return Mono.empty();
         }
 
         @Override

@@ -8,7 +8,7 @@ import java.util.Collections;
 import java.util.Set;
 import java.util.WeakHashMap;
 import javax.sql.DataSource;
-import org.springframework.beans.factory.BeanFactory;
+import org.springframework.beans.factory.ListableBeanFactory;
 
 /**
  * Decides which holds and terms the data source fences: all exclusive ones, except those of annotations and of
@@ -19,12 +19,12 @@ final class Fencing {
     private final Set<Tenure> unfenced = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
     private final Fence fence;
 
-    Fencing(ConclaveProperties properties, BeanFactory beans) {
+    Fencing(ConclaveProperties properties, ListableBeanFactory beans) {
         settings = properties.fence();
         String name = settings.dataSource();
-        if (name != null && !(beans.containsBean(name) && beans.isTypeMatch(name, DataSource.class))) {
+        if (name != null && !(beans.containsBeanDefinition(name) && beans.isTypeMatch(name, DataSource.class))) {
             throw new IllegalStateException(FencedDataSource.PROPERTY
-                    + " must name a DataSource bean, but there is none named \"" + name + "\"");
+                    + " must be the name of a DataSource bean, and no alias, but there is none named \"" + name + "\"");
         }
         if (settings.shedlock()) {
             requireFor("conclave.fence.shedlock");

@@ -56,6 +56,10 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
             found.require(
                     !found.isAsync(),
                     "must not be @Async, because its job would be done before its work; set concurrency instead");
+            found.require(
+                    !found.has(LeaderOnly.class.getName())
+                            && !found.has("net.javacrumbs.shedlock.spring.annotation.SchedulerLock"),
+                    "would finish the jobs that @LeaderOnly or @SchedulerLock skips; remove that, because each job runs in one process");
             List<Type> body = Arrays.stream(found.method().getGenericParameterTypes())
                     .filter(type -> type != Job.class)
                     .toList();

@@ -5,9 +5,12 @@ import io.github.conclavehq.conclave.Candidacy;
 import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.ConclaveException;
 import io.github.conclavehq.conclave.Term;
+import java.time.temporal.ChronoUnit;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
@@ -27,6 +30,8 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
     private static final class Election {
         volatile boolean fenced;
         volatile @Nullable Candidacy candidacy;
+        /** Completes with the first term, or 5 s after the start. Otherwise, even a sole process would skip its first calls. */
+        final CompletableFuture<Boolean> first = new CompletableFuture<>();
     }
 
     Leaders(Conclave client, ApplicationContext context, AnnotatedMethods methods, Blocks blocks, Fencing fencing) {
@@ -59,7 +64,13 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
 
     private Election add(String name) {
         Election election = new Election();
-        add(() -> election.candidacy = client.election(name).start());
+        add(() -> {
+            election.first.completeOnTimeout(false, 5, TimeUnit.SECONDS);
+            return election.candidacy = client.election(name).start(term -> {
+                election.first.complete(true);
+                term.sleep(ChronoUnit.FOREVER.getDuration());
+            });
+        });
         return election;
     }
 
@@ -72,6 +83,9 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
             throw new IllegalStateException("this process is no candidate in the election \"" + name + "\"; "
                     + invocation.getMethod().getName()
                     + " was called before the application's start, or its bean was unknown then");
+        }
+        if (isRunning()) {
+            election.first.join();
         }
         Term term =
                 Optional.ofNullable(election.candidacy).flatMap(Candidacy::term).orElse(null);

@@ -7,6 +7,7 @@ import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
@@ -72,14 +73,17 @@ final class Locks implements MethodInterceptor, SmartInitializingSingleton {
                         && hold.isHeld()
                         && hold.name().equals(name));
         return blocks.enter(invocation, reentrant, call -> {
-            try (Observations.Wait wait = observations.lockWait(settings.template)) {
+            Consumer<Boolean> granted = observations.lockWait(settings.template);
+            try {
                 return client.mutex(name).timeout(settings.timeout).call(hold -> {
-                    wait.granted();
+                    granted.accept(true);
                     if (settings.fenced || !reentrant) {
                         fencing.set(hold, settings.fenced);
                     }
                     return blocks.run(call, hold, settings.template, reentrant);
                 });
+            } finally {
+                granted.accept(false);
             }
         });
     }

@@ -11,6 +11,8 @@ import io.micrometer.observation.transport.ReceiverContext;
 import io.micrometer.observation.transport.SenderContext;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
@@ -26,37 +28,15 @@ final class Observations {
         registry = SingletonSupplier.of(() -> bean.getIfUnique(() -> ObservationRegistry.NOOP));
     }
 
-    /** The wait for a lock. Closing it before {@link #granted} records a failure. */
-    static final class Wait implements AutoCloseable {
-        private @Nullable Observation observation;
-
-        private Wait(Observation observation) {
-            this.observation = observation;
-        }
-
-        void granted() {
-            end(true);
-        }
-
-        @Override
-        public void close() {
-            end(false);
-        }
-
-        private void end(boolean granted) {
-            if (observation != null) {
-                observation
-                        .lowCardinalityKeyValue("granted", String.valueOf(granted))
-                        .stop();
-                observation = null;
-            }
-        }
-    }
-
-    Wait lockWait(String template) {
-        return new Wait(Observation.createNotStarted("conclave.lock.wait", registry.get())
+    /** Times the wait for a lock. The first call of the result says whether it was granted, and later ones do nothing. */
+    Consumer<Boolean> lockWait(String template) {
+        Observation wait = Observation.createNotStarted("conclave.lock.wait", registry.get())
                 .lowCardinalityKeyValue("name", template)
-                .start());
+                .start();
+        CompletableFuture<Boolean> end = new CompletableFuture<>();
+        end.thenAccept(granted ->
+                wait.lowCardinalityKeyValue("granted", granted.toString()).stop());
+        return end::complete;
     }
 
     @Nullable

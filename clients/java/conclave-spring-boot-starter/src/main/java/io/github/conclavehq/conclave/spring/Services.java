@@ -39,6 +39,16 @@ final class Services implements DiscoveryClient, DisposableBean {
         return "Conclave";
     }
 
+    /** An outage must not keep other discovery clients from being asked. */
+    @Override
+    public int getOrder() {
+        return LOWEST_PRECEDENCE;
+    }
+
+    /** Nor may it fail the application's health check. */
+    @Override
+    public void probe() {}
+
     @Override
     public List<String> getServices() {
         return client.registry().services();

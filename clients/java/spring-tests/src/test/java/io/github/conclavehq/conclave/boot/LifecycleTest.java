@@ -29,6 +29,7 @@ import io.micrometer.observation.transport.ReceiverContext;
 import io.micrometer.observation.transport.SenderContext;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
@@ -39,6 +40,8 @@ import java.util.concurrent.TimeoutException;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.cloud.client.discovery.DiscoveryClient;
+import org.springframework.cloud.client.discovery.ReactiveDiscoveryClient;
 import org.springframework.context.ApplicationContext;
 
 @ConclaveTest
@@ -83,7 +86,7 @@ final class LifecycleTest {
     @Test
     void leaderResignsAfterItsBlocks(Sandbox sandbox) {
         try (var first = service(sandbox).run()) {
-            eventually(() -> leads(first));
+            assertTrue(leads(first), "the first call of a sole process");
             try (var second = service(sandbox).run()) {
                 first.getBean(Service.class).lead(() -> {
                     new Thread(first::close).start();
@@ -139,6 +142,24 @@ final class LifecycleTest {
                     .run("--conclave.endpoints=127.0.0.1:" + unused.getLocalPort(), "--conclave.timeout=300ms")) {
                 assertFalse(leads(context));
             }
+        }
+    }
+
+    @Test
+    void outageSparesHealthAndOtherDiscoveryClients(Sandbox sandbox) {
+        try (var context = Applications.on(sandbox, Applications.Plain.class).run()) {
+            DiscoveryClient discovery = context.getBean(DiscoveryClient.class);
+            ReactiveDiscoveryClient reactive = context.getBean(ReactiveDiscoveryClient.class);
+            try (var instance =
+                    sandbox.client().registry().instance("mail", "10.0.0.7:25").register()) {
+                assertEquals(25, discovery.getInstances("mail").get(0).getPort());
+                assertEquals(25, reactive.getInstances("mail").blockFirst().getPort());
+            }
+            context.getBean(Conclave.class).close();
+            discovery.probe();
+            reactive.reactiveProbe().block();
+            assertEquals(
+                    List.of(Integer.MAX_VALUE, Integer.MAX_VALUE), List.of(discovery.getOrder(), reactive.getOrder()));
         }
     }
 

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.conclavehq.conclave.junit.ConclaveTest;
 import io.github.conclavehq.conclave.junit.Sandbox;
+import io.github.conclavehq.conclave.spring.Locked;
 import org.junit.jupiter.api.Test;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.SpringBootTest;
@@ -14,6 +15,19 @@ import org.springframework.boot.test.context.SpringBootTest;
         webEnvironment = SpringBootTest.WebEnvironment.NONE,
         properties = {"spring.application.name=shop", "conclave.endpoints=127.0.0.1:1", "logging.level.root=WARN"})
 final class SandboxTest {
+    static class Replaced {
+        @Locked("a")
+        public void run() {}
+    }
+
+    /** Like a mock, it gets no proxy. */
+    @org.springframework.test.context.bean.override.convention.TestBean(methodName = "replacement")
+    Replaced replaced;
+
+    static Replaced replacement() {
+        return new Replaced();
+    }
+
     @Autowired
     Sandbox sandbox;
 

@@ -110,8 +110,22 @@ final class StartupTest {
         }
     }
 
+    static class SkippingListener {
+        @JobListener(queue = "q")
+        @SchedulerLock(name = "a")
+        public void run() {}
+    }
+
+    static class Callback {
+        @jakarta.annotation.PostConstruct
+        @Locked("a")
+        public void run() {}
+    }
+
     static Stream<Arguments> mistakes() {
         return Stream.of(
+                Arguments.of(SkippingListener.class, "would finish the jobs"),
+                Arguments.of(Callback.class, "lifecycle callback"),
                 Arguments.of(Private.class, "must not be private"),
                 Arguments.of(Final.class, "must not be private, final"),
                 Arguments.of(Static.class, "or static"),
