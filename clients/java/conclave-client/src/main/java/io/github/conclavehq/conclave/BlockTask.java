@@ -44,6 +44,9 @@ final class BlockTask implements Runnable {
         try {
             grants.forEach(grant -> blocks.push(new Block(grant)));
             task.run();
+        } catch (RuntimeException | Error e) {
+            grants.forEach(grant -> grant.taskFailure = e);
+            throw e;
         } finally {
             blocks.forEach(Block::close);
         }

@@ -6,6 +6,7 @@ import java.util.Objects;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A hold, a term or the claim of a job. The client <em>signals</em> its code when it is lost, when its session is
@@ -14,6 +15,8 @@ import java.util.function.Consumer;
  */
 public abstract sealed class Grant permits Tenure, Job {
     final Holding holding;
+    /** The last exception of its executor's tasks. */
+    volatile @Nullable Throwable taskFailure;
 
     Grant(Holding holding) {
         this.holding = holding;

@@ -8,6 +8,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ForkJoinTask;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -26,6 +28,7 @@ final class Locks {
     /** A hold that belongs to a thread, and how often that has taken it. */
     static final class Owned {
         final Hold hold;
+        final long task = taskDepth();
         int count = 1;
         /** The part of the count that is from a Lock, and not from a block. */
         int locked;
@@ -38,6 +41,16 @@ final class Locks {
     private static final class Line {
         final Set<CompletableFuture<@Nullable Void>> waiting = new LinkedHashSet<>();
         int admitted;
+    }
+
+    /** Counts the ForkJoinPool tasks on this thread. One that waits runs others, which must not reenter its locks. */
+    static long taskDepth() {
+        Predicate<StackWalker.StackFrame> runsTask =
+                frame -> frame.getClassName().equals(ForkJoinTask.class.getName());
+        return ForkJoinTask.inForkJoinPool()
+                ? StackWalker.getInstance()
+                        .walk(frames -> frames.filter(runsTask).count())
+                : 0;
     }
 
     Locks(Leases leases) {

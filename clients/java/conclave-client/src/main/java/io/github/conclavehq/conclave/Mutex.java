@@ -129,6 +129,10 @@ public final class Mutex {
     Locks.Owned own(double waitMs) {
         Locks.Owned owned = shared ? null : find(own -> own.hold.isHeld() || own.hold.holding.loss() != null);
         if (owned != null) {
+            if (owned.task != Locks.taskDepth()) {
+                throw new IllegalStateException("another task of a ForkJoinPool holds " + this
+                        + " on this thread; take it in the tasks of another executor");
+            }
             owned.hold.holding.checkHeld();
             owned.count++;
             return owned;

@@ -1,6 +1,5 @@
 package io.github.conclavehq.conclave;
 
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
@@ -107,11 +106,6 @@ public final class NewJob {
         Args.name("the name of a header", name);
         Objects.requireNonNull(value);
         return with(job -> job.headers.put(name, value));
-    }
-
-    /** Returns the job as the API's {@code EnqueueRequest} in JSON, with further headers that its own override. */
-    public String toJson(String queue, Map<String, String> headers) {
-        return new String(Json.encode(toWire(queue, headers)), StandardCharsets.UTF_8);
     }
 
     Wire.EnqueueRequest toWire(String queue, Map<String, String> headers) {

@@ -161,7 +161,8 @@ public final class Worker extends Loop {
         holding.blocks.drain();
         Thread.interrupted(); // the handler may have left the flag set
         boolean signaled = holding.signal.aborted();
-        Throwable error = ending.failure() != null ? ending.failure() : interpret(job, ending.result());
+        Throwable error = ending.failure() != null ? ending.failure() : job.taskFailure;
+        error = error != null ? error : interpret(job, ending.result());
         if (ending.lazy()) {
             fail(Objects.requireNonNull(error));
         }

@@ -18,6 +18,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Flow;
 import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.ForkJoinTask;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
@@ -85,6 +86,36 @@ class BlockTest extends ClientTestBase {
                             seen.complete(client.withLock("m", hold -> CompletableFuture.supplyAsync(Block::grants))
                                     .join()));
             assertEquals(List.of(), seen.get());
+        }
+    }
+
+    @Test
+    void anotherTaskOnTheSameThreadCannotReenter() throws Exception {
+        ForkJoinPool one = new ForkJoinPool(1);
+        try {
+            one.submit(() -> client.mutex("m").run(hold -> {
+                        assertEquals(hold, client.withLock("m", same -> same));
+                        ForkJoinTask<?> other = ForkJoinTask.adapt(
+                                        () -> client.mutex("m").run(intruder -> {}))
+                                .fork();
+                        assertThrows(IllegalStateException.class, other::join);
+                    }))
+                    .get();
+        } finally {
+            one.shutdown();
+        }
+    }
+
+    @Test
+    void aFailedTaskFailsItsJob() {
+        JobQueue queue = client.queue("q");
+        Runnable failing = () -> {
+            throw new Bury("the task has failed");
+        };
+        try (Worker worker = queue.worker().start(job -> job.executor(pool).execute(failing))) {
+            assertEquals(
+                    JobEnd.Outcome.DEAD,
+                    queue.await(queue.enqueue("x").id(), Duration.ofMinutes(1)).outcome());
         }
     }
 

@@ -40,6 +40,7 @@ final class FencedConnection {
                 statement(method.getReturnType(), (Statement) call.call(), args[0]);
             // The rollback to a savepoint from before the check would remove the fence.
             case "setSavepoint" -> locked(() -> execute(call));
+            case "unwrap" -> beforeWrite(call);
             case "commit" -> locked(() -> commit(call));
             case "setAutoCommit" -> locked(() -> (boolean) args[0] ? commit(call) : open(call));
             case "rollback" -> args == null ? locked(() -> end(call)) : call.call();
@@ -58,6 +59,9 @@ final class FencedConnection {
     private Object statement(Class<?> type, Statement statement, Object prepared) {
         boolean ofBlock = !fence.holders().isEmpty();
         return Proxies.of(type, statement, (method, args, call) -> {
+            if (method.getName().equals("setBlob") || method.getName().equals("setClob")) {
+                return beforeWrite(call);
+            }
             if (!method.getName().startsWith("execute")) {
                 return method.getName().equals("getConnection") ? proxy : guard(call.call());
             }
@@ -76,6 +80,11 @@ final class FencedConnection {
                 return guard(execute(call));
             });
         });
+    }
+
+    /** Begins the transaction for a call that can write without a statement. Advance would commit such a write. */
+    private @Nullable Object beforeWrite(Callable<?> call) throws Exception {
+        return target.getAutoCommit() || fence.holders().isEmpty() ? call.call() : locked(() -> execute(call));
     }
 
     /** Wraps a result set that can write. */

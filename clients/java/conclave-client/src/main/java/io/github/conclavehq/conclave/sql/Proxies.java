@@ -23,8 +23,10 @@ final class Proxies {
             try {
                 return switch (method.getName()) {
                     case "equals" -> self == args[0];
-                    case "unwrap" -> ((Class<?>) args[0]).isInstance(self) ? self : method.invoke(target, args);
-                    default -> interceptor.intercept(method, args, () -> method.invoke(target, args));
+                    default ->
+                        method.getName().equals("unwrap") && ((Class<?>) args[0]).isInstance(self)
+                                ? self
+                                : interceptor.intercept(method, args, () -> method.invoke(target, args));
                 };
             } catch (InvocationTargetException e) {
                 throw e.getCause();

@@ -4,18 +4,14 @@ import java.lang.annotation.Annotation;
 import java.util.function.Supplier;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.springframework.aop.Advisor;
-import org.springframework.aop.config.AopConfigUtils;
 import org.springframework.aop.support.DefaultPointcutAdvisor;
 import org.springframework.aop.support.annotation.AnnotationMatchingPointcut;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanDefinition;
-import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
-import org.springframework.context.annotation.ImportBeanDefinitionRegistrar;
 import org.springframework.context.annotation.Role;
 import org.springframework.core.Ordered;
-import org.springframework.core.type.AnnotationMetadata;
 import org.springframework.util.function.SingletonSupplier;
 
 /** Intercepts the annotated methods: inside {@code @Async}, and outside {@code @Transactional}. */
@@ -50,14 +46,6 @@ class Advisors {
             Supplier<MethodInterceptor> interceptor = SingletonSupplier.of(bean::getObject);
             setAdvice((MethodInterceptor) call -> interceptor.get().invoke(call));
             setOrder(order);
-        }
-    }
-
-    /** Creates proxies even with spring.aop.auto=false. */
-    static final class Proxying implements ImportBeanDefinitionRegistrar {
-        @Override
-        public void registerBeanDefinitions(AnnotationMetadata metadata, BeanDefinitionRegistry registry) {
-            AopConfigUtils.registerAutoProxyCreatorIfNecessary(registry);
         }
     }
 }

@@ -143,6 +143,6 @@ final class AnnotatedMethods {
         // A test's mock, as of @MockitoBean, has no proxy and runs no code.
         found.require(
                 beans.containsBean(BEAN_OVERRIDES),
-                "has no proxy; its bean may have been created too early, as by a BeanPostProcessor that needs it");
+                "has no proxy; keep spring.aop.auto on, and let no BeanPostProcessor depend on its bean");
     }
 }

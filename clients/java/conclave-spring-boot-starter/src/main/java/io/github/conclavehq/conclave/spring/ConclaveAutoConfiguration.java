@@ -24,8 +24,17 @@ import org.springframework.jdbc.core.JdbcTemplate;
 @AutoConfiguration
 @EnableConfigurationProperties(ConclaveProperties.class)
 @Import({
-    Advisors.class, Advisors.Proxying.class, AnnotatedMethods.class, Blocks.class, Fencing.class, JobBodies.class,
-    JobListeners.class, Leaders.class, Locks.class, Observations.class, OpenBlocks.class, DiscoveryConfiguration.class,
+    Advisors.class,
+    AnnotatedMethods.class,
+    Blocks.class,
+    Fencing.class,
+    JobBodies.class,
+    JobListeners.class,
+    Leaders.class,
+    Locks.class,
+    Observations.class,
+    OpenBlocks.class,
+    DiscoveryConfiguration.class,
     ShedLockConfiguration.class
 })
 public final class ConclaveAutoConfiguration {

@@ -43,6 +43,13 @@ import org.junit.jupiter.api.function.ThrowingConsumer;
 /** Covers what only JDBC has. The worker runs the cases of all languages. */
 class FenceTest extends DatabaseCase {
     private static final Executor NEW_THREAD = task -> new Thread(task).start();
+    private static final Map<String, String> DRIVER_CONNECTIONS = Map.of(
+            "postgresql",
+            "org.postgresql.PGConnection",
+            "mariadb",
+            "org.mariadb.jdbc.Connection",
+            "mysql",
+            "com.mysql.cj.jdbc.JdbcConnection");
     private static final String ROWS = "SELECT count(*) FROM conclave_fence";
 
     /** Each adds 1 to the balance, in autocommit mode or in a transaction. */
@@ -83,6 +90,22 @@ class FenceTest extends DatabaseCase {
             assertEquals(autocommit, connection.getAutoCommit());
             connection.setAutoCommit(true);
         }
+    }
+
+    /** COPY and large objects write without a statement, and recording the token must not commit that. */
+    @Test
+    void rollsBackAWriteThatPrecedesTheFirstStatement() throws Exception {
+        sandbox.client().mutex("unwrapped").run(hold -> {
+            try (Connection connection = fenced.getConnection()) {
+                connection.setAutoCommit(false);
+                Connection own = (Connection)
+                        connection.unwrap(Class.forName(DRIVER_CONNECTIONS.get(System.getProperty("driver"))));
+                run(own, ADD);
+                run(connection, ADD);
+                connection.rollback();
+                assertEquals("0", Databases.value(connection.createStatement(), "SELECT balance FROM account"));
+            }
+        });
     }
 
     private void lose(Hold hold) {
