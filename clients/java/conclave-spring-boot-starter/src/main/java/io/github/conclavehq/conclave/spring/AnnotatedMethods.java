@@ -24,7 +24,7 @@ import org.springframework.scheduling.annotation.Async;
 import org.springframework.util.ClassUtils;
 
 /** Finds the beans' annotated methods, and stops the application's start if one of them would be unprotected. */
-final class AnnotatedMethods {
+record AnnotatedMethods(ConfigurableListableBeanFactory beans) {
     /** The results whose code runs after the method has returned. */
     private static final Set<String> LAZY = Set.of(
             "java.util.stream.BaseStream",
@@ -39,12 +39,6 @@ final class AnnotatedMethods {
 
     private static final String BEAN_OVERRIDES =
             "org.springframework.test.context.bean.override.internalBeanOverrideRegistry";
-
-    private final ConfigurableListableBeanFactory beans;
-
-    AnnotatedMethods(ConfigurableListableBeanFactory beans) {
-        this.beans = beans;
-    }
 
     /** A method of the class of a bean. */
     record Found<A extends Annotation>(String bean, Class<?> type, Method method, A annotation) {

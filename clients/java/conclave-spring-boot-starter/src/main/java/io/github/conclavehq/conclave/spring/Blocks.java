@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave.spring;
 
+import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.Grant;
 import io.micrometer.observation.Observation;
 import java.lang.annotation.Annotation;
@@ -11,18 +12,10 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 
-/** Applies the rules that {@link Locked} and {@link LeaderOnly} have in common. */
-final class Blocks {
+/** Has the beans and the rules that {@link Locked} and {@link LeaderOnly} have in common. */
+record Blocks(Conclave client, AnnotatedMethods methods, Fencing fencing, OpenBlocks open, Observations observations) {
     private static final boolean HAS_JPA = Transactions.isPresent("org.springframework.orm.jpa.EntityManagerHolder")
             && Transactions.isPresent("jakarta.persistence.EntityManager");
-
-    private final OpenBlocks open;
-    private final Observations observations;
-
-    Blocks(OpenBlocks open, Observations observations) {
-        this.open = open;
-        this.observations = observations;
-    }
 
     static Class<?> typeOf(MethodInvocation call) {
         return AopUtils.getTargetClass(Objects.requireNonNull(call.getThis()));

@@ -11,7 +11,6 @@ import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
-import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.boot.ssl.SslBundles;
 import org.springframework.context.annotation.Bean;
@@ -28,6 +27,7 @@ import org.springframework.jdbc.core.JdbcTemplate;
     AnnotatedMethods.class,
     Blocks.class,
     Fencing.class,
+    Fencing.Wrapper.class,
     JobBodies.class,
     JobListeners.class,
     Leaders.class,
@@ -73,12 +73,6 @@ public final class ConclaveAutoConfiguration {
                     new Outbox(client::jobHeaders),
                     bodies,
                     () -> name == null ? beans.getBean(DataSource.class) : beans.getBean(name, DataSource.class));
-        }
-
-        @Bean
-        @ConditionalOnProperty(FencedDataSource.PROPERTY)
-        static FencedDataSource conclaveFencedDataSource(Environment environment, ObjectProvider<Fencing> fencing) {
-            return new FencedDataSource(environment.getRequiredProperty(FencedDataSource.PROPERTY), fencing);
         }
     }
 }

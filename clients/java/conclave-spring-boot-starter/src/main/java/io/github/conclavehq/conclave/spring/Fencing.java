@@ -3,18 +3,29 @@ package io.github.conclavehq.conclave.spring;
 import io.github.conclavehq.conclave.Tenure;
 import io.github.conclavehq.conclave.shedlock.ConclaveLockProvider;
 import io.github.conclavehq.conclave.sql.Fence;
+import java.lang.reflect.Modifier;
 import java.sql.Connection;
 import java.util.Collections;
 import java.util.Set;
 import java.util.WeakHashMap;
+import java.util.function.Supplier;
 import javax.sql.DataSource;
+import org.aopalliance.intercept.MethodInterceptor;
+import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.beans.factory.ListableBeanFactory;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.core.Ordered;
+import org.springframework.core.env.Environment;
+import org.springframework.util.function.SingletonSupplier;
 
 /**
  * Decides which holds and terms the data source fences: all exclusive ones, except those of annotations and of
  * ShedLock's tasks that do not ask for it.
  */
 final class Fencing {
+    private static final String PROPERTY = "conclave.fence.data-source";
+
     private final ConclaveProperties.FenceSettings settings;
     private final Set<Tenure> unfenced = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
     private final Fence fence;
@@ -23,7 +34,7 @@ final class Fencing {
         settings = properties.fence();
         String name = settings.dataSource();
         if (name != null && !(beans.containsBeanDefinition(name) && beans.isTypeMatch(name, DataSource.class))) {
-            throw new IllegalStateException(FencedDataSource.PROPERTY
+            throw new IllegalStateException(PROPERTY
                     + " must be the name of a DataSource bean, and no alias, but there is none named \"" + name + "\"");
         }
         if (settings.shedlock()) {
@@ -35,8 +46,8 @@ final class Fencing {
 
     void requireFor(Object user) {
         if (settings.dataSource() == null) {
-            throw new IllegalStateException(user + " is fenced, so set " + FencedDataSource.PROPERTY
-                    + " to the name of a DataSource bean, such as dataSource");
+            throw new IllegalStateException(
+                    user + " is fenced, so set " + PROPERTY + " to the name of a DataSource bean, such as dataSource");
         }
     }
 
@@ -55,7 +66,35 @@ final class Fencing {
         return settings.shedlock() || !tenure.name().startsWith(ConclaveLockProvider.PREFIX);
     }
 
-    Connection wrap(Connection connection) {
-        return fence.connection(connection);
+    /** Fences the connections of one bean. It keeps the bean's class, by which others may inject it. */
+    static final class Wrapper implements BeanPostProcessor, Ordered {
+        private final String name;
+        private final Supplier<Fencing> fencing;
+
+        Wrapper(Environment environment, ObjectProvider<Fencing> fencing) {
+            name = environment.getProperty(PROPERTY, "");
+            this.fencing = SingletonSupplier.of(fencing::getObject);
+        }
+
+        @Override
+        public Object postProcessAfterInitialization(Object bean, String beanName) {
+            if (!beanName.equals(name) || !(bean instanceof DataSource)) {
+                return bean;
+            }
+            ProxyFactory proxy = new ProxyFactory(bean);
+            proxy.setProxyTargetClass(!Modifier.isFinal(bean.getClass().getModifiers()));
+            proxy.addAdvice((MethodInterceptor) call -> {
+                Object result = call.proceed();
+                boolean isNew = call.getMethod().getName().equals("getConnection");
+                return isNew ? fencing.get().fence.connection((Connection) result) : result;
+            });
+            return proxy.getProxy(bean.getClass().getClassLoader());
+        }
+
+        /** A data source that an unordered post-processor needs must be fenced too. */
+        @Override
+        public int getOrder() {
+            return Ordered.LOWEST_PRECEDENCE;
+        }
     }
 }

@@ -7,6 +7,7 @@ import io.github.conclavehq.conclave.Task;
 import java.lang.reflect.Method;
 import java.lang.reflect.Type;
 import java.time.ZoneId;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
@@ -42,7 +43,7 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
         this.methods = methods;
         this.bodies = bodies;
         this.observations = observations;
-        schedules = new Schedules(client, this::isRunning);
+        schedules = new Schedules(client, this::isRunning, new ArrayList<>());
     }
 
     @Override

@@ -2,7 +2,6 @@ package io.github.conclavehq.conclave.spring;
 
 import io.github.conclavehq.conclave.Block;
 import io.github.conclavehq.conclave.Candidacy;
-import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.ConclaveException;
 import io.github.conclavehq.conclave.Term;
 import java.time.temporal.ChronoUnit;
@@ -20,11 +19,8 @@ import org.springframework.core.env.Environment;
 
 /** Implements {@link LeaderOnly}. It campaigns in each election while the application runs. */
 final class Leaders extends Loops implements MethodInterceptor, SmartInitializingSingleton {
-    private final Conclave client;
     private final Environment environment;
-    private final AnnotatedMethods methods;
     private final Blocks blocks;
-    private final Fencing fencing;
     private final Map<String, Election> elections = new ConcurrentHashMap<>();
 
     private static final class Election {
@@ -34,18 +30,15 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
         final CompletableFuture<Boolean> first = new CompletableFuture<>();
     }
 
-    Leaders(Conclave client, ApplicationContext context, AnnotatedMethods methods, Blocks blocks, Fencing fencing) {
+    Leaders(Blocks blocks, ApplicationContext context) {
         super(context);
-        this.client = client;
-        this.environment = context.getEnvironment();
-        this.methods = methods;
         this.blocks = blocks;
-        this.fencing = fencing;
+        environment = context.getEnvironment();
     }
 
     @Override
     public void afterSingletonsInstantiated() {
-        for (AnnotatedMethods.Found<LeaderOnly> found : methods.findIntercepted(LeaderOnly.class)) {
+        for (AnnotatedMethods.Found<LeaderOnly> found : blocks.methods().findIntercepted(LeaderOnly.class)) {
             Class<?> result = found.method().getReturnType();
             found.require(
                     !result.isPrimitive() || result == void.class,
@@ -55,7 +48,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                     !name.isBlank() && !name.contains("${"),
                     "needs the name of an election; set spring.application.name, or name one");
             if (found.annotation().fenced()) {
-                fencing.requireFor(found.method());
+                blocks.fencing().requireFor(found.method());
             }
             elections.computeIfAbsent(name, this::add).fenced |=
                     found.annotation().fenced();
@@ -66,7 +59,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
         Election election = new Election();
         add(() -> {
             election.first.completeOnTimeout(false, 5, TimeUnit.SECONDS);
-            return election.candidacy = client.election(name).start(term -> {
+            return election.candidacy = blocks.client().election(name).start(term -> {
                 election.first.complete(true);
                 term.sleep(ChronoUnit.FOREVER.getDuration());
             });
@@ -95,7 +88,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
             if (term == null) {
                 return skipped;
             }
-            fencing.set(term, election.fenced);
+            blocks.fencing().set(term, election.fenced);
             try {
                 return term.call(same -> blocks.run(call, term, name, reentrant));
             } catch (ConclaveException e) {

@@ -1,7 +1,6 @@
 package io.github.conclavehq.conclave.spring;
 
 import io.github.conclavehq.conclave.Block;
-import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.Hold;
 import java.lang.reflect.Method;
 import java.time.Duration;
@@ -19,39 +18,25 @@ import org.springframework.core.env.Environment;
 
 /** Implements {@link Locked}. */
 final class Locks implements MethodInterceptor, SmartInitializingSingleton {
-    private final Conclave client;
     private final Environment environment;
-    private final AnnotatedMethods methods;
     private final Blocks blocks;
-    private final Fencing fencing;
-    private final Observations observations;
     private final Map<MethodClassKey, Settings> known = new ConcurrentHashMap<>();
 
     private record Settings(String template, LockName name, Duration timeout, boolean fenced) {}
 
-    Locks(
-            Conclave client,
-            Environment environment,
-            AnnotatedMethods methods,
-            Blocks blocks,
-            Fencing fencing,
-            Observations observations) {
-        this.client = client;
-        this.environment = environment;
-        this.methods = methods;
+    Locks(Blocks blocks, Environment environment) {
         this.blocks = blocks;
-        this.fencing = fencing;
-        this.observations = observations;
+        this.environment = environment;
     }
 
     @Override
     public void afterSingletonsInstantiated() {
-        methods.findIntercepted(Locked.class).forEach(found -> settings(found.annotation(), found.method()));
+        blocks.methods().findIntercepted(Locked.class).forEach(found -> settings(found.annotation(), found.method()));
     }
 
     private Settings settings(Locked locked, Method method) {
         if (locked.fenced()) {
-            fencing.requireFor(method);
+            blocks.fencing().requireFor(method);
         }
         String template = environment.resolveRequiredPlaceholders(locked.value());
         Duration timeout = DurationStyle.detectAndParse(environment.resolveRequiredPlaceholders(locked.timeout()));
@@ -73,12 +58,12 @@ final class Locks implements MethodInterceptor, SmartInitializingSingleton {
                         && hold.isHeld()
                         && hold.name().equals(name));
         return blocks.enter(invocation, reentrant, call -> {
-            Consumer<Boolean> granted = observations.lockWait(settings.template);
+            Consumer<Boolean> granted = blocks.observations().lockWait(settings.template);
             try {
-                return client.mutex(name).timeout(settings.timeout).call(hold -> {
+                return blocks.client().mutex(name).timeout(settings.timeout).call(hold -> {
                     granted.accept(true);
                     if (settings.fenced || !reentrant) {
-                        fencing.set(hold, settings.fenced);
+                        blocks.fencing().set(hold, settings.fenced);
                     }
                     return blocks.run(call, hold, settings.template, reentrant);
                 });

@@ -7,7 +7,6 @@ import io.github.conclavehq.conclave.OutcomeUnknownException;
 import io.github.conclavehq.conclave.UnavailableException;
 import java.time.Duration;
 import java.time.ZoneId;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -16,22 +15,16 @@ import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 
 /** Creates or replaces the schedules of the listeners. Each is named {@code spring/QUEUE}. */
-final class Schedules {
+record Schedules(Conclave client, BooleanSupplier running, List<Runnable> setters) {
     private static final Log LOG = LogFactory.getLog(Schedules.class);
     private static final Duration PATIENCE = Duration.ofSeconds(2);
 
-    private final Conclave client;
-    private final BooleanSupplier running;
-    private final List<Runnable> setters = new ArrayList<>();
-
-    Schedules(Conclave client, BooleanSupplier running) {
-        this.client = client.withTimeout(PATIENCE);
-        this.running = running;
-    }
-
     void add(String queue, String cron, ZoneId zone) {
-        setters.add(
-                () -> client.schedule("spring/" + queue).zone(zone).noOverlap().set(cron, queue, NewJob.of("")));
+        setters.add(() -> client.withTimeout(PATIENCE)
+                .schedule("spring/" + queue)
+                .zone(zone)
+                .noOverlap()
+                .set(cron, queue, NewJob.of("")));
     }
 
     /** Fails if the cluster rejects a schedule. During an outage, it returns, and tries again in the background. */
