@@ -233,7 +233,9 @@ final class Presence {
 
     private synchronized boolean adopt(
             PresenceSlot slot, ServerStream<Wire.WatchLeaseResponse> stream, Wire.Attachment at) {
-        lease.deadline.poll(); // after hold-until, this closes the stream (rule 7)
+        if (!lease.valid() && disconnected()) {
+            close(); // an attachment after hold-until revives nothing (rule 7)
+        }
         boolean adopted = !lease.loseIfOtherCluster(at.clusterId) && !closed.aborted();
         if (adopted) {
             if (slot.stream != null) {
