@@ -163,9 +163,9 @@ func (k *keeper) endIfGone(err error) bool {
 // spread the renewals of sessions that began together, and rounded down to one of 300 times in each TTL, so that
 // those of one client share writes and log entries.
 func (k *keeper) untilRenewal(elapsed time.Duration) time.Duration {
-	third := k.ttl / 3
-	wait := third - rand.N(third/10+1) - elapsed
-	return wait - max(time.Now().Add(wait).Sub(k.created)%(third/100+1), 0)
+	third, step := k.ttl/3, max(k.ttl/300, 1)
+	wait := third - rand.N(9*step) - elapsed // with the rounding, up to a tenth less
+	return wait - max(time.Now().Add(wait).Sub(k.created)%step, 0)
 }
 
 // sessionRenewal is one attempt to renew a session's lease and confirm its grants.
