@@ -1,8 +1,8 @@
 """How a producer reads its job, and waits for its end."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, cast
 
 from . import api
 from ._call import Caller, call
@@ -29,7 +29,7 @@ _ADVICE = {
 
 class _WithResult(Payload):
     def __reduce__(self) -> tuple[Any, ...]:  # the default reads `result`, which can raise
-        return type(self), tuple(object.__getattribute__(self, name) for name in self.__slots__)
+        return type(self), tuple(object.__getattribute__(self, each.name) for each in fields(cast(Any, self)))
 
     if not TYPE_CHECKING:  # a type checker would accept any attribute
 
