@@ -344,7 +344,11 @@ func damage(t *testing.T, n *profile.Node) {
 
 // fillMemory grants leases with large labels until the cluster rejects one.
 func fillMemory(t *testing.T, c *profile.Cluster) {
-	labels := conclave.WithLabels(map[string]string{"filler": strings.Repeat("x", 4000)})
+	var filler strings.Builder // random, so that the state is large on disk too
+	for filler.Len() < 4000 {
+		filler.WriteString(rand.Text())
+	}
+	labels := conclave.WithLabels(map[string]string{"filler": filler.String()[:4000]})
 	ctx, cancel := context.WithTimeout(t.Context(), launch.Patience)
 	defer cancel()
 	granting, ctx := errgroup.WithContext(ctx)
