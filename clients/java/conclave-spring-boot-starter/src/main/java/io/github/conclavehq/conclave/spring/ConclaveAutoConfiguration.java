@@ -9,6 +9,7 @@ import javax.sql.DataSource;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.aop.AopAutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
@@ -25,6 +26,7 @@ import org.springframework.jdbc.core.JdbcTemplate;
 @Import({
     Advisors.class,
     AnnotatedMethods.class,
+    AopAutoConfiguration.class,
     Blocks.class,
     Fencing.class,
     Fencing.Wrapper.class,
