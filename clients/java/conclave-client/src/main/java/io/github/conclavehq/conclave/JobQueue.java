@@ -115,16 +115,9 @@ public final class JobQueue {
 
     /** Waits for the end of the unfinished job with a deduplication ID or, without one, of the last that had it. */
     public JobEnd await(String dedupId, Duration timeout) {
-        return await(byDedupId(dedupId), Args.timeout(timeout));
-    }
-
-    /** Like {@link #await(String, Duration)}, but also waits for the job to be enqueued, as by an outbox relay. */
-    public JobEnd awaitExpected(String dedupId, Duration timeout) {
-        return await(byDedupId(dedupId).expect(true), Args.timeout(timeout));
-    }
-
-    private Wire.WaitJobRequest byDedupId(String id) {
-        return new Wire.WaitJobRequest().queue(name).dedupId(Args.name("the deduplication ID", id));
+        return await(
+                new Wire.WaitJobRequest().queue(name).dedupId(Args.name("the deduplication ID", dedupId)),
+                Args.timeout(timeout));
     }
 
     private JobEnd await(Wire.WaitJobRequest request, double timeoutMs) {

@@ -4,6 +4,7 @@ import java.util.Collection;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
+import java.util.concurrent.ForkJoinTask;
 import java.util.concurrent.Future;
 import java.util.concurrent.Phaser;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
@@ -101,11 +102,17 @@ final class Threads {
     static boolean await(CompletableFuture<?> future, double ms) throws InterruptedException {
         Phaser done = new Phaser(1);
         future.whenComplete((value, error) -> done.arrive());
-        try {
-            done.awaitAdvanceInterruptibly(0, (long) (Math.max(0, ms) * 1e6), TimeUnit.NANOSECONDS);
-            return true;
-        } catch (TimeoutException e) {
-            return false;
+        // JDK 17 can leave a blocked worker's forked task without a thread. Each new wait wakes an idle one.
+        double slice = ForkJoinTask.inForkJoinPool() ? 100 : Time.FOREVER;
+        for (double left = Math.max(0, ms); ; left -= slice) {
+            try {
+                done.awaitAdvanceInterruptibly(0, (long) (Math.min(left, slice) * 1e6), TimeUnit.NANOSECONDS);
+                return true;
+            } catch (TimeoutException e) {
+                if (left <= slice) {
+                    return false;
+                }
+            }
         }
     }
 

@@ -108,7 +108,6 @@ class RecipeTest extends ClientTestBase {
         long id = queue.enqueue(NewJob.of("job").dedupId("d")).id();
         assertEquals(new Enqueued(id, true), queue.enqueue(NewJob.of("job").dedupId("d")));
         fails(Reason.WAIT_TIMEOUT, () -> queue.await(id, Duration.ofMillis(20)));
-        fails(Reason.WAIT_TIMEOUT, () -> queue.awaitExpected("later", Duration.ofMillis(20)));
         queue.cancel(id, "obsolete");
         assertEquals(JobEnd.Outcome.CANCELED, queue.await(id, TestNode.PATIENCE).outcome());
     }
