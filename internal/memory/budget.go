@@ -106,12 +106,13 @@ const memTablesPerShard = 2
 func (b Budget) Storage(dataShards int) Storage {
 	n := int64(max(dataShards, 1))
 	s := Storage{Tables: b.tables, Recent: b.recent, System: Shard{MemTable: 512 * kib, Recent: 256 * kib}}
-	if b.Limit.Bytes == 0 {
-		s.Tables, s.Recent = (14+26*n)*mib, (11+5*n)*mib
+	largest := int64(64 * mib)
+	if b.Limit.Bytes == 0 { // with so little memory, blocks save more CPU time than larger memtables
+		s.Tables, s.Recent, largest = (30+26*n)*mib, (53+5*n)*mib, 13*mib
 	}
 	// An eighth always remains for blocks.
 	s.Data = Shard{
-		MemTable: min((s.Tables*7/8/memTablesPerShard-s.System.MemTable)/n, 64*mib),
+		MemTable: min((s.Tables*7/8/memTablesPerShard-s.System.MemTable)/n, largest),
 		Recent:   (s.Recent - s.System.Recent) / n,
 	}
 	return s

@@ -107,11 +107,15 @@ func (r *recent) put(key string, value []byte, commit uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.written = commit
-	if value == nil && usedOnce(key) {
+	switch {
+	case value == nil && usedOnce(key):
 		s.records.remove(hash) // as an absent record, it would count as used, and displace others
-		return
+	case keptInHeads(key, len(value)):
+		s.records.remove(hash) // a large value displaces many records, so it enters only when it is read
+		s.records.dropped = commit
+	default:
+		s.records.set(hash, key, value, commit)
 	}
-	s.records.set(hash, key, value, commit)
 }
 
 // offer adds a record read as of a commit, unless there may be a newer version.

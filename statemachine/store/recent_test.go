@@ -28,11 +28,11 @@ func TestRecent(t *testing.T) {
 	}
 	r.put(recentKey(keys.Latest, 1), []byte("old"), 1)
 	r.put(recentKey(keys.History, 1), []byte("history"), 1)
-	r.put(recentKey(keys.Latest, 2), make([]byte, testRoom/2), 1)
+	r.put(recentKey(keys.JobBody, 2), make([]byte, testRoom/2), 1)
 	if known(keys.History, 1) {
 		t.Error("a record that is never read is kept")
 	}
-	if known(keys.Latest, 2) {
+	if known(keys.JobBody, 2) {
 		t.Error("a record that is as large as half of all room is kept")
 	}
 	r.put(recentKey(keys.Latest, 1), nil, 2)
@@ -40,13 +40,13 @@ func TestRecent(t *testing.T) {
 		t.Errorf("a deleted record is %q, %v", value, known)
 	}
 	for n := 3; n < 20*recentShards; n++ {
-		r.put(recentKey(keys.Latest, n), make([]byte, testRoom/5), 3)
+		r.put(recentKey(keys.JobBody, n), make([]byte, testRoom/5), 3)
 		known(keys.Latest, 1)
 	}
 	if !known(keys.Latest, 1) {
 		t.Error("a record that is read all the time is forgotten")
 	}
-	if known(keys.Latest, 3) {
+	if known(keys.JobBody, 3) {
 		t.Error("nothing is forgotten")
 	}
 	for i := range r.shards {
@@ -192,5 +192,22 @@ func TestRecentKnowsWhenItLacksAChange(t *testing.T) {
 		if r.mayLack(key(keys.Queue, 0), 3) {
 			t.Errorf("%s: a commit without changes may be lacking", name)
 		}
+	}
+}
+
+func TestLargeValuesEnterRecentOnlyWhenRead(t *testing.T) {
+	r, key, large := newRecent(testRoom*recentShards), recentKey(keys.Latest, 1), make([]byte, separateBytes)
+	r.put(key, []byte("small"), 1)
+	r.put(key, large, 2)
+	r.offer(key, []byte("small"), 1)
+	if value, known := r.get(key, newest); known {
+		t.Errorf("after a large value was written, the cache has one of %d bytes", len(value))
+	}
+	if !r.mayLack(key, 2) {
+		t.Error("a reader would not wait for the commit with the large value")
+	}
+	r.offer(key, large, 2)
+	if value, _ := r.get(key, newest); len(value) != len(large) {
+		t.Errorf("after the large value was read, the cache has one of %d bytes", len(value))
 	}
 }
