@@ -111,6 +111,23 @@ func TestSizeQuota(t *testing.T) {
 	}
 }
 
+func TestRaisedSizeQuotaAdmitsTheNextWrite(t *testing.T) {
+	testtier.Timed(t)
+	blue := newTenant(t, cluster.NamespaceOptions{MaxBytes: 1})
+	blue.node = blue.rig.leader(blue.node, blue.Shard) // it knows the new quota when SetQuota returns
+	for range 3 {
+		blue.untilRejected()
+		for _, limit := range []int64{1 << 30, 1} {
+			if _, err := blue.SetQuota(within(t), "blue", &limit, nil); err != nil {
+				t.Fatal(err)
+			}
+			if limit > 1 {
+				blue.must(putCommand("k", "v"))
+			}
+		}
+	}
+}
+
 func TestWriteQuota(t *testing.T) {
 	testtier.Timed(t)
 	blue := newTenant(t, cluster.NamespaceOptions{MaxBytes: 1 << 30})

@@ -90,7 +90,7 @@ func (m *Monitor) follow(namespaces []*logv1.Namespace) {
 		}
 		t := before[ns.GetId()]
 		if t == nil {
-			t = &Tenant{alarmed: &m.alarmed}
+			t = &Tenant{monitor: m}
 		}
 		s := shards[ns.GetShardId()]
 		if s == nil {

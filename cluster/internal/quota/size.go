@@ -73,7 +73,7 @@ func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *
 	limit, rejected := ns.GetQuota().GetMaxBytes(), t.size.exceeded.Load()
 	above := t.size.observe(usage.GetBytes(), limit, time.Now())
 	if near(usage.GetBytes(), limit) {
-		t.alarmed.LoadOrStore(t, nil)
+		t.monitor.alarmed.LoadOrStore(t, nil)
 	}
 	if !rejected && t.size.exceeded.Load() {
 		local.Log().Warn().Str("namespace", ns.GetName()).Int64("used_bytes", usage.GetBytes()).Int64("max_bytes", limit).

@@ -13,9 +13,8 @@ import (
 
 // Tenant is a namespace that the monitor follows. It is safe for concurrent use.
 type Tenant struct {
-	record atomic.Pointer[logv1.Namespace]
-	// alarmed is that of the monitor.
-	alarmed *sync.Map
+	record  atomic.Pointer[logv1.Namespace]
+	monitor *Monitor
 	size    size
 	writes  bucket
 	// throttled is when the bucket was last empty, nil if it never was.
@@ -33,8 +32,12 @@ func (t *Tenant) quota() *logv1.Quota {
 
 // OverSize reports whether the namespace is over its size quota. The tenant may be nil.
 func (t *Tenant) OverSize() bool {
-	limit := t.quota().GetMaxBytes()
-	return limit > 0 && t.size.used.Load() > limit && t.size.exceeded.Load()
+	if t == nil || !t.size.exceeded.Load() {
+		return false
+	}
+	// The record follows the catalog after a pause, and a raised quota must admit the next write.
+	limit := t.monitor.catalog.NamespaceByID(t.record.Load().GetId()).GetQuota().GetMaxBytes()
+	return limit > 0 && t.size.used.Load() > limit
 }
 
 // Crowded reports whether the namespace is so near its size quota that new jobs should replace done ones.
@@ -50,7 +53,7 @@ func (t *Tenant) TakeWrite() (taken bool, wait time.Duration) {
 	}
 	if wait = t.writes.take(rate, time.Now()); wait > 0 {
 		t.throttled.Store(new(time.Now()))
-		t.alarmed.LoadOrStore(t, nil)
+		t.monitor.alarmed.LoadOrStore(t, nil)
 	}
 	return wait == 0, wait
 }

@@ -185,5 +185,8 @@ func (t *Tables) finishDeletion(ctx context.Context, ns *logv1.Namespace) error 
 func (t *Tables) SetQuota(ctx context.Context, name string, maxBytes, maxWrites *int64) (*logv1.Namespace, error) {
 	set := &logv1.SetQuota{Name: name, MaxBytes: maxBytes, MaxWrites: maxWrites}
 	result, err := t.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_SetQuota{SetQuota: set}})
-	return result.GetSetQuota().GetNamespace(), err
+	if err != nil {
+		return nil, err
+	}
+	return result.GetSetQuota().GetNamespace(), t.catchUp(ctx) // so that the caller's next write meets the new limits
 }
