@@ -64,7 +64,7 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.users, "users", false, "the same with users and 1,000 roles instead of TLS")
 	f.BoolVar(&o.list, "list", false, "list the workloads")
 	f.BoolVar(&o.render, "render", false, "measure nothing; write RESULTS.md from results.json")
-	f.BoolVar(&o.add, "add", false, "measure only the new sections of RESULTS.md, which then name their own commit")
+	f.BoolVar(&o.add, "add", false, "measure only the workloads that results.json lacks; RESULTS.md then names their commit")
 	f.IntVar(&o.count, "count", 0, "number of sessions or keys in the workloads sessions, growth, backup and kubernetes, or of faults in the group takeover")
 	f.IntVar(&o.clients, "clients", 1, "client objects per system that the callers share")
 	f.StringVar(&o.systems, "systems", "", "what to measure, such as conclave (default: all)")

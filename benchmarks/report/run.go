@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/conclavehq/conclave/benchmarks/measure"
 	"github.com/conclavehq/conclave/benchmarks/workload"
@@ -28,7 +29,7 @@ type Run struct {
 	// Versions are by system.
 	Versions map[string]string `json:"versions"`
 	Measured Measured          `json:"measured"`
-	// Added says how the sections were measured that are newer than the run, by title.
+	// Added says how the workloads were measured that are newer than the run, by the title of their section.
 	Added map[string]string `json:"added,omitempty"`
 }
 
@@ -58,14 +59,23 @@ func (r *Run) Missing() []workload.Workload {
 	return slices.DeleteFunc(PageWorkloads(), func(w workload.Workload) bool { return !r.lacks(w) })
 }
 
-// Extend records that the incomplete sections are measured at another commit.
+// Extend records that the missing workloads are measured at another commit.
 func (r *Run) Extend(commit, date, machine string) {
 	if r.Added == nil {
 		r.Added = make(map[string]string)
 	}
 	for _, section := range workload.Page() {
-		if slices.ContainsFunc(section.Workloads, r.lacks) {
-			r.Added[section.Title] = fmt.Sprintf("This section measured commit `%s` on %s, on %s.", commit, date, machine)
+		var names []string
+		for _, w := range section.Workloads {
+			if r.lacks(w) {
+				names = append(names, "`"+w.Name+"`")
+			}
+		}
+		measured := fmt.Sprintf("measured commit `%s` on %s, on %s.", commit, date, machine)
+		if len(names) == len(section.Workloads) {
+			r.Added[section.Title] = "This section " + measured
+		} else if len(names) > 0 {
+			r.Added[section.Title] = strings.TrimSpace(r.Added[section.Title] + "\n" + strings.Join(names, ", ") + " " + measured)
 		}
 	}
 }

@@ -30,7 +30,8 @@ func Page() []Section {
 			"A client that knows all nodes starts 50 puts a second, with a timeout of 5 s. The figures are for seconds 10 to 14 of the\n"+
 				"[fault](../docs/unwell.md). The round trip between nodes is 2 ms. etcd has no minimum of disk space, and uses a disk until it is full."),
 		section("Locks and elections", `2ms-mutex mutex-32 mutex-256 lock-256 election-16 curator-lock-32
-			redis-lock-1 redis-lock-256 postgres-lock-1 postgres-lock-256 postgres-mutex-32 python-lock typescript-lock`,
+			redis-lock-1 redis-lock-256 postgres-lock-1 postgres-lock-256 postgres-mutex-32 python-lock typescript-lock
+			java-curator-lock-1 java-curator-mutex-32 java-redisson-lock-1 java-redisson-mutex-32`,
 			"One node unless noted. A handoff lasts from the start of an unlock until the next caller holds the lock. Redis locks with `SET NX`.\n"+
 				"PostgreSQL's advisory locks are in memory only. Neither has a fencing token. The locks of redis-py and etcd3 poll."),
 		section("Takeover after a crash", `takeover-lock curator-takeover-lock postgres-takeover-lock takeover-term takeover-job takeover-instance
