@@ -127,7 +127,7 @@ manifest:
 run: ## Start a single node that keeps its data in ./default.conclave
 	go run ./cmd/conclave server
 
-# Tests (docs/contributing/testing.md). TestEveryTestRuns in internal/lint checks that CI runs each of them.
+# Tests (docs/contributing/testing.md). TestEveryTestRuns in internal/dev/lint checks that CI runs each of them.
 
 # go test reports packages in the order of its arguments, so the quickest come first.
 CORE := ./internal/... ./recipes/... ./statemachine/... ./cluster ./rpc/etcd ./sdk ./sdk/servertest
@@ -137,7 +137,7 @@ CONCURRENT := $(patsubst %,./cluster/%/...,founders internal leader logfile seed
 PRODUCT    := $(sort $(CONCURRENT) ./cmd/... ./conclavetest/... ./console ./embed/... ./examples/... ./inspect/... \
               ./internal/... ./node/... ./recipes/... ./rights/...)
 
-# TIER selects tests by what they declare (internal/testtier): regular, timed or full. The default is all.
+# TIER selects tests by what they declare (internal/dev/testtier): regular, timed or full. The default is all.
 TIER :=
 tier  = $(if $(1),-exec='"$(CURDIR)/.ci/tier" $(1)')
 
@@ -157,7 +157,7 @@ test-product: build ## Run the tests beside the product's code, with random walk
 
 # The packages of CORE with tests that -short skips or shortens, and the packages that `test` does not cover.
 SLOW_CORE := ./internal/schedules ./recipes ./rpc/etcd ./sdk ./sdk/servertest ./statemachine/...
-NOT_CORE   = ./internal/lint $(patsubst $(MODULE)/%,./%,$(filter-out $(shell go list $(CORE)),$(shell go list $(PRODUCT))))
+NOT_CORE   = ./internal/dev/lint $(patsubst $(MODULE)/%,./%,$(filter-out $(shell go list $(CORE)),$(shell go list $(PRODUCT))))
 
 # What test-product adds to `test`, so that CI runs no test twice.
 test-slow: build
@@ -281,8 +281,8 @@ race:
 race-build:
 	CGO_ENABLED=1 go list -race -test -export ./cluster $(CONCURRENT) >/dev/null
 
-lint: lint-code lint-java ## Run the formatters and analyzers, and check the rules in internal/lint
-	$(TEST) ./internal/lint
+lint: lint-code lint-java ## Run the formatters and analyzers, and check the rules in internal/dev/lint
+	$(TEST) ./internal/dev/lint
 
 lint-code: $(BUF) $(VITE) $(TSC)
 	@unformatted=$$(gofmt -l $(GOFILES)); [ -z "$$unformatted" ] || { echo "not gofmt'ed: $$unformatted"; exit 1; }
@@ -309,7 +309,7 @@ lint-windows:
 
 # Check that the generated code and pages are committed.
 check-generated: generate console
-	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md docs/contributing/regressions.md console/dist); \
+	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/api/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md docs/contributing/regressions.md console/dist); \
 		[ -z "$$changed" ] || { printf 'Commit the output of `make generate console`:\n%s\n' "$$changed"; exit 1; }
 
 # Check that the protos are compatible with every release.
@@ -319,8 +319,8 @@ check-breaking: $(BUF)
 generate: $(BUF) ## Generate the Go code from proto/conclave, and the references in docs
 	$(BUF) generate --template proto/buf.gen.yaml
 	$(BUF) generate --template proto/buf.gen.query.yaml
-	go run ./internal/generate
-	go test -vet=off -count=1 ./internal/config ./sdk/servertest ./cmd/conclave ./test/e2e/monitoring ./internal/lint -run='^Test(Error|Alert)?Reference$$' -update
+	go run ./internal/dev/generate
+	go test -vet=off -count=1 ./internal/config ./sdk/servertest ./cmd/conclave ./test/e2e/monitoring ./internal/dev/lint -run='^Test(Error|Alert)?Reference$$' -update
 
 # CI cannot reach the databases of these tools.
 # Look for known vulnerabilities in the dependencies; run it before a release.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/backup"
-	"github.com/conclavehq/conclave/internal/snapshot"
+	"github.com/conclavehq/conclave/internal/format/backup"
+	"github.com/conclavehq/conclave/internal/format/snapshot"
 )
 
 // listed returns the namespaces of a backup.

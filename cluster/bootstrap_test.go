@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/testkit"
-	"github.com/conclavehq/conclave/internal/testport"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testport"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // A directory stays usable if its machine is renamed or its disk moves to another one.

@@ -13,7 +13,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/internal/fileutil"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // Config is the configuration of a node.

@@ -13,9 +13,9 @@ import (
 	"github.com/cockroachdb/pebble/vfs"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/testkit"
-	"github.com/conclavehq/conclave/internal/testtier"
 )
 
 var localRead = cluster.ReadOptions{Serializable: true}

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // keepReadPending has a ReadIndex pending at a leader with distant followers at all times, until stop is

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // Eight logs that are each within their own limit exceed the node's budget together. Half of

@@ -11,8 +11,8 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/callstack"
-	"github.com/conclavehq/conclave/internal/testkit"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // rebuilding is a machine that takes long to rebuild its state from a snapshot.

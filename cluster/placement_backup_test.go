@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/backup"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/format/backup"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

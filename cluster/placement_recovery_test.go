@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/restored"
-	"github.com/conclavehq/conclave/internal/testkit"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
+	"github.com/conclavehq/conclave/internal/format/restored"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

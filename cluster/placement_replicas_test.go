@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // replicated waits until some nodes agree that each shard has a leader and count voters in three

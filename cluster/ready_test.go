@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/testtier"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 

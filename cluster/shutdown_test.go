@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/testport"
+	"github.com/conclavehq/conclave/internal/dev/testport"
 )
 
 // observedMachine reports when Raft closes it.

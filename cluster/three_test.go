@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/testkit"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // A member joins without the cluster's token if the cluster expects it at its URL, and restarts

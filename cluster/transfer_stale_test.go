@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/testport"
+	"github.com/conclavehq/conclave/internal/dev/testport"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

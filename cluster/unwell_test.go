@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/condition"
-	"github.com/conclavehq/conclave/internal/testkit"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/api/condition"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/statemachine"
 )
 

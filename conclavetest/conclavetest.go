@@ -23,9 +23,9 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/embed"
-	"github.com/conclavehq/conclave/internal/secure"
-	"github.com/conclavehq/conclave/internal/sessions"
-	"github.com/conclavehq/conclave/internal/testport"
+	"github.com/conclavehq/conclave/internal/api/sessions"
+	"github.com/conclavehq/conclave/internal/dev/testport"
+	"github.com/conclavehq/conclave/internal/security/secure"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

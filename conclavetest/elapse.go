@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/sessions"
+	"github.com/conclavehq/conclave/internal/api/sessions"
 )
 
 func init() { sessions.Follow() }

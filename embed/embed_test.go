@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/embed"
-	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/security/authority"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 

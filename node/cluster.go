@@ -6,7 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/internal/version"
 	"github.com/conclavehq/conclave/node/internal/connlimit"
 )

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/listener"
+	"github.com/conclavehq/conclave/internal/net/listener"
 	"github.com/conclavehq/conclave/rpc"
 )
 

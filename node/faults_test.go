@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/credentials"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/security/authority"
 	"github.com/conclavehq/conclave/node"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"

@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/oidc"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/oidc"
+	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/internal/stats"
 )
 

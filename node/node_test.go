@@ -13,7 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/version"
 	"github.com/conclavehq/conclave/node"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"

@@ -3,7 +3,7 @@ package node_test
 import (
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // Promise A2: what one node has changed counts on the others with the next call, whether it was

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/rootreset"
+	"github.com/conclavehq/conclave/internal/security/rootreset"
 )
 
 // serveRootResets carries out the requests of `conclave auth reset-root` until ctx is done.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // openSecure reads the certificates of a kind of port, if it has https URLs.

@@ -3,7 +3,7 @@ package recipes_test
 import (
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // inFormats checks a count before format 15, whose entries must replay unchanged, and from it.

@@ -3,7 +3,7 @@ package recipes
 import (
 	"fmt"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // leaseTerm is the part of a lease that renewals change. Its record is two

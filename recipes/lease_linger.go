@@ -3,7 +3,7 @@ package recipes
 import (
 	"bytes"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // A restore ends the sessions in its backup, but a holder that is disconnected keeps working for up

@@ -1,7 +1,7 @@
 package recipes
 
 import (
-	"github.com/conclavehq/conclave/internal/leases"
+	"github.com/conclavehq/conclave/internal/api/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // A ready job is in one of two indexes, both ordered by priority, then ID: LanedReady if it has a

@@ -3,8 +3,8 @@ package recipes
 import (
 	"slices"
 
-	"github.com/conclavehq/conclave/internal/keys"
-	"github.com/conclavehq/conclave/internal/starts"
+	"github.com/conclavehq/conclave/internal/format/keys"
+	"github.com/conclavehq/conclave/internal/format/starts"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"

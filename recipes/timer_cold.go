@@ -3,7 +3,7 @@ package recipes
 import (
 	"slices"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // A timer that only removes what is retained is in the table ColdTimer, so it takes no memory. One hot

@@ -1,7 +1,7 @@
 package recipes
 
 import (
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // This file estimates the work of ending sessions and firing timers, to limit it per command. One

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/oidc"
+	"github.com/conclavehq/conclave/internal/security/oidc"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // auditHeader has any command of a request audited, also one that only needs write permission.

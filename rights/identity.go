@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/oidc"
+	"github.com/conclavehq/conclave/internal/security/oidc"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

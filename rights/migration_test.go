@@ -7,8 +7,8 @@ import (
 	"github.com/rs/zerolog"
 	"go.etcd.io/etcd/api/v3/authpb"
 
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
-	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // An interruption between several changes would leave a role that the next attempt takes for another one.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/procedures"
+	"github.com/conclavehq/conclave/internal/api/procedures"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rights"

@@ -1,7 +1,7 @@
 package rpc
 
 import (
-	"github.com/conclavehq/conclave/internal/procedures"
+	"github.com/conclavehq/conclave/internal/api/procedures"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"

@@ -13,8 +13,8 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/inspect"
-	"github.com/conclavehq/conclave/internal/condition"
-	"github.com/conclavehq/conclave/internal/procedures"
+	"github.com/conclavehq/conclave/internal/api/condition"
+	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rights"
 )

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/listener"
+	"github.com/conclavehq/conclave/internal/net/listener"
 )
 
 // HTTPServer returns an http.Server for a Server's handler: HTTP/1.1 for curl and

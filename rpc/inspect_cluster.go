@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/condition"
+	"github.com/conclavehq/conclave/internal/api/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/condition"
-	"github.com/conclavehq/conclave/internal/names"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/api/condition"
+	"github.com/conclavehq/conclave/internal/security/secure"
+	"github.com/conclavehq/conclave/internal/text/names"
 )
 
 // The thresholds are those of deploy/monitoring/alerts.yaml.

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
-	"github.com/conclavehq/conclave/internal/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/inventory"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/logfile"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/statemachine/store"

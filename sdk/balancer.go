@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/api/usable"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/usable"
 )
 
 // ErrNoInstance means that a service has no usable instance.

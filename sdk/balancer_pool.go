@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // instancePool has the instances of one service. A change and a weighted random choice take

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/sessions"
+	"github.com/conclavehq/conclave/internal/api/sessions"
 )
 
 var errGone = errors.New("gone")

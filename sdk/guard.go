@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/conclavehq/conclave/internal/sessions"
+	"github.com/conclavehq/conclave/internal/api/sessions"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/fencing"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/leases"
-	"github.com/conclavehq/conclave/internal/procedures"
+	"github.com/conclavehq/conclave/internal/api/leases"
+	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 )

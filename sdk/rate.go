@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 

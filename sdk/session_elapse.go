@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/api/sessions"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/sessions"
 )
 
 // elapsing is a session as sessions.Session: a test can make time pass for it.

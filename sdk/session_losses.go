@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/leases"
+	"github.com/conclavehq/conclave/internal/api/leases"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/sessions"
+	"github.com/conclavehq/conclave/internal/api/sessions"
 )
 
 // stamp is a moment in this process, by the monotonic clock, which stops while

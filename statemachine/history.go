@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
 	"github.com/conclavehq/conclave/statemachine/mvcc"

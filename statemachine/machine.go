@@ -11,7 +11,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/internal/fileutil"
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 	"github.com/conclavehq/conclave/internal/stats"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/recipes"

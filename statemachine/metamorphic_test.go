@@ -15,7 +15,7 @@ import (
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

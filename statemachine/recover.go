@@ -8,7 +8,7 @@ import (
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
-	"github.com/conclavehq/conclave/internal/snapshot"
+	"github.com/conclavehq/conclave/internal/format/snapshot"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/statemachine/store"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 

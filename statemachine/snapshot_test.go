@@ -15,7 +15,7 @@ import (
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
-	"github.com/conclavehq/conclave/internal/snapshot"
+	"github.com/conclavehq/conclave/internal/format/snapshot"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/authority"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/authority"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // Secured is a system with TLS on all ports, between nodes as well, and certificates on both

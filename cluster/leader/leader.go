@@ -30,7 +30,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/internal/pipelining"
+	"github.com/conclavehq/conclave/internal/net/pipelining"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 

@@ -23,7 +23,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/cluster/transport"
-	"github.com/conclavehq/conclave/internal/testport"
+	"github.com/conclavehq/conclave/internal/dev/testport"
 )
 
 const (

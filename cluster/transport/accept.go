@@ -4,7 +4,7 @@ import (
 	"errors"
 	"net"
 
-	"github.com/conclavehq/conclave/internal/rawtcp"
+	"github.com/conclavehq/conclave/internal/net/rawtcp"
 )
 
 // accept accepts connections until the listener is closed.

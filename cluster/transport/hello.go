@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"github.com/conclavehq/conclave/internal/starts"
+	"github.com/conclavehq/conclave/internal/format/starts"
 )
 
 // maxNameLen is the longest node name that fits a handshake, in bytes.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // Strangers that are silent, slow, half-open or noisy must not delay a peer, even if

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // muxConn is an accepted connection, listed in its Mux until it is closed.

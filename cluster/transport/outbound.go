@@ -10,7 +10,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
-	"github.com/conclavehq/conclave/internal/rawtcp"
+	"github.com/conclavehq/conclave/internal/net/rawtcp"
 	"github.com/conclavehq/conclave/internal/stats"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/lni/dragonboat/v4/raftio"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // Promise S2: a node of another cluster is refused, and stops.

@@ -8,7 +8,7 @@ import (
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
-	"github.com/conclavehq/conclave/internal/pipelining"
+	"github.com/conclavehq/conclave/internal/net/pipelining"
 	"github.com/conclavehq/conclave/internal/stats"
 )
 

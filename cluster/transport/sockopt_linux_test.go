@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/rawtcp"
+	"github.com/conclavehq/conclave/internal/net/rawtcp"
 )
 
 func TestTuneReachesTheSocketOfAWrappedConnection(t *testing.T) {

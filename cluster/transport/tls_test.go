@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/authority"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/authority"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // securePort returns the TLS of a node whose certificate has a name.

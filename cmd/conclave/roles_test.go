@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/format/archive"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 

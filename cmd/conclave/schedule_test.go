@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/embed"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

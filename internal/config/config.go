@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/dnsname"
+	"github.com/conclavehq/conclave/internal/net/dnsname"
 )
 
 // Server has the settings of `conclave server`. Start from Default, and call Validate.

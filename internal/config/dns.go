@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/conclavehq/conclave/internal/dnsname"
+	"github.com/conclavehq/conclave/internal/net/dnsname"
 )
 
 // DNS has the settings of the DNS server for services and elections.

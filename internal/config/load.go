@@ -11,7 +11,7 @@ import (
 	"github.com/go-viper/mapstructure/v2"
 	"github.com/spf13/pflag"
 
-	"github.com/conclavehq/conclave/internal/units"
+	"github.com/conclavehq/conclave/internal/text/units"
 )
 
 // Flags defines the server's flags on a set, with the defaults d.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/units"
+	"github.com/conclavehq/conclave/internal/text/units"
 )
 
 // Retention is how much history is kept. The zero value keeps all.

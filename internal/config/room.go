@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/conclavehq/conclave/internal/memory"
-	"github.com/conclavehq/conclave/internal/units"
+	"github.com/conclavehq/conclave/internal/text/units"
 )
 
 // Bounds of "auto", except on small disks.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // secureDefaults switches the default listen URLs to https if their port has TLS settings.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/netresearch/go-cron"
 
-	"github.com/conclavehq/conclave/internal/units"
+	"github.com/conclavehq/conclave/internal/text/units"
 )
 
 // searchYears covers the longest gap between two times: 40 years, for February 29 on a given

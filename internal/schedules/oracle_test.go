@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // crontab is a random expression together with the values that it selects. The oracle shares no

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/condition"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/api/condition"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rpc/etcd"
 	gates "github.com/conclavehq/conclave/rpc/internal/serving"

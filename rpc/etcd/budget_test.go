@@ -7,7 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/conclavehq/conclave/internal/budget"
+	"github.com/conclavehq/conclave/internal/net/budget"
 )
 
 // Each limit holds by itself, and what is answered makes room again.

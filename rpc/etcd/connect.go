@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/internal/wire"
+	"github.com/conclavehq/conclave/internal/net/wire"
 )
 
 // Mount serves the API on a mux, as the client port does: gRPC, gRPC-Web and

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
 
-	"github.com/conclavehq/conclave/internal/kvpage"
+	"github.com/conclavehq/conclave/internal/format/kvpage"
 )
 
 // encodedRange is the response to a Range whose keys the state machine has encoded.

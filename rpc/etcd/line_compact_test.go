@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/etcd"
 	"github.com/conclavehq/conclave/statemachine/feed"

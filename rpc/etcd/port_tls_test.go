@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/conclavehq/conclave/internal/authority"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/authority"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // secured returns the gate of a port that takes both, and a client's configuration.

@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
+	"github.com/conclavehq/conclave/internal/format/archive"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc/inventory"

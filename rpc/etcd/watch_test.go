@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // onPorts runs a test over each of the ports, with a site of its own.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // limit sets the quotas of the default namespace and writes until one of them rejects a put.

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/testkit"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // Any node answers for the cluster.

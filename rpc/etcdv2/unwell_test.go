@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/condition"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/api/condition"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/rpc/etcdv2"
 )
 

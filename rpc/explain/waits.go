@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/conclavehq/conclave/inspect"
-	"github.com/conclavehq/conclave/internal/leases"
+	"github.com/conclavehq/conclave/internal/api/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"

@@ -10,7 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/condition"
+	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/conclavehq/conclave/internal/dnsname"
+	"github.com/conclavehq/conclave/internal/net/dnsname"
 )
 
 type nameKind int

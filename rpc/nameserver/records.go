@@ -5,8 +5,8 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/conclavehq/conclave/internal/dnsname"
-	"github.com/conclavehq/conclave/internal/usable"
+	"github.com/conclavehq/conclave/internal/api/usable"
+	"github.com/conclavehq/conclave/internal/net/dnsname"
 )
 
 // endpoint is an instance or a leader whose address can be published.

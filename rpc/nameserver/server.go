@@ -10,7 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/internal/listener"
+	"github.com/conclavehq/conclave/internal/net/listener"
 )
 
 // Config configures a Server.

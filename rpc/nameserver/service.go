@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/dnsname"
-	"github.com/conclavehq/conclave/internal/usable"
+	"github.com/conclavehq/conclave/internal/api/usable"
+	"github.com/conclavehq/conclave/internal/net/dnsname"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )

@@ -3,7 +3,7 @@ package overview
 import (
 	"strconv"
 
-	"github.com/conclavehq/conclave/internal/relays"
+	"github.com/conclavehq/conclave/internal/api/relays"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/sentence"
 )

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/conclavehq/conclave/inspect"
-	"github.com/conclavehq/conclave/internal/relays"
+	"github.com/conclavehq/conclave/internal/api/relays"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/translate"

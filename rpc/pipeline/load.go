@@ -3,7 +3,7 @@ package pipeline
 import (
 	"sync"
 
-	"github.com/conclavehq/conclave/internal/budget"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 

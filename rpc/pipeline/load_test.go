@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/internal/budget"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 

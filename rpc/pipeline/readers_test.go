@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/budget"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/edge"

@@ -9,7 +9,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/internal/budget"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/edge"
 )

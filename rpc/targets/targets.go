@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclavehq/conclave/internal/dnsname"
-	"github.com/conclavehq/conclave/internal/usable"
+	"github.com/conclavehq/conclave/internal/api/usable"
+	"github.com/conclavehq/conclave/internal/net/dnsname"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

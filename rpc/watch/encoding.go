@@ -4,7 +4,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/conclavehq/conclave/internal/wire"
+	"github.com/conclavehq/conclave/internal/net/wire"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/translate"

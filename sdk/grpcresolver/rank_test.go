@@ -3,7 +3,7 @@ package grpcresolver
 import (
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/usable"
+	"github.com/conclavehq/conclave/internal/api/usable"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

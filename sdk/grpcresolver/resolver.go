@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/serviceconfig"
 
+	"github.com/conclavehq/conclave/internal/api/usable"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/usable"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

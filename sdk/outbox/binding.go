@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/conclavehq/conclave/internal/relays"
+	"github.com/conclavehq/conclave/internal/api/relays"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

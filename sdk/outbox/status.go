@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/relays"
+	"github.com/conclavehq/conclave/internal/api/relays"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

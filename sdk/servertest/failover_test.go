@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/embed"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/internal/hooks"
 	"github.com/conclavehq/conclave/test/rig/launch"

@@ -3,7 +3,7 @@ package servertest
 import (
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/conclavetest"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

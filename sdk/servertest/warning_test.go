@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/conclavehq/conclave/internal/match"
+	"github.com/conclavehq/conclave/internal/text/match"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/conclavehq/conclave/internal/keys"
-	"github.com/conclavehq/conclave/internal/match"
+	"github.com/conclavehq/conclave/internal/format/keys"
+	"github.com/conclavehq/conclave/internal/text/match"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )

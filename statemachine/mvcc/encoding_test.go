@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/kvpage"
+	"github.com/conclavehq/conclave/internal/format/kvpage"
 )
 
 func TestEncodedRangeEqualsRange(t *testing.T) {

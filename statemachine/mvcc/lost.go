@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

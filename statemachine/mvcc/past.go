@@ -6,7 +6,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 const (

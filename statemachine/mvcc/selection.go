@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/conclavehq/conclave/internal/kvpage"
+	"github.com/conclavehq/conclave/internal/format/kvpage"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

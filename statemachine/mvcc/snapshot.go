@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/conclavehq/conclave/internal/keys"
-	"github.com/conclavehq/conclave/internal/kvpage"
+	"github.com/conclavehq/conclave/internal/format/keys"
+	"github.com/conclavehq/conclave/internal/format/kvpage"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

@@ -3,7 +3,7 @@ package mvcc
 import (
 	"encoding/binary"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // Period is a record of keys.RevisionTimes: the keys were as at Revision from the change at Since to

@@ -1,11 +1,11 @@
 // Package snapshot exports the encoding of a shard's state, which snapshots and backups share.
-// Releases have these names; the server itself uses internal/snapshot.
+// Releases have these names; the server itself uses internal/format/snapshot.
 package snapshot
 
 import (
 	"io"
 
-	"github.com/conclavehq/conclave/internal/snapshot"
+	"github.com/conclavehq/conclave/internal/format/snapshot"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // busyFS calls creating before it creates a file.

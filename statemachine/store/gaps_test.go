@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 type walker interface {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // A lane finds the last value written, whether or not it was searched before, and after

@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/conclavehq/conclave/internal/keys"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // model is a plain map that models a store.

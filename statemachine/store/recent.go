@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // DefaultRecentBytes is how many bytes of recently used records a DB keeps in memory by

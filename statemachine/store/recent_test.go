@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // testRoom is half the size of a shard.

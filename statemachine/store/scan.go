@@ -3,7 +3,7 @@ package store
 import (
 	"cmp"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // Scan calls visit for the records of one table in [from, to), in key order,

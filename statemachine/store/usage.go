@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // namespaceRun is the size of consecutive records of one namespace in a commit.

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // A namespace is charged for its own records, in memory and in files that it shares.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // With any damaged bit or truncation of the manifest, a DB that opens has all data.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/test/faults/report"
 	"github.com/conclavehq/conclave/test/faults/spec"
 )

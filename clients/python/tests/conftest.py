@@ -53,7 +53,7 @@ def run_program(program, settings, wrapper=()):
 
 
 def reserved_ports():
-    """Yields free ports below the ephemeral range, in blocks reserved as in internal/testport."""
+    """Yields free ports below the ephemeral range, in blocks reserved as in internal/dev/testport."""
     for first in random.sample(range(12000, 31000, 100), k=190):
         with suppress(OSError):
             _BLOCKS.enter_context(socket.create_server(("127.0.0.1", first)))

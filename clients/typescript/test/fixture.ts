@@ -27,7 +27,7 @@ function listen(port: number): Promise<Server | undefined> {
   );
 }
 
-/** Yields free ports below the ephemeral range, in blocks reserved as in internal/testport. */
+/** Yields free ports below the ephemeral range, in blocks reserved as in internal/dev/testport. */
 async function* reservedPorts(): AsyncGenerator<number, never> {
   for (let attempt = 0; attempt < 1000; attempt++) {
     const first = 100 * randomInt(120, 310);

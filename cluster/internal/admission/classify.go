@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
-	"github.com/conclavehq/conclave/internal/keys"
-	"github.com/conclavehq/conclave/internal/leases"
+	"github.com/conclavehq/conclave/internal/api/leases"
+	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )

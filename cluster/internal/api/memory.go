@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/keys"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 

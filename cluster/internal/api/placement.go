@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/names"
+	"github.com/conclavehq/conclave/internal/text/names"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

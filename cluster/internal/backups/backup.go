@@ -20,7 +20,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/router"
 	"github.com/conclavehq/conclave/cluster/internal/system"
-	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/format/backup"
 	"github.com/conclavehq/conclave/internal/stats"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"

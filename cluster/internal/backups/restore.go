@@ -12,9 +12,9 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
-	"github.com/conclavehq/conclave/internal/backup"
-	"github.com/conclavehq/conclave/internal/keys"
-	"github.com/conclavehq/conclave/internal/restored"
+	"github.com/conclavehq/conclave/internal/format/backup"
+	"github.com/conclavehq/conclave/internal/format/keys"
+	"github.com/conclavehq/conclave/internal/format/restored"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/store"
 )

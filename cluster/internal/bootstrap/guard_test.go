@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/security/authority"
 )
 
 // Only a certificate that can be a peer's stops a sole founder.

@@ -6,7 +6,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/transport"
-	"github.com/conclavehq/conclave/internal/starts"
+	"github.com/conclavehq/conclave/internal/format/starts"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

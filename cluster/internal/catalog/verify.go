@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // VerifyAddress returns an error unless a certificate belongs to a node that is known to be at an

@@ -8,7 +8,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
-	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/security/authority"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

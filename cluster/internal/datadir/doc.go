@@ -13,5 +13,5 @@
 //	reborn/         new data that will replace the current data (exchange.go)
 //	before-ID/      the data that it replaced
 //	scratch/        temporary files of requests
-//	fixtures/       the certificate of --auto-tls (internal/secure)
+//	fixtures/       the certificate of --auto-tls (internal/security/secure)
 package datadir

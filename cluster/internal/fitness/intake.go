@@ -8,7 +8,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/internal/condition"
+	"github.com/conclavehq/conclave/internal/api/condition"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/condition"
+	"github.com/conclavehq/conclave/internal/api/condition"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/condition"
+	"github.com/conclavehq/conclave/internal/api/condition"
 )
 
 const ms = time.Millisecond

@@ -13,7 +13,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/internal/condition"
+	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/conclavehq/conclave/cluster/internal/planner"
-	"github.com/conclavehq/conclave/internal/names"
+	"github.com/conclavehq/conclave/internal/text/names"
 )
 
 // warnings returns what keeps a cluster from surviving the failures that its operator probably expects it to.

@@ -16,7 +16,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/transport"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
 )
 

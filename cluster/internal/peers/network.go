@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/rawtcp"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/net/rawtcp"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/internal/wire"
+	"github.com/conclavehq/conclave/internal/net/wire"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
 )

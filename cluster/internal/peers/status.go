@@ -8,7 +8,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/internal/condition"
+	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/pause"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )

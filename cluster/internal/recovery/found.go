@@ -12,7 +12,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/seed"
-	"github.com/conclavehq/conclave/internal/restored"
+	"github.com/conclavehq/conclave/internal/format/restored"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )

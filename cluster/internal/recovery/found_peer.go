@@ -20,7 +20,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/format/backup"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

@@ -11,8 +11,8 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/internal/backup"
 	"github.com/conclavehq/conclave/internal/fileutil"
+	"github.com/conclavehq/conclave/internal/format/backup"
 )
 
 // RescueRunning writes the state of a namespace as of the end of a running replica's log. Like Rescue,

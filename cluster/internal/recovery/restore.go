@@ -14,7 +14,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/seed"
-	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/format/backup"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 

@@ -16,10 +16,10 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
-	"github.com/conclavehq/conclave/internal/backup"
 	"github.com/conclavehq/conclave/internal/fileutil"
-	"github.com/conclavehq/conclave/internal/keys"
-	"github.com/conclavehq/conclave/internal/snapshot"
+	"github.com/conclavehq/conclave/internal/format/backup"
+	"github.com/conclavehq/conclave/internal/format/keys"
+	"github.com/conclavehq/conclave/internal/format/snapshot"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )

@@ -9,7 +9,7 @@ import (
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
-	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/format/backup"
 )
 
 func TestCanceledStagingIsNoInternalError(t *testing.T) {

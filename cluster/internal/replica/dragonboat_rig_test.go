@@ -19,7 +19,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/raftdb"
 	"github.com/conclavehq/conclave/cluster/transport"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // The shard and the replicas of a bare engine. Only self runs.

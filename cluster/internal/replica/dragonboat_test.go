@@ -22,8 +22,8 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/logfile"
 	"github.com/conclavehq/conclave/cluster/transport"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 // These tests check the assumptions that docs/contributing/dragonboat.md lists.

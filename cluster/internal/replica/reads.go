@@ -11,8 +11,8 @@ import (
 	"github.com/lni/dragonboat/v4"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/internal/net/pipelining"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/pipelining"
 )
 
 // readTimeout is how long to wait for a ReadIndex before a retry. A follower that loses

@@ -7,8 +7,8 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/raftpb"
 
-	"github.com/conclavehq/conclave/internal/backup"
-	"github.com/conclavehq/conclave/internal/keys"
+	"github.com/conclavehq/conclave/internal/format/backup"
+	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
 // The methods in this file read a serving replica without a quorum.

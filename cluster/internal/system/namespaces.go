@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
-	"github.com/conclavehq/conclave/internal/restored"
+	"github.com/conclavehq/conclave/internal/format/restored"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )

@@ -19,8 +19,8 @@ import (
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
+	"github.com/conclavehq/conclave/internal/format/archive"
 )
 
 // ErrDamaged means that a file is incomplete or was changed.

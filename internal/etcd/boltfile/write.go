@@ -13,8 +13,8 @@ import (
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
+	"github.com/conclavehq/conclave/internal/format/archive"
 )
 
 // StorageVersion is the storage format of the files that Write makes. etcd rejects a later one

@@ -1,7 +1,7 @@
 // Package connlimit limits how many connections clients have to a node, over all of its
 // ports. Connections beyond the limit get an error and are closed, because the others,
-// and the node's own files, need the descriptors. It calls internal/listener,
-// internal/rawtcp and internal/secure.
+// and the node's own files, need the descriptors. It calls internal/net/listener,
+// internal/net/rawtcp and internal/security/secure.
 package connlimit
 
 import (
@@ -11,9 +11,9 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/internal/listener"
-	"github.com/conclavehq/conclave/internal/rawtcp"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/net/listener"
+	"github.com/conclavehq/conclave/internal/net/rawtcp"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // Limiter counts the connections that it accepted. It is safe for concurrent use.

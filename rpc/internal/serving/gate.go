@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/condition"
+	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/rpc/apierror"
 )

@@ -12,7 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/conclavehq/conclave/internal/wire"
+	"github.com/conclavehq/conclave/internal/net/wire"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 )
 

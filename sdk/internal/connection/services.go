@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/procedures"
-	"github.com/conclavehq/conclave/internal/wire"
+	"github.com/conclavehq/conclave/internal/api/procedures"
+	"github.com/conclavehq/conclave/internal/net/wire"
 )
 
 // Services has the calls of a node: streams as methods, unary calls through Call.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/oidc/oidctest"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/security/oidc/oidctest"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )

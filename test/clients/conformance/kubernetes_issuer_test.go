@@ -14,8 +14,8 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/conclavehq/conclave/internal/oidc/oidctest"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/security/oidc/oidctest"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/testkit"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 func TestMain(m *testing.M) {

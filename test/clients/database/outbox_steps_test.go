@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // step is a moment before or after a statement.

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/sessions"
-	"github.com/conclavehq/conclave/internal/testkit"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/api/sessions"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )

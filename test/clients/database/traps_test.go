@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/restored"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/format/restored"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )

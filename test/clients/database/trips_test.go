@@ -3,7 +3,7 @@ package database
 import (
 	"fmt"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // The fence adds at most two round trips to a leader's transaction, or eight on MySQL.

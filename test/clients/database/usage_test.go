@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 func commitAndRollback(s *scene) {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/testkit"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // versions selects the drivers and ORMs of a program.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/profile"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/profile"
 	clientv3 "go.etcd.io/etcd/client/v3"

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/secure"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/security/authority"
+	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/internal/version"
 )
 

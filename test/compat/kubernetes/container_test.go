@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/security/authority"
 )
 
 // This file turns a container into a process. Its file system is pods/POD/CONTAINER, in which each

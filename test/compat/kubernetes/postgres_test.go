@@ -7,7 +7,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/version"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"github.com/conclavehq/conclave/test/rig/launch"

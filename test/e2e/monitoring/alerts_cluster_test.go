@@ -18,12 +18,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/conclavehq/conclave/internal/authority"
-	"github.com/conclavehq/conclave/internal/keys"
-	"github.com/conclavehq/conclave/internal/oidc/oidctest"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
+	"github.com/conclavehq/conclave/internal/format/keys"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/testkit"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/security/authority"
+	"github.com/conclavehq/conclave/internal/security/oidc/oidctest"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/statemachine/store"
 	"github.com/conclavehq/conclave/test/faults/wallclock"

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/relays"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/api/relays"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )

@@ -11,8 +11,8 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/fileutil"
-	"github.com/conclavehq/conclave/internal/testkit"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // endsWithin is how long a process may go on after a write or an fsync of it failed.

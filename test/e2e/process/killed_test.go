@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // A node that is killed over and over, each time somewhere between two writes of its

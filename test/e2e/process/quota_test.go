@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // etcd's procedure ends NOSPACE on all nodes at once, although only one node is defragmented.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/testkit"
-	"github.com/conclavehq/conclave/internal/testport"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/node"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclave "github.com/conclavehq/conclave/sdk"

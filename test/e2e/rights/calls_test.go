@@ -25,7 +25,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"github.com/conclavehq/conclave/internal/wire"
+	"github.com/conclavehq/conclave/internal/net/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 

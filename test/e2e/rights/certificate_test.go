@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/authority"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/security/authority"
 )
 
 // papers makes certificates for the callers of a node.

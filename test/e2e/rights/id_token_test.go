@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/oidc/oidctest"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/security/oidc/oidctest"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // A tenant's administrator sees its own size and no other, and cannot lift its limits.

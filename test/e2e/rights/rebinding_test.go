@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // Under a host name that the node does not know, programs can read and browsers cannot.

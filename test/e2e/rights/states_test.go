@@ -13,7 +13,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
-	"github.com/conclavehq/conclave/internal/testport"
+	"github.com/conclavehq/conclave/internal/dev/testport"
 )
 
 // The rights count in every state of a cluster. What the calls are for is brought about while

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 const readWriteKeys = `{"thing":"key","rights":["read","write"]}`

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // Ends that the harness has asked for are none of the cluster's; all others are told,

@@ -5,7 +5,7 @@ package rig
 import (
 	"testing"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // BenchmarkPut is a write to three nodes, one after the other.

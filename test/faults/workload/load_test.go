@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/embed"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/test/faults/history"
 )
 

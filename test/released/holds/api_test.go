@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 

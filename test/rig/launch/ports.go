@@ -1,6 +1,6 @@
 package launch
 
-import "github.com/conclavehq/conclave/internal/testport"
+import "github.com/conclavehq/conclave/internal/dev/testport"
 
 // Addresses returns n free loopback addresses; see testport.Addresses.
 func Addresses(n int) []string { return testport.Addresses(n) }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/lockedfile"
 
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // Program is a command that is built for the tests, by its package. The go.mod of the

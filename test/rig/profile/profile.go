@@ -15,8 +15,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/authority"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/authority"
+	"github.com/conclavehq/conclave/internal/security/secure"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/security/authority"
 )
 
 // Sidecar returns a plain HTTP endpoint for clients that take no options, such as the examples in

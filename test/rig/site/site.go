@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 )

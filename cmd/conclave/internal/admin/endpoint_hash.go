@@ -10,7 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
-	"github.com/conclavehq/conclave/internal/names"
+	"github.com/conclavehq/conclave/internal/text/names"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/units"
+	"github.com/conclavehq/conclave/internal/text/units"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/conclavehq/conclave/internal/fileutil"
-	"github.com/conclavehq/conclave/internal/units"
+	"github.com/conclavehq/conclave/internal/text/units"
 )
 
 const (

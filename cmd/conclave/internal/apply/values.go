@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/units"
+	"github.com/conclavehq/conclave/internal/text/units"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
-	"github.com/conclavehq/conclave/internal/authority"
+	"github.com/conclavehq/conclave/internal/security/authority"
 )
 
 const renewHelp = `Replace NAME.pem in --dir by a certificate with a new expiry date, also if it has expired.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
-	"github.com/conclavehq/conclave/internal/units"
+	"github.com/conclavehq/conclave/internal/text/units"
 )
 
 // ParsePastTime parses a flag's value: a time in RFC 3339 or as commands print it, a local date and

@@ -9,9 +9,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
+	"github.com/conclavehq/conclave/internal/format/archive"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

@@ -22,8 +22,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
-	"github.com/conclavehq/conclave/internal/testkit"
 )
 
 func TestMain(m *testing.M) {

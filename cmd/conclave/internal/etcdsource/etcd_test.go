@@ -11,8 +11,8 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
 	"github.com/conclavehq/conclave/embed"
-	"github.com/conclavehq/conclave/internal/archive"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/format/archive"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/format/archive"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

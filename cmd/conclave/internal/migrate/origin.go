@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/format/archive"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

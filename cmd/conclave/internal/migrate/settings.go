@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/archive"
-	"github.com/conclavehq/conclave/internal/restored"
+	"github.com/conclavehq/conclave/internal/format/archive"
+	"github.com/conclavehq/conclave/internal/format/restored"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

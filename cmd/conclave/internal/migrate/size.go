@@ -3,7 +3,7 @@ package migrate
 import (
 	"github.com/golang/snappy"
 
-	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/format/archive"
 )
 
 const (

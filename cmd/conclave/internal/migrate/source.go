@@ -3,7 +3,7 @@ package migrate
 import (
 	"context"
 
-	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/format/archive"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

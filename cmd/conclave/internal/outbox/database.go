@@ -20,7 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // relistenAfter is the pause after a failure of the connection for notifications.

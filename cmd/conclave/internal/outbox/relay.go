@@ -12,7 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
-	"github.com/conclavehq/conclave/internal/relays"
+	"github.com/conclavehq/conclave/internal/api/relays"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/outbox"
 	"github.com/conclavehq/conclave/sdk/sqlfence"

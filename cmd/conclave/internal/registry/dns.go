@@ -12,8 +12,8 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
-	"github.com/conclavehq/conclave/internal/dnsname"
-	"github.com/conclavehq/conclave/internal/usable"
+	"github.com/conclavehq/conclave/internal/api/usable"
+	"github.com/conclavehq/conclave/internal/net/dnsname"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/runner"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

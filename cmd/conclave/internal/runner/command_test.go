@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/testtier"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 func TestChildExitCodes(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
-	"github.com/conclavehq/conclave/internal/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

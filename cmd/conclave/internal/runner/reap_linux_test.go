@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // reaping runs a test in a process of its own that reaps orphans: as an ordinary one, as process 1, and as

@@ -10,7 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/rootreset"
+	"github.com/conclavehq/conclave/internal/security/rootreset"
 )
 
 const resetRootHelp = `Reset a lost root password.

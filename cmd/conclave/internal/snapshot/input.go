@@ -17,8 +17,8 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
-	"github.com/conclavehq/conclave/internal/archive"
-	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/format/archive"
+	"github.com/conclavehq/conclave/internal/format/backup"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
-	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/fileutil"
+	"github.com/conclavehq/conclave/internal/format/archive"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
-	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/format/backup"
 )
 
 const snapshotRestoreHelp = `Restore a snapshot into an unused namespace of a running cluster, creating the namespace

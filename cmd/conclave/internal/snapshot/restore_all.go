@@ -15,10 +15,10 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/conversion"
-	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/api/relays"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
-	"github.com/conclavehq/conclave/internal/relays"
+	"github.com/conclavehq/conclave/internal/format/backup"
 	"github.com/conclavehq/conclave/node"
 )
 

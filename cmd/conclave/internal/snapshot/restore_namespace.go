@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/backup"
-	"github.com/conclavehq/conclave/internal/recordformat"
+	"github.com/conclavehq/conclave/internal/format/backup"
+	"github.com/conclavehq/conclave/internal/format/recordformat"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

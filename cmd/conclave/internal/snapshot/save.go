@@ -18,9 +18,9 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
-	"github.com/conclavehq/conclave/internal/archive"
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
+	"github.com/conclavehq/conclave/internal/format/archive"
 	"github.com/conclavehq/conclave/internal/version"
 	conclave "github.com/conclavehq/conclave/sdk"
 )

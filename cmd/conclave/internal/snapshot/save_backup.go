@@ -12,7 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
-	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/format/backup"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
 )

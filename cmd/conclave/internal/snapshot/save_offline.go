@@ -8,7 +8,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/backup"
+	"github.com/conclavehq/conclave/internal/format/backup"
 	"github.com/conclavehq/conclave/node"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
-	"github.com/conclavehq/conclave/internal/archive"
+	"github.com/conclavehq/conclave/internal/format/archive"
 )
 
 const snapshotHelp = `Back up and restore a namespace or the whole cluster. A namespace can be restored into any

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/condition"
+	"github.com/conclavehq/conclave/internal/api/condition"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

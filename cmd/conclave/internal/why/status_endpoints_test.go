@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/internal/procedures"
-	"github.com/conclavehq/conclave/internal/testkit"
+	"github.com/conclavehq/conclave/internal/api/procedures"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
 )

@@ -5,7 +5,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/internal/wire"
+	"github.com/conclavehq/conclave/internal/net/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/conclavehq/conclave/internal/secure"
+	"github.com/conclavehq/conclave/internal/security/secure"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
