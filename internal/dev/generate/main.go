@@ -1,9 +1,10 @@
 // Command generate writes the code that follows from the protos alone: which rule decides
-// a command, and which types a call of the API has. `make generate` runs it after buf.
+// a command, and which types a call of the API has. It also trims the decoders of buf, after which `make generate` runs it.
 package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"go/format"
 	"os"
@@ -19,26 +20,30 @@ import (
 )
 
 func main() {
-	write("recipes/dispatch.go", dispatch, []oneof{
+	err := errors.Join(trimDecoders(), write("internal/api/procedures/list.go", list, unary()), write("recipes/dispatch.go", dispatch, []oneof{
 		bodies("logv1", logv1.File_conclave_log_v1_command_proto, "Command", "Result"),
 		bodies("queryv1", queryv1.File_conclave_query_v1_query_proto, "Query", "Answer"),
-	})
-	write("internal/api/procedures/list.go", list, unary())
-}
-
-func write(path, text string, data any) {
-	var out bytes.Buffer
-	err := template.Must(template.New(path).Parse(text)).Execute(&out, data)
-	if err == nil {
-		var source []byte
-		if source, err = format.Source(out.Bytes()); err == nil {
-			err = os.WriteFile(path, source, 0o644)
-		}
-	}
+	}))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+}
+
+func write(path, text string, data any) error {
+	var out bytes.Buffer
+	if err := template.Must(template.New(path).Parse(text)).Execute(&out, data); err != nil {
+		return err
+	}
+	return writeSource(path, out.Bytes())
+}
+
+func writeSource(path string, source []byte) error {
+	formatted, err := format.Source(source)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return os.WriteFile(path, formatted, 0o644)
 }
 
 // oneof is the body of a command or query, and the type of its answer.

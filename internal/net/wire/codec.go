@@ -68,6 +68,7 @@ func (Codec) Unmarshal(data []byte, message any) error {
 
 // Decode decodes a message, which may share the memory of data. Only frequent and large messages do:
 // calling UnmarshalVTUnsafe through an interface would link that of every message, which is 2 MB.
+// A new case also belongs in internal/dev/generate.
 func Decode(data []byte, m Message) error {
 	switch m := m.(type) {
 	case *conclavev1.PipelineRequest:
