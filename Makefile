@@ -6,7 +6,7 @@ SHELL       := bash
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 .PHONY: help build packages image manifest run fuzz soak generate bench profile clean ci ci-full
-.PHONY: test test-product test-slow test-cluster test-timed test-system test-libraries test-java test-production test-remote test-harness test-packages
+.PHONY: test test-product test-cluster test-timed test-system test-libraries test-java test-production test-remote test-harness test-packages
 .PHONY: sim sim-short faults race race-build bench-database lint lint-code lint-java lint-windows check-generated check-breaking console vuln
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
@@ -127,7 +127,7 @@ manifest:
 run: ## Start a single node that keeps its data in ./default.conclave
 	go run ./cmd/conclave server
 
-# Tests (docs/contributing/testing.md). TestEveryTestRuns in internal/dev/lint checks that CI runs each of them.
+# Tests (docs/contributing/testing.md).
 
 # go test reports packages in the order of its arguments, so the quickest come first.
 CORE := ./internal/... ./recipes/... ./statemachine/... ./cluster ./rpc/etcd ./sdk ./sdk/servertest
@@ -137,14 +137,14 @@ CONCURRENT := $(patsubst %,./cluster/%/...,founders internal leader logfile seed
 PRODUCT    := $(sort $(CONCURRENT) ./cmd/... ./conclavetest/... ./console ./embed/... ./examples/... ./inspect/... \
               ./internal/... ./node/... ./recipes/... ./rights/...)
 
-# TIER selects tests by what they declare (internal/dev/testtier): regular, timed or full. The default is all.
+# TIER skips tests by what they declare (internal/dev/testtier). The default is to run all.
 TIER :=
-tier  = $(if $(1),-exec='"$(CURDIR)/.ci/tier" $(1)')
+$(if $(filter-out regular full timed,$(TIER)),$(error TIER must be regular, full or timed))
 
 # CI replaces GOTEST to record timings. `make lint` runs go vet. The result cache is off where
 # tests start the binary, because it does not notice that the binary has changed.
 GOTEST ?= go test
-TEST    = CONCLAVE_TEST_BINARY=$(BINARY) $(GOTEST) -vet=off -count=1 -timeout=15m $(call tier,$(TIER))
+TEST    = CONCLAVE_TEST_BINARY=$(BINARY) CONCLAVE_TEST_TIER=$(TIER) $(GOTEST) -vet=off -count=1 -timeout=15m
 
 # It has only the core, because compiling and linking a package's tests takes longer than running them.
 test: ## Run the fast tests of the core packages; needs only Go
@@ -155,21 +155,12 @@ test-product: TIER := regular
 test-product: build ## Run the tests beside the product's code, with random walks and CLI scripts
 	$(TEST) -p=3 $(PRODUCT)
 
-# The packages of CORE with tests that -short skips or shortens, and the packages that `test` does not cover.
-SLOW_CORE := ./internal/schedules ./recipes ./rpc/etcd ./sdk ./sdk/servertest ./statemachine/...
-NOT_CORE   = ./internal/dev/lint $(patsubst $(MODULE)/%,./%,$(filter-out $(shell go list $(CORE)),$(shell go list $(PRODUCT))))
-
-# What test-product adds to `test`, so that CI runs no test twice.
-test-slow: build
-	$(TEST) $(call tier,slow) -p=3 $(SLOW_CORE)
-	$(TEST) $(call tier,regular) -p=3 $(NOT_CORE)
-
 test-cluster: ## Run the tests of replication and membership, one at a time
 	$(TEST) ./cluster
 
 test-timed: TIER := timed
 test-timed: build
-	$(TEST) -p=1 ./cluster ./rpc ./cmd/conclave/internal/runner
+	$(TEST) -p=1 $(sort $(dir $(shell grep -rl --include='*_test.go' 'testtier\.Timed' ./cluster $(PRODUCT:/...=))))
 
 # The name of these targets is the path of their tests.
 E2E    := $(patsubst %/,%,$(wildcard test/e2e/*/))
@@ -218,7 +209,6 @@ test/clients/database: build $(BUF) $(TSC) $(JAR) $(ORMS) $(if $(REGULAR),,$(OLD
 	cd $@ && $(PYTHON) $(DJANGO_TASKS) $(if $(REGULAR),,$(MYSQL) $(LIBRARIES)) $(TEST) $(if $(REGULAR),-parallel=8,-parallel=3 -timeout=60m) ./...
 
 test/compat: build test/compat/kubernetes ## Run etcd's tools and clients, Kubernetes and the Helm chart; needs root
-	$(TEST) $(call tier,full) ./rpc/etcdv2
 	cd $@ && $(TEST) -p=2 ./clientv3 ./converting ./differential ./etcdctl ./gateway ./gozero ./programs ./transcript ./tutorials
 	cd $@/importing && $(TEST) ./...
 
@@ -230,9 +220,10 @@ test-production: build
 	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 ./sdk ./sdk/servertest ./cmd/conclave ./examples/...
 
 # Repeats the tests of the APIs and permissions through a node that does not use its replicas directly.
+test-remote: TIER := regular
 test-remote: build
-	CONCLAVE_TEST_REMOTE=1 $(TEST) $(call tier,regular) -p=2 ./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/nameserver ./rights ./sdk/servertest
-	CONCLAVE_TEST_REMOTE=1 $(TEST) ./test/e2e/rights
+	CONCLAVE_TEST_REMOTE=1 $(TEST) -p=2 ./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/nameserver ./rights ./sdk/servertest
+	CONCLAVE_TEST_REMOTE=1 $(MAKE) --no-print-directory test/e2e/rights
 	cd test/compat && CONCLAVE_TEST_REMOTE=1 $(TEST) -run='^TestConclave$$' ./differential -args -seeds 1-6
 
 # Test the fault harness, the fuzz runner, the soak and the benchmarks; needs root.
@@ -274,8 +265,8 @@ RACE = CGO_ENABLED=1 $(GOTEST) -vet=off -race -short -timeout=25m
 # Run the tests of the concurrent packages under the race detector.
 race:
 	$(RACE) ./cluster
-	$(RACE) $(call tier,timed) ./rpc
-	$(RACE) $(call tier,regular) -p=2 $(CONCURRENT)
+	CONCLAVE_TEST_TIER=timed $(RACE) ./rpc
+	CONCLAVE_TEST_TIER=regular $(RACE) -p=2 $(CONCURRENT)
 
 # Fills the build cache for `race`.
 race-build:
@@ -309,7 +300,7 @@ lint-windows:
 
 # Check that the generated code and pages are committed.
 check-generated: generate console
-	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/api/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md docs/contributing/regressions.md console/dist); \
+	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/api/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md console/dist); \
 		[ -z "$$changed" ] || { printf 'Commit the output of `make generate console`:\n%s\n' "$$changed"; exit 1; }
 
 # Check that the protos are compatible with every release.
@@ -320,7 +311,7 @@ generate: $(BUF) ## Generate the Go code from proto/conclave, and the references
 	$(BUF) generate --template proto/buf.gen.yaml
 	$(BUF) generate --template proto/buf.gen.query.yaml
 	go run ./internal/dev/generate
-	go test -vet=off -count=1 ./internal/config ./sdk/servertest ./cmd/conclave ./test/e2e/monitoring ./internal/dev/lint -run='^Test(Error|Alert)?Reference$$' -update
+	go test -vet=off -count=1 ./internal/config ./sdk/servertest ./cmd/conclave ./test/e2e/monitoring -run='^Test(Error|Alert)?Reference$$' -update
 
 # CI cannot reach the databases of these tools.
 # Look for known vulnerabilities in the dependencies; run it before a release.

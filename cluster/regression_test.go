@@ -16,7 +16,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// The tests named TestRegression… are those of docs/contributing/regressions.md.
+// The tests named TestRegression… would detect known bugs of etcd, its clients or Dragonboat.
 
 // etcd #20418: a process that had been stopped answered reads with what it had from
 // before, because it still believed to lead. A linearizable read here is answered

@@ -8,7 +8,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// The tests named TestRegression… are those of docs/contributing/regressions.md.
+// The tests named TestRegression… would detect known bugs of etcd, its clients or Dragonboat.
 
 // Txn commits a transaction.
 func (f *fakeNode) Txn(_ context.Context, req *conclavev1.TxnRequest) (*conclavev1.TxnResponse, error) {

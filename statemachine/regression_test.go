@@ -15,7 +15,7 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// The tests named TestRegression… are those of docs/contributing/regressions.md.
+// The tests named TestRegression… would detect known bugs of etcd, its clients or Dragonboat.
 
 func deleteKey(key, end string) *logv1.Command {
 	return &logv1.Command{NamespaceId: 1, Body: &logv1.Command_DeleteRange{DeleteRange: &logv1.DeleteRange{

@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// The tests named TestRegression… are those of docs/contributing/regressions.md.
+// The tests named TestRegression… would detect known bugs of etcd, its clients or Dragonboat.
 
 // etcd #14685: a member that crashed while it was defragmented came back without what
 // had been written meanwhile. Called again and again while many write, it costs no write;

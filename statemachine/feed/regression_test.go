@@ -6,7 +6,7 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
-// The tests named TestRegression… are those of docs/contributing/regressions.md.
+// The tests named TestRegression… would detect known bugs of etcd, its clients or Dragonboat.
 
 // etcd #15220: progress was sent before the events up to it, so clients that resumed
 // from it missed them. Here a watcher's bookmark stays before a committed change until

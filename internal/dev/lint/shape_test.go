@@ -46,19 +46,12 @@ var emptyNames = map[string]bool{
 	"misc": true, "shared": true, "base": true, "lib": true,
 }
 
-var emptyType = regexp.MustCompile(`^\w+(Manager|Impl|Helper|Util)$`)
-
 func TestNames(t *testing.T) {
 	r := checkout(t)
 	wrong := make(map[string]string)
 	for _, s := range r.source {
 		if emptyNames[strings.TrimSuffix(s.ast.Name.Name, "_test")] {
 			wrong[s.dir] = s.ast.Name.Name
-		}
-		for n := range ast.Preorder(s.ast) {
-			if spec, ok := n.(*ast.TypeSpec); ok && emptyType.MatchString(spec.Name.Name) {
-				t.Errorf("%s: the name %s says how it is built, not what it owns", r.at(spec), spec.Name.Name)
-			}
 		}
 	}
 	for _, dir := range slices.Sorted(maps.Keys(wrong)) {

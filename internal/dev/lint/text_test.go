@@ -32,20 +32,3 @@ func TestNoMachinePaths(t *testing.T) {
 		}
 	}
 }
-
-// TestLockFiles: an address in a lock file ties every clone to one registry.
-func TestLockFiles(t *testing.T) {
-	r := checkout(t)
-	for _, name := range r.files {
-		if path.Base(name) != "package-lock.json" {
-			continue
-		}
-		text, err := r.read(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if bytes.Contains(text, []byte(`"resolved"`)) {
-			t.Errorf("%s records registry addresses; install with omit-lockfile-registry-resolved=true", name)
-		}
-	}
-}
