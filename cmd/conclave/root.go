@@ -2,10 +2,13 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"runtime"
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/cobra/doc"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/admin"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/apply"
@@ -25,6 +28,7 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/server"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/snapshot"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/why"
+	"github.com/conclavehq/conclave/internal/version"
 )
 
 const rootHelp = `Conclave is a coordination service with locks, elections, queues, leases, a service
@@ -143,4 +147,38 @@ func unknownRootCommand(cmd *cobra.Command, args []string) error {
 		return cli.UsageErrorf("unknown command %q; the equivalent is: %s", cmd.CommandPath()+" "+args[0], here)
 	}
 	return cli.UnknownCommand(cmd, args)
+}
+
+func newVersionCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "version",
+		Short: "Print the version of this binary",
+		Args:  cli.Args(),
+		RunE:  func(*cobra.Command, []string) error { return printVersion(a) },
+	}
+}
+
+func printVersion(a *cli.App) error {
+	platform := runtime.GOOS + "/" + runtime.GOARCH
+	return a.PrintOne(
+		map[string]string{"version": version.Version, "commit": version.Commit(), "go": runtime.Version(), "platform": platform},
+		fmt.Sprintf("conclave %s (%s, %s)\ncommit %s", version.Version, runtime.Version(), platform, version.Commit()),
+		[]string{"VERSION", "GO", "PLATFORM", "COMMIT"}, version.Version, runtime.Version(), platform, version.Commit())
+}
+
+// newManCommand returns the hidden command that generates man pages for packaging.
+func newManCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:    "man DIR",
+		Short:  "Write the manual pages to a directory",
+		Hidden: true,
+		Args:   cli.Args("DIR"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			root := cmd.Root()
+			root.DisableAutoGenTag = true
+			return doc.GenManTree(root, &doc.GenManHeader{
+				Section: "1", Source: "Conclave " + version.Version, Manual: "Conclave Manual",
+			}, args[0])
+		},
+	}
 }

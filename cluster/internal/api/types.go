@@ -3,8 +3,11 @@ package api
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"strconv"
 	"time"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -84,4 +87,44 @@ func WithDefaultTimeout(ctx context.Context) (context.Context, context.CancelFun
 		return ctx, func() {}
 	}
 	return context.WithTimeout(ctx, callTimeout)
+}
+
+// PeerAddress returns the address in a peer URL as the transport and the dialer take it:
+// the host and port, after https:// if the node needs TLS.
+func PeerAddress(raw string) (address string, err error) {
+	u, err := url.Parse(raw)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.Port() == "" {
+		return "", fmt.Errorf("a peer URL must look like http://host:7401 or https://host:7401, not %q", raw)
+	}
+	if u.Scheme == "https" {
+		return "https://" + u.Host, nil
+	}
+	return u.Host, nil
+}
+
+// PeerHost returns the host name in a peer URL, or "" if the URL is invalid.
+func PeerHost(raw string) string {
+	u, err := url.Parse(raw)
+	if err != nil {
+		return ""
+	}
+	return u.Hostname()
+}
+
+// HasUnknown reports whether a message has a field that this version does not know, at any depth.
+func HasUnknown(m protoreflect.Message) bool {
+	found := len(m.GetUnknown()) > 0
+	m.Range(func(d protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case d.Message() == nil || d.IsMap():
+		case d.IsList():
+			for i := range v.List().Len() {
+				found = found || HasUnknown(v.List().Get(i).Message())
+			}
+		default:
+			found = found || HasUnknown(v.Message())
+		}
+		return !found
+	})
+	return found
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/transport"
+	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -186,4 +188,29 @@ func (c *Catalog) LoadAt(ctx context.Context, index uint64) error {
 		return err
 	}
 	return c.Load(ctx)
+}
+
+// retryPause is how long Reconcile waits before it repeats unfinished work.
+const retryPause = 500 * time.Millisecond
+
+// Reconcile calls work while this node leads the system shard, and again after each change of the
+// tables, until ctx is done. work returns false if it has to be called again.
+func (c *Catalog) Reconcile(ctx context.Context, work func(context.Context) bool) {
+	system := c.opts.Replicas.System()
+	for {
+		_, moved := system.Leadership()
+		changed := c.Changed()
+		if system.Leads() && !work(ctx) {
+			if !pause.Unless(ctx, moved, retryPause) && ctx.Err() != nil {
+				return
+			}
+			continue
+		}
+		select {
+		case <-moved:
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }

@@ -8,15 +8,16 @@ import (
 	"fmt"
 	"go/format"
 	"os"
+	"slices"
 	"strings"
 	"text/template"
 	"unicode"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
 func main() {
@@ -85,19 +86,10 @@ func bodies(imported string, file protoreflect.FileDescriptor, in, out protorefl
 type method struct{ Service, Name, Req, Res, Number string }
 
 func unary() (all []method) {
-	for _, file := range []protoreflect.FileDescriptor{
-		conclavev1.File_conclave_v1_kv_proto, conclavev1.File_conclave_v1_lease_proto, conclavev1.File_conclave_v1_mutex_proto,
-		conclavev1.File_conclave_v1_election_proto, conclavev1.File_conclave_v1_queue_proto, conclavev1.File_conclave_v1_registry_proto,
-		conclavev1.File_conclave_v1_namespace_proto, conclavev1.File_conclave_v1_cluster_proto, conclavev1.File_conclave_v1_watch_proto,
-		conclavev1.File_conclave_v1_transfer_proto, conclavev1.File_conclave_v1_auth_proto, conclavev1.File_conclave_v1_backup_proto,
-		conclavev1.File_conclave_v1_rate_proto, conclavev1.File_conclave_v1_ratewait_proto, conclavev1.File_conclave_v1_counter_proto,
-		conclavev1.File_conclave_v1_counteradmin_proto,
-		conclavev1.File_conclave_v1_schedule_proto, conclavev1.File_conclave_v1_barrier_proto, conclavev1.File_conclave_v1_partition_proto,
-		conclavev1.File_conclave_v1_queueadmin_proto, conclavev1.File_conclave_v1_migration_proto, conclavev1.File_conclave_v1_inspect_proto,
-		conclavev1.File_conclave_v1_tenant_proto, conclavev1.File_conclave_v1_placement_proto, conclavev1.File_conclave_v1_upgrade_proto,
-		conclavev1.File_conclave_v1_undo_proto, conclavev1.File_conclave_v1_queueflow_proto, conclavev1.File_conclave_v1_job_proto,
-		conclavev1.File_conclave_v1_lane_proto,
-	} {
+	for file := range protoregistry.GlobalFiles.RangeFiles {
+		if file.Package() != "conclave.v1" || file.Services().Len() == 0 {
+			continue
+		}
 		service := file.Services().Get(0)
 		for i := range service.Methods().Len() {
 			m := service.Methods().Get(i)
@@ -111,6 +103,7 @@ func unary() (all []method) {
 			})
 		}
 	}
+	slices.SortStableFunc(all, func(a, b method) int { return strings.Compare(a.Service, b.Service) })
 	return all
 }
 

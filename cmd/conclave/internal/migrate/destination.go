@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/golang/snappy"
+
 	"github.com/conclavehq/conclave/internal/format/archive"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -187,4 +189,26 @@ func digest(ctx context.Context, source archive.Source, progress func(keys int64
 		progress(sum.Count())
 	}
 	return sum, nil
+}
+
+const (
+	// leaseMemory is the memory of a lease, and leasedKeyMemory that of an attached key without its name.
+	leaseMemory     = 400
+	leasedKeyMemory = 125
+)
+
+// Size estimates what the contents of an archive take on each node that stores them.
+type Size struct{ Memory, Disk int64 }
+
+// add counts a block of an archive. Nodes compress with Snappy or MinLZ, whose output can be a tenth larger.
+func (s *Size) add(keys []archive.Key, leases []archive.Lease) {
+	s.Memory += int64(len(leases)) * leaseMemory
+	var block []byte
+	for _, k := range keys {
+		block = append(append(block, k.Key...), k.Value...)
+		if k.Lease != 0 {
+			s.Memory += int64(leasedKeyMemory + len(k.Key))
+		}
+	}
+	s.Disk += int64(len(snappy.Encode(nil, block)))
 }
