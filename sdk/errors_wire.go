@@ -1,7 +1,6 @@
 package conclave
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"net"
@@ -261,48 +260,3 @@ func outcomeUnknown(cause error) error {
 func isDenied(err error) bool {
 	return isReason(err, reasonUnauthenticated, reasonPermissionDenied, reasonNotOwner)
 }
-
-// interrupted returns the error of a call whose context is done. It matches the
-// context's error and cause, and the last failure.
-func interrupted(ctx context.Context, last *Error, unknown bool) error {
-	ended := ctx.Err()
-	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, ended) {
-		ended = &endedError{ended, cause}
-	}
-	if last == nil {
-		if !unknown {
-			return ended
-		}
-		last = &Error{Message: "no response yet"}
-	}
-	failure := *last
-	switch {
-	case unknown:
-		if failure.Reason == reasonNoQuorum {
-			// The service's message adds that nothing happened, which is true of one
-			// attempt only.
-			failure.Message = "there is no quorum"
-		}
-		return &Error{
-			Reason:  reasonOutcomeUnknown,
-			Message: "the request may or may not have taken effect",
-			cause:   &endedError{ended, &failure},
-		}
-	case failure.cause != nil:
-		ended = &endedError{ended, failure.cause}
-	}
-	failure.cause = ended
-	return &failure
-}
-
-// endedError joins the error of a context with the reason behind it.
-type endedError struct {
-	ended error
-	why   error
-}
-
-func (e *endedError) Error() string   { return e.why.Error() + ": " + e.ended.Error() }
-func (e *endedError) Unwrap() []error { return []error{e.ended, e.why} }
-
-// Timeout reports whether the context's deadline passed, as net.Error does.
-func (e *endedError) Timeout() bool { return errors.Is(e.ended, context.DeadlineExceeded) }

@@ -3,6 +3,7 @@ package conclave
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -222,3 +223,75 @@ func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 	}
 	return nil
 }
+
+// run repeats an attempt of a unary call, with failover, until it succeeds or may not be retried.
+func (a *attempts) run(ctx context.Context, attempt func(at *node, timeout time.Duration) error) error {
+	c := a.client
+	for {
+		if err := a.ended(ctx); err != nil {
+			return err
+		}
+		at := c.endpoints.pick()
+		if a.effect == repeats { // it could not be retried if a hinted node failed
+			at = c.endpoints.configured()
+		}
+		err := attempt(at, a.share(ctx))
+		if err != nil && ctx.Err() != nil {
+			c.endpoints.doubt(at)
+		} else if at.silent.Load() != 0 {
+			at.silent.Store(0)
+		}
+		if err == nil {
+			c.answered()
+			return nil
+		}
+		if err := a.failed(ctx, at, err); err != nil {
+			return err
+		}
+	}
+}
+
+// interrupted returns the error of a call whose context is done. It matches the
+// context's error and cause, and the last failure.
+func interrupted(ctx context.Context, last *Error, unknown bool) error {
+	ended := ctx.Err()
+	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, ended) {
+		ended = &endedError{ended, cause}
+	}
+	if last == nil {
+		if !unknown {
+			return ended
+		}
+		last = &Error{Message: "no response yet"}
+	}
+	failure := *last
+	switch {
+	case unknown:
+		if failure.Reason == reasonNoQuorum {
+			// The service's message adds that nothing happened, which is true of one
+			// attempt only.
+			failure.Message = "there is no quorum"
+		}
+		return &Error{
+			Reason:  reasonOutcomeUnknown,
+			Message: "the request may or may not have taken effect",
+			cause:   &endedError{ended, &failure},
+		}
+	case failure.cause != nil:
+		ended = &endedError{ended, failure.cause}
+	}
+	failure.cause = ended
+	return &failure
+}
+
+// endedError joins the error of a context with the reason behind it.
+type endedError struct {
+	ended error
+	why   error
+}
+
+func (e *endedError) Error() string   { return e.why.Error() + ": " + e.ended.Error() }
+func (e *endedError) Unwrap() []error { return []error{e.ended, e.why} }
+
+// Timeout reports whether the context's deadline passed, as net.Error does.
+func (e *endedError) Timeout() bool { return errors.Is(e.ended, context.DeadlineExceeded) }
