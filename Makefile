@@ -5,7 +5,7 @@ SHELL       := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help build packages image manifest run fuzz soak generate bench profile clean ci ci-full
+.PHONY: help build packages image manifest run demo fuzz soak generate bench profile clean ci ci-full
 .PHONY: test test-product test-cluster test-timed test-system test-libraries test-java test-production test-remote test-harness test-packages
 .PHONY: sim sim-short faults race race-build bench-database lint lint-code lint-java lint-windows check-generated check-breaking console vuln
 
@@ -99,9 +99,9 @@ build: ## Build the static binary bin/conclave
 		-ldflags='-s -w -funcalign=16 -X $(INFO).Version=$(VERSION) -X $(INFO).built=$(COMMIT)' ./cmd/conclave
 
 packages image: export PGO := $(PROFILE)
-packages: build ## Build release archives, .deb, .rpm, jars and SBOMs in dist/
+packages: build $(TSC) ## Build the archives, .deb, .rpm, clients, Helm chart and SBOMs in dist/
 	$(MAVEN) package -Prelease -DskipTests
-	VERSION=$(VERSION) PLATFORMS='$(PLATFORMS)' deploy/package/build
+	tools=$$(.ci/deploy-tools) && PATH="$${tools:+$$tools:}$$PATH" VERSION=$(VERSION) PLATFORMS='$(PLATFORMS)' deploy/package/build
 
 # The CAs that the images trust, for OIDC issuers and databases. The default is Debian's copy of Mozilla's,
 # which lacks the private CAs of this machine.
@@ -126,6 +126,9 @@ manifest:
 
 run: ## Start a single node that keeps its data in ./default.conclave
 	go run ./cmd/conclave server
+
+demo: ## Start a node with workers and a few problems, and print the console's address
+	go run ./examples/demo
 
 # Tests (docs/contributing/testing.md).
 
