@@ -44,7 +44,7 @@ final class BlockTask implements Runnable {
         try {
             grants.forEach(grant -> blocks.push(new Block(grant)));
             task.run();
-        } catch (RuntimeException | Error e) {
+        } catch (Throwable e) {
             grants.forEach(grant -> grant.taskFailure = e);
             throw e;
         } finally {

@@ -109,8 +109,9 @@ public final class NewJob {
     }
 
     Wire.EnqueueRequest toWire(String queue, Map<String, String> headers) {
-        Wire.EnqueueRequest job = new Wire.EnqueueRequest().queue(queue).headers(new TreeMap<>(Map.copyOf(headers)));
+        Wire.EnqueueRequest job = new Wire.EnqueueRequest().queue(queue).headers(new TreeMap<>());
         fields.accept(job);
+        OutboxRow.addHeaders(job, headers);
         return job;
     }
 }

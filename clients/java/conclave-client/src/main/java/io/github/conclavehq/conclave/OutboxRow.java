@@ -20,17 +20,12 @@ public record OutboxRow(byte[] body, String options) {
     private static final Pattern NAME = Pattern.compile("[^\\p{Cc}\\p{Cs}]*");
     private static final Pattern VALUE = Pattern.compile("[\\n\\t[^\\p{Cc}\\p{Cs}]]*");
 
-    /** Validates a job, and adds those of some headers that fit, beginning with the smallest. */
+    /** Validates a job, and adds those of some headers that fit. */
     public static OutboxRow of(String queue, NewJob job, Map<String, String> headers) {
-        Wire.EnqueueRequest request = job.toWire(Args.name("the name of the queue", queue), Map.of());
+        Wire.EnqueueRequest request = job.toWire(Args.name("the name of the queue", queue), headers);
         byte[] body = Values.bytes(request.body);
         Args.require(body.length <= MAX_BODY, "the body has " + body.length + " bytes, and the limit is " + MAX_BODY);
         check(request);
-        for (var header : headers.entrySet().stream().sorted(BY_SIZE).toList()) {
-            if (request.headers.putIfAbsent(header.getKey(), header.getValue()) == null && !fit(request.headers)) {
-                request.headers.remove(header.getKey());
-            }
-        }
         request.queue = "";
         request.body = null;
         return new OutboxRow(body, new String(Json.encode(request), StandardCharsets.UTF_8));
@@ -50,6 +45,15 @@ public record OutboxRow(byte[] body, String options) {
                 .filter(Objects::nonNull)
                 .forEach(delay -> Args.millis("a backoff", delay, 1, Args.DAY_MS));
         Args.require(fit(job.headers), "a job can have 64 headers, with 4096 bytes of printable text in all");
+    }
+
+    /** Adds the headers that fit beside a job's own, beginning with the smallest. */
+    static void addHeaders(Wire.EnqueueRequest request, Map<String, String> headers) {
+        for (var header : headers.entrySet().stream().sorted(BY_SIZE).toList()) {
+            if (request.headers.putIfAbsent(header.getKey(), header.getValue()) == null && !fit(request.headers)) {
+                request.headers.remove(header.getKey());
+            }
+        }
     }
 
     private static boolean fit(Map<String, String> headers) {

@@ -51,7 +51,7 @@ record ThreadLock(Mutex mutex) implements Lock {
 
     @Override
     public void unlock() {
-        Locks.Owned owned = mutex.find(own -> own.locked > 0);
+        Locks.Owned owned = mutex.find(own -> own.locked > 0 && own.task == Locks.taskDepth());
         if (owned == null) {
             throw new IllegalMonitorStateException("this thread does not hold " + mutex);
         }

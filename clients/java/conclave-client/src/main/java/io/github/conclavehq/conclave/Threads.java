@@ -7,6 +7,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.ForkJoinTask;
 import java.util.concurrent.Future;
 import java.util.concurrent.Phaser;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadFactory;
@@ -108,9 +109,12 @@ final class Threads {
             try {
                 done.awaitAdvanceInterruptibly(0, (long) (Math.min(left, slice) * 1e6), TimeUnit.NANOSECONDS);
                 return true;
-            } catch (TimeoutException e) {
+            } catch (TimeoutException | RejectedExecutionException e) {
+                if (e instanceof RejectedExecutionException) { // the pool has no spare thread left
+                    Thread.sleep((long) Math.min(left, slice));
+                }
                 if (left <= slice) {
-                    return false;
+                    return future.isDone();
                 }
             }
         }

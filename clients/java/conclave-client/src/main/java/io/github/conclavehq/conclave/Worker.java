@@ -160,7 +160,7 @@ public final class Worker extends Loop {
         }
         holding.blocks.drain();
         Thread.interrupted(); // the handler may have left the flag set
-        boolean signaled = holding.signal.aborted();
+        boolean signaled = holding.signal.aborted() || rpc.closing.aborted();
         Throwable error = ending.failure() != null ? ending.failure() : job.taskFailure;
         error = error != null ? error : interpret(job, ending.result());
         if (ending.lazy()) {

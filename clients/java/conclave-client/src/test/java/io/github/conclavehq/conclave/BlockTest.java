@@ -11,17 +11,21 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
 import java.util.concurrent.Flow;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.ForkJoinTask;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Lock;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -107,15 +111,83 @@ class BlockTest extends ClientTestBase {
     }
 
     @Test
+    void anotherTaskOnTheSameThreadCannotUnlock() throws Exception {
+        ForkJoinPool one = new ForkJoinPool(1);
+        Lock lock = client.lock("m");
+        try {
+            one.submit(() -> {
+                        lock.lock();
+                        assertThrows(
+                                IllegalMonitorStateException.class,
+                                ForkJoinTask.adapt(lock::unlock).fork()::join);
+                        assertEquals(Optional.empty(), rival.mutex("m").tryAcquire());
+                        lock.unlock();
+                    })
+                    .get();
+        } finally {
+            one.shutdown();
+        }
+    }
+
+    /** Such a pool rejects each wait, as the common pool does once 256 of its threads wait. */
+    @Test
+    void aBlockWaitsForItsFutureInAPoolWithoutSpareThreads() throws Exception {
+        ForkJoinPool full = new ForkJoinPool(
+                1, ForkJoinPool.defaultForkJoinWorkerThreadFactory, null, false, 0, 1, 1, null, 1, TimeUnit.MINUTES);
+        Executor later = CompletableFuture.delayedExecutor(300, TimeUnit.MILLISECONDS, pool);
+        try {
+            Future<CompletableFuture<Boolean>> block =
+                    full.submit(() -> client.withLock("m", hold -> CompletableFuture.supplyAsync(hold::isHeld, later)));
+            assertTrue(block.get().get());
+            rival.mutex("m").timeout(Duration.ofMinutes(1)).run(hold -> {});
+        } finally {
+            full.shutdown();
+        }
+    }
+
+    /** Throws a checked exception without declaring it, as Kotlin does. */
+    @SuppressWarnings("unchecked")
+    private static <E extends Throwable> void raise(Throwable failure) throws E {
+        throw (E) failure;
+    }
+
+    @Test
     void aFailedTaskFailsItsJob() {
         JobQueue queue = client.queue("q");
-        Runnable failing = () -> {
-            throw new Bury("the task has failed");
-        };
-        try (Worker worker = queue.worker().start(job -> job.executor(pool).execute(failing))) {
-            assertEquals(
-                    JobEnd.Outcome.DEAD,
-                    queue.await(queue.enqueue("x").id(), Duration.ofMinutes(1)).outcome());
+        for (Throwable failure : List.of(new Bury("unchecked"), new IOException("checked"))) {
+            try (Worker worker = queue.worker().start(job -> job.executor(pool).execute(() -> raise(failure)))) {
+                long id = queue.enqueue(NewJob.of("x").maxAttempts(1)).id();
+                assertEquals(
+                        JobEnd.Outcome.DEAD,
+                        queue.await(id, Duration.ofMinutes(1)).outcome());
+            }
+        }
+    }
+
+    @Test
+    void closingTheClientReturnsAJobWhoseWatchItEnds() throws InterruptedException {
+        CountDownLatch watching = new CountDownLatch(1);
+        rival.queue("q").enqueue(NewJob.of("x").maxAttempts(1));
+        client.queue("q").worker().concurrency(8).start(job -> {
+            try (var watch = client.watch(Span.key("approved"))) {
+                watching.countDown();
+                watch.iterator().hasNext();
+            }
+        });
+        watching.await();
+        client.close();
+        assertEquals(1, rival.queue("q").stats().ready());
+    }
+
+    @Test
+    void aHookCannotMakeAJobTooLarge() throws InterruptedException {
+        Map<String, String> headers = Map.of("baggage", "x".repeat(5000), "trace", "1");
+        BlockingQueue<Map<String, String>> received = new LinkedBlockingQueue<>();
+        try (Conclave tracing =
+                        TestNode.builder(namespace).jobHeaders(() -> headers).build();
+                Worker worker = client.queue("q").worker().start(job -> received.add(job.headers()))) {
+            tracing.queue("q").enqueue("x");
+            assertEquals(Map.of("trace", "1"), received.take());
         }
     }
 

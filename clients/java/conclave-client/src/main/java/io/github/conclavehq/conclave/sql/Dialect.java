@@ -74,11 +74,11 @@ abstract class Dialect {
             if (rejected.isEmpty()) {
                 return;
             }
-            connection.commit(); // it has written nothing, and a rollback would undo setSchema
-            restore();
             // The row was deleted, belongs to an earlier test, or is in a second database.
             Stamp first = rejected.get(0);
             first.requireReplaces(first.foundIn(rows));
+            connection.commit(); // it has written nothing, and a rollback would undo setSchema
+            restore();
             record(first, first.foundIn(rows));
         }
         throw Fence.misuse("the table conclave_fence does not keep the tokens that are written to it");

@@ -24,6 +24,8 @@ final class FencedConnection {
     private @Nullable Dialect dialect;
     /** Whether the open transaction has sent a statement. */
     private boolean used;
+    /** Whether the driver's objects may have written without a statement. */
+    private boolean exposed;
     /** The holders that it has checked. */
     private List<Tenure> checked = List.of();
     /** Why it could not begin. The commit repeats that, because frameworks can swallow an exception. */
@@ -84,6 +86,7 @@ final class FencedConnection {
 
     /** Begins the transaction for a call that can write without a statement. Advance would commit such a write. */
     private @Nullable Object beforeWrite(Callable<?> call) throws Exception {
+        exposed = true;
         return target.getAutoCommit() || fence.holders().isEmpty() ? call.call() : locked(() -> execute(call));
     }
 
@@ -159,6 +162,9 @@ final class FencedConnection {
     /** Runs a call that commits, unless the fence rejects the transaction. In that case, it rolls back. */
     private @Nullable Object commit(Callable<?> commit) throws Exception {
         try (AutoCloseable unlessCommitted = this::abandon) {
+            if (exposed && !used && !target.getAutoCommit()) {
+                begin(fence.holders());
+            }
             requireValid();
             if (!checked.isEmpty()) {
                 dialect.prepareCommit();

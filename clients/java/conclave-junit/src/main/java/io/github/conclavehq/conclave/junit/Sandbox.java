@@ -2,7 +2,8 @@ package io.github.conclavehq.conclave.junit;
 
 import io.github.conclavehq.conclave.ClientBuilder;
 import io.github.conclavehq.conclave.Conclave;
-import io.github.conclavehq.conclave.LostException;
+import io.github.conclavehq.conclave.ConclaveException;
+import io.github.conclavehq.conclave.Reason;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
@@ -67,8 +68,10 @@ public final class Sandbox implements AutoCloseable {
         for (long id : ids) {
             try {
                 admin.call("LeaseService/RevokeLease", "{\"leaseId\":" + id + "}");
-            } catch (LostException e) {
-                // It has ended meanwhile.
+            } catch (ConclaveException e) {
+                if (e.reason() != Reason.LEASE_NOT_FOUND) { // else it has ended meanwhile
+                    throw e;
+                }
             }
         }
     }

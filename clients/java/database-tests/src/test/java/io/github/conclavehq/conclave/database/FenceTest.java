@@ -108,6 +108,26 @@ class FenceTest extends DatabaseCase {
         });
     }
 
+    /** A COPY in chunks keeps the driver's object across commits. */
+    @Test
+    void fencesLaterTransactionsOfAnUnwrappedConnection() {
+        assertThrows(LostException.class, () -> sandbox.client().mutex("chunks").run(hold -> {
+            try (Connection connection = fenced.getConnection()) {
+                connection.setAutoCommit(false);
+                Connection own = (Connection)
+                        connection.unwrap(Class.forName(DRIVER_CONNECTIONS.get(System.getProperty("driver"))));
+                for (int chunk = 0; chunk < 2; chunk++) {
+                    run(own, ADD);
+                    connection.commit();
+                }
+                lose(hold);
+                run(own, ADD);
+                assertThrows(StaleFenceException.class, connection::commit);
+                assertEquals("2", Databases.value(plain.createStatement(), "SELECT balance FROM account"));
+            }
+        }));
+    }
+
     private void lose(Hold hold) {
         sandbox.breakLock(hold.name());
         assertThrows(LostException.class, hold::verify);
