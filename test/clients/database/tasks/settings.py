@@ -23,6 +23,7 @@ DATABASES = {
         "CONN_HEALTH_CHECKS": True,
     }
 }
+DATABASES["other"] = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
 INSTALLED_APPS = ["shop"] if find_spec("django.tasks") else ["shop", "django_tasks"]
 if "NO_APP" not in os.environ:
     INSTALLED_APPS += ["conclave.django"]
@@ -50,3 +51,4 @@ TASKS = {
         "OPTIONS": _options | json.loads(os.environ.get("OPTIONS", "{}")),
     }
 }
+TASKS["default"] |= json.loads(os.environ.get("ENTRY", "{}"))

@@ -9,6 +9,7 @@ from datetime import timedelta
 
 import pytest
 from django.core.management import call_command
+from django.db import transaction
 from django.utils import timezone
 from shop import listed, tasks, unlisted, urls
 from shop.framework import exceptions, task, task_backends
@@ -237,6 +238,20 @@ def test_schedules(conclave_sandbox, manage):
     assert (result.status, result.args, result.attempts) == ("SUCCESSFUL", ["ada"], 1)
 
 
+def test_a_sandbox_overrides_the_configured_cluster(conclave_sandbox, manage):
+    result = tasks.echo.enqueue(1)
+    real = {"endpoints": "127.0.0.1:1", "namespace": "production", "user": "ada", "password": "secret"}
+    manage("conclave_worker", "--batch", OPTIONS={"CLIENT": real})
+    result.refresh()
+    assert result.status == "SUCCESSFUL"
+
+
+def test_a_transaction_of_another_database_is_rejected(conclave_sandbox):
+    with transaction.atomic("other"), pytest.raises(InvalidTask, match="would not wait for 'other'"):
+        tasks.echo.enqueue(1)
+    assert conclave_sandbox.client.queue("default").stats().ready == 0
+
+
 def test_checks(manage, tmp_path):
     offline = {"CONCLAVE_ENDPOINTS": "not a URL", "DATABASE_URL": f"sqlite:///{tmp_path}/db"}
     assert "no issues" in manage("check", **offline)
@@ -259,6 +274,7 @@ def test_checks(manage, tmp_path):
         "a cron",
     ):
         assert problem in out
+    assert "unknown key 'OUTBOX'" in manage("check", code=1, ENTRY={"OUTBOX": True}, **offline)
     assert "max_attempts" in manage("check", code=1, OPTIONS={"JOB": {"max_attempts": 0}}, **offline)
     assert "'other' is not a queue" in manage("conclave_worker", "--queue-name", "other", code=1)
     assert "TASKS['other']" in manage("conclave_worker", "--backend", "other", code=1)

@@ -18,7 +18,6 @@ from django.utils.module_loading import autodiscover_modules
 
 from .._client import Client
 from .._enqueue import JobOptions
-from .._follow import JobInfo
 from .._outbox import Outbox, job_row
 from ._calls import Call, find_task
 from ._checks import QUEUE_NAME, problems
@@ -41,10 +40,16 @@ class Backend(BaseTaskBackend):
     supports_get_result = True
     supports_priority = True
 
+    def client_arguments(self) -> dict[str, Any]:
+        """Returns the option CLIENT. In a test's sandbox, it omits what would reach the real cluster."""
+        in_test = re.fullmatch("test-[0-9a-f]{32}", os.environ.get("CONCLAVE_NAMESPACE", ""))
+        omitted = [name.lower() for name in (*_VARIABLES, "SSL_CONTEXT")] if in_test else []
+        return {name: value for name, value in self.options.get("CLIENT", {}).items() if name not in omitted}
+
     @property
     def client(self) -> Client:
         """The process's client for the option CLIENT and the current environment."""
-        arguments = self.options.get("CLIENT", {})
+        arguments = self.client_arguments()
         key = repr((arguments, [os.environ.get(f"CONCLAVE_{name}") for name in _VARIABLES]))
         shared = _clients.get(self.alias)
         if shared is None or shared[0] != key:
@@ -91,11 +96,14 @@ class Backend(BaseTaskBackend):
             signals.task_enqueued.send(type(self), task_result=result)
 
         job_row(queue, body, options())  # rejects what the server would, while a rollback is possible
+        atomic = [each.alias for each in connections.all(initialized_only=True) if each.in_atomic_block]
+        if atomic and self.database not in atomic:
+            raise InvalidTask(f"{path} would not wait for {atomic[0]!r}; use a backend with that DATABASE")
         if self.options.get("OUTBOX"):
             outbox = Outbox(job_headers=self.options.get("CLIENT", {}).get("job_headers"))
             with transaction.atomic(self.database, savepoint=False):
                 outbox.add(connections[self.database], queue, body, **options())
-        if connections[self.database].in_atomic_block:
+        if atomic:
             transaction.on_commit(send, using=self.database)
         else:
             send()
@@ -107,15 +115,12 @@ class Backend(BaseTaskBackend):
         if not parts or (self.queues and parts[1] not in self.queues):
             raise TaskResultDoesNotExist(result_id)
         queue, digits, number = parts.groups()
-
-        def read() -> JobInfo | None:
-            jobs = self.client.queue(queue)
-            return jobs.get(int(number)) if number else jobs.get(dedup_id=result_id)
-
-        if not (job := read()) and digits and self.options.get("OUTBOX"):
+        jobs = self.client.queue(queue)
+        job = jobs.get(int(number)) if number else jobs.get(dedup_id=result_id)
+        if not job and digits and self.options.get("OUTBOX"):
             if row := self._outbox_row(digits):
                 return self._result(result_id, queue, *row)
-            job = read()  # the relay has moved it between the two reads
+            job = jobs.get(dedup_id=result_id)  # the relay has moved it between the two reads
         if not job:
             raise TaskResultDoesNotExist(result_id)
         result = self._result(result_id, queue, job.body, job.priority)

@@ -6,6 +6,7 @@ from inspect import signature
 from typing import Any
 
 from django.apps import apps
+from django.conf import settings
 from django.db import connections
 
 from .._client import Client
@@ -26,12 +27,10 @@ def problems(backend: Any) -> Iterator[str]:
     for queue in backend.queues:
         if not QUEUE_NAME.fullmatch(str(queue)):
             yield f"the queue name {queue!r} does not match {QUEUE_NAME.pattern}"
-    if backend.database not in connections:
-        yield f"DATABASE is {backend.database!r}, which is not in DATABASES"
-    elif backend.options.get("OUTBOX") and connections[backend.database].vendor not in (
-        "postgresql",
-        "mysql",
-    ):
+    yield from _unknown_keys("the entry", settings.TASKS[backend.alias], ("BACKEND", "QUEUES", "OPTIONS"))
+    if (alias := backend.database) not in connections:
+        yield f"DATABASE is {alias!r}, which is not in DATABASES"
+    elif backend.options.get("OUTBOX") and connections[alias].vendor not in ("postgresql", "mysql"):
         yield "OUTBOX needs PostgreSQL, MariaDB or MySQL; turn it off for this database"
     try:
         backend.load_tasks()

@@ -21,9 +21,7 @@ class BackendCommand(BaseCommand):
         alias = options["backend"]
         if alias not in task_backends or not isinstance(backend := task_backends[alias], Backend):
             raise CommandError(f'TASKS[{alias!r}] must have "BACKEND": "conclave.django.Backend"')
-        if problems := [
-            error.msg for error in backend.check()
-        ]:  # also under call_command, which skips checks
+        if problems := [error.msg for error in backend.check()]:  # call_command skips the checks
             raise CommandError("\n".join(problems))
         try:
             self.run(backend, options)

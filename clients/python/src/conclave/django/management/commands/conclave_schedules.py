@@ -3,10 +3,8 @@
 from typing import Any
 
 from django.conf import settings
-from django.core.management import CommandError
 
 from .... import api
-from ....errors import InvalidArgument
 from ..._backend import Backend
 from ..._calls import Call, find_task
 from .._command import BackendCommand
@@ -20,18 +18,15 @@ class Command(BackendCommand):
         wanted = {prefix + name: each for name, each in backend.options.get("SCHEDULES", {}).items()}
         for name, schedule in wanted.items():
             task: Any = find_task(schedule["task"])  # the checks have found it
-            try:
-                client.schedule(name).create(
-                    schedule["cron"],
-                    queue=task.queue_name,
-                    body=Call.of_schedule(schedule).body(),
-                    time_zone=settings.TIME_ZONE or "",
-                    replace=True,
-                    **backend.job_options(task),
-                )
-            except InvalidArgument as error:
-                raise CommandError(f"{name}: {error}") from error
-            self.stdout.write(f"{name}: {schedule['cron']}")
+            self.stdout.write(f"{name}: {schedule['cron']}")  # first, so that an error follows its name
+            client.schedule(name).create(
+                schedule["cron"],
+                queue=task.queue_name,
+                body=Call.of_schedule(schedule).body(),
+                time_zone=settings.TIME_ZONE or "",
+                replace=True,
+                **backend.job_options(task),
+            )
         request, more = api.ListSchedulesRequest(prefix=prefix), True
         while more:
             page = client.call(api.LIST_SCHEDULES, request)

@@ -38,7 +38,7 @@ class Command(BackendCommand):
     def run(self, backend: Backend, options: dict[str, Any]) -> None:
         queues = _queues(backend, options["queue_name"])
         identity = f"{socket.gethostname()[:50]}:{os.getpid()}"
-        arguments = {"identity": identity, **backend.options.get("CLIENT", {})}
+        arguments = {"identity": identity, **backend.client_arguments()}
         with Client(**arguments) as client, _stop_on_signals() as stop:
             runner = Runner(backend, client, arguments["identity"])
 

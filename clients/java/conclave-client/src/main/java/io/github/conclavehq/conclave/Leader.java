@@ -3,7 +3,7 @@ package io.github.conclavehq.conclave;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** The leader of an election, with the token of its term, what it has proclaimed, and the identity of its client. */
+/** The leader of an election, with the token of its term, its value, and the identity of its client. */
 public record Leader(long token, String value, String identity) {
     static Optional<Leader> of(Wire.@Nullable Leader leader) {
         return Optional.ofNullable(leader)

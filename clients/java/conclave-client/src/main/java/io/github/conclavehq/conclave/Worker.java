@@ -87,12 +87,7 @@ public final class Worker extends Loop {
                 () -> new Wire.CancelClaimRequest().queue(settings.queue()).leaseId(lease.id),
                 response -> keys(response.jobs),
                 Claim::giveBack);
-        Acquisition.Result<Wire.ClaimJobsResponse> result;
-        try {
-            result = new Acquisition<>(lease, seat, plan).run(stop);
-        } catch (BusyException e) {
-            return; // the node does not know allow_empty
-        }
+        Acquisition.Result<Wire.ClaimJobsResponse> result = new Acquisition<>(lease, seat, plan).run(stop);
         seat.close();
         for (int i = 0; i < result.holdings().size(); i++) {
             start(slots.fill(

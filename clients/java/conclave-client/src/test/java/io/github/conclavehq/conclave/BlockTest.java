@@ -300,16 +300,11 @@ class BlockTest extends ClientTestBase {
     }
 
     @Test
-    void aCampaignWaitsAndALeaderProclaims() {
+    void aCampaignWaitsForTheLeader() {
         try (Term term = client.election("e").campaign()) {
             assertEquals(Optional.empty(), rival.election("e").tryCampaign(Duration.ofMillis(20)));
-            term.proclaim("new");
             assertEquals(
-                    new Leader(
-                            term.token(),
-                            "new",
-                            client.election("e").leader().orElseThrow().identity()),
-                    rival.election("e").leader().orElseThrow());
+                    term.token(), rival.election("e").leader().orElseThrow().token());
         }
     }
 }

@@ -3,8 +3,10 @@ package io.github.conclavehq.conclave.shedlock;
 import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.ConclaveException;
 import io.github.conclavehq.conclave.Hold;
+import java.time.Instant;
 import java.util.Objects;
 import java.util.Optional;
+import net.javacrumbs.shedlock.core.ClockProvider;
 import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
@@ -40,7 +42,9 @@ public final class ConclaveLockProvider implements ExtensibleLockProvider {
 
     private Optional<SimpleLock> begin(Hold hold, LockConfiguration configuration) {
         try {
-            if (client.get(hold.name()).isEmpty()) {
+            // The key has the end of lockAtLeastFor, because an outage extends its lease.
+            Optional<Instant> until = client.get(hold.name()).map(key -> Instant.parse(key.text()));
+            if (until.filter(ClockProvider.now()::isBefore).isEmpty()) {
                 return Optional.of(new TaskLock(client, hold, configuration));
             }
         } catch (RuntimeException e) {

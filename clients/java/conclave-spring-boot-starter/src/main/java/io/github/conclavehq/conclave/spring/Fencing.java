@@ -17,6 +17,7 @@ import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
+import org.springframework.util.Assert;
 import org.springframework.util.function.SingletonSupplier;
 
 /**
@@ -81,6 +82,10 @@ final class Fencing {
             if (!beanName.equals(name) || !(bean instanceof DataSource)) {
                 return bean;
             }
+            // Transaction managers unwrap it, so the fence would not see their commits.
+            Assert.state(
+                    !bean.getClass().getSimpleName().equals("TransactionAwareDataSourceProxy"),
+                    PROPERTY + " must name the pool's bean, not its TransactionAwareDataSourceProxy");
             ProxyFactory proxy = new ProxyFactory(bean);
             proxy.setProxyTargetClass(!Modifier.isFinal(bean.getClass().getModifiers()));
             proxy.addAdvice((MethodInterceptor) call -> {

@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.context.ApplicationContext;
+import org.springframework.core.GenericTypeResolver;
 import org.springframework.core.ResolvableType;
 import org.springframework.util.ReflectionUtils;
 
@@ -91,7 +92,9 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
         ReflectionUtils.makeAccessible(method);
         Task<Job, ?, Throwable> handler = job -> observations.job(job, () -> {
             Object[] arguments = Arrays.stream(found.method().getGenericParameterTypes())
-                    .map(type -> type == Job.class ? job : bodies.decode(job, type))
+                    .map(type -> type == Job.class
+                            ? job
+                            : bodies.decode(job, GenericTypeResolver.resolveType(type, found.type())))
                     .toArray();
             return result(AopUtils.invokeJoinpointUsingReflection(bean, method, arguments));
         });

@@ -14,6 +14,7 @@ import org.springframework.expression.spel.SpelNode;
 import org.springframework.expression.spel.ast.VariableReference;
 import org.springframework.expression.spel.standard.SpelExpression;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
+import org.springframework.util.ClassUtils;
 
 /** The name of a lock, as a template over a method's parameters. */
 final class LockName {
@@ -36,6 +37,8 @@ final class LockName {
         for (Expression part : parts) {
             if (part instanceof SpelExpression expression) {
                 checkVariables(expression.getAST());
+            } else if (part.getExpressionString().matches("(?s).*#\\p{L}.*")) {
+                throw invalid("has a # outside an expression; write a parameter as #{#name}");
             }
         }
     }
@@ -54,16 +57,17 @@ final class LockName {
         }
     }
 
-    /** Fails for a value that has no conversion to text, because its {@code toString} may differ between processes. */
+    /** Fails for an arbitrary object, because its {@code toString} may differ between processes or calls. */
     String of(@Nullable Object[] arguments) {
         EvaluationContext context = new MethodBasedEvaluationContext(null, method, arguments, PARAMETERS);
         StringBuilder name = new StringBuilder();
         for (Expression part : parts) {
-            String text = part.getValue(context, String.class);
-            if (text == null) {
-                throw invalid("has " + part.getExpressionString() + ", which is null");
+            Object value = part.getValue(context);
+            if (value == null || !ClassUtils.isSimpleValueType(value.getClass())) {
+                String what = value == null ? "null" : "an object; use one of its properties, such as an ID";
+                throw invalid("has " + part.getExpressionString() + ", which is " + what);
             }
-            name.append(text);
+            name.append(value instanceof Enum<?> constant ? constant.name() : value);
         }
         return name.toString();
     }

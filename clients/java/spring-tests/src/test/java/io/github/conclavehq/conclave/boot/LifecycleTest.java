@@ -169,7 +169,10 @@ final class LifecycleTest {
             Service service = context.getBean(Service.class);
             UUID key = UUID.randomUUID();
             service.lock(key, () -> assertEquals("m/" + key, Hold.current().name()));
-            assertFails("cannot convert", () -> service.lock(new Object(), () -> {}));
+            for (Object arbitrary :
+                    new Object[] {new Object(), new Thread("Spring would convert it, for its constructor")}) {
+                assertFails("which is an object", () -> service.lock(arbitrary, () -> {}));
+            }
         }
     }
 

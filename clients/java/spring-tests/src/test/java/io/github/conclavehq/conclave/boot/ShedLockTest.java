@@ -58,6 +58,18 @@ final class ShedLockTest {
         assertFails("at most 24 hours", () -> lock(sandbox.client(), Duration.ofDays(3), Duration.ofDays(2)));
     }
 
+    /** An outage delays the expiry of the key's lease, which a start in the past imitates. */
+    @Test
+    void lockAtLeastForEndsByTheClock(Conclave client) {
+        Duration hour = Duration.ofHours(1);
+        new ConclaveLockProvider(client)
+                .lock(new LockConfiguration(Instant.now().minus(hour), "task", hour, hour))
+                .orElseThrow()
+                .unlock();
+        assertTrue(client.get("shedlock/task").isPresent());
+        assertTrue(runs(client));
+    }
+
     @Test
     void extendReplacesLockAtLeastFor(Conclave client) {
         lock(client, Duration.ofHours(2), Duration.ofHours(1))

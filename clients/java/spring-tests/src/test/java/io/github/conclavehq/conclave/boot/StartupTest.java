@@ -16,7 +16,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Transactional;
@@ -51,6 +54,18 @@ final class StartupTest {
     static class Misspelled {
         @Locked("account/#{#acount}")
         public void run(long account) {}
+    }
+
+    static class WithoutBraces {
+        @Locked("account/#id")
+        public void run(long id) {}
+    }
+
+    static class TransactionAware {
+        @Bean
+        TransactionAwareDataSourceProxy aware() {
+            return new TransactionAwareDataSourceProxy(new DriverManagerDataSource());
+        }
     }
 
     static class WithoutDataSource {
@@ -131,6 +146,7 @@ final class StartupTest {
                 Arguments.of(Static.class, "or static"),
                 Arguments.of(Reactive.class, "cannot be reactive"),
                 Arguments.of(Misspelled.class, "#acount, which is no parameter"),
+                Arguments.of(WithoutBraces.class, "write a parameter as #{#name}"),
                 Arguments.of(WithoutDataSource.class, "set conclave.fence.data-source"),
                 Arguments.of(Primitive.class, "cannot return a primitive"),
                 Arguments.of(TransactionFirst.class, "would commit after its release"),
@@ -148,6 +164,13 @@ final class StartupTest {
         assertFails(message, () -> Applications.on(sandbox, Applications.Plain.class, bean)
                 .properties("logging.level.root=OFF")
                 .run()
+                .close());
+    }
+
+    @Test
+    void transactionAwareProxyIsReported(Sandbox sandbox) {
+        assertFails("the pool's bean", () -> Applications.on(sandbox, Applications.Plain.class, TransactionAware.class)
+                .run("--conclave.fence.data-source=aware", "--logging.level.root=OFF")
                 .close());
     }
 
