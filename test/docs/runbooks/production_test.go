@@ -1,7 +1,6 @@
 package runbooks
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -38,11 +37,11 @@ func (s *deployment) editSettings(sed string) {
 	s.Workstation.Run("sed -i '" + sed + "' node.sh; for n in n1 n2 n3; do bash node.sh $n new; done")
 }
 
-// everywhere executes commands on the three members. Those for n1 get the name of each.
+// everywhere executes commands on the three members.
 func (s *deployment) everywhere(commands string) {
 	s.t.Helper()
 	for _, h := range s.Nodes {
-		h.Run(strings.ReplaceAll(commands, "--name n1", "--name "+h.Name))
+		h.Run(commands)
 	}
 }
 

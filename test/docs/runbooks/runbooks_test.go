@@ -1,7 +1,6 @@
 package runbooks
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"testing"
@@ -55,7 +54,7 @@ conclave --cert pki/stranger.pem --key pki/stranger-key.pem get color`); err == 
 func TestUpgradeAddRemoveAndReplace(t *testing.T) {
 	testtier.Full(t)
 	s := deployRelease(t)
-	n1, n2, n4 := s.Nodes[0], s.Nodes[1], s.NewNode(4, launch.Conclave.Path(t))
+	n1, n4 := s.Nodes[0], s.NewNode(4, launch.Conclave.Path(t))
 	n1.Run("conclave put color blue")
 	for _, h := range s.Nodes {
 		h.Install(launch.Conclave.Path(t))
@@ -71,10 +70,29 @@ func TestUpgradeAddRemoveAndReplace(t *testing.T) {
 	n1.Run(members[2])
 	s.AwaitVoters(3)
 
-	n2.Run(manual.Blocks(t, "operations.md", "Replacing a node", 1)[0])
-	s.AwaitVoters(3)
+	s.Workstation.Run("sed -i /n4/d env.sh && . ./env.sh")
+	s.AddUsersAndBackups()
+	s.replaceNode()
 	n1.Crash()
-	n2.Until("conclave get color | grep blue")
+	s.Nodes[1].Until("conclave get color | grep blue")
+}
+
+// replaceNode replaces n2, first on its own machine and then on a new one.
+func (s *deployment) replaceNode() {
+	n2, runbook := s.Nodes[1], manual.Blocks(s.t, "operations.md", "Replacing a node", 1)[0]
+	n2.Run("touch /var/lib/conclave/old")
+	if out, err := s.Workstation.Try(runbook); err == nil {
+		s.t.Fatalf("a running member was replaced:\n%s", out)
+	}
+	n2.Run("[ -e /var/lib/conclave/old ]; systemctl stop conclave")
+	s.Workstation.Run(runbook)
+	n2.Run("[ ! -e /var/lib/conclave/old ]")
+	s.AwaitVoters(3)
+
+	n2.PowerOff()
+	s.Nodes[1] = s.NewNode(2, launch.Conclave.Path(s.t))
+	s.Workstation.Run(runbook)
+	s.AwaitVoters(3)
 }
 
 func TestLostMajority(t *testing.T) {
@@ -107,23 +125,22 @@ func TestNoSpace(t *testing.T) {
 
 func TestBackUpAndRestore(t *testing.T) {
 	s := deploy(t)
+	s.AddUsersAndBackups()
 	n1 := s.Nodes[0]
 	n1.Run("conclave put color blue; conclave namespace create billing; conclave put -n billing total 7; conclave namespace set billing --protect")
 	n1.Run(manual.Blocks(t, "backup.md", "Taking a backup", 1)[0])
-	n1.Run("conclave snapshot status /var/backups/*")
-	n1.Run(fmt.Sprintf("cp backup.conclave %s; cp backup.conclave %s", s.Nodes[1].Home, s.Nodes[2].Home))
+	n1.Run("conclave snapshot status /var/backups/*.snapshot")
+	s.Workstation.Run("cp " + n1.Home + "/backup.conclave .")
 
 	// The backup has neither the queue nor the counter.
 	numbers := s.numbers()
 	for range 2 {
 		n1.Run("conclave put color lost")
-		for _, step := range manual.Blocks(t, "backup.md", "Restoring a cluster", 3) {
-			s.everywhere(step)
-		}
-		s.everywhere("systemctl start conclave")
+		s.Workstation.Run(manual.Blocks(t, "backup.md", "Restoring a cluster", 1)[0])
+		s.Follow("Restore the backup", 2)
 		s.want("conclave get color", "blue")
 		numbers = s.wantAbove(numbers)
-		s.want("conclave namespace list -w json", `"protected":true`)
+		s.want("conclave namespace list -w json | grep -o '\"protected\":true' | wc -l", "2") // app and billing
 		s.wantClosed()
 		s.AwaitVoters(3)
 	}

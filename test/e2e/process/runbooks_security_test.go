@@ -20,16 +20,30 @@ var afterStep = []string{
 	`conclave put greeting plain`,
 	`conclave member list | grep -c 'https.*https' | grep -x 3; cp billing.pem old.pem; cp billing-key.pem old-key.pem
 conclave watch --rev 1 greeting >watched 2>&1 &
-until grep plain watched; do sleep 0.1; done`,
-	``,
-	`conclave --cert old.pem --key old-key.pem get greeting`,
-	`rejected certificate conclave --cert old.pem --key old-key.pem get greeting; restart 1; cp billing.pem old.pem; cp billing-key.pem old-key.pem`,
+until grep plain watched; do sleep 0.1; done
+` + replaceCA,
 	// The watch has lost all its connections since the CA was replaced.
 	`rejected certificate conclave --cert old.pem --key old-key.pem get greeting
 conclave put greeting rotated; until grep rotated watched; do sleep 0.1; done`,
 	`rejected password conclave --user root:secret get greeting; rejected --user conclave --user= get greeting`,
 	`conclave --user root:third get greeting`,
 }
+
+// replaceCA has the steps of "Replace the CA" in docs/maintenance.md for this cluster, which also has a
+// revocation list. An old certificate works until the last step.
+const replaceCA = `conclave cert ca --dir new
+cat new/ca.pem >>ca.pem
+for i in 1 2 3; do
+  conclave cert node n$i 127.0.0.1 --dir new
+  mv new/n$i.pem new/n$i-key.pem .
+done
+conclave cert client billing --dir new
+mv new/billing.pem new/billing-key.pem .
+conclave --cert old.pem --key old-key.pem get greeting
+conclave cert revoke --dir new
+mv new/ca.pem new/ca-key.pem new/revoked.pem .
+conclave endpoint health
+rejected certificate conclave --cert old.pem --key old-key.pem get greeting; restart 1; cp billing.pem old.pem; cp billing-key.pem old-key.pem`
 
 // The runbooks in docs/security.md work as printed, but for the ports, on three nodes with
 // authentication.

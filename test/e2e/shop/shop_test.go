@@ -55,7 +55,7 @@ func (s *shop) loseNode() {
 	s.Nodes[1].PowerOff()
 	s.serves("the loss of the leader's machine")
 	s.Nodes[1] = s.NewNode(2, launch.Conclave.Path(s.t))
-	s.Workstation.Run(manual.Blocks(s.t, "maintenance.md", "Replace a lost machine", 1)[0])
+	s.Workstation.Run(manual.Blocks(s.t, "operations.md", "Replacing a node", 1)[0])
 	s.AwaitVoters(3)
 }
 

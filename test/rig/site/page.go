@@ -35,6 +35,11 @@ func (s *Site) Configure() (start, output string) {
 func (s *Site) Deploy() {
 	start, want := s.Configure()
 	manual.Expect(s.t, s.Workstation.Run(start), want)
+	s.AddUsersAndBackups()
+}
+
+// AddUsersAndBackups follows the page from a running cluster up to a verified backup.
+func (s *Site) AddUsersAndBackups() {
 	s.Follow("Configure users and limits", 2)
 	s.Workstation.Run(`mkdir offsite; printf '[offsite]\ntype = webdav\nurl = http://10.0.0.100:8000\n' >rclone.conf`)
 	s.Start("exec rclone serve webdav --addr 10.0.0.100:8000 offsite")
