@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"runtime"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
@@ -23,9 +22,6 @@ type blobFS struct {
 // Create implements vfs.FS.
 func (b blobFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := b.FS.Create(name, category)
-	if err == nil && filepath.Ext(name) == ".sst" {
-		return yieldingFile{file}, nil
-	}
 	if err != nil || filepath.Ext(name) != ".blob" {
 		return file, err
 	}
@@ -104,13 +100,3 @@ func (f blobFile) SyncTo(length int64) (fullSync bool, err error) {
 
 // Close implements vfs.File.
 func (f blobFile) Close() error { return f.check(f.File.Close()) }
-
-// yieldingFile lets other goroutines run before each write of a table. On two cores, a flush and a compaction
-// would otherwise delay each step of a request by a time slice of 10 ms.
-type yieldingFile struct{ vfs.File }
-
-// Write implements vfs.File.
-func (f yieldingFile) Write(p []byte) (int, error) {
-	runtime.Gosched()
-	return f.File.Write(p)
-}

@@ -188,5 +188,5 @@ func (t *Tables) SetQuota(ctx context.Context, name string, maxBytes, maxWrites 
 	if err != nil {
 		return nil, err
 	}
-	return result.GetSetQuota().GetNamespace(), t.catchUp(ctx) // so that the caller's next write meets the new limits
+	return result.GetSetQuota().GetNamespace(), t.catchUp(ctx) // so that a raised size quota admits the caller's next write
 }
