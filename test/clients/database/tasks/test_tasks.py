@@ -9,7 +9,7 @@ from datetime import timedelta
 
 import pytest
 from django.core.management import call_command
-from django.db import transaction
+from django.db import connections, transaction
 from django.utils import timezone
 from shop import listed, tasks, unlisted, urls
 from shop.framework import exceptions, task, task_backends
@@ -250,6 +250,14 @@ def test_a_transaction_of_another_database_is_rejected(conclave_sandbox):
     with transaction.atomic("other"), pytest.raises(InvalidTask, match="would not wait for 'other'"):
         tasks.echo.enqueue(1)
     assert conclave_sandbox.client.queue("default").stats().ready == 0
+
+
+def test_a_request_may_enqueue_after_its_own_commit(conclave_sandbox, monkeypatch):
+    """With ATOMIC_REQUESTS, the request's transaction on another database is still open then."""
+    monkeypatch.setitem(connections["default"].settings_dict, "ATOMIC_REQUESTS", True)
+    with transaction.atomic("other"), transaction.atomic():
+        transaction.on_commit(lambda: tasks.echo.enqueue(1))
+    assert conclave_sandbox.client.queue("default").stats().ready == 1
 
 
 def test_checks(manage, tmp_path):

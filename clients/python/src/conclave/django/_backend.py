@@ -97,13 +97,14 @@ class Backend(BaseTaskBackend):
 
         job_row(queue, body, options())  # rejects what the server would, while a rollback is possible
         atomic = [each.alias for each in connections.all(initialized_only=True) if each.in_atomic_block]
-        if atomic and self.database not in atomic:
+        own = connections[self.database]
+        if atomic and not own.in_atomic_block and not own.settings_dict["ATOMIC_REQUESTS"]:
             raise InvalidTask(f"{path} would not wait for {atomic[0]!r}; use a backend with that DATABASE")
         if self.options.get("OUTBOX"):
             outbox = Outbox(job_headers=self.options.get("CLIENT", {}).get("job_headers"))
             with transaction.atomic(self.database, savepoint=False):
                 outbox.add(connections[self.database], queue, body, **options())
-        if atomic:
+        if own.in_atomic_block:
             transaction.on_commit(send, using=self.database)
         else:
             send()

@@ -62,8 +62,13 @@ public final class Candidacy extends Loop {
         current = term;
         Ending<?> ending;
         ConclaveException loss;
+        boolean signaled;
         try {
             ending = Ending.run(term, lead);
+            signaled = isSignal(ending.failure(), holding);
+            if (ending.failure() != null) { // its tasks would keep the term
+                holding.signal.abort(Errors.of(Reason.STOPPED, this + " has failed"));
+            }
         } finally {
             Thread.interrupted(); // the code may have left the flag set
             loss = term.leave();
@@ -73,13 +78,13 @@ public final class Candidacy extends Loop {
         Throwable error = ending.failure();
         boolean fatal = ending.lazy() || error instanceof Error;
         if (loss instanceof LostException && !fatal) {
-            rpc.log.warn("campaigning again, because " + loss.getMessage(), isSignal(error, holding) ? null : error);
+            rpc.log.warn("campaigning again, because " + loss.getMessage(), signaled ? null : error);
             return false;
         }
         if (error instanceof ConclaveException own) {
             own.leftBlock();
         }
-        failure = fatal || !isSignal(error, holding) ? error : null;
+        failure = fatal || !signaled ? error : null;
         return true;
     }
 

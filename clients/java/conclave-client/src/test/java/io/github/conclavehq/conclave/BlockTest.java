@@ -300,6 +300,17 @@ class BlockTest extends ClientTestBase {
     }
 
     @Test
+    void aFailedLeaderSignalsItsTasks() {
+        try (Candidacy candidacy = client.election("e").start(term -> {
+            term.executor(pool).execute(() -> term.sleep(Duration.ofHours(1)));
+            throw new IllegalStateException("the leader has failed");
+        })) {
+            assertThrows(RuntimeException.class, candidacy::join);
+            rival.election("e").tryCampaign(Duration.ofMinutes(1)).orElseThrow().close();
+        }
+    }
+
+    @Test
     void aCampaignWaitsForTheLeader() {
         try (Term term = client.election("e").campaign()) {
             assertEquals(Optional.empty(), rival.election("e").tryCampaign(Duration.ofMillis(20)));

@@ -105,6 +105,9 @@ final class FencedConnection {
 
     private @Nullable Object open(Callable<?> autocommitOff) throws Exception {
         owner = used ? owner : null;
+        if (exposed && target.getAutoCommit()) {
+            execute(() -> null); // a later Advance would commit what the driver's objects have written
+        }
         return autocommitOff.call();
     }
 

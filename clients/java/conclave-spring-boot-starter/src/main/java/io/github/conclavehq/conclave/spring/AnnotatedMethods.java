@@ -84,6 +84,9 @@ record AnnotatedMethods(ConfigurableListableBeanFactory beans) {
     /** Like {@link #find}, and also checks that an advisor of this starter intercepts each of them. */
     <A extends Annotation> List<Found<A>> findIntercepted(Class<A> kind) {
         List<Found<A>> all = find(kind);
+        all.forEach(found -> found.require(
+                !found.has("org.springframework.resilience.annotation.Retryable"),
+                "would repeat committed work after a loss; put @Retryable on the caller, and exclude LostException"));
         all.stream()
                 .filter(found -> beans.containsSingleton(found.bean) && !beans.isFactoryBean(found.bean))
                 .forEach(this::checkProxy);

@@ -15,6 +15,7 @@ import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
 import org.springframework.util.Assert;
@@ -72,8 +73,9 @@ final class Fencing {
         private final String name;
         private final Supplier<Fencing> fencing;
 
-        Wrapper(Environment environment, ObjectProvider<Fencing> fencing) {
+        Wrapper(Environment environment, ObjectProvider<Fencing> fencing, ConfigurableListableBeanFactory beans) {
             name = environment.getProperty(PROPERTY, "");
+            Assert.state(!beans.containsSingleton(name), name + " is too early to fence; let no post-processor use it");
             this.fencing = SingletonSupplier.of(fencing::getObject);
         }
 

@@ -12,15 +12,11 @@ import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.CompletionStage;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.context.ApplicationContext;
 import org.springframework.core.GenericTypeResolver;
-import org.springframework.core.ResolvableType;
 import org.springframework.util.ReflectionUtils;
 
 /** Implements {@link JobListener}. */
@@ -56,8 +52,9 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
                     queues.add(queue),
                     "is the second listener of the queue \"" + queue + "\", and each job would reach only one");
             found.require(
-                    !found.isAsync(),
-                    "must not be @Async, because its job would be done before its work; set concurrency instead");
+                    !found.isAsync()
+                            && !AnnotatedMethods.isFuture(found.method().getReturnType()),
+                    "must not be @Async or return a future, because its job would be done before its work; set concurrency instead");
             found.require(
                     !found.has(LeaderOnly.class.getName())
                             && !found.has("net.javacrumbs.shedlock.spring.annotation.SchedulerLock"),
@@ -67,8 +64,7 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
                     .toList();
             found.require(body.size() <= 1, "can take only the body and the Job");
             body.forEach(bodies::require);
-            ResolvableType result = ResolvableType.forMethodReturnType(found.method());
-            bodies.require((AnnotatedMethods.isFuture(result.toClass()) ? result.getGeneric(0) : result).toClass());
+            bodies.require(found.method().getReturnType());
             String cron = resolve(found.annotation().cron()).strip();
             if (!cron.isEmpty()) {
                 found.require(body.isEmpty(), "has a cron, so its jobs have no body");
@@ -104,17 +100,7 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
                 .startCalling(handler));
     }
 
-    private byte @Nullable [] result(@Nullable Object value) throws Throwable {
-        if (value instanceof CompletionStage<?> || value instanceof Future<?>) {
-            try {
-                return result((value instanceof Future<?> future
-                                ? future
-                                : ((CompletionStage<?>) value).toCompletableFuture())
-                        .get());
-            } catch (ExecutionException e) {
-                throw e.getCause();
-            }
-        }
+    private byte @Nullable [] result(@Nullable Object value) {
         try {
             return value == null ? null : bodies.encode(value);
         } catch (RuntimeException e) { // a retry would repeat the work, and fail in the same way

@@ -27,7 +27,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
         volatile boolean fenced;
         volatile @Nullable Candidacy candidacy;
         /** Completes with the first term, or 5 s after the start. Otherwise, even a sole process would skip its first calls. */
-        final CompletableFuture<Boolean> first = new CompletableFuture<>();
+        volatile CompletableFuture<Boolean> first = new CompletableFuture<>();
     }
 
     Leaders(Blocks blocks, ApplicationContext context) {
@@ -58,7 +58,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
     private Election add(String name) {
         Election election = new Election();
         add(() -> {
-            election.first.completeOnTimeout(false, 5, TimeUnit.SECONDS);
+            election.first = new CompletableFuture<Boolean>().completeOnTimeout(false, 5, TimeUnit.SECONDS);
             return election.candidacy = blocks.client().election(name).start(term -> {
                 election.first.complete(true);
                 term.sleep(ChronoUnit.FOREVER.getDuration());

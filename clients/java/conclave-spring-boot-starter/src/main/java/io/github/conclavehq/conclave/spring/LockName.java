@@ -11,6 +11,7 @@ import org.springframework.expression.Expression;
 import org.springframework.expression.ParserContext;
 import org.springframework.expression.common.CompositeStringExpression;
 import org.springframework.expression.spel.SpelNode;
+import org.springframework.expression.spel.ast.OpPlus;
 import org.springframework.expression.spel.ast.VariableReference;
 import org.springframework.expression.spel.standard.SpelExpression;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
@@ -45,6 +46,9 @@ final class LockName {
 
     /** An unknown variable would be null. */
     private void checkVariables(SpelNode node) {
+        if (node instanceof OpPlus) {
+            throw invalid("has a +, which accepts null and any object; write each part as its own #{#name}");
+        }
         String[] names = PARAMETERS.getParameterNames(method);
         String variable = node instanceof VariableReference ? node.toStringAST().substring(1) : null;
         if (variable != null
@@ -64,7 +68,7 @@ final class LockName {
         for (Expression part : parts) {
             Object value = part.getValue(context);
             if (value == null || !ClassUtils.isSimpleValueType(value.getClass())) {
-                String what = value == null ? "null" : "an object; use one of its properties, such as an ID";
+                String what = value == null ? "null" : "an object; use a property, or toString() if that is stable";
                 throw invalid("has " + part.getExpressionString() + ", which is " + what);
             }
             name.append(value instanceof Enum<?> constant ? constant.name() : value);

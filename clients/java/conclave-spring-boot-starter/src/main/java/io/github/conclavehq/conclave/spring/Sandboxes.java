@@ -40,8 +40,9 @@ final class Sandboxes implements ContextCustomizerFactory {
                             .sandbox()));
             // This replaces the starter's client, and so ignores the application's endpoints and credentials.
             beans.registerBeanDefinition(
-                    "conclave", new RootBeanDefinition(Conclave.class, () -> context.getBean(Sandbox.class)
+                    "conclaveTest", new RootBeanDefinition(Conclave.class, () -> context.getBean(Sandbox.class)
                             .connect()));
+            beans.getBeanDefinition("conclaveTest").setPrimary(true);
         }
     }
 }

@@ -108,6 +108,21 @@ class FenceTest extends DatabaseCase {
         });
     }
 
+    @Test
+    void rollsBackAWriteOfAConnectionThatWasUnwrappedFirst() throws Exception {
+        sandbox.client().mutex("first").run(hold -> {
+            try (Connection connection = fenced.getConnection()) {
+                Connection own = (Connection)
+                        connection.unwrap(Class.forName(DRIVER_CONNECTIONS.get(System.getProperty("driver"))));
+                connection.setAutoCommit(false);
+                run(own, ADD);
+                run(connection, ADD);
+                connection.rollback();
+            }
+        });
+        assertValue(0, BALANCE);
+    }
+
     /** A COPY in chunks keeps the driver's object across commits. */
     @Test
     void fencesLaterTransactionsOfAnUnwrappedConnection() {

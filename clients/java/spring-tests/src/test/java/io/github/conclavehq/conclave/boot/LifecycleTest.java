@@ -60,8 +60,8 @@ final class LifecycleTest {
         }
 
         @JobListener(queue = "echo", concurrency = 2)
-        public CompletableFuture<String> echo(String body, Job job) {
-            return CompletableFuture.completedFuture(body + job.headers().getOrDefault("trace", ""));
+        public String echo(String body, Job job) {
+            return body + job.headers().getOrDefault("trace", "");
         }
 
         @JobListener(queue = "nightly", cron = "0 3 * * *", zone = "Europe/Berlin")

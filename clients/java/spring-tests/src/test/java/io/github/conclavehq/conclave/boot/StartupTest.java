@@ -15,6 +15,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Lazy;
@@ -59,6 +60,30 @@ final class StartupTest {
     static class WithoutBraces {
         @Locked("account/#id")
         public void run(long id) {}
+    }
+
+    static class Concatenated {
+        @Locked("#{'account/' + #id}")
+        public void run(Object id) {}
+    }
+
+    static class FutureListener {
+        @JobListener(queue = "q")
+        public CompletableFuture<String> run() {
+            return new CompletableFuture<>();
+        }
+    }
+
+    static class EarlyDataSource {
+        @Bean
+        static DriverManagerDataSource early() {
+            return new DriverManagerDataSource();
+        }
+
+        @Bean
+        static BeanFactoryPostProcessor readsSettings() {
+            return beans -> beans.getBean("early");
+        }
     }
 
     static class TransactionAware {
@@ -147,6 +172,8 @@ final class StartupTest {
                 Arguments.of(Reactive.class, "cannot be reactive"),
                 Arguments.of(Misspelled.class, "#acount, which is no parameter"),
                 Arguments.of(WithoutBraces.class, "write a parameter as #{#name}"),
+                Arguments.of(Concatenated.class, "has a +"),
+                Arguments.of(FutureListener.class, "or return a future"),
                 Arguments.of(WithoutDataSource.class, "set conclave.fence.data-source"),
                 Arguments.of(Primitive.class, "cannot return a primitive"),
                 Arguments.of(TransactionFirst.class, "would commit after its release"),
@@ -172,6 +199,14 @@ final class StartupTest {
         assertFails("the pool's bean", () -> Applications.on(sandbox, Applications.Plain.class, TransactionAware.class)
                 .run("--conclave.fence.data-source=aware", "--logging.level.root=OFF")
                 .close());
+    }
+
+    @Test
+    void earlyDataSourceIsReported(Sandbox sandbox) {
+        assertFails(
+                "too early to fence", () -> Applications.on(sandbox, Applications.Plain.class, EarlyDataSource.class)
+                        .run("--conclave.fence.data-source=early", "--logging.level.root=OFF")
+                        .close());
     }
 
     @Test
