@@ -7,7 +7,7 @@ SHELL       := bash
 .NOTPARALLEL:
 .PHONY: help build packages image manifest run demo fuzz soak generate bench profile clean ci ci-full
 .PHONY: test test-product test-cluster test-timed test-system test-libraries test-java test-production test-remote test-harness test-packages
-.PHONY: sim sim-short faults race race-build bench-database lint lint-code lint-java lint-windows check-generated check-breaking console vuln
+.PHONY: sim sim-short faults race race-build bench-database lint lint-code lint-java lint-windows check-generated check-breaking console docs vuln
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
 # compiles all dependencies again. The binary is stripped, so the compiler need not write DWARF.
@@ -34,6 +34,7 @@ TOOL := go tool -modfile=tools/go.mod
 BUF  := tools/buf/node_modules/.bin/buf
 VITE := console/node_modules/.bin/vite
 TSC  := clients/typescript/node_modules/.bin/tsc
+SITE := tools/site/node_modules/.bin/vitepress
 ORMS := test/clients/database/orms/node_modules/.prisma
 
 OLDEST_ORMS := test/clients/database/oldest/node_modules/.prisma
@@ -177,6 +178,7 @@ test/e2e: $(E2E) ## Test real processes: failures, permissions, scaling, the con
 test/docs: ## Run the commands of the manual; needs root
 test/released: ## Test against every release; needs the git history
 test/e2e/console: $(VITE)
+test/e2e/site: docs
 test/e2e/shop: $(TSC)
 test/e2e/shop: NEEDS = $(PYTHON)
 
@@ -278,11 +280,12 @@ race-build:
 lint: lint-code lint-java ## Run the formatters and analyzers, and check the rules in internal/dev/lint
 	$(TEST) ./internal/dev/lint
 
-lint-code: $(BUF) $(VITE) $(TSC)
+lint-code: $(BUF) $(VITE) $(TSC) $(SITE)
 	@unformatted=$$(gofmt -l $(GOFILES)); [ -z "$$unformatted" ] || { echo "not gofmt'ed: $$unformatted"; exit 1; }
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
 	cd console && npm run --silent generate && npm run --silent lint
+	cd tools/site && ../../$(dir $(VITE))biome ci --error-on-warnings . && ../../$(dir $(VITE))tsc
 	cd clients/typescript && npm run --silent lint
 	cd examples/shop/worker && ../../../$(dir $(TSC))biome lint --error-on-warnings worker.ts
 	cd benchmarks/contenders && ../../$(dir $(TSC))biome lint --error-on-warnings contender.js worker.js
@@ -327,6 +330,10 @@ vuln:
 console: $(VITE)
 	cd console && npm run --silent generate && npm run --silent build
 
+docs: $(SITE) ## Build the manual as a site in tools/site/dist; needs Node.js
+	cd tools/site && npm run --silent build
+	@echo 'To view the site, run: npm run preview --prefix tools/site'
+
 bench: $(BUF) $(TSC) $(CONTENDERS) $(JAVA_CONTENDER) ## Measure against etcd and other peers; takes over an hour
 	cd clients/typescript && npm run --silent generate && npm run --silent build
 	coredns=$$(.ci/conda coredns coredns) && PATH="$$coredns:$$PATH" go -C benchmarks run . $(ARGS)
@@ -346,6 +353,7 @@ bench-database: build
 
 clean: ## Remove what was built; data directories stay
 	rm -rf bin dist tools/buf/node_modules console/node_modules clients/typescript/node_modules test/clients/database/*/node_modules clients/java/target clients/java/*/target
+	rm -rf tools/site/dist tools/site/node_modules tools/site/.vitepress/.temp
 
 ci: ## Run what CI runs; needs root on Debian
 	.ci/run
@@ -360,6 +368,10 @@ $(BUF): tools/buf/package-lock.json
 
 $(VITE): console/package-lock.json
 	npm ci --prefix console --ignore-scripts --no-audit --no-fund
+	touch $@
+
+$(SITE): tools/site/package-lock.json
+	npm ci --prefix tools/site --ignore-scripts --no-audit --no-fund
 	touch $@
 
 $(TSC): clients/typescript/package-lock.json
