@@ -1,42 +1,18 @@
 package check
 
 import (
-	"fmt"
+	"path/filepath"
 	"testing"
-	"time"
 
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/test/faults/history"
 )
 
-// sound is a history in which everything happens, and nothing wrong.
-func sound(seed uint64) []history.Record {
-	s := newSim(seed, 250*time.Millisecond)
-	s.registers(history.Registers, "keys", 12, 8)
-	s.registers(history.Registers, "default", 6, 8)
-	s.expire("default")
-	s.leasesOf("default")
-	s.mutexesOf("default", history.Mutexes, "m/0")
-	s.mutexesOf("default", history.Mutexes, "m/1")
-	s.electionOf("default")
-	s.queueOf("default")
-	s.countersOf("default")
-	s.registryOf("default")
-	s.ratesOf("default")
-	s.locksOf("default")
-	s.numbersOf("default")
-	s.schedulesOf("default")
-	s.meetingsOf("default")
-	s.partitionsOf("default")
-	s.namespacesOf()
-	s.listsOf("default")
-	s.compactionsOf("keys")
-	s.run()
-	for i := range 3 {
-		s.event(history.Record{Kind: history.ReplicaHash, Node: fmt.Sprint("n", i), Key: "2", Revision: 900, Value: "abc"})
-	}
-	s.watchers("keys", 12)
-	s.watchers("default", 12)
-	return s.finish()
+// recorded reads a correct history from testdata, where the script "record" writes them. Those named all-*
+// have every workload.
+func recorded(t *testing.T, name string) []history.Record {
+	t.Helper()
+	return testkit.Value(history.Read(filepath.Join("testdata", name+".history")))(t)
 }
 
 func failures(r Report) []string {
@@ -52,12 +28,16 @@ func failures(r Report) []string {
 	return all
 }
 
+// No checker finds a violation in a correct history, or leaves it undecided.
 func TestSound(t *testing.T) {
-	for seed := range uint64(5) {
-		report := Run(sound(seed), Options{})
-		if !report.OK() {
+	files := testkit.Value(filepath.Glob("testdata/*.history"))(t)
+	if len(files) == 0 {
+		t.Fatal("testdata has no history")
+	}
+	for _, file := range files {
+		if report := Run(testkit.Value(history.Read(file))(t), Options{}); !report.OK() {
 			all := failures(report)
-			t.Fatalf("seed %d: %d, as\n%q", seed, len(all), all[:min(len(all), 5)])
+			t.Errorf("%s: %d findings, such as\n%q", file, len(all), all[:min(len(all), 5)])
 		}
 	}
 }

@@ -10,11 +10,7 @@ import (
 
 // Auto-compaction explains a compacted revision only if that is older than the retention.
 func TestAutoCompaction(t *testing.T) {
-	s := newSim(1, 250*time.Millisecond)
-	s.registers(history.Registers, "default", 6, 8)
-	s.run()
-	s.watchers("default", 1)
-	records := s.finish()
+	records := recorded(t, "registers")
 	write := records[slices.IndexFunc(records, func(r history.Record) bool { return acknowledged(&r) && r.Call > 100*time.Millisecond })]
 	at := write.Call + 100*time.Millisecond
 	read := history.Record{Kind: history.Txn, Namespace: "default", Outcome: history.Refused, Reason: Compacted,

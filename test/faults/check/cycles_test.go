@@ -1,45 +1,10 @@
 package check
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/conclavehq/conclave/test/faults/history"
 )
-
-// listsOf begins clients that append to lists and read them.
-func (s *sim) listsOf(space string) {
-	lists := make(map[string][]int64)
-	for range 5 {
-		s.client(func(c *simClient, again func()) {
-			r := history.Record{Workload: history.Lists, Kind: history.List, Namespace: space}
-			for range 1 + c.rand.IntN(3) {
-				m := history.Micro{Key: fmt.Sprintf("l/%d", c.rand.IntN(4)), Append: c.rand.IntN(2) == 0}
-				c.unique++
-				m.Element = c.unique
-				r.Micro = append(r.Micro, m)
-			}
-			c.mutate(r, func(r *history.Record) {
-				r.Micro = slices.Clone(r.Micro)
-				for i := range r.Micro {
-					m := &r.Micro[i]
-					if m.Append {
-						lists[m.Key] = append(lists[m.Key], m.Element)
-					} else {
-						m.Read = slices.Clone(lists[m.Key])
-					}
-				}
-			}, func(history.Record) { again() })
-		})
-	}
-	s.after(s.until+s.until/2, func() {
-		r := history.Record{Workload: history.Lists, Kind: history.List, Namespace: space}
-		for key, list := range lists {
-			r.Micro = append(r.Micro, history.Micro{Key: key, Read: slices.Clone(list)})
-		}
-		s.event(r)
-	})
-}
 
 // reader finds a transaction that only reads one list, with some elements.
 func (h *hurt) reader() *history.Record {

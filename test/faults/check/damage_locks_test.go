@@ -161,3 +161,7 @@ func (h *hurt) noneGranted(seen *history.Record) bool {
 		return r.Kind == history.LocksTaken && slices.Contains(seen.Values, r.Value) && r.Return <= seen.Return
 	})
 }
+
+func sameHold(a, b history.Lock) bool {
+	return a.Name == b.Name && a.Slot == b.Slot && a.Token == b.Token
+}

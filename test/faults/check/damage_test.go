@@ -118,7 +118,7 @@ func TestDamage(t *testing.T) {
 	damages := slices.Concat(linearDamages, watchDamages, recipeDamages, cycleDamages, refusalDamages, excusedDamages, rateDamages, lockDamages,
 		numberDamages, scheduleDamages, meetingDamages, partitionDamages)
 	t.Logf("%d damages", len(damages))
-	whole := sound(1)
+	whole := recorded(t, "all-1")
 	for _, d := range damages {
 		t.Run(d.checker+"/"+d.name, func(t *testing.T) {
 			h := &hurt{t: t, records: copied(whole)}

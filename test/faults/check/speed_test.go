@@ -1,27 +1,19 @@
 package check
 
 import (
+	"cmp"
 	"os"
-	"strconv"
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/test/faults/history"
 )
 
-// TestSpeed prints how fast histories are judged. CHECK_RECORDS makes it longer
-// than is good for every run; the bound holds for the least part of a machine.
+// TestSpeed prints how fast each checker is on a history of 64 clients and 1,000 keys, or on the file that
+// CHECK_HISTORY names.
 func TestSpeed(t *testing.T) {
-	want := 30_000
-	if n, err := strconv.Atoi(os.Getenv("CHECK_RECORDS")); err == nil {
-		want = n
-	}
-	s := newSim(1, time.Duration(want)*26*time.Microsecond)
-	s.lean = true
-	s.registers(history.Registers, "default", 64, 1000)
-	s.run()
-	s.watchers("default", 4)
-	records := s.finish()
+	records := testkit.Value(history.Read(cmp.Or(os.Getenv("CHECK_HISTORY"), "testdata/crowded.history")))(t)
 	b := open(records, Options{}.withDefaults())
 	for _, c := range checkers {
 		tally := newTally(c.name, records)

@@ -146,7 +146,7 @@ func TestUnknownCounterRead(t *testing.T) {
 
 // A record counts once, however many keys are in it, and only when it was judged.
 func TestCheckedOnce(t *testing.T) {
-	records := sound(1)
+	records := recorded(t, "all-1")
 	has := make(map[history.Workload]int64)
 	for i := range records {
 		has[records[i].Workload]++

@@ -1,46 +1,8 @@
 package check
 
 import (
-	"fmt"
-	"time"
-
 	"github.com/conclavehq/conclave/test/faults/history"
 )
-
-// ratesOf begins clients that take tokens of a shared bucket, and of one of their own.
-func (s *sim) ratesOf(space string) {
-	const perSecond, burst = 200, 6
-	type bucket struct {
-		tokens float64
-		at     time.Duration
-	}
-	buckets := make(map[string]*bucket)
-	for range 4 {
-		s.client(func(c *simClient, again func()) {
-			r := history.Record{Workload: history.Rates, Kind: history.TokensTaken, Namespace: space, Key: "s/0"}
-			r.Bucket = &history.Bucket{Tokens: 1 + c.rand.Int64N(4), PerSecond: perSecond, Burst: burst}
-			within := 10 * time.Millisecond
-			if c.rand.IntN(2) == 0 {
-				r.Key, within = fmt.Sprint("own/", c.id), 0
-			}
-			c.mutate(r, func(r *history.Record) {
-				b := buckets[r.Key]
-				if b == nil {
-					b = &bucket{tokens: burst, at: c.now}
-					buckets[r.Key] = b
-				}
-				b.tokens, b.at = min(burst, b.tokens+(c.now-b.at).Seconds()*perSecond), c.now
-				after := b.tokens - float64(r.Bucket.Tokens)
-				wait := time.Duration(max(0, -after) / perSecond * float64(time.Second))
-				if wait > within {
-					r.Outcome, r.Reason = history.Refused, rateLimited
-					return
-				}
-				b.tokens, r.TTL, r.Bucket.Left = after, wait, int64(max(0, after))
-			}, func(history.Record) { again() })
-		})
-	}
-}
 
 // own finds a take from a bucket with one client that fits, and the one before it.
 func (h *hurt) own(fits func(before, r *history.Record) bool) (before, r *history.Record) {
