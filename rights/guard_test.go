@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -17,42 +16,9 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/statemachine"
 	"github.com/conclavehq/conclave/statemachine/feed"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
-
-// startAlone starts a cluster of one node without users.
-func startAlone(t testing.TB) *cluster.Cluster {
-	t.Helper()
-	peers, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	c, err := cluster.Start(ctx, cluster.Config{
-		Name:           "a",
-		Dir:            t.TempDir(),
-		PeerListeners:  []net.Listener{peers},
-		InitialCluster: []cluster.Peer{{Name: "a", URL: "http://" + peers.Addr().String()}},
-		NewMachine: func(c cluster.MachineConfig) cluster.Machine {
-			return statemachine.New(statemachine.Config{Shard: c.Shard, Replica: c.Replica, Dir: c.Dir, Results: c.Results, Log: c.Log})
-		},
-		Tick: 5 * time.Millisecond, HeartbeatTicks: 4, ElectionTicks: 40,
-		Fatal: func(err error) { t.Error(err) },
-		Log:   zerolog.Nop(),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Stop(context.Background()) })
-	select {
-	case <-c.Ready():
-	case <-ctx.Done():
-		t.Fatal("the node is not ready")
-	}
-	return c
-}
 
 // enable enables users past all guards, as on another node.
 func enable(t testing.TB, c *cluster.Cluster) {
@@ -77,7 +43,7 @@ func expectRefusal(t *testing.T, err error, want logv1.Reason) {
 
 // Promise A2: a node that knows of later rights and cannot read them permits nothing.
 func TestUnreadableRights(t *testing.T) {
-	c := startAlone(t)
+	c := inprocess.Alone(t)
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
 	enable(t, c)
 	late, cancel := context.WithCancel(t.Context())
@@ -94,7 +60,7 @@ func TestUnreadableRights(t *testing.T) {
 
 // A node that cannot read the latest permissions must not deny what they may grant.
 func TestUnconfirmedDenialIsRetryable(t *testing.T) {
-	c := startAlone(t)
+	c := inprocess.Alone(t)
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
 	enable(t, c)
 	where, err := c.Namespace(t.Context(), "")
@@ -125,7 +91,7 @@ func TestUnconfirmedDenialIsRetryable(t *testing.T) {
 
 // Promise L11: the report of a closed stream needs no second attempt after a revocation.
 func TestRevocationDoesNotRejectAReport(t *testing.T) {
-	c, ctx := startAlone(t), Node(t.Context())
+	c, ctx := inprocess.Alone(t), Node(t.Context())
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
 	enable(t, c)
 	where, err := c.Namespace(ctx, "")
@@ -145,7 +111,7 @@ func TestRevocationDoesNotRejectAReport(t *testing.T) {
 // Promise A2: a change of the cluster that was let in without users is decided anew if they
 // are enabled before it is made.
 func TestEnabledMeanwhile(t *testing.T) {
-	c := startAlone(t)
+	c := inprocess.Alone(t)
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
 	attempts := 0
 	err := g.administer(t.Context(), "create namespace mine", func(ctx context.Context) error {
@@ -220,7 +186,7 @@ func TestLongNames(t *testing.T) {
 // The places in line that a change of rights left behind, because its node failed, are given up by
 // another one.
 func TestPlacesLeftBehind(t *testing.T) {
-	c := startAlone(t)
+	c := inprocess.Alone(t)
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
 	enable(t, c)
 	for _, cmd := range []*logv1.Command{
@@ -304,7 +270,7 @@ func TestPlacesLeftBehind(t *testing.T) {
 
 // Who waits for several mutexes is shown without those that the caller may not read.
 func TestHiddenMutexes(t *testing.T) {
-	c := startAlone(t)
+	c := inprocess.Alone(t)
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
 	enable(t, c)
 	for _, cmd := range []*logv1.Command{
@@ -354,7 +320,7 @@ func TestHiddenMutexes(t *testing.T) {
 // Places in line are looked for once all shards know of the change that took the right away: until
 // then they let more in.
 func TestSettleAfterShardsKnow(t *testing.T) {
-	c := startAlone(t)
+	c := inprocess.Alone(t)
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
 	enable(t, c)
 	where, err := c.Namespace(t.Context(), "")

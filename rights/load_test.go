@@ -11,12 +11,13 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // A node that reads what changed knows the same as one that reads everything.
 func TestLoadByChange(t *testing.T) {
 	testtier.Slow(t)
-	c := startAlone(t)
+	c := inprocess.Alone(t)
 	following := NewGuard(c, Config{Log: zerolog.Nop()})
 	enable(t, c)
 	random := rand.New(rand.NewPCG(3, 4))
@@ -92,7 +93,7 @@ func (t *table) text() string {
 func BenchmarkAddUser(b *testing.B) {
 	for _, others := range []int{0, 4000} {
 		b.Run(fmt.Sprint("beside ", others), func(b *testing.B) {
-			c := startAlone(b)
+			c := inprocess.Alone(b)
 			g := NewGuard(c, Config{Log: zerolog.Nop()})
 			enable(b, c)
 			added := 0

@@ -11,11 +11,12 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // Guarantee S8: the rejection and the status name a namespace only to those who may know it.
 func TestMemoryUseHidesNamespaces(t *testing.T) {
-	c := startAlone(t)
+	c := inprocess.Alone(t)
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
 	use := &peerv1.MemoryUse{NamespaceId: 7, Namespace: "secret", Kind: "jobs", Bytes: 1}
 	check := func(ctx context.Context, who string, sees bool) {

@@ -9,11 +9,12 @@ import (
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // An interruption between several changes would leave a role that the next attempt takes for another one.
 func TestImportAddsARoleInOneChange(t *testing.T) {
-	c, ctx := startAlone(t), t.Context()
+	c, ctx := inprocess.Alone(t), t.Context()
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
 	where, err := c.Namespace(ctx, "")
 	testkit.Must(t, err)

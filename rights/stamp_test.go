@@ -9,6 +9,7 @@ import (
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // What users add to a put, in a cluster with 1,000 roles.
@@ -21,7 +22,7 @@ func BenchmarkStamp(b *testing.B) {
 		}})
 		all.Users = append(all.Users, &queryv1.User{Name: name, Id: uint64(i + 1), Roles: []string{name}})
 	}
-	g := NewGuard(startAlone(b), Config{Log: zerolog.Nop()})
+	g := NewGuard(inprocess.Alone(b), Config{Log: zerolog.Nop()})
 	g.table.Store(newTable(all))
 	text := token{user: 500, expires: time.Now().Add(time.Hour)}.sign(all.GetTokenKey())
 	for name, each := range map[string]bool{"pipeline": false, "request": true} {

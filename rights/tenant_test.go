@@ -9,12 +9,13 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // The guard does not follow changes here, like one that is behind. Root may do everything in any
 // namespace, so only the mapping can reject its calls.
 func TestCallKeepsTheMappingThatChoseItsNamespace(t *testing.T) {
-	c := startAlone(t)
+	c := inprocess.Alone(t)
 	enable(t, c)
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
 	blue, err := c.CreateNamespace(t.Context(), "blue")

@@ -10,12 +10,13 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // Promise A2: a denied wait leaves neither a wait nor a grant, even if it began before authentication
 // was enabled, or its user has regained the permission.
 func TestWithdraw(t *testing.T) {
-	c := startAlone(t)
+	c := inprocess.Alone(t)
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
 	enable(t, c)
 	where, err := c.Namespace(t.Context(), "")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -13,12 +12,11 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/rpc"
-	"github.com/conclavehq/conclave/statemachine"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // patience is how long anything in these tests may take.
@@ -38,44 +36,9 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	t.Helper()
-	peers, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	t.Cleanup(cancel)
-	c, err := cluster.Start(ctx, cluster.Config{
-		Name:           "a",
-		Dir:            t.TempDir(),
-		PeerListeners:  []net.Listener{peers},
-		InitialCluster: []cluster.Peer{{Name: "a", URL: "http://" + peers.Addr().String()}},
-		NewMachine: func(c cluster.MachineConfig) cluster.Machine {
-			return statemachine.New(statemachine.Config{
-				Shard: c.Shard, Replica: c.Replica, Dir: c.Dir, Results: c.Results, Log: c.Log,
-			})
-		},
-		Tick:           5 * time.Millisecond,
-		HeartbeatTicks: 4,
-		ElectionTicks:  40,
-		Fatal:          func(err error) { t.Error(err) },
-		Log:            zerolog.Nop(),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Stop(context.Background()) })
-	select {
-	case <-c.Ready():
-	case <-ctx.Done():
-		t.Fatal("the node is not ready")
-	}
-	s := serve(t, c)
+	s := serve(t, inprocess.Alone(t))
 	// All shards have to have a leader, which takes a moment longer.
-	for s.ok("ClusterService/GetStatus", `{}`)["problems"] != nil {
-		if ctx.Err() != nil {
-			t.Fatal("a shard has no leader")
-		}
-	}
+	s.until("ClusterService/GetStatus", `{}`, func(status map[string]any) bool { return status["problems"] == nil })
 	return s
 }
 
@@ -94,10 +57,7 @@ func serveConfig(t *testing.T, n *cluster.Cluster, config rpc.Config) *site {
 	s := &site{t: t, node: n, registry: prometheus.NewRegistry()}
 	config.Version, config.Registry = "v0-test", s.registry
 	s.server = rpc.New(config)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := inprocess.Listen(t)
 	s.url = "http://" + listener.Addr().String()
 	web := rpc.HTTPServer(s.server.Handler())
 	done := make(chan struct{})

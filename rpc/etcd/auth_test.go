@@ -20,6 +20,7 @@ import (
 	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/etcd"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // Without users, authentication is off: its status says so, and there is nobody to list.
@@ -54,7 +55,7 @@ func guardedPort(t *testing.T, s *site) *grpc.ClientConn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := listen(t)
+	port := inprocess.Listen(t)
 	served := make(chan struct{})
 	go func() {
 		defer close(served)

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -27,7 +26,7 @@ import (
 	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/etcd"
-	"github.com/conclavehq/conclave/statemachine"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // The HTTP server waits half a second for the other side before it closes a connection whose
@@ -67,30 +66,16 @@ func (b countedBody) Read(p []byte) (int, error) {
 // newSites starts nodes named a, b, c … of one cluster.
 func newSites(t *testing.T, size int) []*site {
 	t.Helper()
-	var peers []cluster.Peer
-	var listeners []net.Listener
+	var urls []string
 	for i := range size {
-		l := listen(t)
-		listeners = append(listeners, l)
-		peers = append(peers, cluster.Peer{Name: string(rune('a' + i)), URL: "http://" + l.Addr().String()})
+		urls = append(urls, "http://"+string(rune('a'+i))+":2379")
 	}
-	base := t.TempDir()
-	sites := make([]*site, size)
-	var starts sync.WaitGroup
-	for i, peer := range peers {
-		sites[i] = &site{t: t}
-		starts.Go(func() { sites[i].start(peers, peer.Name, base, listeners[i]) })
-	}
-	if starts.Wait(); t.Failed() {
-		t.FailNow()
-	}
-	for _, s := range sites {
-		select {
-		case <-s.Ready():
-		case <-within(t).Done():
-			t.Fatal("a node is not ready")
-		}
+	var sites []*site
+	for _, c := range inprocess.Start(t, urls...) {
+		s := &site{Cluster: c, t: t}
+		t.Cleanup(s.stop)
 		s.serve()
+		sites = append(sites, s)
 	}
 	return sites
 }
@@ -98,41 +83,6 @@ func newSites(t *testing.T, size int) []*site {
 func newSite(t *testing.T) *site {
 	t.Helper()
 	return newSites(t, 1)[0]
-}
-
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
-
-func (s *site) start(peers []cluster.Peer, name, base string, l net.Listener) {
-	c, err := cluster.Start(within(s.t), cluster.Config{
-		Name:           name,
-		Dir:            filepath.Join(base, name),
-		PeerListeners:  []net.Listener{l},
-		InitialCluster: peers,
-		ClientURLs:     []string{"http://" + name + ":2379"},
-		NewMachine: func(c cluster.MachineConfig) cluster.Machine {
-			return statemachine.New(statemachine.Config{
-				Shard: c.Shard, Replica: c.Replica, Dir: c.Dir, Existing: c.Existing, Results: c.Results, Log: c.Log,
-			})
-		},
-		Tick:           5 * time.Millisecond,
-		HeartbeatTicks: 4,
-		ElectionTicks:  40,
-		Fatal:          func(err error) { s.t.Error(err) },
-		Log:            zerolog.Nop(),
-	})
-	if err != nil {
-		s.t.Errorf("node %s does not start: %v", name, err)
-		return
-	}
-	s.Cluster = c
-	s.t.Cleanup(s.stop)
 }
 
 // serve lets a server answer on two ports.
@@ -157,7 +107,7 @@ func (s *site) serveConfig(config etcd.Config) {
 		mux.ServeHTTP(w, &counted)
 	}))
 	var serving sync.WaitGroup
-	client, port := listen(s.t), listen(s.t)
+	client, port := inprocess.Listen(s.t), inprocess.Listen(s.t)
 	serving.Go(func() { _ = web.Serve(client) })
 	serving.Go(func() { _ = s.api.Serve(port, secure.Gate{}, web) })
 	s.plain = "http://" + client.Addr().String()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/rpc/etcd"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // watching is an open stream of watches and what it has told.
@@ -147,7 +148,7 @@ func (s *site) also(config etcd.Config) *grpc.ClientConn {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	l, served := listen(s.t), make(chan error, 1)
+	l, served := inprocess.Listen(s.t), make(chan error, 1)
 	go func() { served <- api.Serve(l, secure.Gate{}, &http.Server{}) }()
 	conn := dial(s.t, l)
 	s.ends = append(s.ends, func() {

@@ -3,7 +3,6 @@ package etcdv2_test
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -16,10 +15,11 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rpc/etcdv2"
-	"github.com/conclavehq/conclave/statemachine"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // patience is how long anything in these tests may take.
@@ -40,58 +40,22 @@ func newSite(t *testing.T) *site { return newSites(t, 1)[0] }
 // newSites starts the nodes of one cluster.
 func newSites(t *testing.T, n int) []*site {
 	t.Helper()
-	var peers []cluster.Peer
-	var ports []net.Listener
-	var sites []*site
+	var fronts []net.Listener
+	var urls []string
 	for i := range n {
-		ports = append(ports, listen(t))
-		peers = append(peers, cluster.Peer{Name: fmt.Sprintf("n%d", i+1), URL: "http://" + ports[i].Addr().String()})
-		sites = append(sites, &site{t: t, client: &http.Client{Transport: &http.Transport{}}})
+		fronts = append(fronts, inprocess.Listen(t))
+		urls = append(urls, "http://"+fronts[i].Addr().String())
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	t.Cleanup(cancel)
-	for i, s := range sites {
-		front := listen(t)
-		s.url = "http://" + front.Addr().String()
-		c, err := cluster.Start(ctx, cluster.Config{
-			Name: peers[i].Name, Dir: t.TempDir(),
-			PeerListeners: []net.Listener{ports[i]}, InitialCluster: peers, ClientURLs: []string{s.url},
-			NewMachine: func(c cluster.MachineConfig) cluster.Machine {
-				return statemachine.New(statemachine.Config{
-					Shard: c.Shard, Replica: c.Replica, Dir: c.Dir, Results: c.Results, Log: c.Log,
-				})
-			},
-			Tick: 5 * time.Millisecond, HeartbeatTicks: 4, ElectionTicks: 40,
-			Fatal: func(err error) { t.Error(err) },
-			Log:   zerolog.Nop(),
-		})
-		if err != nil {
+	var sites []*site
+	for i, c := range inprocess.Start(t, urls...) {
+		s := &site{t: t, node: c, url: urls[i], client: &http.Client{Transport: &http.Transport{}}}
+		s.serve(fronts[i])
+		if _, err := c.Namespace(testkit.Within(t, patience), "default"); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = c.Stop(context.Background()) })
-		s.node = c
-		s.serve(front)
-	}
-	for _, s := range sites {
-		select {
-		case <-s.node.Ready():
-		case <-ctx.Done():
-			t.Fatal("a node is not ready")
-		}
-		if _, err := s.node.Namespace(ctx, "default"); err != nil {
-			t.Fatal(err)
-		}
+		sites = append(sites, s)
 	}
 	return sites
-}
-
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
 }
 
 // serve answers on a port: the API, and health as the node's own pages have it.

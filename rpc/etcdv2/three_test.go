@@ -87,7 +87,7 @@ func members(t *testing.T, sites []*site) {
 		return len(all.Members) == 3
 	})
 	for i, m := range all.Members {
-		if m.Name != []string{"n1", "n2", "n3"}[i] || m.ID == "" || len(m.PeerURLs) != 1 || len(m.ClientURLs) != 1 || m.ClientURLs[0] != sites[i].url {
+		if m.Name != []string{"a", "b", "c"}[i] || m.ID == "" || len(m.PeerURLs) != 1 || len(m.ClientURLs) != 1 || m.ClientURLs[0] != sites[i].url {
 			t.Errorf("member %d: %+v", i, m)
 		}
 	}
@@ -98,7 +98,7 @@ func members(t *testing.T, sites []*site) {
 		LeaderInfo      struct{ Leader string }
 	}
 	get("/v2/stats/self", &self)
-	if self.Name != "n2" || self.ID != all.Members[1].ID || self.LeaderInfo.Leader != leader.ID ||
+	if self.Name != "b" || self.ID != all.Members[1].ID || self.LeaderInfo.Leader != leader.ID ||
 		(self.State == "StateLeader") != (leader.ID == self.ID) {
 		t.Errorf("%+v; the leader is %+v", self, leader)
 	}
