@@ -61,7 +61,7 @@ func (s *stage) once(ctx context.Context, w workload.Workload, sys system.System
 		sys = system.Production{Secured: system.Secured{System: sys, Dir: dir}}
 	}
 	cluster, err := system.Start(ctx, sys, program, dir, system.Layout{
-		Nodes: w.Nodes, RoundTrip: w.RoundTrip, RemoteClients: w.RemoteClients, OwnDisks: w.OwnDisks, Flags: flags, Debug: profiled,
+		Nodes: w.Nodes, Zones: w.Zones, RoundTrip: w.RoundTrip, RemoteClients: w.RemoteClients, OwnDisks: w.OwnDisks, Flags: flags, Debug: profiled,
 	})
 	if err != nil {
 		return r, err

@@ -25,11 +25,14 @@ type Cluster struct {
 	proxies []*delayProxy
 	layout  Layout
 	mounts  []string
+	groups  []string // the control groups of LimitCPU
 }
 
 // Layout describes a cluster.
 type Layout struct {
 	Nodes int
+	// Zones, if not 0, is the number of zones that Conclave's nodes are in, in turn.
+	Zones int
 	// RoundTrip is added to the traffic between nodes, by a proxy in front of each peer port.
 	RoundTrip time.Duration
 	// RemoteClients adds the same to the traffic of clients.
@@ -139,6 +142,9 @@ func (c *Cluster) Reset(ctx context.Context) error {
 // Stop ends all nodes. It fails when one had to be killed.
 func (c *Cluster) Stop() error {
 	var failures []error
+	for _, group := range c.groups {
+		failures = append(failures, setQuota(group, -1))
+	}
 	if c.system.Name() == (Etcd{}).Name() && len(c.running) > 1 {
 		// Its leader would wait 7 s for a successor among nodes that are stopping too.
 		for _, p := range c.running {
@@ -158,7 +164,10 @@ func (c *Cluster) Stop() error {
 	for _, dir := range c.mounts {
 		failures = append(failures, run("umount", dir))
 	}
-	c.running, c.proxies, c.mounts = nil, nil, nil
+	for _, group := range c.groups {
+		failures = append(failures, os.Remove(group))
+	}
+	c.running, c.proxies, c.mounts, c.groups = nil, nil, nil, nil
 	return errors.Join(failures...)
 }
 
@@ -207,6 +216,9 @@ func (c *Cluster) startNode(n Node) (*process, error) {
 		}
 	}
 	arguments := append(c.system.Arguments(n, c.nodes), c.layout.Flags...)
+	if c.layout.Zones > 0 {
+		arguments = append(arguments, fmt.Sprint("--zone=z", slices.Index(c.nodes, n)%c.layout.Zones))
+	}
 	if c.layout.Debug {
 		arguments = append(arguments, "--listen-debug-url="+n.debugURL)
 	}

@@ -41,6 +41,18 @@ func (c *Cluster) Usage() (Usage, error) {
 	return sum, nil
 }
 
+// NodeUsages returns the usage of each server's process.
+func (c *Cluster) NodeUsages() (all []Usage, err error) {
+	for _, p := range c.running {
+		u, err := ProcessUsage(p.cmd.Process.Pid)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, u)
+	}
+	return all, nil
+}
+
 // CPU returns the CPU time of the servers. Unlike Usage, it is exact to a microsecond.
 func (c *Cluster) CPU() (sum time.Duration, err error) {
 	for _, p := range c.running {

@@ -7,6 +7,7 @@ func All() []Workload {
 	return slices.Concat(
 		network(), puts(1), gets(), transactions(), mutexes(), elections(), recipes(), leases(), watches(),
 		puts(3), etcdClients(), peers(), clients(), java(), bounds(), scaling(), dnsQueries(), jobQueues(), djangoTasks(), takeovers(), presence(),
+		placements(), quotas(),
 		[]Workload{removal(), idle(1), idle(3), growth(), backup(), manySessions(), heartbeats()},
 	)
 }

@@ -30,8 +30,8 @@ type Workload struct {
 	// Duration, if not 0, replaces the default length of the window, and Size is the default of Bench.Size.
 	Duration time.Duration
 	Size     int
-	// Nodes is the size of the cluster.
-	Nodes int
+	// Nodes is the size of the cluster, and Zones the number of its zones, if it has any.
+	Nodes, Zones int
 	// RoundTrip is the delay between nodes, and Production enables TLS and authentication for Conclave and etcd.
 	RoundTrip  time.Duration
 	Production bool

@@ -103,15 +103,10 @@ func (r *rig) node(name string) *profile.Node {
 }
 
 // await waits until the placement passes a check, and returns it.
-func (r *rig) await(check func(*conclavev1.GetPlacementResponse) error) *conclavev1.GetPlacementResponse {
+func (r *rig) await(check func(*conclavev1.GetPlacementResponse) error) (p *conclavev1.GetPlacementResponse) {
 	r.t.Helper()
-	return awaitPlacement(r.t, r.api, check)
-}
-
-func awaitPlacement(t testing.TB, api conclavev1connect.PlacementServiceClient, check func(*conclavev1.GetPlacementResponse) error) (p *conclavev1.GetPlacementResponse) {
-	t.Helper()
-	testkit.Eventually(t, patience, func(context.Context) (err error) {
-		if p, err = api.GetPlacement(t.Context(), &conclavev1.GetPlacementRequest{}); err == nil {
+	testkit.Eventually(r.t, patience, func(context.Context) (err error) {
+		if p, err = r.api.GetPlacement(r.t.Context(), &conclavev1.GetPlacementRequest{}); err == nil {
 			err = check(p)
 		}
 		return err
