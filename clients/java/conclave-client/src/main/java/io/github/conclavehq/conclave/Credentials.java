@@ -89,17 +89,16 @@ final class Credentials {
     }
 
     private Token awaitLogin(Endpoint node, Signal signal, double timeoutMs, @Nullable Token outdated) throws Failure {
+        CompletableFuture<Token> earlier;
         CompletableFuture<Token> shared;
         synchronized (this) {
             Token current = token.get();
             if (current != null && current != outdated) {
                 return current;
             }
-            shared = pending.get(node);
-            if (shared == null || shared.isDone()) {
-                shared = rpc.threads.supply(() -> logIn(node));
-                pending.put(node, shared);
-            }
+            earlier = pending.get(node);
+            shared = earlier == null || earlier.isDone() ? rpc.threads.supply(() -> logIn(node)) : earlier;
+            pending.put(node, shared);
         }
         if (!signal.await(shared, timeoutMs)) {
             throw Failure.unavailable("the login at " + node.url + " timed out; it requires a quorum");
@@ -108,7 +107,7 @@ final class Credentials {
             return shared.join();
         } catch (CompletionException e) {
             if (e.getCause() instanceof Failure failure) {
-                throw failure.unsent();
+                throw failure.unsent(shared == earlier);
             }
             throw e;
         }

@@ -33,12 +33,12 @@ final class Failure extends Exception {
     }
 
     /** Returns the failure of a request that was not sent, because its login has failed in this way. */
-    Failure unsent() {
+    Failure unsent(boolean joinedLate) {
         Failure copy = error.is(Reason.OUTCOME_UNKNOWN)
                 ? unavailable("the login did not complete: " + getMessage())
                 : new Failure(error.copy());
         copy.failOver = failOver;
-        copy.misconfigured = misconfigured;
+        copy.misconfigured = misconfigured && !joinedLate; // the TLS files may have changed since the login began
         return copy;
     }
 
