@@ -15,7 +15,7 @@ import (
 // RevertOptions select what Revert undoes.
 type RevertOptions struct {
 	// To or ToTime is the state to return to. A time selects a state that is at most 100 ms older, by
-	// the leader's clock.
+	// the cluster time.
 	To     Revision
 	ToTime time.Time
 	// Until or UntilTime is the end of the mistake. Without them, the mistake is each key's first

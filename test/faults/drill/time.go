@@ -13,6 +13,7 @@ import (
 // Time has the drills that need to know what happens to the clocks.
 var Time = []Drill{
 	{Name: "clocks", Proves: []string{"P2", "P3", "P5", "P6", "P7", "P10", "T1", "T7"}, nodes: 3, run: wrongClocks},
+	{Name: "one-clock", Proves: []string{"T7"}, nodes: 3, production: true, run: oneWrongClock},
 	{Name: "outage", Proves: []string{"G10", "L2", "L6", "T1", "T6"}, nodes: 3, run: outage},
 	{Name: "old-schedule", Proves: []string{"P9"}, nodes: 3, run: restoreOldSchedule},
 }
@@ -75,6 +76,56 @@ func wrongClocks(s *site) {
 	s.moveClocks(-ahead, s.Nodes()...)
 	s.await("P10", "whether the pause outlasts the correction", func() any { return once().Paused }, false)
 	s.Accepted("T1", "the guard of a hold after the jumps", s.tryGuard(c, hold))
+}
+
+// oneWrongClock puts a leader's or a follower's clock ahead and behind. Nothing that the node does may show it.
+func oneWrongClock(s *site) {
+	s.launch("--auth-token-ttl", "5")
+	s.addUser("ada", password)
+	s.sleep(2 * time.Second) // until the nodes have compared their clocks
+	for _, sign := range []time.Duration{1, -1} {
+		// The certificates are valid from an hour ago.
+		n, by := oneOf(s, s.Nodes()...), sign*oneOf(s, 10*time.Second, 30*time.Minute)
+		s.moveClocks(by, n)
+		s.sleep(3 * time.Second)
+		s.requireTrueTime(n)
+		s.OK(s.retry(func() error { return s.root.MoveLeader(s.ctx, n.Name(), rig.DefaultShard) }))
+		s.requireTrueTime(n)
+		s.moveClocks(-by, n)
+	}
+}
+
+// requireTrueTime checks each use of the cluster time through one node.
+func (s *site) requireTrueTime(n *rig.Node) {
+	const margin = time.Second
+	ctx, c, began := s.ctx, s.at(n), time.Now()
+	isNow := func(what string, at time.Time) {
+		s.Require("T7", at.After(began.Add(-margin)) && time.Until(at) < margin, "at %s, %s is %v off", n.Name(), what, time.Until(at))
+	}
+	isNow("the cluster time", must(c.ClusterView(ctx)).Now)
+
+	const period = 5 * time.Second
+	name := fmt.Sprint("every-", s.rand.Uint64())
+	first := must(c.Schedule(name).Create(ctx, conclave.Schedule{Cron: "@every " + period.String(), Queue: name}))[0]
+	s.Require("T7", first.After(began.Add(-margin)) && time.Until(first) < period+margin, "at %s, a new schedule starts in %v", n.Name(), time.Until(first))
+	s.await("T7", "whether the schedule has fired", func() any { return must(c.Schedule(name).Info(ctx)).Jobs > 0 }, true)
+	s.Require("T7", time.Since(first).Abs() < 3*margin, "a schedule fired %v after its time", time.Since(first))
+
+	token := must(s.etcd("root", n).Authenticate(ctx, "ada", password)).Token
+	must(c.Put(ctx, name, "before"))
+	for _, at := range s.Nodes() {
+		s.Accepted("T7", "a new token of "+n.Name()+" at "+at.Name(), s.putWith(token, at))
+	}
+	between := time.Now().Add(3 * time.Second)
+	s.sleep(6 * time.Second)
+	for _, at := range s.Nodes() {
+		s.Rejected("T7", "an expired token of "+n.Name()+" at "+at.Name(), s.putWith(token, at), conclave.ErrUnauthenticated)
+	}
+	must(c.Put(ctx, name, "after"))
+	for _, err := range c.Revert(ctx, name, conclave.RevertOptions{ToTime: between}) {
+		s.Accepted("T7", "a revert to a time", err)
+	}
+	s.Equal("T7", "the value after a revert to a time", string(must(c.Get(ctx, name)).Value), "before")
 }
 
 // outage stops all nodes for longer than a session's TTL.

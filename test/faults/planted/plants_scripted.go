@@ -67,4 +67,14 @@ var scripted = []Plant{
 		Fault: "F45", Workloads: "harness", Checker: "N1",
 		Package: "./cluster", Test: "TestFullNodeStepsAside",
 	},
+	{
+		Name: "mutant_163", Bug: "a node keeps its own wrong time while the other clocks agree",
+		Fault: "F42", Workloads: "harness", Checker: "T7",
+		Package: "./cluster/internal/timekeeper", Test: "TestKeeperFollowsAQuorum",
+	},
+	{
+		Name: "mutant_164", Bug: "a handover sends nothing on the loss stream",
+		Fault: "F01", Workloads: "recipe-scenarios", Checker: "R6",
+		Package: "./recipes", Test: "TestTranscripts",
+	},
 }

@@ -37,7 +37,7 @@ type Scenario struct {
 
 // Scenarios are all scenarios. They run only in a simulation.
 var Scenarios = slices.Concat(
-	queueScenarios, lockScenarios, denialScenarios, watchScenarios, deadlineScenarios,
+	queueScenarios, lockScenarios, denialScenarios, watchScenarios, deadlineScenarios, lossScenarios,
 	barrierScenarios, electionScenarios, partitionScenarios, scheduleScenarios, mutexLimitScenarios, registryScenarios,
 	sessionScenarios, keyScenarios, transferScenarios, inspectScenarios, counterScenarios,
 )
