@@ -171,7 +171,7 @@ func (c *routedConn) Close() error {
 const refuseAfter = 500 * time.Millisecond
 
 // leaveAfter sends a GOAWAY if a period ends because the node steps aside. The client then completes its
-// calls, and closes the connection. grpc-go can only do this by stopping for good.
+// calls, and closes the connection. grpc-go can only do this by stopping permanently.
 func (c *routedConn) leaveAfter(period context.Context) {
 	c.release = context.AfterFunc(period, func() {
 		c.mu.Lock()

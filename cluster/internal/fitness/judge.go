@@ -92,7 +92,7 @@ func (j *judge) next(o observation) (v verdict) {
 	})))
 	j.stale.set(o.stale, staleSteps, staleSteps)
 
-	// A node that has dropped entries may have no room for them, so it stays aside while the others can do without it.
+	// A node that has dropped entries may lack the disk space for them, so it stays aside while the others can do without it.
 	v.excused, v.needed = o.roomy || j.lowDisk && o.spared, !o.spared
 	switch j.lowDisk = o.lowDisk && v.excused; {
 	case j.lowDisk:

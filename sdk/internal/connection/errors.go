@@ -36,7 +36,7 @@ func (f *Failure) Unwrap() error { return f.Err }
 type Refusal struct {
 	Message string
 	Info    *conclavev1.ErrorInfo
-	// TooManyConns reports whether the node has no room for the connection.
+	// TooManyConns reports whether the node is at its limit of connections.
 	TooManyConns bool
 }
 
@@ -51,7 +51,7 @@ func refusal(failure *conclavev1.CallError) error {
 	return connect.NewWireError(connect.Code(failure.GetCode()), errors.New(failure.GetMessage()))
 }
 
-// TurnedAway returns the refusal of a node that has no room for the connection,
+// TurnedAway returns the rejection by a node that is at its limit of connections,
 // or nil if res is something else.
 func TurnedAway(res *http.Response) *Refusal {
 	if res.StatusCode != http.StatusServiceUnavailable || res.Header.Get("Content-Type") != "application/json" {
