@@ -277,6 +277,20 @@ hunts:
       operations: 1584443
       drills: {clocks: {started: 13, completed: 13}, divergence: {started: 14, completed: 14}, drain: {started: 13, completed: 13}, etcd-maintenance: {started: 12, completed: 12}, etcd-members: {started: 12, completed: 12}, etcd-watches: {started: 12, completed: 12}, finalize: {started: 14, completed: 14}, force-cluster: {started: 12, completed: 12}, id-tokens: {started: 13, completed: 13}, large-delete: {started: 14, completed: 14}, old-schedule: {started: 13, completed: 13}, outage: {started: 13, completed: 13}, repair: {started: 13, completed: 13}, rescue-shard: {started: 13, completed: 13}, restore-cluster: {started: 12, completed: 12}, save-stopped: {started: 12, completed: 12}, tenants: {started: 13, completed: 13}, tokens: {started: 13, completed: 13}}
       waits: {drain: 25.995s, health: 1.165s, moves: 1.78s, restart: 8.345s}
+    - commit: c3b08196f6
+      first_seed: 4001
+      duration: 30s
+      runs: 91
+      repeated: 4
+      simulated: 3h2m23.323s
+      idle: 1h10m0s
+      cpu: 20m0.695s
+      wall: 11m7s
+      by_fault: {F01: 39, F02: 46, F03: 58, F04: 12, F05: 62, F06: 57, F07: 11, F08: 19, F09: 21, F10: 15, F11: 14, F12: 24, F13: 15, F14: 17, F15: 56, F16: 15, F17: 14, F18: 16, F19: 12, F20: 17, F21: 13, F22: 55, F28: 93, F29: 14, F31: 5, F32: 10, F33: 15, F34: 13, F35: 18, F36: 13, F37: 8, F38: 9, F39: 7, F40: 8, F41: 7, F42: 7, F43: 7, F44: 8, F45: 7}
+      moves: 1260
+      operations: 1101428
+      drills: {clocks: {started: 7, completed: 7}, divergence: {started: 7, completed: 7}, drain: {started: 8, completed: 8}, etcd-maintenance: {started: 8, completed: 8}, etcd-members: {started: 8, completed: 8}, etcd-watches: {started: 8, completed: 8}, finalize: {started: 7, completed: 7}, force-cluster: {started: 7, completed: 7}, full-node: {started: 7, completed: 7}, hung-node: {started: 7, completed: 7}, id-tokens: {started: 7, completed: 7}, large-delete: {started: 7, completed: 7}, old-schedule: {started: 7, completed: 7}, one-clock: {started: 7, completed: 7}, outage: {started: 7, completed: 7}, repair: {started: 8, completed: 8}, rescue-shard: {started: 8, completed: 8}, restore-cluster: {started: 7, completed: 7}, save-stopped: {started: 7, completed: 7}, slow-node: {started: 7, completed: 7}, standby: {started: 7, completed: 7}, tenants: {started: 7, completed: 7}, tokens: {started: 7, completed: 7}}
+      waits: {drain: 25.711s, health: 551ms, moves: 3.12s, restart: 4.663s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
