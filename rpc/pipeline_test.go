@@ -385,13 +385,13 @@ func testPipelineGone(t *testing.T, open func(s *site) (stream line, leave func(
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	waiting := func(n string) {
+	waiting := func(n any) {
 		s.until("MutexService/GetMutex", `{"name":"m"}`, func(answer map[string]any) bool {
-			mutex, held := answer["mutex"].(map[string]any)
-			return held && (n == "" || mutex["waiting"] == n)
+			mutex := answer["mutex"].(map[string]any)
+			return mutex["hold"] != nil && mutex["waiting"] == n
 		})
 	}
-	waiting("")
+	waiting(nil) // the node may reorder messages, so the waiter must not ask earlier
 	if err := stream.Send(&conclavev1.PipelineRequest{Calls: []*conclavev1.Call{
 		acquire(2, &conclavev1.AcquireMutexRequest{Name: "m", LeaseId: waiter, Wait: durationpb.New(time.Minute)}),
 	}}); err != nil {
