@@ -85,6 +85,7 @@ var unnamed = []struct {
 	{regexp.MustCompile(`\[\d+\]`), "[N]"},
 	{regexp.MustCompile(`(Index: |Index":)[1-9]\d*`), "${1}N"},
 	{regexp.MustCompile(`(?m)^(member )?[0-9a-f]+(:| is)`), "${1}ID$2"},
+	{regexp.MustCompile(` name=(n1|a) `), " name=NAME "}, // of etcd's member, and of the node
 	{regexp.MustCompile(`peerURLs=http://127.0.0.1:\d+`), "peerURLs=PEER"},
 	{regexp.MustCompile(`http://127.0.0.1:\d+`), "CLIENT"},
 }
