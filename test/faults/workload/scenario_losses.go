@@ -45,7 +45,7 @@ func (t *trial) watchLosses(s *conclave.Session) func(last string) []*conclavev1
 	}
 }
 
-// reportLosses takes each kind of grant from a session, in each way that an administrator has.
+// reportLosses breaks a session's locks, hands over its term, and cancels, buries and kicks its jobs.
 func reportLosses(t *trial) {
 	ctx, admin, s := t.ctx, t.sdk, t.session("holder")
 	user := ""
