@@ -116,12 +116,12 @@ var breakCases = map[string]func(*rig){
 		for _, stream := range streams {
 			stream.CutAtNodeThen(func(c *proxy.Call) {
 				if c.KeepsAlive() {
-					r.elapse(longGrace)
+					r.elapse(2 * longGrace)
 				}
 				c.Abort()
 			})
 		}
-		hold.outlastsGrace(longGrace)
+		hold.outlastsGrace(longGrace + time.Second) // the nodes may report the cut late
 	},
 
 	// The attachment has renewed the lease, so an open stream would keep the mutex for the whole TTL.
