@@ -80,15 +80,16 @@ func (t *Transfers) Transfer(ctx context.Context, shard uint64, node string) err
 		if to == nil {
 			return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q has no voting replica of shard %d; see `conclave shard list`", node, id)
 		}
+		t.pin(ctx, id, node) // a slow node would hand the shard over before a later pin arrives
 		if err := t.Move(ctx, id, to); err != nil {
 			return fmt.Errorf("cannot transfer the leadership of shard %d to node %q: %w", id, node, err)
 		}
-		t.pin(ctx, id, node)
+		t.pin(ctx, id, node) // the election may have taken several terms
 	}
 	return nil
 }
 
-// pin exempts a shard that a node leads from balancing.
+// pin exempts a shard that a node leads, or is about to lead, from balancing.
 func (t *Transfers) pin(ctx context.Context, shard uint64, node string) {
 	r, ok := t.replicas.Replica(shard)
 	if p := t.peers.Get(node); p != nil {

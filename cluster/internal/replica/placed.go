@@ -77,14 +77,17 @@ func (r *Replica) Size() int64 {
 	return size.bytes
 }
 
-// Pin exempts the current leadership from balancing.
+// Pin exempts this replica's leadership from balancing: the current one, or else one in the next term.
 func (r *Replica) Pin() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.pinned = r.mu.leader.Term
+	if r.mu.leader.Leader != r.id {
+		r.mu.pinned++
+	}
 }
 
-// Tenure returns how long the current leader has led, and whether Pin was called meanwhile.
+// Tenure returns how long the current leader has led, and whether its term is pinned.
 func (r *Replica) Tenure() (led time.Duration, pinned bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -65,7 +65,7 @@ type Replica struct {
 		lost time.Time
 		// elections counts the terms with a leader that this replica has seen, and ledTerm is the last.
 		elections, ledTerm uint64
-		// led is when the latest term with a leader began, and pinned the term that Pin was called in.
+		// led is when the latest term with a leader began, and pinned the term that Pin has chosen.
 		led    time.Time
 		pinned uint64
 		// moved is closed, and replaced, whenever leader changes.
