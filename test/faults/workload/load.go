@@ -152,10 +152,13 @@ func (l *Load) Stop() {
 func (l *Load) Finish(ctx context.Context) error {
 	l.Stop()
 	defer l.Close()
-	var failures []error
-	for _, last := range l.finishes {
-		failures = append(failures, last(ctx))
+	// The workloads finish concurrently, because their hundreds of final calls count toward one time bound.
+	failures := make([]error, len(l.finishes))
+	var finishing sync.WaitGroup
+	for i, last := range l.finishes {
+		finishing.Go(func() { failures[i] = last(ctx) })
 	}
+	finishing.Wait()
 	failures = append(failures, l.truths.reachHead(ctx, l))
 	return errors.Join(failures...)
 }
