@@ -1,16 +1,16 @@
-runs: 12
-passed: 12
-hours: 0.2
+runs: 18
+passed: 18
+hours: 0.3
 faults: [F01, F02, F03, F04, F05, F06, F07, F08, F09, F10, F11, F12, F13, F14, F15, F16, F17, F18, F19, F20, F21, F22, F23, F24, F25, F26, F27, F28, F29, F30, F31, F32]
-kills_of_one: 2
-kills_of_all: 2
-power_losses_of_one: 2
-power_losses_of_all: 2
+kills_of_one: 3
+kills_of_all: 3
+power_losses_of_one: 3
+power_losses_of_all: 3
 control:
-    lost: 82
-    updates: 6268
+    lost: 141
+    updates: 9958
     guarded_lost: 0
-    guarded_updates: 6190
+    guarded_updates: 9827
 rows:
     - fault: F05
       profile: production
@@ -32,6 +32,16 @@ rows:
       commits: [a3679c057c]
       again: go run ./test/faults run --fault F05 --seed 8 --nodes 3 --duration 12s --every 500ms --hold 400ms
       operations: {breaks: 127, compactions: 139, counters: 258, elections: 876, guarded: 416, leases: 1351, lists: 305, locks: 481, meetings: 96, mutexes: 390, namespaces: 753, numbers: 195, partitions: 297, permissions: 15, queues: 439, rates: 100, registers: 1040, registry: 588, schedules: 133, shutdowns: 12, watches: 7932}
+    - fault: F05
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 3
+      recovery: 29ms
+      commits: [badcf169a9]
+      again: go run ./test/faults run --fault F05 --seed 8 --nodes 3 --duration 12s --every 500ms --hold 400ms
+      operations: {breaks: 303, compactions: 633, counters: 1182, elections: 2304, guarded: 1618, leases: 2976, lists: 1362, locks: 1552, meetings: 507, mutexes: 1117, namespaces: 1913, numbers: 740, partitions: 880, permissions: 24, queues: 2020, rates: 543, registers: 4386, registry: 1083, schedules: 157, shutdowns: 22, watches: 19605}
     - fault: F20
       profile: production
       workloads: 21
@@ -52,6 +62,16 @@ rows:
       commits: [a3679c057c]
       again: go run ./test/faults run --fault F20 --seed 3 --nodes 3 --duration 12s --every 200ms --hold 500ms
       operations: {breaks: 119, compactions: 203, counters: 330, elections: 911, guarded: 576, leases: 1837, lists: 406, locks: 488, meetings: 113, mutexes: 457, namespaces: 805, numbers: 230, partitions: 276, permissions: 12, queues: 504, rates: 146, registers: 1432, registry: 600, schedules: 136, shutdowns: 12, watches: 6571}
+    - fault: F20
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 4
+      recovery: 66ms
+      commits: [badcf169a9]
+      again: go run ./test/faults run --fault F20 --seed 3 --nodes 3 --duration 12s --every 200ms --hold 500ms
+      operations: {breaks: 409, compactions: 989, counters: 1585, elections: 2759, guarded: 2078, leases: 3740, lists: 1896, locks: 1800, meetings: 579, mutexes: 1453, namespaces: 2485, numbers: 787, partitions: 1013, permissions: 29, queues: 2522, rates: 629, registers: 6862, registry: 1237, schedules: 212, shutdowns: 29, watches: 33906}
     - fault: F21
       profile: production
       workloads: 21
@@ -72,6 +92,16 @@ rows:
       commits: [a3679c057c]
       again: go run ./test/faults run --fault F21 --seed 5 --nodes 3 --duration 12s --every 200ms --hold 300ms
       operations: {breaks: 135, compactions: 132, counters: 253, elections: 790, guarded: 419, leases: 1859, lists: 295, locks: 460, meetings: 54, mutexes: 367, namespaces: 861, numbers: 180, partitions: 330, permissions: 11, queues: 400, rates: 95, registers: 932, registry: 509, schedules: 130, shutdowns: 12, watches: 5906}
+    - fault: F21
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 6
+      recovery: 34ms
+      commits: [badcf169a9]
+      again: go run ./test/faults run --fault F21 --seed 5 --nodes 3 --duration 12s --every 200ms --hold 300ms
+      operations: {breaks: 314, compactions: 878, counters: 1513, elections: 1908, guarded: 1447, leases: 2779, lists: 1810, locks: 1121, meetings: 364, mutexes: 787, namespaces: 2242, numbers: 659, partitions: 819, permissions: 22, queues: 2359, rates: 591, registers: 6269, registry: 1060, schedules: 160, shutdowns: 25, watches: 26936}
     - fault: all
       profile: production
       workloads: 21
@@ -92,6 +122,16 @@ rows:
       commits: [a3679c057c]
       again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
       operations: {breaks: 990, compactions: 2183, counters: 3154, elections: 5723, guarded: 3388, leases: 5113, lists: 3564, locks: 3329, meetings: 810, mutexes: 2798, namespaces: 4053, numbers: 2053, partitions: 1736, permissions: 107, queues: 5208, rates: 1400, registers: 13169, registry: 4741, schedules: 1040, shutdowns: 95, watches: 67241}
+    - fault: all
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 33
+      recovery: 1.285s
+      commits: [badcf169a9]
+      again: go run ./test/faults run --fault all --seed 1 --nodes 3 --duration 10m0s --injections 32 --every 300ms --hold 600ms --delay 2ms
+      operations: {breaks: 1811, compactions: 4151, counters: 6747, elections: 9343, guarded: 4975, leases: 7915, lists: 6996, locks: 5880, meetings: 2441, mutexes: 4243, namespaces: 8528, numbers: 3930, partitions: 4122, permissions: 123, queues: 12247, rates: 3218, registers: 29418, registry: 6356, schedules: 1034, shutdowns: 129, watches: 142201}
     - fault: clock,load,mixed
       profile: production
       workloads: 21
@@ -112,6 +152,16 @@ rows:
       commits: [a3679c057c]
       again: go run ./test/faults run --fault clock,load,mixed --seed 4 --nodes 3 --duration 1m30s --injections 16 --every 200ms --hold 300ms
       operations: {breaks: 386, compactions: 714, counters: 1190, elections: 2480, guarded: 1396, leases: 2630, lists: 1310, locks: 1469, meetings: 470, mutexes: 1056, namespaces: 1743, numbers: 899, partitions: 868, permissions: 48, queues: 2189, rates: 588, registers: 4697, registry: 2146, schedules: 439, shutdowns: 38, watches: 27397}
+    - fault: clock,load,mixed
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 18
+      recovery: 243ms
+      commits: [badcf169a9]
+      again: go run ./test/faults run --fault clock,load,mixed --seed 4 --nodes 3 --duration 1m30s --injections 16 --every 200ms --hold 300ms
+      operations: {breaks: 662, compactions: 1016, counters: 1662, elections: 3342, guarded: 1984, leases: 3138, lists: 1816, locks: 2324, meetings: 874, mutexes: 1509, namespaces: 2959, numbers: 1170, partitions: 1301, permissions: 55, queues: 3052, rates: 859, registers: 6861, registry: 2226, schedules: 375, shutdowns: 50, watches: 37229}
     - fault: mistakes
       profile: production
       workloads: 21
@@ -132,6 +182,16 @@ rows:
       commits: [a3679c057c]
       again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
       operations: {breaks: 542, compactions: 1034, counters: 1324, elections: 3240, guarded: 2014, leases: 3393, lists: 1592, locks: 1975, meetings: 508, mutexes: 1766, namespaces: 2445, numbers: 1008, partitions: 1193, permissions: 59, queues: 2472, rates: 648, registers: 5261, registry: 2663, schedules: 515, shutdowns: 49, watches: 34368}
+    - fault: mistakes
+      profile: production
+      workloads: 21
+      runs: 1
+      passed: 1
+      injections: 14
+      recovery: 113ms
+      commits: [badcf169a9]
+      again: go run ./test/faults run --fault mistakes --seed 1 --nodes 3 --duration 3m0s --injections 14 --every 200ms --hold 400ms
+      operations: {breaks: 788, compactions: 1255, counters: 2065, elections: 3708, guarded: 2887, leases: 3983, lists: 2514, locks: 3006, meetings: 928, mutexes: 1871, namespaces: 3928, numbers: 1470, partitions: 1725, permissions: 51, queues: 3979, rates: 1108, registers: 8390, registry: 2475, schedules: 429, shutdowns: 57, watches: 47683}
 hunts:
     - commit: a30df840ea
       first_seed: 1
@@ -291,6 +351,25 @@ hunts:
       operations: 1101428
       drills: {clocks: {started: 7, completed: 7}, divergence: {started: 7, completed: 7}, drain: {started: 8, completed: 8}, etcd-maintenance: {started: 8, completed: 8}, etcd-members: {started: 8, completed: 8}, etcd-watches: {started: 8, completed: 8}, finalize: {started: 7, completed: 7}, force-cluster: {started: 7, completed: 7}, full-node: {started: 7, completed: 7}, hung-node: {started: 7, completed: 7}, id-tokens: {started: 7, completed: 7}, large-delete: {started: 7, completed: 7}, old-schedule: {started: 7, completed: 7}, one-clock: {started: 7, completed: 7}, outage: {started: 7, completed: 7}, repair: {started: 8, completed: 8}, rescue-shard: {started: 8, completed: 8}, restore-cluster: {started: 7, completed: 7}, save-stopped: {started: 7, completed: 7}, slow-node: {started: 7, completed: 7}, standby: {started: 7, completed: 7}, tenants: {started: 7, completed: 7}, tokens: {started: 7, completed: 7}}
       waits: {drain: 25.711s, health: 551ms, moves: 3.12s, restart: 4.663s}
+    - commit: 509e166837
+      first_seed: 4101
+      duration: 30s
+      runs: 105
+      failed:
+        - seed: 4187
+          finding: 'complaint: drain: took 39.634s after the faults, and the bound is 30s'
+          cause: The harness made its final calls one after the other, which took too long with 40 ms between the nodes.
+          fix: badcf169
+      repeated: 4
+      simulated: 4h20m42.99s
+      idle: 2h10m0s
+      cpu: 25m48.976s
+      wall: 1h20m27s
+      by_fault: {F01: 57, F02: 57, F03: 69, F04: 21, F05: 43, F06: 46, F07: 14, F08: 16, F09: 23, F10: 26, F11: 18, F12: 21, F13: 20, F14: 22, F15: 64, F16: 20, F17: 15, F18: 22, F19: 15, F20: 16, F21: 14, F22: 52, F28: 74, F29: 15, F31: 15, F32: 16, F33: 12, F34: 12, F35: 27, F36: 17, F37: 25, F38: 11, F39: 8, F40: 9, F41: 9, F42: 7, F43: 9, F44: 9, F45: 8}
+      moves: 1794
+      operations: 1189454
+      drills: {clocks: {started: 7, completed: 7}, divergence: {started: 9, completed: 9}, drain: {started: 9, completed: 9}, etcd-maintenance: {started: 9, completed: 9}, etcd-members: {started: 9, completed: 9}, etcd-watches: {started: 9, completed: 9}, finalize: {started: 9, completed: 9}, force-cluster: {started: 8, completed: 8}, full-node: {started: 8, completed: 8}, hung-node: {started: 8, completed: 8}, id-tokens: {started: 9, completed: 9}, large-delete: {started: 9, completed: 9}, old-schedule: {started: 7, completed: 7}, one-clock: {started: 7, completed: 7}, outage: {started: 7, completed: 7}, repair: {started: 9, completed: 9}, rescue-shard: {started: 9, completed: 9}, restore-cluster: {started: 8, completed: 8}, save-stopped: {started: 8, completed: 8}, slow-node: {started: 8, completed: 8}, standby: {started: 8, completed: 8}, tenants: {started: 9, completed: 9}, tokens: {started: 9, completed: 9}}
+      waits: {drain: 23.911s, health: 748ms, moves: 560ms, restart: 6.021s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
