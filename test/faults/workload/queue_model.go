@@ -14,6 +14,8 @@ type modelJob struct {
 	conclave.JobInfo
 	claim     *conclave.Job // the latest one
 	lastError string
+	// lostDedup is set if a later job took its deduplication ID while it was dead.
+	lostDedup bool
 }
 
 func (j *modelJob) live() bool { return j.State != conclave.JobDead && j.State != conclave.JobDone }
@@ -87,12 +89,20 @@ func (j *modelJob) fail(next conclave.JobState, reason string) {
 	}
 }
 
-// kick makes jobs ready, and returns their number.
-func kick(jobs ...*modelJob) int {
+// withDedup returns the job that has a deduplication ID, or nil.
+func (m *queueModel) withDedup(id string) *modelJob {
+	return append(m.where(func(j *modelJob) bool {
+		return id != "" && j.DedupID == id && !j.lostDedup && j.State != conclave.JobDone
+	}), nil)[0]
+}
+
+// kick makes jobs ready, and returns their number. A dead job gets its deduplication ID back unless another job has it.
+func (m *queueModel) kick(jobs ...*modelJob) int {
 	for _, j := range jobs {
 		switch j.State {
 		case conclave.JobDead:
 			j.Attempt = 0
+			j.lostDedup = j.lostDedup && m.withDedup(j.DedupID) != nil
 		case conclave.JobClaimed:
 			j.Attempt--
 		}

@@ -83,14 +83,12 @@ func (w *queueWalk) enqueue() {
 		if result.Duplicate {
 			got = append(got, result.Job)
 		}
-		if same := w.where(func(o *modelJob) bool {
-			return j.DedupID != "" && o.DedupID == j.DedupID && o.State != conclave.JobDone
-		}); len(same) > 0 {
-			if !w.freesDedup || same[0].live() {
-				want = append(want, same[0].ID)
+		if same := w.withDedup(j.DedupID); same != nil {
+			if !w.freesDedup || same.live() {
+				want = append(want, same.ID)
 				continue
 			}
-			same[0].DedupID = ""
+			same.lostDedup = true
 		}
 		j.ID, w.jobs = result.Job, append(w.jobs, j)
 	}
@@ -140,7 +138,7 @@ func (w *queueWalk) finish() {
 		j.fail(conclave.JobReady, reason)
 	case 2:
 		w.OK(j.claim.Nack(w.ctx, conclave.NotFailed()))
-		kick(j)
+		w.kick(j)
 	case 3:
 		w.OK(j.claim.Bury(w.ctx, reason))
 		j.State, j.lastError = conclave.JobDead, reason
@@ -172,10 +170,10 @@ func (w *queueWalk) administer() {
 		j.State, j.lastError = conclave.JobDead, "crash"
 	case state == conclave.JobClaimed:
 		kicked, _, err := w.q.KickClaimedJobs(w.ctx, []conclave.JobID{j.ID})
-		w.Equal("Q1", "the kicked claims", must(kicked, err), kick(j))
+		w.Equal("Q1", "the kicked claims", must(kicked, err), w.kick(j))
 	case state == conclave.JobDead || state == conclave.JobDelayed:
 		w.OK(w.q.KickJob(w.ctx, j.ID))
-		kick(j)
+		w.kick(j)
 	default:
 		w.Rejected("Q1", fmt.Sprint("a kick of a job that is ", state), w.q.KickJob(w.ctx, j.ID), conclave.ErrWrongState)
 	}
@@ -188,9 +186,9 @@ func (w *queueWalk) bulk() {
 	crashed := w.where(func(j *modelJob) bool { return j.State == conclave.JobDead && j.lastError == "crash" })
 	switch state := anyOf(w.trial, conclave.JobDead, conclave.JobDelayed); w.rand.IntN(7) {
 	case 0:
-		w.Equal("Q1", "the jobs kicked by state", must(w.q.KickByState(w.ctx, state, 0)), kick(w.in(state)...))
+		w.Equal("Q1", "the jobs kicked by state", must(w.q.KickByState(w.ctx, state, 0)), w.kick(w.in(state)...))
 	case 1:
-		w.Equal("Q1", "the jobs kicked by error", must(w.q.KickByError(w.ctx, "crash")), kick(crashed...))
+		w.Equal("Q1", "the jobs kicked by error", must(w.q.KickByError(w.ctx, "crash")), w.kick(crashed...))
 	case 2:
 		w.Equal("Q1", "the jobs canceled by error", must(w.q.CancelByError(w.ctx, "crash", "")), w.remove(crashed...))
 	case 3:
