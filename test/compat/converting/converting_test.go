@@ -1,6 +1,7 @@
 package converting
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -25,7 +26,11 @@ func fill(t *testing.T, all members) (root *clientv3.Client) {
 	testkit.Value(client.Grant(ctx, 700))(t)
 	testkit.Value(client.Put(ctx, "app/leased", "v", clientv3.WithLease(lease.ID)))(t)
 	for i := range 8 {
-		testkit.Value(client.Put(ctx, fmt.Sprint("large/", i%5), strings.Repeat("x", 400_000+i)))(t)
+		var value strings.Builder
+		for value.Len() < 400_000 {
+			value.WriteString(rand.Text()) // compression must leave enough to fill a disk
+		}
+		testkit.Value(client.Put(ctx, fmt.Sprint("large/", i%5), value.String()))(t)
 	}
 	testkit.Value(client.Delete(ctx, "large/4"))(t)
 	testkit.Value(client.RoleAdd(ctx, "root"))(t)
