@@ -370,6 +370,25 @@ hunts:
       operations: 1189454
       drills: {clocks: {started: 7, completed: 7}, divergence: {started: 9, completed: 9}, drain: {started: 9, completed: 9}, etcd-maintenance: {started: 9, completed: 9}, etcd-members: {started: 9, completed: 9}, etcd-watches: {started: 9, completed: 9}, finalize: {started: 9, completed: 9}, force-cluster: {started: 8, completed: 8}, full-node: {started: 8, completed: 8}, hung-node: {started: 8, completed: 8}, id-tokens: {started: 9, completed: 9}, large-delete: {started: 9, completed: 9}, old-schedule: {started: 7, completed: 7}, one-clock: {started: 7, completed: 7}, outage: {started: 7, completed: 7}, repair: {started: 9, completed: 9}, rescue-shard: {started: 9, completed: 9}, restore-cluster: {started: 8, completed: 8}, save-stopped: {started: 8, completed: 8}, slow-node: {started: 8, completed: 8}, standby: {started: 8, completed: 8}, tenants: {started: 9, completed: 9}, tokens: {started: 9, completed: 9}}
       waits: {drain: 23.911s, health: 748ms, moves: 560ms, restart: 6.021s}
+    - commit: badcf169a9
+      first_seed: 4301
+      duration: 30s
+      runs: 151
+      failed:
+        - seed: 4359
+          finding: 'complaint: some node: Q5: the duplicates: got [3], want [] (scenario_queue_walk.go:97, scenario_queue_walk.go:29, scenario.go:97) in queue-1978'
+          cause: The harness's model lacked the rule that a kicked job gets its deduplication ID back.
+          fix: f0106165
+      repeated: 7
+      simulated: 9h31m47.168s
+      idle: 6h30m0s
+      cpu: 35m3.951s
+      wall: 46m14s
+      by_fault: {F01: 80, F02: 79, F03: 66, F04: 32, F05: 85, F06: 74, F07: 21, F08: 19, F09: 24, F10: 30, F11: 28, F12: 24, F13: 27, F14: 19, F15: 76, F16: 26, F17: 23, F18: 27, F19: 27, F20: 27, F21: 20, F22: 79, F28: 150, F29: 19, F31: 21, F32: 16, F33: 25, F34: 16, F35: 19, F36: 26, F37: 25, F38: 16, F39: 13, F40: 12, F41: 11, F42: 11, F43: 12, F44: 12, F45: 12}
+      moves: 2408
+      operations: 1768732
+      drills: {clocks: {started: 11, completed: 11}, divergence: {started: 11, completed: 11}, drain: {started: 12, completed: 12}, etcd-maintenance: {started: 12, completed: 12}, etcd-members: {started: 12, completed: 12}, etcd-watches: {started: 12, completed: 12}, finalize: {started: 11, completed: 11}, force-cluster: {started: 13, completed: 13}, full-node: {started: 12, completed: 12}, hung-node: {started: 12, completed: 12}, id-tokens: {started: 12, completed: 12}, large-delete: {started: 11, completed: 11}, old-schedule: {started: 11, completed: 11}, one-clock: {started: 11, completed: 11}, outage: {started: 11, completed: 11}, repair: {started: 12, completed: 12}, rescue-shard: {started: 12, completed: 12}, restore-cluster: {started: 13, completed: 13}, save-stopped: {started: 13, completed: 13}, slow-node: {started: 12, completed: 12}, standby: {started: 13, completed: 13}, tenants: {started: 12, completed: 12}, tokens: {started: 12, completed: 12}}
+      waits: {drain: 10.255s, health: 1.569s, moves: 900ms, restart: 8.947s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
