@@ -51,7 +51,7 @@ metadata:
   name: conclave
   labels: {app.kubernetes.io/name: conclave}
   annotations:
-    conclave/template: "09e9c9d4f843765d"
+    conclave/template: "fb040450a7085b03"
 spec:
   serviceName: conclave-nodes
   replicas: 3
@@ -85,7 +85,7 @@ spec:
           labelSelector: {matchLabels: {app.kubernetes.io/name: conclave}}
       containers:
         - name: conclave
-          image: conclave:0.6.0-dev
+          image: conclave:0.6.0
           command:
             - conclave
             - server
@@ -205,7 +205,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: backup
-              image: conclave:0.6.0-dev
+              image: conclave:0.6.0
               command: [conclave, snapshot, save, --all, --keep=24, --period=1h, /backups]
               env:
                 - {name: CONCLAVE_ENDPOINTS, value: "https://conclave:7400"}
