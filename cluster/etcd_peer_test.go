@@ -13,7 +13,7 @@ import (
 func etcdPeerPort(t *testing.T) string {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /version", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, `{"etcdserver":"3.7.3","etcdcluster":"3.7.0"}`)
+		_, _ = io.WriteString(w, `{"etcdserver":"3.7.5","etcdcluster":"3.7.0"}`)
 	})
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)

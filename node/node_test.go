@@ -105,7 +105,7 @@ func TestMetrics(t *testing.T) {
 func TestEtcdPages(t *testing.T) {
 	n := start(t)
 	for path, want := range map[string]string{
-		"/version": `{"api":"conclave.v1","etcdcluster":"3.7.0","etcdserver":"3.7.3","storage":"3.7.0","version":"` + version.Version + `"}`,
+		"/version": `{"api":"conclave.v1","etcdcluster":"3.7.0","etcdserver":"3.7.5","storage":"3.7.0","version":"` + version.Version + `"}`,
 		"/health":  `{"health":"true","reason":""}`,
 	} {
 		if code, body := get(t, n.URLs()[0]+path); code != http.StatusOK || strings.TrimSpace(body) != want {

@@ -163,7 +163,7 @@ func (s *Server) untilDrained(ctx context.Context) (_ context.Context, done func
 // API is served, not Conclave's own.
 const (
 	// Version is the release of etcd whose API is served.
-	Version = "3.7.3"
+	Version = "3.7.5"
 	// clusterVersion is etcd's version of the cluster and of the stored state.
 	clusterVersion = "3.7.0"
 	// MinorVersion is the version in metrics, and in responses about downgrades.

@@ -1,4 +1,4 @@
-// Command etcd is etcd 3.7.3 as its own release has it: the same entry point,
+// Command etcd is etcd 3.7.5 as its own release has it: the same entry point,
 // built from the version that this module pins.
 package main
 

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// This file has every difference between Conclave and etcd 3.7.3 that the test
+// This file has every difference between Conclave and etcd 3.7.5 that the test
 // lets pass. TestWantedDifferences shows each of them.
 //
 // 1. A transaction that could write a key twice is refused. etcd refuses most of
