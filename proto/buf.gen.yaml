@@ -23,7 +23,7 @@ plugins:
   # Log entries and stored records are encoded and decoded in apply, which is single-threaded.
   - local: [go, tool, -modfile=tools/go.mod, protoc-gen-go-vtproto]
     out: proto/gen
-    opt: [paths=source_relative, features=marshal+unmarshal+unmarshal_unsafe+size+clone+equal]
+    opt: [paths=source_relative, features=marshal+unmarshal+unmarshal_unsafe+size+clone]
     types: [conclave.log.v1, conclave.storage.v1]
 inputs:
   - directory: proto

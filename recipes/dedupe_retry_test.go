@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/recipes/model"
@@ -50,7 +52,7 @@ func TestRetriesAreFoundAmongOthers(t *testing.T) {
 				t.Fatalf("done below %d: request %d was applied again", doneBelow, sequence)
 			}
 			again.Replayed = false
-			if !again.EqualVT(first[sequence]) {
+			if !proto.Equal(again, first[sequence]) {
 				t.Fatalf("done below %d: request %d: the retry got %v, the first %v", doneBelow, sequence, again, first[sequence])
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
@@ -87,7 +89,7 @@ func TestDeadlockDetectionMatchesThePlainAlgorithm(t *testing.T) {
 					w.Parts, w.Upgrades = nil, g.rand.Uint32N(3) // a plain lock, or an upgrade
 				}
 				got, want := recipes.CheckCircle(tx, at, w), recipes.PlainCheckCircle(tx, at, w)
-				if !got.EqualVT(want) {
+				if !proto.Equal(got, want) {
 					t.Fatalf("seed %d, %v at %s:\n got %v\nwant %v", seed, w, at, got, want)
 				}
 				cycles[min(len(got.GetCircle()), 3)]++

@@ -3,6 +3,8 @@ package recipes
 import (
 	"math/bits"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
@@ -81,7 +83,7 @@ func (b *bucket) left() int64 {
 // change gives the bucket another rate. As many tokens are missing as before, but a tracked bucket
 // is at worst empty when the waits that it has granted end.
 func (b *bucket) change(tx Tx, rate *logv1.Rate) {
-	if b.GetRate() == nil || b.GetRate().EqualVT(rate) {
+	if b.GetRate() == nil || proto.Equal(b.GetRate(), rate) {
 		b.Rate = rate
 		return
 	}

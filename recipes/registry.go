@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -104,7 +106,7 @@ func UpdateInstance(tx Tx, cmd *logv1.UpdateInstance) (*logv1.UpdateInstanceResu
 	}
 	marked := rec.AdminDrain != before.AdminDrain
 	before.AdminDrain = rec.AdminDrain // clients do not see it
-	if rec.EqualVT(before) {
+	if proto.Equal(rec, before) {
 		if marked {
 			save(tx, instanceKey(tx, cmd.GetService(), cmd.GetId()), rec)
 		}

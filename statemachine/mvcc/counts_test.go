@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -52,7 +54,7 @@ func TestRememberedCountsDoNotChangeResults(t *testing.T) {
 				q.SortOrder, q.SortTarget = 0, 0
 			}
 			want, wantRefusal := w.kv.Range(q, current)
-			if got, refusal := counts.Range(w.kv.Snapshot, 0, q, current); !want.EqualVT(got) || !wantRefusal.EqualVT(refusal) {
+			if got, refusal := counts.Range(w.kv.Snapshot, 0, q, current); !proto.Equal(want, got) || !proto.Equal(wantRefusal, refusal) {
 				t.Fatalf("%v at %d = %v, %v; want %v, %v", q, current, got, refusal, want, wantRefusal)
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/conclavehq/conclave/internal/format/kvpage"
 )
 
@@ -23,7 +25,7 @@ func TestEncodedRangeEqualsRange(t *testing.T) {
 			want.Kvs = nil
 		}
 		got, refusal := w.kv.Encoding(&page).Range(q, current)
-		if !want.EqualVT(got) || !wantRefusal.EqualVT(refusal) {
+		if !proto.Equal(want, got) || !proto.Equal(wantRefusal, refusal) {
 			t.Fatalf("%v = %v, %v; want %v, %v", q, got, refusal, want, wantRefusal)
 		}
 		if !bytes.Equal(bytes.Join(page.Chunks(), nil), bytes.Join(wantPage.Chunks(), nil)) {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -94,7 +96,7 @@ func TestPastReadsMatchAWalkOfAllHistory(t *testing.T) {
 				}
 				want := allValidAt(w.kv.Snapshot, spanOf(q.Key, q.RangeEnd), q.Revision)
 				got, refusal := w.kv.Range(q, last+1)
-				if refusal != nil || got.Count != int64(len(want)) || !slices.EqualFunc(want, got.Kvs, (*logv1.KeyValue).EqualVT) {
+				if refusal != nil || got.Count != int64(len(want)) || !slices.EqualFunc(want, got.Kvs, func(a, b *logv1.KeyValue) bool { return proto.Equal(a, b) }) {
 					t.Fatalf("seed %d, %d later changes: %v = %v, %v; want %v", seed, changes, q, got, refusal, want)
 				}
 			}
@@ -158,7 +160,7 @@ func TestByteLimitCutsTheResult(t *testing.T) {
 				break
 			}
 		}
-		if got, refusal := w.kv.Range(q, w.model.last().number); !want.EqualVT(got) {
+		if got, refusal := w.kv.Range(q, w.model.last().number); !proto.Equal(want, got) {
 			t.Fatalf("%v = %v, %v; want %v", q, got, refusal, want)
 		}
 	}

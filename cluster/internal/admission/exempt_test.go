@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
@@ -205,7 +206,7 @@ func TestResultsAtALimit(t *testing.T) {
 			first, retry := s.must(reached, ack), s.must(0, ack)
 			after, _ := s.size()
 			dropped, reported := after-before < 1000, first.GetAckJob().GetResultDropped()
-			if dropped != (reached != memoryLimits) || reported != (dropped && format > 14) || !retry.GetAckJob().EqualVT(first.GetAckJob()) {
+			if dropped != (reached != memoryLimits) || reported != (dropped && format > 14) || !proto.Equal(retry.GetAckJob(), first.GetAckJob()) {
 				t.Errorf("format %d, limits %b: %d bytes more, and the responses %v and %v", format, reached, after-before, first, retry)
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
@@ -125,7 +127,7 @@ func (r *Registrar) registerStart(ctx context.Context, last *logv1.Command) {
 	for {
 		changed := r.catalog.Changed()
 		format := max(last.GetRegisterNode().GetNode().GetFormat(), r.catalog.Format())
-		if cmd, complete := r.registration(format); !cmd.EqualVT(last) {
+		if cmd, complete := r.registration(format); !proto.Equal(cmd, last) {
 			result, err := r.router.Propose(ctx, api.SystemShard, cmd)
 			if err == nil && result.GetRefusal() == nil {
 				if last = cmd; complete {

@@ -21,10 +21,10 @@ var decodedInPlace = []proto.Message{
 	&conclavev1.ImportKeysRequest{}, &conclavev1.EnqueueRequest{},
 }
 
-var unsafeDecoder = regexp.MustCompile(`(?ms)^(func \(m \*(\w+)\) UnmarshalVTUnsafe\(dAtA \[\]byte\) error) \{\n.*?^\}\n`)
+var unsafeDecoder = regexp.MustCompile(`(?ms)^func \(m \*(\w+)\) UnmarshalVTUnsafe\(dAtA \[\]byte\) error \{\n.*?^\}\n`)
 
-// trimDecoders lets UnmarshalVTUnsafe call UnmarshalVT in all messages that the product does not decode in place.
-// That saves a fifth of the generated code. The methods stay because they are released.
+// trimDecoders removes UnmarshalVTUnsafe from all messages that the product does not decode in place.
+// That saves a fifth of the generated code.
 func trimDecoders() error {
 	reached := make(map[protoreflect.FullName]bool)
 	for _, m := range decodedInPlace {
@@ -40,11 +40,11 @@ func trimDecoders() error {
 		}
 		source = unsafeDecoder.ReplaceAllFunc(source, func(method []byte) []byte {
 			parts := unsafeDecoder.FindSubmatch(method)
-			name := strings.TrimPrefix(filepath.ToSlash(filepath.Dir(path)), "proto/gen/") + "." + string(parts[2])
+			name := strings.TrimPrefix(filepath.ToSlash(filepath.Dir(path)), "proto/gen/") + "." + string(parts[1])
 			if reached[protoreflect.FullName(strings.NewReplacer("/", ".", "_", ".").Replace(name))] {
 				return method
 			}
-			return []byte(string(parts[1]) + " { return m.UnmarshalVT(dAtA) }\n\n")
+			return nil
 		})
 		if !bytes.Contains(source, []byte("unsafe.")) {
 			source = bytes.Replace(source, []byte("\tunsafe \"unsafe\"\n"), nil, 1)

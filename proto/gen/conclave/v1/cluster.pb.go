@@ -27,7 +27,7 @@ type BackupRequest struct {
 	// The backup counts as a success only with BackupService.ConfirmBackup. Otherwise it counts
 	// once it is sent.
 	WillConfirm bool `protobuf:"varint,1,opt,name=will_confirm,json=willConfirm,proto3" json:"will_confirm,omitempty"`
-	// The newest version of the backup file that the client can read. 0 means 1.
+	// The newest version of the backup file that the client can read. 0 accepts any.
 	FileVersion   uint32 `protobuf:"varint,2,opt,name=file_version,json=fileVersion,proto3" json:"file_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -946,7 +946,7 @@ type GetOverviewResponse struct {
 	Queues []*Resource `protobuf:"bytes,6,rep,name=queues,proto3" json:"queues,omitempty"`
 	// The caller may not read all resources, so counts and findings may be incomplete.
 	Restricted bool `protobuf:"varint,7,opt,name=restricted,proto3" json:"restricted,omitempty"`
-	// Describes what was not examined, and so may have further findings. Version 0.5.0 does not set it.
+	// Describes what was not examined, and so may have further findings.
 	Unexamined    []string `protobuf:"bytes,8,rep,name=unexamined,proto3" json:"unexamined,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2366,7 +2366,7 @@ type SearchJobsRequest struct {
 	BodyLimit int32 `protobuf:"varint,8,opt,name=body_limit,json=bodyLimit,proto3" json:"body_limit,omitempty"`
 	// Accept a recent response; see the service.
 	AllowStale bool `protobuf:"varint,9,opt,name=allow_stale,json=allowStale,proto3" json:"allow_stale,omitempty"`
-	// List done jobs by when they finished, the latest first, unless 0.4.0 has finished some of them.
+	// List done jobs by when they finished, the latest first, unless some were stored before command format 15.
 	ByCompletion  bool `protobuf:"varint,10,opt,name=by_completion,json=byCompletion,proto3" json:"by_completion,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3401,7 +3401,7 @@ type GetClusterViewResponse struct {
 	// When the newest backup of the whole cluster that was confirmed to a member was taken. Absent if
 	// no member reports one.
 	LastBackup *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"`
-	// All members have reported their backups. Unreachable ones, and those of version 0.5.0, do not.
+	// All members have reported their backups. Unreachable ones do not.
 	LastBackupKnown bool `protobuf:"varint,11,opt,name=last_backup_known,json=lastBackupKnown,proto3" json:"last_backup_known,omitempty"`
 	// How many bytes backups must leave free on the members' disks, by an opaque ID of the file system.
 	DiskReserves  map[string]int64 `protobuf:"bytes,12,rep,name=disk_reserves,json=diskReserves,proto3" json:"disk_reserves,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
@@ -3527,7 +3527,7 @@ func (x *GetClusterViewResponse) GetDiskReserves() map[string]int64 {
 type MemberView struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Member *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
-	// The other fields are absent if the member is unreachable, or its version does not report them.
+	// The other fields are absent if the member is unreachable.
 	Shards []*ShardStatus `protobuf:"bytes,2,rep,name=shards,proto3" json:"shards,omitempty"`
 	// How many log entries it is behind the most advanced member, in its worst shard.
 	Lag       uint64               `protobuf:"varint,3,opt,name=lag,proto3" json:"lag,omitempty"`

@@ -423,8 +423,8 @@ func (x *RenewLeaseResponse) GetDisconnected() bool {
 	return false
 }
 
-// GrantCheck is the result of checking grants. It is absent if the request named none, or if
-// the node's version cannot check them. An absent result confirms nothing.
+// GrantCheck is the result of checking grants. It is absent if the request named none.
+// An absent result confirms nothing.
 type GrantCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The grants that the session does not hold. It holds all others. The cause is empty if

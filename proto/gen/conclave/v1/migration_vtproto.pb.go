@@ -1151,12 +1151,3 @@ func (m *ImportAuthResponse) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *EtcdAuth) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *PrepareSnapshotRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *PrepareSnapshotResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *ImportAuthRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *ImportAuthResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

@@ -323,7 +323,7 @@ type EnqueueResponse struct {
 	JobId    uint64                 `protobuf:"varint,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
 	// Whether an unfinished job has the dedup_id; job_id is that job.
 	Duplicate bool `protobuf:"varint,3,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
-	// With duplicate: the state of that job. Unspecified until an upgrade from 0.4.0 is finalized.
+	// With duplicate: the state of that job.
 	State         JobState `protobuf:"varint,4,opt,name=state,proto3,enum=conclave.v1.JobState" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

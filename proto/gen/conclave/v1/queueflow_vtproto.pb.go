@@ -2219,20 +2219,3 @@ func (m *Lane) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *SetQueuePolicyRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *SetQueuePolicyResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *PauseQueueRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *PauseQueueResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *ResumeQueueRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *ResumeQueueResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *ListLanesRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *ListLanesResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *Lane) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

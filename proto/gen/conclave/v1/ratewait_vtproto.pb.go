@@ -418,6 +418,3 @@ func (m *CancelRateResponse) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *CancelRateRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *CancelRateResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

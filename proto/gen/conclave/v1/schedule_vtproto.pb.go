@@ -3359,30 +3359,3 @@ func (m *ListSchedulesResponse) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *Schedule) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *ScheduledJob) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *CreateScheduleRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *CreateScheduleResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *DeleteScheduleRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *DeleteScheduleResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *PauseScheduleRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *PauseScheduleResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *RunScheduleRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *RunScheduleResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *GetScheduleRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *GetScheduleResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *ListSchedulesRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *ListSchedulesResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

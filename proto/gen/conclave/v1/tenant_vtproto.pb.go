@@ -629,10 +629,3 @@ func (m *SetEtcdNamespaceResponse) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *SetQuotaRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *SetQuotaResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *SetEtcdNamespaceRequest) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *SetEtcdNamespaceResponse) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

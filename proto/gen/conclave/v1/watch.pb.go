@@ -234,7 +234,7 @@ type WatchResponse struct {
 	Events   []*KVEvent `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
 	// Identifies the history to which the revisions belong. It changes when the cluster is restored,
 	// or the cluster or the namespace is recreated; a watch must then not resume. The first response
-	// of a watch has it, unless the node runs 0.3.0 or earlier.
+	// of a watch has it.
 	HistoryId     uint64 `protobuf:"varint,3,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

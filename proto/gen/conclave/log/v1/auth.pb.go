@@ -999,12 +999,12 @@ const file_conclave_log_v1_auth_proto_rawDesc = "" +
 	"\x05right\x18\x05 \x01(\x0e2\x16.conclave.log.v1.RightR\x05right\"9\n" +
 	"\bKeyRange\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
-	"\trange_end\x18\x02 \x01(\fR\brangeEnd\"\x8e\x01\n" +
+	"\trange_end\x18\x02 \x01(\fR\brangeEnd\"\x84\x01\n" +
 	"\aAddUser\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +
 	"\rpassword_hash\x18\x02 \x01(\fR\fpasswordHash\x12\x14\n" +
-	"\x05roles\x18\x03 \x03(\tR\x05roles\x124\n" +
-	"\x11etcd_namespace_id\x18\x04 \x01(\rB\b\xaa\xf4\xbc\x8e\f\x02\b\rR\x0fetcdNamespaceId\"@\n" +
+	"\x05roles\x18\x03 \x03(\tR\x05roles\x12*\n" +
+	"\x11etcd_namespace_id\x18\x04 \x01(\rR\x0fetcdNamespaceId\"@\n" +
 	"\fRightsChange\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05floor\x18\x02 \x01(\x04R\x05floor\" \n" +
@@ -1025,10 +1025,10 @@ const file_conclave_log_v1_auth_proto_rawDesc = "" +
 	"\n" +
 	"RevokeRole\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
-	"\x04role\x18\x02 \x01(\tR\x04role\"f\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\"\\\n" +
 	"\aAddRole\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12G\n" +
-	"\vpermissions\x18\x02 \x03(\v2\x1b.conclave.log.v1.PermissionB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\vpermissions\" \n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12=\n" +
+	"\vpermissions\x18\x02 \x03(\v2\x1b.conclave.log.v1.PermissionR\vpermissions\" \n" +
 	"\n" +
 	"DeleteRole\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"z\n" +
@@ -1042,13 +1042,13 @@ const file_conclave_log_v1_auth_proto_rawDesc = "" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12;\n" +
 	"\n" +
 	"permission\x18\x02 \x01(\v2\x1b.conclave.log.v1.PermissionR\n" +
-	"permission\"o\n" +
+	"permission\"e\n" +
 	"\n" +
 	"EnableAuth\x12\x1b\n" +
 	"\ttoken_key\x18\x01 \x01(\fR\btokenKey\x12\x1d\n" +
 	"\n" +
-	"grant_root\x18\x02 \x01(\bR\tgrantRoot\x12%\n" +
-	"\tfrom_etcd\x18\x03 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\bR\bfromEtcd\"\r\n" +
+	"grant_root\x18\x02 \x01(\bR\tgrantRoot\x12\x1b\n" +
+	"\tfrom_etcd\x18\x03 \x01(\bR\bfromEtcd\"\r\n" +
 	"\vDisableAuth\":\n" +
 	"\n" +
 	"RaiseFloor\x12\x1a\n" +

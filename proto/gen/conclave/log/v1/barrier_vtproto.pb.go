@@ -169,197 +169,6 @@ func (m *BreakBarrierResult) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *EnterBarrier) EqualVT(that *EnterBarrier) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Parties != that.Parties {
-		return false
-	}
-	if this.OnLoss != that.OnLoss {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if this.WaitMs != that.WaitMs {
-		return false
-	}
-	if !this.Card.EqualVT(that.Card) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *EnterBarrier) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*EnterBarrier)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *EnterBarrierResult) EqualVT(that *EnterBarrierResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Round != that.Round {
-		return false
-	}
-	if this.Ticket != that.Ticket {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *EnterBarrierResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*EnterBarrierResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *LeaveBarrier) EqualVT(that *LeaveBarrier) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Round != that.Round {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if this.WaitMs != that.WaitMs {
-		return false
-	}
-	if this.Lost != that.Lost {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *LeaveBarrier) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*LeaveBarrier)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *LeaveBarrierResult) EqualVT(that *LeaveBarrierResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Ticket != that.Ticket {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *LeaveBarrierResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*LeaveBarrierResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *CancelBarrier) EqualVT(that *CancelBarrier) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if this.Ticket != that.Ticket {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CancelBarrier) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CancelBarrier)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *CancelBarrierResult) EqualVT(that *CancelBarrierResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CancelBarrierResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CancelBarrierResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *BreakBarrier) EqualVT(that *BreakBarrier) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Reason != that.Reason {
-		return false
-	}
-	if this.Actor != that.Actor {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *BreakBarrier) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*BreakBarrier)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *BreakBarrierResult) EqualVT(that *BreakBarrierResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Parties != that.Parties {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *BreakBarrierResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*BreakBarrierResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *EnterBarrier) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -2003,8 +1812,6 @@ func (m *EnterBarrier) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *EnterBarrierResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *LeaveBarrier) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2169,8 +1976,6 @@ func (m *LeaveBarrier) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *LeaveBarrierResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *CancelBarrier) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2296,8 +2101,6 @@ func (m *CancelBarrier) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *CancelBarrierResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *BreakBarrier) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2457,4 +2260,3 @@ func (m *BreakBarrier) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *BreakBarrierResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

@@ -259,300 +259,6 @@ func (m *DeleteCountersResult) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *AddCounter) EqualVT(that *AddCounter) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Delta != that.Delta {
-		return false
-	}
-	if p, q := this.Min, that.Min; (p == nil && q != nil) || (p != nil && (q == nil || *p != *q)) {
-		return false
-	}
-	if p, q := this.Max, that.Max; (p == nil && q != nil) || (p != nil && (q == nil || *p != *q)) {
-		return false
-	}
-	if this.Clamp != that.Clamp {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *AddCounter) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*AddCounter)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *AddCounterResult) EqualVT(that *AddCounterResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Before != that.Before {
-		return false
-	}
-	if this.After != that.After {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *AddCounterResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*AddCounterResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *SetCounter) EqualVT(that *SetCounter) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Value != that.Value {
-		return false
-	}
-	if p, q := this.IfValue, that.IfValue; (p == nil && q != nil) || (p != nil && (q == nil || *p != *q)) {
-		return false
-	}
-	if this.Given != that.Given {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *SetCounter) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*SetCounter)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *SetCounterResult) EqualVT(that *SetCounterResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Before != that.Before {
-		return false
-	}
-	if this.After != that.After {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *SetCounterResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*SetCounterResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *TakeIds) EqualVT(that *TakeIds) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Count != that.Count {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *TakeIds) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*TakeIds)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *TakeIdsResult) EqualVT(that *TakeIdsResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.First != that.First {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *TakeIdsResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*TakeIdsResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *AwaitCounter) EqualVT(that *AwaitCounter) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.AtLeast != that.AtLeast {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if this.WaitMs != that.WaitMs {
-		return false
-	}
-	if !this.Card.EqualVT(that.Card) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *AwaitCounter) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*AwaitCounter)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *AwaitCounterResult) EqualVT(that *AwaitCounterResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Value != that.Value {
-		return false
-	}
-	if this.Ticket != that.Ticket {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *AwaitCounterResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*AwaitCounterResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *CancelAwait) EqualVT(that *CancelAwait) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if this.Ticket != that.Ticket {
-		return false
-	}
-	if this.AtLeast != that.AtLeast {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CancelAwait) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CancelAwait)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *CancelAwaitResult) EqualVT(that *CancelAwaitResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CancelAwaitResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CancelAwaitResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DeleteCounters) EqualVT(that *DeleteCounters) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if string(this.RangeEnd) != string(that.RangeEnd) {
-		return false
-	}
-	if this.After != that.After {
-		return false
-	}
-	if this.Force != that.Force {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DeleteCounters) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DeleteCounters)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DeleteCountersResult) EqualVT(that *DeleteCountersResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Deleted != that.Deleted {
-		return false
-	}
-	if this.Kept != that.Kept {
-		return false
-	}
-	if this.Next != that.Next {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DeleteCountersResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DeleteCountersResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *AddCounter) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -2955,8 +2661,6 @@ func (m *AddCounter) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *AddCounterResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *SetCounter) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3103,8 +2807,6 @@ func (m *SetCounter) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *SetCounterResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *TakeIds) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3211,8 +2913,6 @@ func (m *TakeIds) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *TakeIdsResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *AwaitCounter) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3393,8 +3093,6 @@ func (m *AwaitCounter) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *AwaitCounterResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *CancelAwait) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3539,8 +3237,6 @@ func (m *CancelAwait) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *CancelAwaitResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *DeleteCounters) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3715,4 +3411,3 @@ func (m *DeleteCounters) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *DeleteCountersResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

@@ -215,247 +215,6 @@ func (m *HandOverResult) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *Campaign) EqualVT(that *Campaign) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if string(this.Value) != string(that.Value) {
-		return false
-	}
-	if this.Priority != that.Priority {
-		return false
-	}
-	if this.WaitMs != that.WaitMs {
-		return false
-	}
-	if !this.Card.EqualVT(that.Card) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Campaign) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Campaign)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *CampaignResult) EqualVT(that *CampaignResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Term != that.Term {
-		return false
-	}
-	if this.Ticket != that.Ticket {
-		return false
-	}
-	if this.Position != that.Position {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CampaignResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CampaignResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *Proclaim) EqualVT(that *Proclaim) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Term != that.Term {
-		return false
-	}
-	if string(this.Value) != string(that.Value) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Proclaim) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Proclaim)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ProclaimResult) EqualVT(that *ProclaimResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ProclaimResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ProclaimResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *Resign) EqualVT(that *Resign) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Term != that.Term {
-		return false
-	}
-	if this.To != that.To {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Resign) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Resign)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ResignResult) EqualVT(that *ResignResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.NextTerm != that.NextTerm {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ResignResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ResignResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *CancelCampaign) EqualVT(that *CancelCampaign) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Ticket != that.Ticket {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CancelCampaign) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CancelCampaign)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *CancelCampaignResult) EqualVT(that *CancelCampaignResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Resigned != that.Resigned {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CancelCampaignResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CancelCampaignResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *HandOver) EqualVT(that *HandOver) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.To != that.To {
-		return false
-	}
-	if this.Reason != that.Reason {
-		return false
-	}
-	if this.Actor != that.Actor {
-		return false
-	}
-	if this.Term != that.Term {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *HandOver) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*HandOver)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *HandOverResult) EqualVT(that *HandOverResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.EndedTerm != that.EndedTerm {
-		return false
-	}
-	if this.NextTerm != that.NextTerm {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *HandOverResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*HandOverResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *Campaign) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -2545,8 +2304,6 @@ func (m *Campaign) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *CampaignResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *Proclaim) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2684,8 +2441,6 @@ func (m *Proclaim) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ProclaimResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *Resign) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2828,8 +2583,6 @@ func (m *Resign) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ResignResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *CancelCampaign) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2955,8 +2708,6 @@ func (m *CancelCampaign) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *CancelCampaignResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *HandOver) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3171,4 +2922,3 @@ func (m *HandOver) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *HandOverResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

@@ -676,12 +676,12 @@ const file_conclave_log_v1_lease_proto_rawDesc = "" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"/\n" +
 	"\x11RevokeLeaseResult\x12\x1a\n" +
-	"\breleased\x18\x01 \x01(\x03R\breleased\"\x8f\x01\n" +
+	"\breleased\x18\x01 \x01(\x03R\breleased\"{\n" +
 	"\n" +
 	"RenewLease\x12\x19\n" +
-	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12A\n" +
-	"\x06attach\x18\x02 \x01(\v2\x1f.conclave.log.v1.PresenceStreamB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\x06attach\x12#\n" +
-	"\bgrace_ms\x18\x03 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\agraceMs\"M\n" +
+	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x127\n" +
+	"\x06attach\x18\x02 \x01(\v2\x1f.conclave.log.v1.PresenceStreamR\x06attach\x12\x19\n" +
+	"\bgrace_ms\x18\x03 \x01(\x03R\agraceMs\"M\n" +
 	"\x10RenewLeaseResult\x12\x15\n" +
 	"\x06ttl_ms\x18\x01 \x01(\x03R\x05ttlMs\x12\"\n" +
 	"\fdisconnected\x18\x02 \x01(\bR\fdisconnected\"|\n" +

@@ -236,281 +236,6 @@ func (m *ExpireTimersResult) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *GrantLease) EqualVT(that *GrantLease) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if this.TtlMs != that.TtlMs {
-		return false
-	}
-	if !this.Card.EqualVT(that.Card) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *GrantLease) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*GrantLease)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *GrantLeaseResult) EqualVT(that *GrantLeaseResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if this.TtlMs != that.TtlMs {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *GrantLeaseResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*GrantLeaseResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RevokeLease) EqualVT(that *RevokeLease) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if this.Reason != that.Reason {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RevokeLease) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RevokeLease)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RevokeLeaseResult) EqualVT(that *RevokeLeaseResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Released != that.Released {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RevokeLeaseResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RevokeLeaseResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RenewLease) EqualVT(that *RenewLease) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if !this.Attach.EqualVT(that.Attach) {
-		return false
-	}
-	if this.GraceMs != that.GraceMs {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RenewLease) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RenewLease)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RenewLeaseResult) EqualVT(that *RenewLeaseResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.TtlMs != that.TtlMs {
-		return false
-	}
-	if this.Disconnected != that.Disconnected {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RenewLeaseResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RenewLeaseResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *PresenceStream) EqualVT(that *PresenceStream) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.PresenceId != that.PresenceId {
-		return false
-	}
-	if this.Index != that.Index {
-		return false
-	}
-	if this.Number != that.Number {
-		return false
-	}
-	if this.StreamId != that.StreamId {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *PresenceStream) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*PresenceStream)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DetachStream) EqualVT(that *DetachStream) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if !this.Stream.EqualVT(that.Stream) {
-		return false
-	}
-	if this.User != that.User {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DetachStream) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DetachStream)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DetachStreamResult) EqualVT(that *DetachStreamResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Disconnected != that.Disconnected {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DetachStreamResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DetachStreamResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ExpireTimers) EqualVT(that *ExpireTimers) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Limit != that.Limit {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ExpireTimers) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ExpireTimers)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ExpireTimersResult) EqualVT(that *ExpireTimersResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Fired != that.Fired {
-		return false
-	}
-	if this.More != that.More {
-		return false
-	}
-	if len(this.ExpiredLeaseIds) != len(that.ExpiredLeaseIds) {
-		return false
-	}
-	for i, vx := range this.ExpiredLeaseIds {
-		vy := that.ExpiredLeaseIds[i]
-		if vx != vy {
-			return false
-		}
-	}
-	if len(this.KeyTtlLeaseIds) != len(that.KeyTtlLeaseIds) {
-		return false
-	}
-	for i, vx := range this.KeyTtlLeaseIds {
-		vy := that.KeyTtlLeaseIds[i]
-		if vx != vy {
-			return false
-		}
-	}
-	if len(this.DisconnectedLeaseIds) != len(that.DisconnectedLeaseIds) {
-		return false
-	}
-	for i, vx := range this.DisconnectedLeaseIds {
-		vy := that.DisconnectedLeaseIds[i]
-		if vx != vy {
-			return false
-		}
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ExpireTimersResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ExpireTimersResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *GrantLease) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -2717,8 +2442,6 @@ func (m *GrantLease) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *GrantLeaseResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *RevokeLease) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2825,8 +2548,6 @@ func (m *RevokeLease) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *RevokeLeaseResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *RenewLease) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2952,8 +2673,6 @@ func (m *RenewLease) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *RenewLeaseResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *PresenceStream) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3188,8 +2907,6 @@ func (m *DetachStream) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *DetachStreamResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *ExpireTimers) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3260,4 +2977,3 @@ func (m *ExpireTimers) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ExpireTimersResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

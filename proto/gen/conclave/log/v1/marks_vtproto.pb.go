@@ -41,40 +41,6 @@ func (m *Marks) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *Marks) EqualVT(that *Marks) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Since != that.Since {
-		return false
-	}
-	if this.Grows != that.Grows {
-		return false
-	}
-	if this.Deletes != that.Deletes {
-		return false
-	}
-	if this.Needs != that.Needs {
-		return false
-	}
-	if this.Otherwise != that.Otherwise {
-		return false
-	}
-	if this.Thing != that.Thing {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Marks) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Marks)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *Marks) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -343,4 +309,3 @@ func (m *Marks) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *Marks) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

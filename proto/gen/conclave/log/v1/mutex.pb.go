@@ -1365,15 +1365,15 @@ var File_conclave_log_v1_mutex_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/mutex.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xfd\x01\n" +
+	"\x1bconclave/log/v1/mutex.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xf3\x01\n" +
 	"\fAcquireMutex\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x17\n" +
 	"\await_ms\x18\x03 \x01(\x03R\x06waitMs\x12\x1c\n" +
 	"\treentrant\x18\x04 \x01(\bR\treentrant\x12\"\n" +
 	"\rlock_delay_ms\x18\x05 \x01(\x03R\vlockDelayMs\x12)\n" +
-	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x128\n" +
-	"\x05keeps\x18\a \x03(\v2\x18.conclave.log.v1.HoldRefB\b\xaa\xf4\xbc\x8e\f\x02\b\x05R\x05keeps\"t\n" +
+	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12.\n" +
+	"\x05keeps\x18\a \x03(\v2\x18.conclave.log.v1.HoldRefR\x05keeps\"t\n" +
 	"\x12AcquireMutexResult\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x1a\n" +
@@ -1391,14 +1391,14 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x19\n" +
 	"\blease_id\x18\x03 \x01(\x03R\aleaseId\"1\n" +
 	"\x13CancelAcquireResult\x12\x1a\n" +
-	"\breleased\x18\x01 \x01(\bR\breleased\"\x90\x01\n" +
+	"\breleased\x18\x01 \x01(\bR\breleased\"\x86\x01\n" +
 	"\n" +
 	"BreakMutex\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x14\n" +
-	"\x05token\x18\x04 \x01(\x03R\x05token\x12!\n" +
-	"\x04slot\x18\x05 \x01(\rB\b\xaa\xf4\xbc\x8e\f\x02\b\x05H\x00R\x04slot\x88\x01\x01B\a\n" +
+	"\x05token\x18\x04 \x01(\x03R\x05token\x12\x17\n" +
+	"\x04slot\x18\x05 \x01(\rH\x00R\x04slot\x88\x01\x01B\a\n" +
 	"\x05_slot\"\x83\x01\n" +
 	"\x10BreakMutexResult\x12!\n" +
 	"\fbroken_token\x18\x01 \x01(\x03R\vbrokenToken\x12-\n" +

@@ -187,215 +187,6 @@ func (m *BreakMembershipResult) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *PartitionRange) EqualVT(that *PartitionRange) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.First != that.First {
-		return false
-	}
-	if this.Last != that.Last {
-		return false
-	}
-	if this.Token != that.Token {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *PartitionRange) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*PartitionRange)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *JoinGroup) EqualVT(that *JoinGroup) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Of != that.Of {
-		return false
-	}
-	if this.Weight != that.Weight {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if !this.Card.EqualVT(that.Card) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *JoinGroup) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*JoinGroup)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *JoinGroupResult) EqualVT(that *JoinGroupResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *JoinGroupResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*JoinGroupResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *LeaveGroup) EqualVT(that *LeaveGroup) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *LeaveGroup) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*LeaveGroup)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *LeaveGroupResult) EqualVT(that *LeaveGroupResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *LeaveGroupResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*LeaveGroupResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *YieldPartitions) EqualVT(that *YieldPartitions) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if len(this.Partitions) != len(that.Partitions) {
-		return false
-	}
-	for i, vx := range this.Partitions {
-		vy := that.Partitions[i]
-		if p, q := vx, vy; p != q {
-			if p == nil {
-				p = &PartitionRange{}
-			}
-			if q == nil {
-				q = &PartitionRange{}
-			}
-			if !p.EqualVT(q) {
-				return false
-			}
-		}
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *YieldPartitions) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*YieldPartitions)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *YieldPartitionsResult) EqualVT(that *YieldPartitionsResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *YieldPartitionsResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*YieldPartitionsResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *BreakMembership) EqualVT(that *BreakMembership) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if this.Reason != that.Reason {
-		return false
-	}
-	if this.Actor != that.Actor {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *BreakMembership) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*BreakMembership)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *BreakMembershipResult) EqualVT(that *BreakMembershipResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *BreakMembershipResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*BreakMembershipResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *PartitionRange) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -2133,8 +1924,6 @@ func (m *JoinGroup) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *JoinGroupResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *LeaveGroup) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2241,8 +2030,6 @@ func (m *LeaveGroup) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *LeaveGroupResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *YieldPartitions) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2383,8 +2170,6 @@ func (m *YieldPartitions) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *YieldPartitionsResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *BreakMembership) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2563,4 +2348,3 @@ func (m *BreakMembership) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *BreakMembershipResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

@@ -254,330 +254,6 @@ func (m *ChangeShardResult) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *Placement) EqualVT(that *Placement) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Replicas != that.Replicas {
-		return false
-	}
-	if this.RepairAfterMs != that.RepairAfterMs {
-		return false
-	}
-	if this.NoBalance != that.NoBalance {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Placement) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Placement)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *Shard) EqualVT(that *Shard) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Id != that.Id {
-		return false
-	}
-	if this.Version != that.Version {
-		return false
-	}
-	if this.State != that.State {
-		return false
-	}
-	if this.Owner != that.Owner {
-		return false
-	}
-	if len(this.Founders) != len(that.Founders) {
-		return false
-	}
-	for i, vx := range this.Founders {
-		vy := that.Founders[i]
-		if p, q := vx, vy; p != q {
-			if p == nil {
-				p = &Replica{}
-			}
-			if q == nil {
-				q = &Replica{}
-			}
-			if !p.EqualVT(q) {
-				return false
-			}
-		}
-	}
-	if len(this.Replicas) != len(that.Replicas) {
-		return false
-	}
-	for i, vx := range this.Replicas {
-		vy := that.Replicas[i]
-		if p, q := vx, vy; p != q {
-			if p == nil {
-				p = &Replica{}
-			}
-			if q == nil {
-				q = &Replica{}
-			}
-			if !p.EqualVT(q) {
-				return false
-			}
-		}
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Shard) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Shard)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *Replica) EqualVT(that *Replica) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Id != that.Id {
-		return false
-	}
-	if this.Node != that.Node {
-		return false
-	}
-	if this.Generation != that.Generation {
-		return false
-	}
-	if this.Role != that.Role {
-		return false
-	}
-	if this.Replaces != that.Replaces {
-		return false
-	}
-	if this.Reason != that.Reason {
-		return false
-	}
-	if this.SinceMs != that.SinceMs {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Replica) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Replica)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *SetPlacement) EqualVT(that *SetPlacement) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Placement.EqualVT(that.Placement) {
-		return false
-	}
-	if len(this.ShardIds) != len(that.ShardIds) {
-		return false
-	}
-	for i, vx := range this.ShardIds {
-		vy := that.ShardIds[i]
-		if vx != vy {
-			return false
-		}
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *SetPlacement) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*SetPlacement)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *SetPlacementResult) EqualVT(that *SetPlacementResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *SetPlacementResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*SetPlacementResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DrainNode) EqualVT(that *DrainNode) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Undo != that.Undo {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DrainNode) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DrainNode)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DrainNodeResult) EqualVT(that *DrainNodeResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DrainNodeResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DrainNodeResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *AddShard) EqualVT(that *AddShard) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.ShardId != that.ShardId {
-		return false
-	}
-	if len(this.Nodes) != len(that.Nodes) {
-		return false
-	}
-	for i, vx := range this.Nodes {
-		vy := that.Nodes[i]
-		if vx != vy {
-			return false
-		}
-	}
-	if this.Namespace != that.Namespace {
-		return false
-	}
-	if !this.Quota.EqualVT(that.Quota) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *AddShard) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*AddShard)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *AddShardResult) EqualVT(that *AddShardResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Shard.EqualVT(that.Shard) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *AddShardResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*AddShardResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ChangeShard) EqualVT(that *ChangeShard) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.ShardId != that.ShardId {
-		return false
-	}
-	if this.Version != that.Version {
-		return false
-	}
-	if this.Change != that.Change {
-		return false
-	}
-	if this.ReplicaId != that.ReplicaId {
-		return false
-	}
-	if this.Node != that.Node {
-		return false
-	}
-	if this.Reason != that.Reason {
-		return false
-	}
-	if this.Floor != that.Floor {
-		return false
-	}
-	if this.AuthDisabled != that.AuthDisabled {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ChangeShard) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ChangeShard)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ChangeShardResult) EqualVT(that *ChangeShardResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if len(this.Namespaces) != len(that.Namespaces) {
-		return false
-	}
-	for i, vx := range this.Namespaces {
-		vy := that.Namespaces[i]
-		if vx != vy {
-			return false
-		}
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ChangeShardResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ChangeShardResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *Placement) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -2988,10 +2664,6 @@ func (m *Placement) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *Shard) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *Replica) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *SetPlacement) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3155,8 +2827,6 @@ func (m *SetPlacement) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *SetPlacementResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *DrainNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3264,8 +2934,6 @@ func (m *DrainNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *DrainNodeResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *AddShard) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3444,8 +3112,6 @@ func (m *AddShard) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *AddShardResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *ChangeShard) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3684,4 +3350,3 @@ func (m *ChangeShard) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ChangeShardResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

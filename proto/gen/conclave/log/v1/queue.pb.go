@@ -2780,7 +2780,7 @@ var File_conclave_log_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\xd0\x04\n" +
+	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\x9e\x04\n" +
 	"\aEnqueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12\x1a\n" +
@@ -2794,28 +2794,28 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x0emax_backoff_ms\x18\t \x01(\x03R\fmaxBackoffMs\x12\x1b\n" +
 	"\tretain_ms\x18\n" +
 	" \x01(\x03R\bretainMs\x12?\n" +
-	"\aheaders\x18\v \x03(\v2%.conclave.log.v1.Enqueue.HeadersEntryR\aheaders\x12%\n" +
-	"\tany_order\x18\f \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x05R\banyOrder\x12\x1c\n" +
-	"\x04lane\x18\r \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x04lane\x12'\n" +
+	"\aheaders\x18\v \x03(\v2%.conclave.log.v1.Enqueue.HeadersEntryR\aheaders\x12\x1b\n" +
+	"\tany_order\x18\f \x01(\bR\banyOrder\x12\x12\n" +
+	"\x04lane\x18\r \x01(\tR\x04lane\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x0e \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\ttimeoutMs\x12\x1e\n" +
-	"\x05evict\x18\x0f \x01(\x05B\b\xaa\xf4\xbc\x8e\f\x02\b\x10R\x05evict\x12#\n" +
-	"\bat_limit\x18\x10 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x10R\aatLimit\x1a:\n" +
+	"timeout_ms\x18\x0e \x01(\x03R\ttimeoutMs\x12\x14\n" +
+	"\x05evict\x18\x0f \x01(\x05R\x05evict\x12\x19\n" +
+	"\bat_limit\x18\x10 \x01(\bR\aatLimit\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"u\n" +
 	"\rEnqueueResult\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12/\n" +
-	"\x05state\x18\x03 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\"\xd3\x01\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\"\xc9\x01\n" +
 	"\tClaimJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x10\n" +
 	"\x03max\x18\x03 \x01(\x05R\x03max\x12\x19\n" +
 	"\bclaim_ms\x18\x04 \x01(\x03R\aclaimMs\x12\x17\n" +
 	"\await_ms\x18\x05 \x01(\x03R\x06waitMs\x12)\n" +
-	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12$\n" +
-	"\bconfirms\x18\a \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\aR\bconfirms\"Z\n" +
+	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x1a\n" +
+	"\bconfirms\x18\a \x01(\bR\bconfirms\"Z\n" +
 	"\x0fClaimJobsResult\x12/\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1b.conclave.log.v1.ClaimedJobR\x04jobs\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\"\xee\x03\n" +
@@ -2847,46 +2847,45 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\areceipt\x18\x03 \x01(\x03R\areceipt\x12\x19\n" +
 	"\bclaim_ms\x18\x04 \x01(\x03R\aclaimMs\x12\x12\n" +
 	"\x04note\x18\x05 \x01(\tR\x04note\"\x13\n" +
-	"\x11ExtendClaimResult\"\x98\x01\n" +
+	"\x11ExtendClaimResult\"\x8e\x01\n" +
 	"\x06AckJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x18\n" +
 	"\areceipt\x18\x03 \x01(\x03R\areceipt\x12\x16\n" +
-	"\x06result\x18\x04 \x01(\fR\x06result\x12/\n" +
-	"\x0eresult_dropped\x18\x05 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\rresultDropped\"5\n" +
+	"\x06result\x18\x04 \x01(\fR\x06result\x12%\n" +
+	"\x0eresult_dropped\x18\x05 \x01(\bR\rresultDropped\"5\n" +
 	"\fAckJobResult\x12%\n" +
-	"\x0eresult_dropped\x18\x01 \x01(\bR\rresultDropped\"\xf1\x01\n" +
+	"\x0eresult_dropped\x18\x01 \x01(\bR\rresultDropped\"\xd3\x01\n" +
 	"\aNackJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x18\n" +
 	"\areceipt\x18\x03 \x01(\x03R\areceipt\x12\x19\n" +
 	"\bdelay_ms\x18\x04 \x01(\x03R\adelayMs\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\x12'\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
-	"not_failed\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\tnotFailed\x12\x1e\n" +
-	"\x05stack\x18\a \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x05stack\x12#\n" +
-	"\bat_limit\x18\b \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\aatLimit\"#\n" +
+	"not_failed\x18\x06 \x01(\bR\tnotFailed\x12\x14\n" +
+	"\x05stack\x18\a \x01(\tR\x05stack\x12\x19\n" +
+	"\bat_limit\x18\b \x01(\bR\aatLimit\"#\n" +
 	"\rNackJobResult\x12\x12\n" +
-	"\x04dead\x18\x01 \x01(\bR\x04dead\"\x92\x01\n" +
+	"\x04dead\x18\x01 \x01(\bR\x04dead\"\x88\x01\n" +
 	"\aBuryJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\"\n" +
 	"\areceipt\x18\x03 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02(\x04R\areceipt\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1e\n" +
-	"\x05stack\x18\x05 \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x05stack\"\x0f\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05stack\x18\x05 \x01(\tR\x05stack\"\x0f\n" +
 	"\rBuryJobResult\"M\n" +
 	"\bKickJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x05R\x05limit\"(\n" +
 	"\x0eKickJobsResult\x12\x16\n" +
-	"\x06kicked\x18\x01 \x01(\x03R\x06kicked\"w\n" +
+	"\x06kicked\x18\x01 \x01(\x03R\x06kicked\"u\n" +
 	"\tCancelJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\x12%\n" +
-	"\bdedup_id\x18\x04 \x01(\tB\n" +
-	"\xaa\xf4\xbc\x8e\f\x04\b\x0f(\x04R\adedupId\"(\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12#\n" +
+	"\bdedup_id\x18\x04 \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02(\x04R\adedupId\"(\n" +
 	"\x0fCancelJobResult\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\"\xb4\x01\n" +
 	"\tJobCursor\x12\x1e\n" +
@@ -2897,38 +2896,38 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"afterJobId\x12%\n" +
 	"\x0eafter_priority\x18\x04 \x01(\x05R\rafterPriority\x12\x1f\n" +
 	"\vsecond_pass\x18\x05 \x01(\bR\n" +
-	"secondPass\"\xa4\x02\n" +
+	"secondPass\"\x90\x02\n" +
 	"\x10KickSelectedJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x17\n" +
 	"\ajob_ids\x18\x02 \x03(\x04R\x06jobIds\x12/\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x05R\x05limit\x122\n" +
-	"\x06cursor\x18\x05 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x06cursor\x12B\n" +
+	"\x06cursor\x18\x05 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x06cursor\x128\n" +
 	"\n" +
-	"only_state\x18\x06 \x01(\x0e2\x19.conclave.log.v1.JobStateB\b\xaa\xf4\xbc\x8e\f\x02\b\vR\tonlyState\x12\"\n" +
-	"\aclaimed\x18\a \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\aclaimed\"\x88\x01\n" +
+	"only_state\x18\x06 \x01(\x0e2\x19.conclave.log.v1.JobStateR\tonlyState\x12\x18\n" +
+	"\aclaimed\x18\a \x01(\bR\aclaimed\"\x88\x01\n" +
 	"\x16KickSelectedJobsResult\x12\x16\n" +
 	"\x06kicked\x18\x01 \x01(\x03R\x06kicked\x12&\n" +
 	"\x0fskipped_job_ids\x18\x02 \x03(\x04R\rskippedJobIds\x12.\n" +
-	"\x04next\x18\x03 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x04next\"\x97\x01\n" +
+	"\x04next\x18\x03 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x04next\"\x8d\x01\n" +
 	"\n" +
 	"CancelJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x17\n" +
 	"\ajob_ids\x18\x02 \x03(\x04R\x06jobIds\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\x12B\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x128\n" +
 	"\n" +
-	"only_state\x18\x04 \x01(\x0e2\x19.conclave.log.v1.JobStateB\b\xaa\xf4\xbc\x8e\f\x02\b\vR\tonlyState\"V\n" +
+	"only_state\x18\x04 \x01(\x0e2\x19.conclave.log.v1.JobStateR\tonlyState\"V\n" +
 	"\x10CancelJobsResult\x12\x1a\n" +
 	"\bcanceled\x18\x01 \x01(\x03R\bcanceled\x12&\n" +
-	"\x0fskipped_job_ids\x18\x02 \x03(\x04R\rskippedJobIds\"\xe7\x01\n" +
+	"\x0fskipped_job_ids\x18\x02 \x03(\x04R\rskippedJobIds\"\xd3\x01\n" +
 	"\n" +
 	"PurgeQueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12/\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x122\n" +
-	"\x06cursor\x18\x04 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x06cursor\x12(\n" +
-	"\vlast_job_id\x18\x05 \x01(\x04B\b\xaa\xf4\xbc\x8e\f\x02\b\vR\tlastJobId\x12\x1c\n" +
-	"\x04lane\x18\x06 \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\x04lane\"\\\n" +
+	"\x06cursor\x18\x04 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x06cursor\x12\x1e\n" +
+	"\vlast_job_id\x18\x05 \x01(\x04R\tlastJobId\x12\x12\n" +
+	"\x04lane\x18\x06 \x01(\tR\x04lane\"\\\n" +
 	"\x10PurgeQueueResult\x12\x18\n" +
 	"\aremoved\x18\x01 \x01(\x03R\aremoved\x12.\n" +
 	"\x04next\x18\x02 \x01(\v2\x1a.conclave.log.v1.JobCursorR\x04next\"o\n" +
@@ -2949,17 +2948,17 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x0ejob_timeout_ms\x18\x04 \x01(\x03R\fjobTimeoutMs\x12$\n" +
 	"\x0eretain_done_ms\x18\x05 \x01(\x03R\fretainDoneMs\x12$\n" +
 	"\x0eexpire_dead_ms\x18\x06 \x01(\x03R\fexpireDeadMs\x12-\n" +
-	"\x13free_dedup_on_death\x18\a \x01(\bR\x10freeDedupOnDeath\"\xfa\x03\n" +
+	"\x13free_dedup_on_death\x18\a \x01(\bR\x10freeDedupOnDeath\"\xdc\x03\n" +
 	"\x0eSetQueuePolicy\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12$\n" +
 	"\vmax_running\x18\x02 \x01(\x03H\x00R\n" +
 	"maxRunning\x88\x01\x01\x124\n" +
 	"\x14max_running_per_lane\x18\x03 \x01(\x03H\x01R\x11maxRunningPerLane\x88\x01\x01\x12)\n" +
 	"\x04rate\x18\x04 \x01(\v2\x15.conclave.log.v1.RateR\x04rate\x12)\n" +
-	"\x0ejob_timeout_ms\x18\x05 \x01(\x03H\x02R\fjobTimeoutMs\x88\x01\x01\x123\n" +
-	"\x0eretain_done_ms\x18\x06 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x0fH\x03R\fretainDoneMs\x88\x01\x01\x123\n" +
-	"\x0eexpire_dead_ms\x18\a \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x0fH\x04R\fexpireDeadMs\x88\x01\x01\x12<\n" +
-	"\x13free_dedup_on_death\x18\b \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fH\x05R\x10freeDedupOnDeath\x88\x01\x01B\x0e\n" +
+	"\x0ejob_timeout_ms\x18\x05 \x01(\x03H\x02R\fjobTimeoutMs\x88\x01\x01\x12)\n" +
+	"\x0eretain_done_ms\x18\x06 \x01(\x03H\x03R\fretainDoneMs\x88\x01\x01\x12)\n" +
+	"\x0eexpire_dead_ms\x18\a \x01(\x03H\x04R\fexpireDeadMs\x88\x01\x01\x122\n" +
+	"\x13free_dedup_on_death\x18\b \x01(\bH\x05R\x10freeDedupOnDeath\x88\x01\x01B\x0e\n" +
 	"\f_max_runningB\x17\n" +
 	"\x15_max_running_per_laneB\x11\n" +
 	"\x0f_job_timeout_msB\x11\n" +
@@ -2967,18 +2966,17 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x0f_expire_dead_msB\x16\n" +
 	"\x14_free_dedup_on_death\"L\n" +
 	"\x14SetQueuePolicyResult\x124\n" +
-	"\x06policy\x18\x01 \x01(\v2\x1c.conclave.log.v1.QueuePolicyR\x06policy\"q\n" +
+	"\x06policy\x18\x01 \x01(\v2\x1c.conclave.log.v1.QueuePolicyR\x06policy\"o\n" +
 	"\n" +
 	"PauseQueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x15\n" +
-	"\x06for_ms\x18\x03 \x01(\x03R\x05forMs\x12\x1e\n" +
-	"\x04lane\x18\x04 \x01(\tB\n" +
-	"\xaa\xf4\xbc\x8e\f\x04\b\x0f\x10\x01R\x04lane\"\x12\n" +
-	"\x10PauseQueueResult\"A\n" +
+	"\x06for_ms\x18\x03 \x01(\x03R\x05forMs\x12\x1c\n" +
+	"\x04lane\x18\x04 \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\x10\x01R\x04lane\"\x12\n" +
+	"\x10PauseQueueResult\"7\n" +
 	"\vResumeQueue\x12\x14\n" +
-	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x1c\n" +
-	"\x04lane\x18\x02 \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\x04lane\"2\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x12\n" +
+	"\x04lane\x18\x02 \x01(\tR\x04lane\"2\n" +
 	"\x11ResumeQueueResult\x12\x1d\n" +
 	"\n" +
 	"was_paused\x18\x01 \x01(\bR\twasPaused\"Z\n" +

@@ -165,185 +165,6 @@ func (m *SetRateResult) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *Rate) EqualVT(that *Rate) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Tokens != that.Tokens {
-		return false
-	}
-	if this.PeriodMs != that.PeriodMs {
-		return false
-	}
-	if this.Burst != that.Burst {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Rate) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Rate)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *TakeRate) EqualVT(that *TakeRate) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Tokens != that.Tokens {
-		return false
-	}
-	if !this.Rate.EqualVT(that.Rate) {
-		return false
-	}
-	if this.MaxWaitMs != that.MaxWaitMs {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *TakeRate) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*TakeRate)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *TakeRateResult) EqualVT(that *TakeRateResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.WaitMs != that.WaitMs {
-		return false
-	}
-	if this.Left != that.Left {
-		return false
-	}
-	if !this.Reservation.EqualVT(that.Reservation) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *TakeRateResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*TakeRateResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RateReservation) EqualVT(that *RateReservation) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.DueMs != that.DueMs {
-		return false
-	}
-	if this.Serial != that.Serial {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RateReservation) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RateReservation)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *CancelRate) EqualVT(that *CancelRate) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if !this.Reservation.EqualVT(that.Reservation) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CancelRate) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CancelRate)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *CancelRateResult) EqualVT(that *CancelRateResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Canceled != that.Canceled {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CancelRateResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CancelRateResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *SetRate) EqualVT(that *SetRate) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if !this.Rate.EqualVT(that.Rate) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *SetRate) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*SetRate)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *SetRateResult) EqualVT(that *SetRateResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *SetRateResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*SetRateResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *Rate) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -1970,8 +1791,6 @@ func (m *TakeRate) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *TakeRateResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *RateReservation) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2184,8 +2003,6 @@ func (m *CancelRate) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *CancelRateResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *SetRate) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2309,4 +2126,3 @@ func (m *SetRate) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *SetRateResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

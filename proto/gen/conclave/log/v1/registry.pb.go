@@ -562,20 +562,20 @@ const file_conclave_log_v1_registry_proto_rawDesc = "" +
 	"\fmod_revision\x18\v \x01(\x03R\vmodRevision\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"}\n" +
 	"\x10RegisterInstance\x12?\n" +
-	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\binstance\x122\n" +
-	"\x10former_lease_ids\x18\x02 \x03(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x0eformerLeaseIds\"O\n" +
+	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\binstance\x12(\n" +
+	"\x10former_lease_ids\x18\x02 \x03(\x03R\x0eformerLeaseIds\"O\n" +
 	"\x16RegisterInstanceResult\x125\n" +
-	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceR\binstance\"\xfb\x02\n" +
+	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceR\binstance\"\xf1\x02\n" +
 	"\x0eUpdateInstance\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12#\n" +
 	"\blease_id\x18\x03 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02(\x04R\aleaseId\x127\n" +
 	"\x06status\x18\x04 \x01(\x0e2\x1f.conclave.log.v1.InstanceStatusR\x06status\x12\x1b\n" +
 	"\x06weight\x18\x05 \x01(\rH\x00R\x06weight\x88\x01\x01\x12I\n" +
-	"\bmetadata\x18\x06 \x03(\v2-.conclave.log.v1.UpdateInstance.MetadataEntryR\bmetadata\x121\n" +
-	"\x0fcreate_revision\x18\a \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\vR\x0ecreateRevision\x1a;\n" +
+	"\bmetadata\x18\x06 \x03(\v2-.conclave.log.v1.UpdateInstance.MetadataEntryR\bmetadata\x12'\n" +
+	"\x0fcreate_revision\x18\a \x01(\x03R\x0ecreateRevision\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\t\n" +

@@ -176,217 +176,6 @@ func (m *DeregisterInstanceResult) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *Instance) EqualVT(that *Instance) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Service != that.Service {
-		return false
-	}
-	if this.Id != that.Id {
-		return false
-	}
-	if this.Address != that.Address {
-		return false
-	}
-	if len(this.Metadata) != len(that.Metadata) {
-		return false
-	}
-	for i, vx := range this.Metadata {
-		vy, ok := that.Metadata[i]
-		if !ok {
-			return false
-		}
-		if vx != vy {
-			return false
-		}
-	}
-	if this.Weight != that.Weight {
-		return false
-	}
-	if this.Zone != that.Zone {
-		return false
-	}
-	if this.Status != that.Status {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if !this.Card.EqualVT(that.Card) {
-		return false
-	}
-	if this.CreateRevision != that.CreateRevision {
-		return false
-	}
-	if this.ModRevision != that.ModRevision {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Instance) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Instance)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RegisterInstance) EqualVT(that *RegisterInstance) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Instance.EqualVT(that.Instance) {
-		return false
-	}
-	if len(this.FormerLeaseIds) != len(that.FormerLeaseIds) {
-		return false
-	}
-	for i, vx := range this.FormerLeaseIds {
-		vy := that.FormerLeaseIds[i]
-		if vx != vy {
-			return false
-		}
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RegisterInstance) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RegisterInstance)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RegisterInstanceResult) EqualVT(that *RegisterInstanceResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Instance.EqualVT(that.Instance) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RegisterInstanceResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RegisterInstanceResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *UpdateInstance) EqualVT(that *UpdateInstance) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Service != that.Service {
-		return false
-	}
-	if this.Id != that.Id {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if this.Status != that.Status {
-		return false
-	}
-	if p, q := this.Weight, that.Weight; (p == nil && q != nil) || (p != nil && (q == nil || *p != *q)) {
-		return false
-	}
-	if len(this.Metadata) != len(that.Metadata) {
-		return false
-	}
-	for i, vx := range this.Metadata {
-		vy, ok := that.Metadata[i]
-		if !ok {
-			return false
-		}
-		if vx != vy {
-			return false
-		}
-	}
-	if this.CreateRevision != that.CreateRevision {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *UpdateInstance) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*UpdateInstance)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *UpdateInstanceResult) EqualVT(that *UpdateInstanceResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Instance.EqualVT(that.Instance) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *UpdateInstanceResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*UpdateInstanceResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DeregisterInstance) EqualVT(that *DeregisterInstance) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Service != that.Service {
-		return false
-	}
-	if this.Id != that.Id {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DeregisterInstance) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DeregisterInstance)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DeregisterInstanceResult) EqualVT(that *DeregisterInstanceResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DeregisterInstanceResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DeregisterInstanceResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *Instance) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -2896,8 +2685,6 @@ func (m *RegisterInstance) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *RegisterInstanceResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *UpdateInstance) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3233,8 +3020,6 @@ func (m *UpdateInstance) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *UpdateInstanceResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *DeregisterInstance) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3377,4 +3162,3 @@ func (m *DeregisterInstance) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *DeregisterInstanceResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

@@ -214,8 +214,7 @@ type PutSchedule struct {
 	DueMs int64 `protobuf:"varint,3,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
 	// Replace the one that exists.
 	Replace bool `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`
-	// Nodes before format 7 cannot evaluate the expression. No rule reads this field: its mark
-	// rejects the command while such a node could become the leader.
+	// Set only in entries before format 17. No rule reads it.
 	NewSyntax     bool `protobuf:"varint,5,opt,name=new_syntax,json=newSyntax,proto3" json:"new_syntax,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -840,48 +839,48 @@ const file_conclave_log_v1_schedule_proto_rawDesc = "" +
 	"\x05alone\x18\x05 \x01(\bR\x05alone\";\n" +
 	"\fScheduledJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
-	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\"\xb2\x01\n" +
+	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\"\xa8\x01\n" +
 	"\vPutSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\bschedule\x18\x02 \x01(\v2\x19.conclave.log.v1.ScheduleR\bschedule\x12\x15\n" +
 	"\x06due_ms\x18\x03 \x01(\x03R\x05dueMs\x12\x18\n" +
-	"\areplace\x18\x04 \x01(\bR\areplace\x12'\n" +
+	"\areplace\x18\x04 \x01(\bR\areplace\x12\x1d\n" +
 	"\n" +
-	"new_syntax\x18\x05 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\aR\tnewSyntax\"\\\n" +
+	"new_syntax\x18\x05 \x01(\bR\tnewSyntax\"\\\n" +
 	"\x11PutScheduleResult\x12\x15\n" +
 	"\x06due_ms\x18\x01 \x01(\x03R\x05dueMs\x12\x16\n" +
 	"\x06paused\x18\x02 \x01(\bR\x06paused\x12\x18\n" +
 	"\aresumed\x18\x03 \x01(\bR\aresumed\"$\n" +
 	"\x0eDeleteSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x16\n" +
-	"\x14DeleteScheduleResult\"\xb3\x01\n" +
+	"\x14DeleteScheduleResult\"\xa9\x01\n" +
 	"\rPauseSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06paused\x18\x02 \x01(\bR\x06paused\x12\x18\n" +
 	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x15\n" +
 	"\x06due_ms\x18\x04 \x01(\x03R\x05dueMs\x12\x18\n" +
-	"\aversion\x18\x05 \x01(\x03R\aversion\x12+\n" +
-	"\fonly_version\x18\x06 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\vR\vonlyVersion\"\x15\n" +
-	"\x13PauseScheduleResult\"N\n" +
+	"\aversion\x18\x05 \x01(\x03R\aversion\x12!\n" +
+	"\fonly_version\x18\x06 \x01(\x03R\vonlyVersion\"\x15\n" +
+	"\x13PauseScheduleResult\"D\n" +
 	"\vRunSchedule\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
-	"\fonly_version\x18\x02 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\vR\vonlyVersion\"*\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
+	"\fonly_version\x18\x02 \x01(\x03R\vonlyVersion\"*\n" +
 	"\x11RunScheduleResult\x12\x15\n" +
-	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\"\xe7\x02\n" +
+	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\"\xb5\x02\n" +
 	"\fFireSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x15\n" +
 	"\x06due_ms\x18\x03 \x01(\x03R\x05dueMs\x12\x17\n" +
 	"\anext_ms\x18\x04 \x01(\x03R\x06nextMs\x12\x19\n" +
 	"\btimes_ms\x18\x05 \x03(\x03R\atimesMs\x12\x19\n" +
-	"\bretry_ms\x18\x06 \x01(\x03R\aretryMs\x12#\n" +
-	"\bcatch_up\x18\a \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\aR\acatchUp\x12 \n" +
-	"\x06missed\x18\b \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\aR\x06missed\x12.\n" +
-	"\x0elast_missed_ms\x18\t \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\aR\flastMissedMs\x12'\n" +
+	"\bretry_ms\x18\x06 \x01(\x03R\aretryMs\x12\x19\n" +
+	"\bcatch_up\x18\a \x01(\bR\acatchUp\x12\x16\n" +
+	"\x06missed\x18\b \x01(\x03R\x06missed\x12$\n" +
+	"\x0elast_missed_ms\x18\t \x01(\x03R\flastMissedMs\x12\x1d\n" +
 	"\n" +
 	"convert_ms\x18\n" +
-	" \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\aR\tconvertMs\x12#\n" +
-	"\bat_limit\x18\x0f \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\aatLimit\"-\n" +
+	" \x01(\x03R\tconvertMs\x12\x19\n" +
+	"\bat_limit\x18\x0f \x01(\bR\aatLimit\"-\n" +
 	"\x12FireScheduleResult\x12\x17\n" +
 	"\ajob_ids\x18\x01 \x03(\x04R\x06jobIds*A\n" +
 	"\x06Missed\x12\x16\n" +

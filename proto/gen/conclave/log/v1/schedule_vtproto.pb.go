@@ -257,321 +257,6 @@ func (m *FireScheduleResult) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *Schedule) EqualVT(that *Schedule) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Cron != that.Cron {
-		return false
-	}
-	if this.TimeZone != that.TimeZone {
-		return false
-	}
-	if !this.Job.EqualVT(that.Job) {
-		return false
-	}
-	if this.Missed != that.Missed {
-		return false
-	}
-	if this.Alone != that.Alone {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Schedule) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Schedule)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ScheduledJob) EqualVT(that *ScheduledJob) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Queue != that.Queue {
-		return false
-	}
-	if this.JobId != that.JobId {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ScheduledJob) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ScheduledJob)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *PutSchedule) EqualVT(that *PutSchedule) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if !this.Schedule.EqualVT(that.Schedule) {
-		return false
-	}
-	if this.DueMs != that.DueMs {
-		return false
-	}
-	if this.Replace != that.Replace {
-		return false
-	}
-	if this.NewSyntax != that.NewSyntax {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *PutSchedule) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*PutSchedule)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *PutScheduleResult) EqualVT(that *PutScheduleResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.DueMs != that.DueMs {
-		return false
-	}
-	if this.Paused != that.Paused {
-		return false
-	}
-	if this.Resumed != that.Resumed {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *PutScheduleResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*PutScheduleResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DeleteSchedule) EqualVT(that *DeleteSchedule) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DeleteSchedule) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DeleteSchedule)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DeleteScheduleResult) EqualVT(that *DeleteScheduleResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DeleteScheduleResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DeleteScheduleResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *PauseSchedule) EqualVT(that *PauseSchedule) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Paused != that.Paused {
-		return false
-	}
-	if this.Problem != that.Problem {
-		return false
-	}
-	if this.DueMs != that.DueMs {
-		return false
-	}
-	if this.Version != that.Version {
-		return false
-	}
-	if this.OnlyVersion != that.OnlyVersion {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *PauseSchedule) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*PauseSchedule)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *PauseScheduleResult) EqualVT(that *PauseScheduleResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *PauseScheduleResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*PauseScheduleResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RunSchedule) EqualVT(that *RunSchedule) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.OnlyVersion != that.OnlyVersion {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RunSchedule) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RunSchedule)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RunScheduleResult) EqualVT(that *RunScheduleResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.JobId != that.JobId {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RunScheduleResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RunScheduleResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *FireSchedule) EqualVT(that *FireSchedule) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Version != that.Version {
-		return false
-	}
-	if this.DueMs != that.DueMs {
-		return false
-	}
-	if this.NextMs != that.NextMs {
-		return false
-	}
-	if len(this.TimesMs) != len(that.TimesMs) {
-		return false
-	}
-	for i, vx := range this.TimesMs {
-		vy := that.TimesMs[i]
-		if vx != vy {
-			return false
-		}
-	}
-	if this.RetryMs != that.RetryMs {
-		return false
-	}
-	if this.CatchUp != that.CatchUp {
-		return false
-	}
-	if this.Missed != that.Missed {
-		return false
-	}
-	if this.LastMissedMs != that.LastMissedMs {
-		return false
-	}
-	if this.ConvertMs != that.ConvertMs {
-		return false
-	}
-	if this.AtLimit != that.AtLimit {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *FireSchedule) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*FireSchedule)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *FireScheduleResult) EqualVT(that *FireScheduleResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if len(this.JobIds) != len(that.JobIds) {
-		return false
-	}
-	for i, vx := range this.JobIds {
-		vy := that.JobIds[i]
-		if vx != vy {
-			return false
-		}
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *FireScheduleResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*FireScheduleResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *Schedule) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -3288,8 +2973,6 @@ func (m *Schedule) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ScheduledJob) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *PutSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3472,8 +3155,6 @@ func (m *PutSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *PutScheduleResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *DeleteSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3561,8 +3242,6 @@ func (m *DeleteSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *DeleteScheduleResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *PauseSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3763,8 +3442,6 @@ func (m *PauseSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *PauseScheduleResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *RunSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -3871,8 +3548,6 @@ func (m *RunSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *RunScheduleResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *FireSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -4209,4 +3884,3 @@ func (m *FireSchedule) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *FireScheduleResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

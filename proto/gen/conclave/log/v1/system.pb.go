@@ -2033,7 +2033,7 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"C\n" +
 	"\x10ClaimEpochResult\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x19\n" +
-	"\bclock_ms\x18\x02 \x01(\x03R\aclockMs\"\x98\x05\n" +
+	"\bclock_ms\x18\x02 \x01(\x03R\aclockMs\"\xd2\x04\n" +
 	"\x04Node\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x1e\n" +
@@ -2046,16 +2046,16 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\vclient_urls\x18\x06 \x03(\tR\n" +
 	"clientUrls\x12\x18\n" +
 	"\aversion\x18\a \x01(\tR\aversion\x12\x16\n" +
-	"\x06format\x18\b \x01(\rR\x06format\x12 \n" +
-	"\x06starts\x18\t \x01(\x04B\b\xaa\xf4\xbc\x8e\f\x02\b\x03R\x06starts\x12!\n" +
+	"\x06format\x18\b \x01(\rR\x06format\x12\x16\n" +
+	"\x06starts\x18\t \x01(\x04R\x06starts\x12!\n" +
 	"\fstart_nonces\x18\n" +
-	" \x03(\x04R\vstartNonces\x12;\n" +
-	"\x05stage\x18\v \x01(\x0e2\x1b.conclave.log.v1.Node.StageB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\x05stage\x12\"\n" +
-	"\alearner\x18\f \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\alearner\x122\n" +
-	"\x10joins_as_learner\x18\r \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\x0ejoinsAsLearner\x126\n" +
-	"\x12removed_replica_id\x18\x0e \x01(\x04B\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\x10removedReplicaId\x12\x1c\n" +
-	"\x04zone\x18\x0f \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\rR\x04zone\x12$\n" +
-	"\bdraining\x18\x10 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\rR\bdraining\"W\n" +
+	" \x03(\x04R\vstartNonces\x121\n" +
+	"\x05stage\x18\v \x01(\x0e2\x1b.conclave.log.v1.Node.StageR\x05stage\x12\x18\n" +
+	"\alearner\x18\f \x01(\bR\alearner\x12(\n" +
+	"\x10joins_as_learner\x18\r \x01(\bR\x0ejoinsAsLearner\x12,\n" +
+	"\x12removed_replica_id\x18\x0e \x01(\x04R\x10removedReplicaId\x12\x12\n" +
+	"\x04zone\x18\x0f \x01(\tR\x04zone\x12\x1a\n" +
+	"\bdraining\x18\x10 \x01(\bR\bdraining\"W\n" +
 	"\x05Stage\x12\x15\n" +
 	"\x11STAGE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTAGE_ADDING\x10\x01\x12\x12\n" +
@@ -2064,19 +2064,19 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\fRegisterNode\x12)\n" +
 	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"?\n" +
 	"\x12RegisterNodeResult\x12)\n" +
-	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"u\n" +
+	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"a\n" +
 	"\vReplaceNode\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
-	"\x06staged\x18\x02 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x04R\x06staged\x120\n" +
-	"\x0flast_founder_id\x18\x03 \x01(\x04B\b\xaa\xf4\xbc\x8e\f\x02\b\bR\rlastFounderId\"l\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06staged\x18\x02 \x01(\bR\x06staged\x12&\n" +
+	"\x0flast_founder_id\x18\x03 \x01(\x04R\rlastFounderId\"l\n" +
 	"\x11ReplaceNodeResult\x12)\n" +
 	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\x12,\n" +
-	"\x12removed_replica_id\x18\x02 \x01(\x04R\x10removedReplicaId\"\x84\x01\n" +
+	"\x12removed_replica_id\x18\x02 \x01(\x04R\x10removedReplicaId\"z\n" +
 	"\aAddNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bpeer_url\x18\x02 \x01(\tR\apeerUrl\x12\x18\n" +
-	"\alearner\x18\x03 \x01(\bR\alearner\x120\n" +
-	"\x0flast_founder_id\x18\x04 \x01(\x04B\b\xaa\xf4\xbc\x8e\f\x02\b\bR\rlastFounderId\":\n" +
+	"\alearner\x18\x03 \x01(\bR\alearner\x12&\n" +
+	"\x0flast_founder_id\x18\x04 \x01(\x04R\rlastFounderId\":\n" +
 	"\rAddNodeResult\x12)\n" +
 	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"?\n" +
 	"\n" +
@@ -2104,15 +2104,15 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"replica_id\x18\x02 \x01(\x04R\treplicaId\x121\n" +
 	"\x05stage\x18\x03 \x01(\x0e2\x1b.conclave.log.v1.Node.StageR\x05stage\"=\n" +
 	"\x10FinishNodeResult\x12)\n" +
-	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"\x83\x02\n" +
+	"\x04node\x18\x01 \x01(\v2\x15.conclave.log.v1.NodeR\x04node\"\xdb\x01\n" +
 	"\aRefound\x12\x12\n" +
 	"\x04skip\x18\x01 \x01(\x03R\x04skip\x12!\n" +
 	"\fend_sessions\x18\x02 \x01(\bR\vendSessions\x12+\n" +
-	"\x05nodes\x18\x03 \x03(\v2\x15.conclave.log.v1.NodeR\x05nodes\x12+\n" +
-	"\fkeep_history\x18\x04 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x05R\vkeepHistory\x12\x1e\n" +
-	"\x05floor\x18\x05 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\bR\x05floor\x12 \n" +
-	"\x06linger\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\x06linger\x12%\n" +
-	"\ttoken_key\x18\a \x01(\fB\b\xaa\xf4\xbc\x8e\f\x02\b\x0fR\btokenKey\"%\n" +
+	"\x05nodes\x18\x03 \x03(\v2\x15.conclave.log.v1.NodeR\x05nodes\x12!\n" +
+	"\fkeep_history\x18\x04 \x01(\bR\vkeepHistory\x12\x14\n" +
+	"\x05floor\x18\x05 \x01(\x03R\x05floor\x12\x16\n" +
+	"\x06linger\x18\x06 \x01(\bR\x06linger\x12\x1b\n" +
+	"\ttoken_key\x18\a \x01(\fR\btokenKey\"%\n" +
 	"\rRefoundResult\x12\x14\n" +
 	"\x05ended\x18\x01 \x01(\x03R\x05ended\"\x8b\x03\n" +
 	"\tNamespace\x12\x12\n" +
@@ -2149,17 +2149,17 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tprotected\x18\x02 \x01(\bR\tprotected\"R\n" +
 	"\x16ProtectNamespaceResult\x128\n" +
-	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"z\n" +
+	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"p\n" +
 	"\x0fCreateNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
-	"\tshard_ids\x18\x02 \x03(\x04R\bshardIds\x126\n" +
-	"\x05quota\x18\x03 \x01(\v2\x16.conclave.log.v1.QuotaB\b\xaa\xf4\xbc\x8e\f\x02\b\rR\x05quota\"Q\n" +
+	"\tshard_ids\x18\x02 \x03(\x04R\bshardIds\x12,\n" +
+	"\x05quota\x18\x03 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\"Q\n" +
 	"\x15CreateNamespaceResult\x128\n" +
-	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"p\n" +
+	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"f\n" +
 	"\x0fDeleteNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
-	"\bfinished\x18\x02 \x01(\bR\bfinished\x12-\n" +
-	"\rlast_revision\x18\x03 \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x0eR\flastRevision\"Q\n" +
+	"\bfinished\x18\x02 \x01(\bR\bfinished\x12#\n" +
+	"\rlast_revision\x18\x03 \x01(\x03R\flastRevision\"Q\n" +
 	"\x15DeleteNamespaceResult\x128\n" +
 	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"\x0f\n" +
 	"\rDropNamespace\"\x15\n" +

@@ -656,806 +656,6 @@ func (m *ComputeHashResult) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *ClaimEpoch) EqualVT(that *ClaimEpoch) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Epoch != that.Epoch {
-		return false
-	}
-	if this.Node != that.Node {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ClaimEpoch) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ClaimEpoch)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ClaimEpochResult) EqualVT(that *ClaimEpochResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Epoch != that.Epoch {
-		return false
-	}
-	if this.ClockMs != that.ClockMs {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ClaimEpochResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ClaimEpochResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *Node) EqualVT(that *Node) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Incarnation != that.Incarnation {
-		return false
-	}
-	if this.Generation != that.Generation {
-		return false
-	}
-	if this.ReplicaId != that.ReplicaId {
-		return false
-	}
-	if this.PeerUrl != that.PeerUrl {
-		return false
-	}
-	if len(this.ClientUrls) != len(that.ClientUrls) {
-		return false
-	}
-	for i, vx := range this.ClientUrls {
-		vy := that.ClientUrls[i]
-		if vx != vy {
-			return false
-		}
-	}
-	if this.Version != that.Version {
-		return false
-	}
-	if this.Format != that.Format {
-		return false
-	}
-	if this.Starts != that.Starts {
-		return false
-	}
-	if len(this.StartNonces) != len(that.StartNonces) {
-		return false
-	}
-	for i, vx := range this.StartNonces {
-		vy := that.StartNonces[i]
-		if vx != vy {
-			return false
-		}
-	}
-	if this.Stage != that.Stage {
-		return false
-	}
-	if this.Learner != that.Learner {
-		return false
-	}
-	if this.JoinsAsLearner != that.JoinsAsLearner {
-		return false
-	}
-	if this.RemovedReplicaId != that.RemovedReplicaId {
-		return false
-	}
-	if this.Zone != that.Zone {
-		return false
-	}
-	if this.Draining != that.Draining {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Node) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Node)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RegisterNode) EqualVT(that *RegisterNode) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Node.EqualVT(that.Node) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RegisterNode) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RegisterNode)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RegisterNodeResult) EqualVT(that *RegisterNodeResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Node.EqualVT(that.Node) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RegisterNodeResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RegisterNodeResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ReplaceNode) EqualVT(that *ReplaceNode) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Staged != that.Staged {
-		return false
-	}
-	if this.LastFounderId != that.LastFounderId {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ReplaceNode) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ReplaceNode)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ReplaceNodeResult) EqualVT(that *ReplaceNodeResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Node.EqualVT(that.Node) {
-		return false
-	}
-	if this.RemovedReplicaId != that.RemovedReplicaId {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ReplaceNodeResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ReplaceNodeResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *AddNode) EqualVT(that *AddNode) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.PeerUrl != that.PeerUrl {
-		return false
-	}
-	if this.Learner != that.Learner {
-		return false
-	}
-	if this.LastFounderId != that.LastFounderId {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *AddNode) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*AddNode)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *AddNodeResult) EqualVT(that *AddNodeResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Node.EqualVT(that.Node) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *AddNodeResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*AddNodeResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RemoveNode) EqualVT(that *RemoveNode) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.ReplicaId != that.ReplicaId {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RemoveNode) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RemoveNode)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RemoveNodeResult) EqualVT(that *RemoveNodeResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Node.EqualVT(that.Node) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RemoveNodeResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RemoveNodeResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *PromoteNode) EqualVT(that *PromoteNode) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *PromoteNode) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*PromoteNode)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *PromoteNodeResult) EqualVT(that *PromoteNodeResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Node.EqualVT(that.Node) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *PromoteNodeResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*PromoteNodeResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *UpdateNode) EqualVT(that *UpdateNode) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.PeerUrl != that.PeerUrl {
-		return false
-	}
-	if this.NewName != that.NewName {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *UpdateNode) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*UpdateNode)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *UpdateNodeResult) EqualVT(that *UpdateNodeResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Node.EqualVT(that.Node) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *UpdateNodeResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*UpdateNodeResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *FinishNode) EqualVT(that *FinishNode) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.ReplicaId != that.ReplicaId {
-		return false
-	}
-	if this.Stage != that.Stage {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *FinishNode) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*FinishNode)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *FinishNodeResult) EqualVT(that *FinishNodeResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Node.EqualVT(that.Node) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *FinishNodeResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*FinishNodeResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *Refound) EqualVT(that *Refound) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Skip != that.Skip {
-		return false
-	}
-	if this.EndSessions != that.EndSessions {
-		return false
-	}
-	if len(this.Nodes) != len(that.Nodes) {
-		return false
-	}
-	for i, vx := range this.Nodes {
-		vy := that.Nodes[i]
-		if p, q := vx, vy; p != q {
-			if p == nil {
-				p = &Node{}
-			}
-			if q == nil {
-				q = &Node{}
-			}
-			if !p.EqualVT(q) {
-				return false
-			}
-		}
-	}
-	if this.KeepHistory != that.KeepHistory {
-		return false
-	}
-	if this.Floor != that.Floor {
-		return false
-	}
-	if this.Linger != that.Linger {
-		return false
-	}
-	if string(this.TokenKey) != string(that.TokenKey) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Refound) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Refound)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RefoundResult) EqualVT(that *RefoundResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Ended != that.Ended {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RefoundResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RefoundResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *Namespace) EqualVT(that *Namespace) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Id != that.Id {
-		return false
-	}
-	if this.ShardId != that.ShardId {
-		return false
-	}
-	if this.State != that.State {
-		return false
-	}
-	if this.CreatedMs != that.CreatedMs {
-		return false
-	}
-	if !this.Quota.EqualVT(that.Quota) {
-		return false
-	}
-	if this.OwnShard != that.OwnShard {
-		return false
-	}
-	if this.FirstRevision != that.FirstRevision {
-		return false
-	}
-	if this.Protected != that.Protected {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Namespace) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Namespace)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *Quota) EqualVT(that *Quota) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.MaxBytes != that.MaxBytes {
-		return false
-	}
-	if this.MaxWrites != that.MaxWrites {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *Quota) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*Quota)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *SetQuota) EqualVT(that *SetQuota) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if p, q := this.MaxBytes, that.MaxBytes; (p == nil && q != nil) || (p != nil && (q == nil || *p != *q)) {
-		return false
-	}
-	if p, q := this.MaxWrites, that.MaxWrites; (p == nil && q != nil) || (p != nil && (q == nil || *p != *q)) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *SetQuota) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*SetQuota)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *SetQuotaResult) EqualVT(that *SetQuotaResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Namespace.EqualVT(that.Namespace) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *SetQuotaResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*SetQuotaResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ProtectNamespace) EqualVT(that *ProtectNamespace) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Protected != that.Protected {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ProtectNamespace) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ProtectNamespace)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ProtectNamespaceResult) EqualVT(that *ProtectNamespaceResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Namespace.EqualVT(that.Namespace) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ProtectNamespaceResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ProtectNamespaceResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *CreateNamespace) EqualVT(that *CreateNamespace) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if len(this.ShardIds) != len(that.ShardIds) {
-		return false
-	}
-	for i, vx := range this.ShardIds {
-		vy := that.ShardIds[i]
-		if vx != vy {
-			return false
-		}
-	}
-	if !this.Quota.EqualVT(that.Quota) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CreateNamespace) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CreateNamespace)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *CreateNamespaceResult) EqualVT(that *CreateNamespaceResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Namespace.EqualVT(that.Namespace) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CreateNamespaceResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CreateNamespaceResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DeleteNamespace) EqualVT(that *DeleteNamespace) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Name != that.Name {
-		return false
-	}
-	if this.Finished != that.Finished {
-		return false
-	}
-	if this.LastRevision != that.LastRevision {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DeleteNamespace) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DeleteNamespace)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DeleteNamespaceResult) EqualVT(that *DeleteNamespaceResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if !this.Namespace.EqualVT(that.Namespace) {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DeleteNamespaceResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DeleteNamespaceResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DropNamespace) EqualVT(that *DropNamespace) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DropNamespace) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DropNamespace)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *DropNamespaceResult) EqualVT(that *DropNamespaceResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *DropNamespaceResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*DropNamespaceResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ComputeHash) EqualVT(that *ComputeHash) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ComputeHash) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ComputeHash)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *ComputeHashResult) EqualVT(that *ComputeHashResult) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Index != that.Index {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ComputeHashResult) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ComputeHashResult)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *ClaimEpoch) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -7741,8 +6941,6 @@ func (m *ClaimEpoch) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ClaimEpochResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *Node) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -8330,8 +7528,6 @@ func (m *RegisterNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *RegisterNodeResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *ReplaceNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -8458,8 +7654,6 @@ func (m *ReplaceNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ReplaceNodeResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *AddNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -8622,8 +7816,6 @@ func (m *AddNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *AddNodeResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *RemoveNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -8730,8 +7922,6 @@ func (m *RemoveNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *RemoveNodeResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *PromoteNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -8819,8 +8009,6 @@ func (m *PromoteNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *PromoteNodeResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *UpdateNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -8980,8 +8168,6 @@ func (m *UpdateNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *UpdateNodeResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *FinishNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -9107,8 +8293,6 @@ func (m *FinishNode) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *FinishNodeResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *Refound) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -9323,10 +8507,6 @@ func (m *Refound) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *RefoundResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *Namespace) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *Quota) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -9543,8 +8723,6 @@ func (m *SetQuota) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *SetQuotaResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *ProtectNamespace) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -9652,8 +8830,6 @@ func (m *ProtectNamespace) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ProtectNamespaceResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *CreateNamespace) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -9853,8 +9029,6 @@ func (m *CreateNamespace) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *CreateNamespaceResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *DeleteNamespace) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -9981,8 +9155,6 @@ func (m *DeleteNamespace) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *DeleteNamespaceResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *DropNamespace) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -10034,8 +9206,6 @@ func (m *DropNamespace) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *DropNamespaceResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
 func (m *ComputeHash) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -10087,4 +9257,3 @@ func (m *ComputeHash) UnmarshalVTUnsafe(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ComputeHashResult) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

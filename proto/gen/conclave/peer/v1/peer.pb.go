@@ -1129,9 +1129,8 @@ type StatusResponse struct {
 	// The free space on the data directory's disk. Absent if the disk is not monitored.
 	FreeBytes *int64 `protobuf:"varint,13,opt,name=free_bytes,json=freeBytes,proto3,oneof" json:"free_bytes,omitempty"`
 	// The node's --etcd-namespace.
-	EtcdNamespace string `protobuf:"bytes,14,opt,name=etcd_namespace,json=etcdNamespace,proto3" json:"etcd_namespace,omitempty"`
-	// Absent if the node's version is older than 0.4.0.
-	Binary *Binary `protobuf:"bytes,15,opt,name=binary,proto3" json:"binary,omitempty"`
+	EtcdNamespace string  `protobuf:"bytes,14,opt,name=etcd_namespace,json=etcdNamespace,proto3" json:"etcd_namespace,omitempty"`
+	Binary        *Binary `protobuf:"bytes,15,opt,name=binary,proto3" json:"binary,omitempty"`
 	// The node's limits on its in-memory state and on its state on disk, and the disk space that must stay
 	// free. 0 is none.
 	MemoryLimitBytes int64 `protobuf:"varint,16,opt,name=memory_limit_bytes,json=memoryLimitBytes,proto3" json:"memory_limit_bytes,omitempty"`
@@ -1149,19 +1148,16 @@ type StatusResponse struct {
 	// A quarantined replica is listed here, and not in shards.
 	Damage []*Damage `protobuf:"bytes,30,rep,name=damage,proto3" json:"damage,omitempty"`
 	// The number of times that the node has rebuilt damaged data in the last 24 hours.
-	RecentRebuilds uint32 `protobuf:"varint,31,opt,name=recent_rebuilds,json=recentRebuilds,proto3" json:"recent_rebuilds,omitempty"`
-	// Absent if the node's version is 0.4.0 or older.
-	Clocks *Clocks `protobuf:"bytes,40,opt,name=clocks,proto3" json:"clocks,omitempty"`
+	RecentRebuilds uint32  `protobuf:"varint,31,opt,name=recent_rebuilds,json=recentRebuilds,proto3" json:"recent_rebuilds,omitempty"`
+	Clocks         *Clocks `protobuf:"bytes,40,opt,name=clocks,proto3" json:"clocks,omitempty"`
 	// When the newest backup of the cluster that was confirmed to the node was taken, 0 if there is none.
-	// Absent if the node's version is 0.5.0 or older.
 	LastBackupMs *int64 `protobuf:"varint,50,opt,name=last_backup_ms,json=lastBackupMs,proto3,oneof" json:"last_backup_ms,omitempty"`
 	// What takes the most of the in-memory state, once that is above half of its limit.
 	MostMemory *MemoryUse `protobuf:"bytes,55,opt,name=most_memory,json=mostMemory,proto3" json:"most_memory,omitempty"`
 	// The node is near its limit of disk space or its quota, or at it.
 	NearNoSpace bool `protobuf:"varint,56,opt,name=near_no_space,json=nearNoSpace,proto3" json:"near_no_space,omitempty"`
 	// The node has too little disk space left to replace done jobs by new ones.
-	ReserveUsed bool `protobuf:"varint,57,opt,name=reserve_used,json=reserveUsed,proto3" json:"reserve_used,omitempty"`
-	// Absent if the node's version is 0.5.0 or older.
+	ReserveUsed   bool     `protobuf:"varint,57,opt,name=reserve_used,json=reserveUsed,proto3" json:"reserve_used,omitempty"`
 	Fitness       *Fitness `protobuf:"bytes,58,opt,name=fitness,proto3" json:"fitness,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1885,7 +1881,7 @@ type ShardStatus struct {
 	LeaderReplicaId uint64                 `protobuf:"varint,4,opt,name=leader_replica_id,json=leaderReplicaId,proto3" json:"leader_replica_id,omitempty"`
 	IsLeader        bool                   `protobuf:"varint,5,opt,name=is_leader,json=isLeader,proto3" json:"is_leader,omitempty"`
 	ReplicaId       uint64                 `protobuf:"varint,6,opt,name=replica_id,json=replicaId,proto3" json:"replica_id,omitempty"`
-	// The size of the state, a few seconds old. Before 0.4.0, only with placement.
+	// The size of the state, a few seconds old.
 	StateBytes int64 `protobuf:"varint,7,opt,name=state_bytes,json=stateBytes,proto3" json:"state_bytes,omitempty"`
 	// The node leads at an operator's request, so balancing leaves the shard alone.
 	Pinned bool `protobuf:"varint,8,opt,name=pinned,proto3" json:"pinned,omitempty"`

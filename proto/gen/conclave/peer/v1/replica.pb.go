@@ -757,10 +757,9 @@ type SaveRequest struct {
 	Rescue bool `protobuf:"varint,4,opt,name=rescue,proto3" json:"rescue,omitempty"`
 	// With rescue: send no data, only the end of the log.
 	Probe bool `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"`
-	// Save the whole shard as the replica has applied it, without a quorum. Nodes with a command format
-	// below 15 ignore this field.
+	// Save the whole shard as the replica has applied it, without a quorum.
 	Stale bool `protobuf:"varint,6,opt,name=stale,proto3" json:"stale,omitempty"`
-	// The newest command format that the caller supports. Releases up to format 14 omit it.
+	// The newest command format that the caller supports.
 	Format        uint32 `protobuf:"varint,7,opt,name=format,proto3" json:"format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

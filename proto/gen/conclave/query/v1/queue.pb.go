@@ -1062,7 +1062,7 @@ type ListQueues struct {
 	Limit  int32                  `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	// This reads what all sessions own.
 	CountWorkers bool `protobuf:"varint,4,opt,name=count_workers,json=countWorkers,proto3" json:"count_workers,omitempty"`
-	// Only the queues that have jobs or waiting workers. Version 0.5.0 ignores this field.
+	// Only the queues that have jobs or waiting workers.
 	InUse bool `protobuf:"varint,5,opt,name=in_use,json=inUse,proto3" json:"in_use,omitempty"`
 	// Absent: all names.
 	Visible       *Visible `protobuf:"bytes,10,opt,name=visible,proto3" json:"visible,omitempty"`

@@ -38,31 +38,6 @@ func (m *CounterRecord) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *CounterRecord) EqualVT(that *CounterRecord) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Value != that.Value {
-		return false
-	}
-	if this.Given != that.Given {
-		return false
-	}
-	if this.Floor != that.Floor {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CounterRecord) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CounterRecord)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *CounterRecord) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -238,4 +213,3 @@ func (m *CounterRecord) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *CounterRecord) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

@@ -89,97 +89,6 @@ func (m *CandidateRecord) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *ElectionRecord) EqualVT(that *ElectionRecord) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if this.Term != that.Term {
-		return false
-	}
-	if string(this.Value) != string(that.Value) {
-		return false
-	}
-	if equal, ok := interface{}(this.Card).(interface{ EqualVT(*v1.Card) bool }); ok {
-		if !equal.EqualVT(that.Card) {
-			return false
-		}
-	} else if !proto.Equal(this.Card, that.Card) {
-		return false
-	}
-	if this.Priority != that.Priority {
-		return false
-	}
-	if this.Ticket != that.Ticket {
-		return false
-	}
-	if this.ChangedRevision != that.ChangedRevision {
-		return false
-	}
-	if this.Waiting != that.Waiting {
-		return false
-	}
-	if this.HandOverReason != that.HandOverReason {
-		return false
-	}
-	if this.HandOverActor != that.HandOverActor {
-		return false
-	}
-	if this.HandOverForgetMs != that.HandOverForgetMs {
-		return false
-	}
-	if this.HandOverUser != that.HandOverUser {
-		return false
-	}
-	if this.HandOverUserForgetMs != that.HandOverUserForgetMs {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ElectionRecord) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ElectionRecord)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *CandidateRecord) EqualVT(that *CandidateRecord) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if string(this.Value) != string(that.Value) {
-		return false
-	}
-	if equal, ok := interface{}(this.Card).(interface{ EqualVT(*v1.Card) bool }); ok {
-		if !equal.EqualVT(that.Card) {
-			return false
-		}
-	} else if !proto.Equal(this.Card, that.Card) {
-		return false
-	}
-	if this.UntilMs != that.UntilMs {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *CandidateRecord) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*CandidateRecord)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *ElectionRecord) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -1009,6 +918,3 @@ func (m *CandidateRecord) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ElectionRecord) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *CandidateRecord) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

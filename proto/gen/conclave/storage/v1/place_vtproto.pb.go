@@ -45,35 +45,6 @@ func (m *PlaceRecord) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *PlaceRecord) EqualVT(that *PlaceRecord) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if equal, ok := interface{}(this.Card).(interface{ EqualVT(*v1.Card) bool }); ok {
-		if !equal.EqualVT(that.Card) {
-			return false
-		}
-	} else if !proto.Equal(this.Card, that.Card) {
-		return false
-	}
-	if this.UntilMs != that.UntilMs {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *PlaceRecord) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*PlaceRecord)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *PlaceRecord) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -298,4 +269,3 @@ func (m *PlaceRecord) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *PlaceRecord) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

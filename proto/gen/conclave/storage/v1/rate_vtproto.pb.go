@@ -69,75 +69,6 @@ func (m *RateWaitRecord) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *RateRecord) EqualVT(that *RateRecord) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Missing != that.Missing {
-		return false
-	}
-	if this.AtMs != that.AtMs {
-		return false
-	}
-	if equal, ok := interface{}(this.Rate).(interface{ EqualVT(*v1.Rate) bool }); ok {
-		if !equal.EqualVT(that.Rate) {
-			return false
-		}
-	} else if !proto.Equal(this.Rate, that.Rate) {
-		return false
-	}
-	if this.Fixed != that.Fixed {
-		return false
-	}
-	if this.LookMs != that.LookMs {
-		return false
-	}
-	if this.Excess != that.Excess {
-		return false
-	}
-	if this.Serial != that.Serial {
-		return false
-	}
-	if this.ChangedSerial != that.ChangedSerial {
-		return false
-	}
-	if this.Waits != that.Waits {
-		return false
-	}
-	if this.PinnedMs != that.PinnedMs {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RateRecord) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RateRecord)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
-func (this *RateWaitRecord) EqualVT(that *RateWaitRecord) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Tokens != that.Tokens {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *RateWaitRecord) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*RateWaitRecord)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *RateRecord) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -678,6 +609,3 @@ func (m *RateWaitRecord) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *RateRecord) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
-
-func (m *RateWaitRecord) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

@@ -58,65 +58,6 @@ func (m *InstanceRecord) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *InstanceRecord) EqualVT(that *InstanceRecord) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Address != that.Address {
-		return false
-	}
-	if len(this.Metadata) != len(that.Metadata) {
-		return false
-	}
-	for i, vx := range this.Metadata {
-		vy, ok := that.Metadata[i]
-		if !ok {
-			return false
-		}
-		if vx != vy {
-			return false
-		}
-	}
-	if this.Weight != that.Weight {
-		return false
-	}
-	if this.Zone != that.Zone {
-		return false
-	}
-	if this.Status != that.Status {
-		return false
-	}
-	if this.LeaseId != that.LeaseId {
-		return false
-	}
-	if equal, ok := interface{}(this.Card).(interface{ EqualVT(*v1.Card) bool }); ok {
-		if !equal.EqualVT(that.Card) {
-			return false
-		}
-	} else if !proto.Equal(this.Card, that.Card) {
-		return false
-	}
-	if this.CreateRevision != that.CreateRevision {
-		return false
-	}
-	if this.ModRevision != that.ModRevision {
-		return false
-	}
-	if this.AdminDrain != that.AdminDrain {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *InstanceRecord) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*InstanceRecord)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *InstanceRecord) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -695,4 +636,3 @@ func (m *InstanceRecord) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *InstanceRecord) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }

@@ -43,34 +43,6 @@ func (m *ImportRecord) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
-func (this *ImportRecord) EqualVT(that *ImportRecord) bool {
-	if this == that {
-		return true
-	} else if this == nil || that == nil {
-		return false
-	}
-	if this.Source != that.Source {
-		return false
-	}
-	if this.Revision != that.Revision {
-		return false
-	}
-	if string(this.Next) != string(that.Next) {
-		return false
-	}
-	if this.Complete != that.Complete {
-		return false
-	}
-	return string(this.unknownFields) == string(that.unknownFields)
-}
-
-func (this *ImportRecord) EqualMessageVT(thatMsg proto.Message) bool {
-	that, ok := thatMsg.(*ImportRecord)
-	if !ok {
-		return false
-	}
-	return this.EqualVT(that)
-}
 func (m *ImportRecord) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -313,4 +285,3 @@ func (m *ImportRecord) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ImportRecord) UnmarshalVTUnsafe(dAtA []byte) error { return m.UnmarshalVT(dAtA) }
