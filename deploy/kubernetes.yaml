@@ -51,7 +51,7 @@ metadata:
   name: conclave
   labels: {app.kubernetes.io/name: conclave}
   annotations:
-    conclave/template: "fb040450a7085b03"
+    conclave/template: "7fdfb060ae1e9a07"
 spec:
   serviceName: conclave-nodes
   replicas: 3
@@ -85,7 +85,7 @@ spec:
           labelSelector: {matchLabels: {app.kubernetes.io/name: conclave}}
       containers:
         - name: conclave
-          image: conclave:0.6.0
+          image: conclave:0.7.0-dev
           command:
             - conclave
             - server
@@ -205,7 +205,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: backup
-              image: conclave:0.6.0
+              image: conclave:0.7.0-dev
               command: [conclave, snapshot, save, --all, --keep=24, --period=1h, /backups]
               env:
                 - {name: CONCLAVE_ENDPOINTS, value: "https://conclave:7400"}

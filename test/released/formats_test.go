@@ -13,7 +13,7 @@ import (
 )
 
 // formats has the newest command format of each release.
-var formats = map[string]int{firstRelease: 3, "f6274449": 5, "c0d23033": 13, "0a7823b5": 14, "431b9a69": 15}
+var formats = map[string]int{firstRelease: 3, "f6274449": 5, "c0d23033": 13, "0a7823b5": 14, "431b9a69": 15, "27a87827": 16}
 
 var sinceMark = regexp.MustCompile(`(\w+ = \d+) \[[^\]]*since = (\d+)`)
 

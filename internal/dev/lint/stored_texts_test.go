@@ -19,8 +19,8 @@ const storedTextsFile = "statemachine/testdata/stored_texts.txt"
 
 // The file's first lines are released and never change. A release raises both constants.
 const (
-	releasedTextLines  = 305
-	releasedTextDigest = "2fbe62b358bf20291c135b544a68d195d5b9d6ebdfed105ffa9e4759c8a1603e"
+	releasedTextLines  = 309
+	releasedTextDigest = "96baa888841702e0916399c17c92ee3abeb864fb4b45bf40f61159813a7352f9"
 )
 
 // The strings in the source of apply are exactly those of the golden file.
