@@ -103,23 +103,3 @@ func TestConfirmedBackupSurvivesARestart(t *testing.T) {
 		}
 	}
 }
-
-// The copy of a backup for an older client has the same records when this version reads it. Promise U1
-func TestBackupForAnOlderClient(t *testing.T) {
-	n := newRig(t, 1).nodes[0]
-	n.put("k", "v")
-	var file, older bytes.Buffer
-	if err := errors.Join(n.BackupNamespace(within(t), "default", 0, &file), backup.ToVersion1(&older, bytes.NewReader(file.Bytes()))); err != nil {
-		t.Fatal(err)
-	}
-	const versionOffset = 8
-	if got, old := file.Bytes()[versionOffset], older.Bytes()[versionOffset]; got != backup.Version || old != 1 {
-		t.Errorf("the versions are %d and %d", got, old)
-	}
-	if want, got := savedRecords(t, file.Bytes()), savedRecords(t, older.Bytes()); !maps.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	if err := backup.ToVersion1(new(bytes.Buffer), bytes.NewReader(file.Bytes()[:file.Len()-1])); !errors.Is(err, backup.ErrDamaged) {
-		t.Errorf("a truncated original: %v", err)
-	}
-}

@@ -37,11 +37,6 @@ func (c *Cluster) QueryAll(ctx context.Context, shard uint64, opts ReadOptions, 
 	return c.reader.QueryAll(ctx, shard, opts, queries, answered)
 }
 
-// CommandFormat returns the active command format, which all nodes support.
-func (c *Cluster) CommandFormat() uint32 {
-	return c.catalog.Format()
-}
-
 // Subscribe subscribes to the events of a shard. The subscription gets feed.ErrReset when they begin
 // to come from another replica. Neither it nor Watch checks permissions: see package rights.
 func (c *Cluster) Subscribe(ctx context.Context, shard uint64, f feed.Filter) (*feed.Subscription, error) {
@@ -52,6 +47,3 @@ func (c *Cluster) Subscribe(ctx context.Context, shard uint64, f feed.Filter) (*
 func (c *Cluster) Watch(ctx context.Context, shard uint64, req feed.WatchRequest) (*feed.Watcher, error) {
 	return c.reader.Watch(ctx, shard, req)
 }
-
-// CheckFormat returns an error unless a command format is active.
-func (c *Cluster) CheckFormat(format uint32) error { return c.catalog.CheckFormat(format) }

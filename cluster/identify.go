@@ -65,11 +65,14 @@ func (c *Cluster) resume(ctx context.Context, stored datadir.Identity) (datadir.
 		c.cfg.Log.Warn().Msgf("--data-shards %d has no effect, because the cluster was created with %d: "+
 			"to add shards, run `conclave placement set` and `conclave shard add`", c.cfg.DataShards, have)
 	}
+	client := c.cfg.clientFor(stored, slices.Concat(c.cfg.knownPeers(stored), c.cfg.InitialCluster))
+	defer client.Close()
+	if err := bootstrap.CheckVersions(ctx, c.cfg.bootstrap(), stored, client); err != nil {
+		return stored, err
+	}
 	if err := c.cfg.dir().PlaceLog(c.cfg.WALDir, stored, c.cfg.Log); err != nil {
 		return stored, err
 	}
-	client := c.cfg.clientFor(stored, slices.Concat(c.cfg.knownPeers(stored), c.cfg.InitialCluster))
-	defer client.Close()
 	id, err := recovery.Force(ctx, c.cfg.recovery(), stored, client)
 	if err != nil {
 		return id, err

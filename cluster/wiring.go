@@ -52,7 +52,7 @@ func (c *Cluster) assemble(tolerate bool) {
 		Tolerate: tolerate, Fatal: c.fatal,
 		Progress: func(shard uint64) map[string]uint64 { return c.peers.Progress(shard) },
 		AtLimit:  func(shard uint64, namespace uint32) bool { return c.gate.LacksSpace(shard, namespace) },
-		Mux:      c.port.Mux(), Now: c.Now, Time: c.time, Format: c.CommandFormat, Stopping: stopping, Log: cfg.Log,
+		Mux:      c.port.Mux(), Now: c.Now, Time: c.time, Format: func() uint32 { return c.catalog.Format() }, Stopping: stopping, Log: cfg.Log,
 	})
 	c.catalog = cfg.newCatalog(c.id, c.replicas)
 	c.client = peers.NewClient(cfg.network(), c.catalog, cfg.ClusterToken)
@@ -70,7 +70,7 @@ func (c *Cluster) assemble(tolerate bool) {
 	})
 	c.gate = admission.New(admission.Options{
 		Name: cfg.Name, MemoryLimit: cfg.StateMemory, MemoryUsed: c.replicas.StateMemory, MostMemory: c.MostMemory,
-		Disk: c.fitness.Disk, Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Format: c.CommandFormat, Log: cfg.Log,
+		Disk: c.fitness.Disk, Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Log: cfg.Log,
 		Learner: func(node string) bool { return catalog.IsLearner(c.catalog.Node(node)) },
 	})
 	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, c.gate)
@@ -124,10 +124,7 @@ func (c *Cluster) repairs(client *peers.Client) repair.Local {
 func (c *Cluster) transportConfig(self transport.Hello, registry *transport.Registry) transport.Config {
 	return transport.Config{
 		Self: self, Former: c.id.Former, Registry: registry,
-		Admit: func(peer transport.Hello) error {
-			c.guard.CheckHello(peer)
-			return c.catalog.Admit(peer)
-		},
+		Admit:                  c.catalog.Admit,
 		Vouch:                  c.catalog.VerifyNode,
 		Dial:                   func(ctx context.Context, address string) (net.Conn, error) { return c.client.Connect(ctx, address) },
 		OnRefused:              c.registrar.RejectedBy,

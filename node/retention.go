@@ -23,7 +23,7 @@ type retention struct {
 }
 
 // moment is a revision, and when this node saw it. It ages the revisions that have no stored time: those
-// after the last one that has, and all of them while an upgrade from command format 13 is not finalized.
+// after the last one that has.
 type moment struct {
 	revision int64
 	at       time.Time

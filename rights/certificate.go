@@ -39,8 +39,8 @@ func (c *certificate) ignored(etcdRules, fromEtcd bool) string {
 	case c.Subject.CommonName == "":
 		return "it has no common name"
 	case !etcdRules && (secure.IsNode(c.Certificate) || secure.NamesServerUse(c.Certificate)):
-		return "it is also valid for servers, which is not accepted if authentication is enabled while a node runs an earlier release; " +
-			"use a client-only certificate (`conclave cert client`), or disable and enable authentication after all nodes are upgraded"
+		return "it is also valid for servers, which is not accepted because an earlier release enabled authentication; " +
+			"use a client-only certificate (`conclave cert client`), or disable and enable authentication"
 	case !etcdRules:
 		return ""
 	case c.unused && (fromEtcd || secure.NamesServerUse(c.Certificate)):
@@ -72,9 +72,6 @@ func (g *Guard) refused(ctx context.Context, t *table, refusal *logv1.Refusal) {
 	}
 }
 
-// etcdCertificatesFormat is the command format from which EnableAuth selects etcd's rules.
-const etcdCertificatesFormat = 8
-
 // checkLockout checks whether the caller keeps access once authentication is enabled. It returns
 // an error if the caller's certificate names root but would be ignored, and root has no password.
 // In the other doubtful cases it returns a warning: somebody else may hold root's certificate.
@@ -91,7 +88,7 @@ func (g *Guard) checkLockout(ctx context.Context, t *table) (warning string, err
 		}
 		return warning, nil
 	}
-	u, refusal := t.holder(c.cert, g.cluster.CommandFormat() >= etcdCertificatesFormat)
+	u, refusal := t.holder(c.cert, true)
 	switch {
 	case refusal == nil && (u == admin || u.root || admin.hash() != nil):
 		return "", nil

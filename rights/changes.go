@@ -9,12 +9,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// backupFormat is the command format from which all nodes know the backup permission, and keep the key
-// that signs tokens out of their backups.
-const backupFormat = 15
-
-// checkChange rejects a change of users or roles that conflicts with this node's settings, or with the
-// versions of the other nodes.
+// checkChange rejects a change of users or roles that conflicts with this node's settings.
 func (g *Guard) checkChange(cmd *logv1.Command) error {
 	switch name := cmd.GetAddUser().GetName(); {
 	case cmd.GetDisableAuth() != nil && g.cfg.Required:
@@ -22,8 +17,6 @@ func (g *Guard) checkChange(cmd *logv1.Command) error {
 	case g.cfg.Issuers.Has(name):
 		return refused(logv1.Reason_REASON_INVALID_ARGUMENT,
 			fmt.Sprintf("%q is the name of an issuer; add its users with `conclave user add --no-password %[1]s:SUBJECT`", name))
-	case cmd.GetGrantPermission().GetPermission().GetThing() == logv1.Thing_THING_BACKUP:
-		return g.cluster.CheckFormat(backupFormat)
 	}
 	return nil
 }

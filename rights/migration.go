@@ -106,9 +106,9 @@ func (g *Guard) PlanImport(ctx context.Context, where cluster.Namespace, auth et
 // importBatch is the number of changes after which Import starts no further step.
 const importBatch = 100
 
-// From wholeRoleFormat on, one command adds a role of up to maxWholeRoleBytes. If the import of any other
+// One command adds a role of up to maxWholeRoleBytes. If the import of any other
 // role is interrupted, the next plan treats it as an existing role with other permissions, and warns about it.
-const wholeRoleFormat, maxWholeRoleBytes = 15, 1 << 20
+const maxWholeRoleBytes = 1 << 20
 
 // wholeRole joins the commands that add a role and grant its permissions.
 func wholeRole(step []*logv1.Command) *logv1.Command {
@@ -132,7 +132,7 @@ func (g *Guard) Import(ctx context.Context, plan etcdauth.Plan) (more bool, err 
 		if changes >= importBatch {
 			return true, nil
 		}
-		if step[0].GetAddRole() != nil && g.cluster.CommandFormat() >= wholeRoleFormat {
+		if step[0].GetAddRole() != nil {
 			if whole := wholeRole(step); whole.SizeVT() <= maxWholeRoleBytes {
 				step = []*logv1.Command{whole}
 			}

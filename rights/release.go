@@ -40,7 +40,7 @@ func (p *proposal) admitRelease(ctx context.Context, cmd *logv1.Command, denial 
 	if err != nil {
 		return nil, err
 	}
-	checked := answer.GetCheckRelease() // absent if the query was rejected, as by an older node
+	checked := answer.GetCheckRelease() // absent if the query was rejected
 	if result := checked.GetResult(); result != nil {
 		return releaseResult(result), nil
 	}

@@ -29,7 +29,10 @@ var errStalled = apierror.New(conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT,
 
 // Backup streams the state of the whole cluster.
 func (h clusterHandler) Backup(ctx context.Context, req *conclavev1.BackupRequest, stream sender[*conclavev1.BackupResponse]) error {
-	write := inFileVersion(req.GetFileVersion(), func(out io.Writer) error { return h.cluster.Backup(ctx, out) })
+	if err := checkFileVersion(req.GetFileVersion()); err != nil {
+		return err
+	}
+	write := func(out io.Writer) error { return h.cluster.Backup(ctx, out) }
 	err := pump(ctx, write, backupSender(h.cluster.BackupBytes(""), func(data []byte, remaining int64) error {
 		return stream.Send(&conclavev1.BackupResponse{Data: data, Remaining: remaining})
 	}))
@@ -39,9 +42,20 @@ func (h clusterHandler) Backup(ctx context.Context, req *conclavev1.BackupReques
 	return err
 }
 
+// checkFileVersion rejects a client that states that it cannot read this node's backups.
+func checkFileVersion(newest uint32) error {
+	if newest != 0 && newest < backup.Version {
+		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "backups have file version %d; upgrade the client", backup.Version)
+	}
+	return nil
+}
+
 // BackupNamespace streams what a namespace has.
 func (h clusterHandler) BackupNamespace(ctx context.Context, req *conclavev1.BackupNamespaceRequest, stream sender[*conclavev1.BackupNamespaceResponse]) error {
 	if err := asked(req, func(c *check) { c.revision("from_revision", req.GetFromRevision()) }); err != nil {
+		return err
+	}
+	if err := checkFileVersion(req.GetFileVersion()); err != nil {
 		return err
 	}
 	name := cmp.Or(req.GetNamespace(), cluster.DefaultNamespace)
@@ -52,12 +66,12 @@ func (h clusterHandler) BackupNamespace(ctx context.Context, req *conclavev1.Bac
 	case req.GetRescue() && req.GetFromRevision() != 0:
 		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "rescue and from_revision cannot both be set")
 	}
-	write := inFileVersion(req.GetFileVersion(), func(out io.Writer) error {
+	write := func(out io.Writer) error {
 		if req.GetRescue() {
 			return keeper.RescueNamespace(ctx, name, out)
 		}
 		return h.cluster.BackupNamespace(ctx, name, req.GetFromRevision(), out)
-	})
+	}
 	err := pump(ctx, write, backupSender(h.cluster.BackupBytes(name), func(data []byte, remaining int64) error {
 		return stream.Send(&conclavev1.BackupNamespaceResponse{Data: data, Remaining: remaining})
 	}))
@@ -65,19 +79,6 @@ func (h clusterHandler) BackupNamespace(ctx context.Context, req *conclavev1.Bac
 		h.countSent(ctx, false)
 	}
 	return err
-}
-
-// inFileVersion makes write produce a file that a client can read.
-func inFileVersion(newest uint32, write func(io.Writer) error) func(io.Writer) error {
-	if newest >= backup.Version {
-		return write
-	}
-	return func(out io.Writer) error {
-		return backup.Pipe(func(original io.Writer) (err error) {
-			defer func() { err = apierror.Recovered(recover(), err) }()
-			return write(original)
-		}, func(original io.Reader) error { return backup.ToVersion1(out, original) })
-	}
 }
 
 // backupSender sends a backup of about so many bytes.

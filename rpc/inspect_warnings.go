@@ -138,7 +138,7 @@ func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 func (w *warnings) addSmallLimits(members []cluster.Member) {
 	var largest int64
 	for _, m := range members {
-		if m.Status.GetBinary() != nil && !m.Node.GetLearner() { // older versions report no limit
+		if m.Status != nil && !m.Node.GetLearner() {
 			largest = max(largest, cmp.Or(m.Status.GetMemoryLimitBytes(), math.MaxInt64))
 		}
 	}

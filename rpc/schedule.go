@@ -1,8 +1,6 @@
 package rpc
 
 import (
-	"slices"
-
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
@@ -42,7 +40,6 @@ func (h scheduleHandler) planCreateSchedule(req *conclavev1.CreateScheduleReques
 	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_PutSchedule{PutSchedule: &logv1.PutSchedule{
 		Name: req.GetSchedule().GetName(), Schedule: s, DueMs: times.Next(now).UnixMilli(), Replace: req.GetReplace(),
-		NewSyntax: schedules.NewSyntax(s.GetCron(), now),
 	}}}
 	out.respond = func(result *logv1.Result) *conclavev1.CreateScheduleResponse {
 		made := result.GetPutSchedule()
@@ -151,14 +148,9 @@ func (h scheduleHandler) planListSchedules(req *conclavev1.ListSchedulesRequest)
 // shown returns a schedule with its next times.
 func (h scheduleHandler) shown(s *queryv1.ScheduleInfo) *conclavev1.Schedule {
 	out := translate.Schedule(s)
-	if schedules.NeedsConversion(s) && h.upgraded() { // the leader is about to convert it
+	if schedules.NeedsConversion(s) { // the leader is about to convert it
 		s = schedules.Converted(s, h.now())
 	}
 	out.Next = translate.Each(schedules.Upcoming(s, shownTimes), timestamppb.New)
 	return out
-}
-
-// upgraded reports whether all nodes know the crontab meaning of expressions.
-func (h scheduleHandler) upgraded() bool {
-	return !slices.ContainsFunc(h.cluster.Status().Members, func(n *logv1.Node) bool { return n.GetFormat() < schedules.CrontabFormat })
 }

@@ -32,6 +32,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/net/pipelining"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // Raft is the shard's log as its leader sees it.
@@ -83,7 +84,7 @@ type Config struct {
 	Floor func() uint64
 	// RoundTrip returns the network's round trip to a quorum. Default: 0, so one entry is in flight.
 	RoundTrip func() time.Duration
-	// Format returns the newest command format that all nodes know. Default: 1.
+	// Format returns the active command format. Default: entry.Format.
 	Format func() uint32
 	// AtLimit reports whether a namespace lacks the disk space or memory for new jobs. It may be nil.
 	AtLimit func(namespace uint32) bool
@@ -164,7 +165,7 @@ func New(raft Raft, state State, config Config) *Leader {
 		config.Floor = func() uint64 { return 0 }
 	}
 	if config.Format == nil {
-		config.Format = func() uint32 { return 1 }
+		config.Format = func() uint32 { return entry.Format }
 	}
 	if config.RoundTrip == nil {
 		config.RoundTrip = func() time.Duration { return 0 }

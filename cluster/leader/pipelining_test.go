@@ -10,12 +10,11 @@ import (
 
 const roundTrip = 20 * time.Millisecond
 
-// farApart runs a test with a serving leader whose followers are a round trip away, in a cluster with
-// a command format.
-func farApart(t *testing.T, format uint32, test func(t *testing.T, l *fakeLog)) {
+// farApart runs a test with a serving leader whose followers are a round trip away.
+func farApart(t *testing.T, test func(t *testing.T, l *fakeLog)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, func(c *Config) {
-			c.RoundTrip, c.Format = func() time.Duration { return roundTrip }, func() uint32 { return format }
+			c.RoundTrip = func() time.Duration { return roundTrip }
 		})
 		l.open(5)
 		l.serve()
@@ -31,7 +30,7 @@ func farApart(t *testing.T, format uint32, test func(t *testing.T, l *fakeLog)) 
 // Commands do not wait for the entries in flight, each of which names the one before. After a burst,
 // they wait for their turn and share an entry.
 func TestEntriesOverlap(t *testing.T) {
-	farApart(t, entry.ChainedFormat, func(t *testing.T, l *fakeLog) {
+	farApart(t, func(t *testing.T, l *fakeLog) {
 		var before uint64
 		for n := range uint32(5) {
 			l.must(n)
@@ -51,21 +50,8 @@ func TestEntriesOverlap(t *testing.T) {
 	})
 }
 
-// Older nodes would not keep the order.
-func TestOneEntryInFlightDuringUpgrade(t *testing.T) {
-	farApart(t, entry.ChainedFormat-1, func(_ *testing.T, l *fakeLog) {
-		l.must(1)
-		first := l.wantNext(1)
-		l.must(2)
-		<-time.After(roundTrip)
-		l.wantNext()
-		l.apply(first)
-		l.wantNext(2)
-	})
-}
-
 func TestBytesInFlightAreBounded(t *testing.T) {
-	farApart(t, entry.ChainedFormat, func(t *testing.T, l *fakeLog) {
+	farApart(t, func(t *testing.T, l *fakeLog) {
 		if _, err := l.Submit(nil, [][]byte{numberedCommand(1, maxBytesInFlight)}, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -81,7 +67,7 @@ func TestBytesInFlightAreBounded(t *testing.T) {
 // A dropped entry is proposed again with those after it, in order and before any new one, with the same
 // IDs and a clock that does not go back.
 func TestDroppedEntryKeepsItsPlace(t *testing.T) {
-	farApart(t, entry.ChainedFormat, func(t *testing.T, l *fakeLog) {
+	farApart(t, func(t *testing.T, l *fakeLog) {
 		var places []Place
 		var flying []entry.Entry
 		for n := range uint32(4) {
@@ -118,7 +104,7 @@ func TestDroppedEntryKeepsItsPlace(t *testing.T) {
 // If the epoch ends during a retry, only a batch that is certainly not in the log fails at once.
 // Promise T2
 func TestDeposedWhileRetrying(t *testing.T) {
-	farApart(t, entry.ChainedFormat, func(t *testing.T, l *fakeLog) {
+	farApart(t, func(t *testing.T, l *fakeLog) {
 		l.must(0)
 		l.wantNext(0)
 		l.dropNext = true

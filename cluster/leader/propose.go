@@ -3,8 +3,6 @@ package leader
 import (
 	"slices"
 	"time"
-
-	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // maxBytesInFlight is the size of the entries in flight from which no further one is proposed.
@@ -71,7 +69,7 @@ func (l *Leader) dequeue() *batch {
 // admitsLocked reports whether another entry may be proposed now. If it must wait for its turn, a timer
 // calls flush then.
 func (l *Leader) admitsLocked(now time.Time) bool {
-	if last := l.lastFlightLocked(); last != nil && (last.format < entry.ChainedFormat || l.mu.bytesInFlight >= maxBytesInFlight) {
+	if l.lastFlightLocked() != nil && l.mu.bytesInFlight >= maxBytesInFlight {
 		return false
 	}
 	ok, wait := l.mu.window.Admit(now, l.config.RoundTrip(), len(l.mu.flights))

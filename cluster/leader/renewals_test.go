@@ -79,7 +79,7 @@ func TestStallWithARenewalInFlight(t *testing.T) {
 		s := &shard{fakeLog: fakeLog{t: t, proposed: make(chan entry.Entry, 10)}}
 		s.Leader = New(s, s, Config{
 			MaxOps: 10, MaxBytes: 8 << 20, NextLeaseDue: s.NextDue,
-			RoundTrip: func() time.Duration { return roundTrip }, Format: func() uint32 { return entry.ChainedFormat },
+			RoundTrip: func() time.Duration { return roundTrip },
 			RenewalDeadline: func(command []byte) (int64, bool) {
 				return deadline, string(command) == string(numberedCommand(renewal, 1))
 			},

@@ -2,14 +2,12 @@ package leader
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/internal/schedules"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 const (
@@ -19,10 +17,6 @@ const (
 	fullPause = 10 * time.Second
 	// limitPause is how long it waits for its last job at a limit.
 	limitPause = 3 * time.Second
-	// formatPatience is how long a new leader waits for command format 7 before it fires a schedule
-	// without overlap. A node that has just started does not know the cluster's format yet, and
-	// the earlier rule skips the times that were missed while it was down.
-	formatPatience = 3 * time.Second
 )
 
 // runSchedules makes the jobs of schedules when their times come by the cluster time, until
@@ -35,7 +29,6 @@ func (l *Leader) runSchedules(ctx context.Context, moved <-chan struct{}) {
 	}
 	firing := &duty{leader: l, name: "fire schedules", moved: moved}
 	converting := &converter{duty: duty{leader: l, name: "convert schedules", moved: moved}}
-	began := time.Now()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -51,7 +44,7 @@ func (l *Leader) runSchedules(ctx context.Context, moved <-chan struct{}) {
 		converted := converting.run(ctx)
 		wait := time.Duration(-1)
 		if next, ok := l.state.NextWake(); ok {
-			if wait = time.UnixMilli(next).Sub(l.config.Now()); wait <= 0 && !l.fireSchedules(ctx, firing, began) {
+			if wait = time.UnixMilli(next).Sub(l.config.Now()); wait <= 0 && !l.fireSchedules(ctx, firing) {
 				wait = proposePause
 			}
 			wait = min(max(wait, 0), clockCheck)
@@ -67,12 +60,9 @@ func (l *Leader) runSchedules(ctx context.Context, moved <-chan struct{}) {
 
 // fireSchedules proposes the jobs that are due, and waits until they are decided. It returns false
 // if the caller is to wait before it tries again.
-func (l *Leader) fireSchedules(ctx context.Context, firing *duty, termBegan time.Time) bool {
+func (l *Leader) fireSchedules(ctx context.Context, firing *duty) bool {
 	now := l.config.Now()
 	due, err := l.state.DueSchedules(ctx, now.UnixMilli())
-	if l.config.Format() < schedules.CrontabFormat && time.Since(termBegan) < formatPatience {
-		due = slices.DeleteFunc(due, func(s *queryv1.ScheduleInfo) bool { return s.GetSchedule().GetAlone() })
-	}
 	if err != nil || len(due) == 0 {
 		return false
 	}
@@ -94,19 +84,16 @@ func (l *Leader) fire(s *queryv1.ScheduleInfo, now time.Time) *logv1.Command {
 	}
 	fire := &logv1.FireSchedule{
 		Name: s.GetName(), Version: s.GetVersion(), DueMs: s.GetDueMs(),
-		NextMs: plan.Next.UnixMilli(), RetryMs: now.Add(fullPause).UnixMilli(),
+		NextMs: plan.Next.UnixMilli(), RetryMs: now.Add(fullPause).UnixMilli(), CatchUp: plan.CatchUp,
 	}
-	if l.config.AtLimit != nil && l.config.Format() >= entry.LimitFormat && l.config.AtLimit(s.GetNamespaceId()) {
+	if l.config.AtLimit != nil && l.config.AtLimit(s.GetNamespaceId()) {
 		fire.AtLimit, fire.RetryMs = true, now.Add(limitPause).UnixMilli()
 	}
 	for _, at := range plan.Times {
 		fire.TimesMs = append(fire.TimesMs, at.UnixMilli())
 	}
-	if l.config.Format() >= schedules.CrontabFormat {
-		fire.CatchUp = plan.CatchUp
-		if plan.Missed > 0 {
-			fire.Missed, fire.LastMissedMs = plan.Missed, plan.LastMissed.UnixMilli()
-		}
+	if plan.Missed > 0 {
+		fire.Missed, fire.LastMissedMs = plan.Missed, plan.LastMissed.UnixMilli()
 	}
 	return &logv1.Command{NamespaceId: s.GetNamespaceId(), Body: &logv1.Command_FireSchedule{FireSchedule: fire}}
 }

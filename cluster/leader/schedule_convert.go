@@ -15,8 +15,7 @@ const convertPause = 250 * time.Millisecond
 
 var errNotConverted = errors.New("a conversion was not committed")
 
-// converter gives the schedules that an earlier release stored their crontab meaning. It starts
-// once all nodes know that meaning, so that a schedule's times do not depend on which node leads.
+// converter gives the schedules that an earlier release stored their crontab meaning.
 type converter struct {
 	duty
 	visited uint64              // see Config.OldSchedules
@@ -35,7 +34,7 @@ func (c *converter) run(ctx context.Context) bool {
 	if l.config.OldSchedules == nil {
 		return true
 	}
-	if l.config.Format() < schedules.CrontabFormat || time.Now().Before(c.retryAt) {
+	if time.Now().Before(c.retryAt) {
 		return false
 	}
 	visited, err := l.config.OldSchedules(ctx, c.visited, func(page []*queryv1.ScheduleInfo) error {

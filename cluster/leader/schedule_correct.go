@@ -36,7 +36,7 @@ func (l *Leader) correctSchedules(ctx context.Context, moved <-chan struct{}) {
 			due = at
 		}
 		last, lastAt = now, at
-		if at.Before(due) || !l.config.Time.Agreed() || l.config.Format() < schedules.RewindFormat {
+		if at.Before(due) || !l.config.Time.Agreed() {
 			continue
 		}
 		err := l.config.Schedules(ctx, func(page []*queryv1.ScheduleInfo) error {

@@ -7,7 +7,6 @@ import (
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // Guarantee P1: a leader asks for jobs of the times that are due, and of none before them.
@@ -23,18 +22,5 @@ func TestFire(t *testing.T) {
 	}
 	if fire.GetVersion() != 7 || fire.GetDueMs() != s.GetDueMs() || fire.GetNextMs() != due.UnixMilli()+2000 {
 		t.Errorf("the schedule is not the one that was looked at, or goes on at another time: %v", fire)
-	}
-}
-
-// Promise S4: the leader uses the fields of format 7 only once all nodes know them.
-func TestFireUsesKnownFields(t *testing.T) {
-	due := time.Unix(1_000_000_000, 0)
-	s := &queryv1.ScheduleInfo{DueMs: due.UnixMilli(), Schedule: &logv1.Schedule{Cron: "@every 1s", Missed: logv1.Missed_MISSED_ALL}}
-	for format, want := range map[uint32]uint32{6: 5, 7: 7} {
-		l := New(nil, nil, Config{Format: func() uint32 { return format }})
-		command := l.fire(s, due.Add(time.Hour))
-		if got := entry.MarksOf(l.encodeCommand(command)).Format; got > format || got < want {
-			t.Errorf("with format %d, the command needs format %d: %v", format, got, command)
-		}
 	}
 }

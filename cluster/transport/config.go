@@ -68,11 +68,6 @@ type Config struct {
 	// always has room.
 	SnapshotFits func(shardID uint64, node string) bool
 
-	// RoomForSnapshot is SnapshotFits with the sender's replica ID.
-	//
-	// Deprecated: A new node cannot resolve replica IDs yet. Use SnapshotFits.
-	RoomForSnapshot func(shardID, from uint64) bool
-
 	// OnDisconnected is called when the last Raft connection from a node has closed, unless this
 	// transport is closing. It must not block. It may be nil.
 	OnDisconnected func(node string)

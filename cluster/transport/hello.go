@@ -24,13 +24,11 @@ type Hello struct {
 	Incarnation uint64
 	// Generation counts how often a node of this name was replaced.
 	Generation uint64
-	// Start counts the process's starts with this data directory. It is 0 for nodes of
-	// versions that do not count them.
+	// Start counts the process's starts with this data directory.
 	Start uint64
 	// Starts has the random numbers of the latest starts.
 	Starts Starts
-	// Format is the newest command format that the node knows. It is only sent with Start, and is
-	// 0 for nodes of versions that do not send it.
+	// Format is the newest command format that the node knows.
 	Format uint32
 }
 
@@ -56,20 +54,15 @@ func (h Hello) appendTo(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, h.Incarnation)
 	b = binary.BigEndian.AppendUint64(b, h.Generation)
 	b = appendText(b, h.Name)
-	if h.Start == 0 {
-		return b
-	}
 	b = binary.BigEndian.AppendUint64(b, h.Start)
 	for _, nonce := range h.Starts {
 		b = binary.BigEndian.AppendUint64(b, nonce)
 	}
-	if h.Format == 0 {
-		return b
-	}
 	return binary.BigEndian.AppendUint32(b, h.Format)
 }
 
-// parseHello ignores bytes after the known fields, where later versions add theirs.
+// parseHello ignores bytes after the known fields, where later versions add theirs. The hello
+// of a node that is too old may end after the name. It gets format 0, so that its rejection can name the cause.
 func parseHello(b []byte) (Hello, error) {
 	if len(b) < 24 {
 		return Hello{}, errShortHandshake
@@ -84,14 +77,12 @@ func parseHello(b []byte) (Hello, error) {
 		return Hello{}, err
 	}
 	h.Name = name
-	if len(rest) >= 8+8*len(h.Starts) {
+	if len(rest) >= 8+8*len(h.Starts)+4 {
 		h.Start = binary.BigEndian.Uint64(rest)
 		for i := range h.Starts {
 			h.Starts[i] = binary.BigEndian.Uint64(rest[8+8*i:])
 		}
-		if rest = rest[8+8*len(h.Starts):]; len(rest) >= 4 && h.Start != 0 {
-			h.Format = binary.BigEndian.Uint32(rest)
-		}
+		h.Format = binary.BigEndian.Uint32(rest[8+8*len(h.Starts):])
 	}
 	return h, h.validate()
 }

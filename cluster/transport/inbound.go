@@ -102,9 +102,6 @@ func (t *Transport) receiveChunk(payload []byte, peer Hello, order *chunkOrder) 
 	if fits := t.cfg.SnapshotFits; fits != nil && chunk.ChunkId == 0 && !fits(chunk.ShardID, peer.Name) {
 		return errChunkRejected
 	}
-	if room := t.cfg.RoomForSnapshot; room != nil && chunk.ChunkId == 0 && !room(chunk.ShardID, chunk.From) {
-		return errChunkRejected
-	}
 	if !t.onChunk(chunk) {
 		return errChunkRejected
 	}

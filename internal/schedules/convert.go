@@ -9,10 +9,8 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
-// CrontabFormat is the command format from which expressions have their crontab meaning. Earlier
-// releases required both day fields to match. A schedule that they stored keeps that meaning up to
-// the time at which the leader converts it, so times that match only now are never backfilled.
-const CrontabFormat = 7
+// Before command format 7, both day fields of an expression had to match. A schedule that was stored then keeps that
+// meaning up to the time at which the leader converts it, so times that match only now are never backfilled.
 
 // unconverted is the formerUntil of a schedule that has not been converted.
 var unconverted = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -29,7 +27,7 @@ func timesOf(s *queryv1.ScheduleInfo) (*Times, error) {
 	return t, nil
 }
 
-// Change describes how the meaning of an expression differs from that before CrontabFormat. It
+// Change describes how the meaning of an expression differs from that before command format 7. It
 // returns "" if it does not.
 func Change(text string) string {
 	e, err := parseExpression(text)
@@ -75,11 +73,4 @@ func Converted(s *queryv1.ScheduleInfo, now time.Time) *queryv1.ScheduleInfo {
 		s.DueMs = min(s.GetDueMs(), t.Next(now).UnixMilli())
 	}
 	return s
-}
-
-// NewSyntax reports whether releases before CrontabFormat reject an expression. A leader of such
-// a release would pause the schedule.
-func NewSyntax(text string, now time.Time) bool {
-	former, err := cron.ParseStandard(text)
-	return err != nil || former.Next(now.UTC()).IsZero()
 }

@@ -69,20 +69,14 @@ func TestDaysDifferMatchesTheTimes(t *testing.T) {
 	}
 }
 
-func TestChangeAndNewSyntax(t *testing.T) {
-	for _, test := range []struct {
-		cron               string
-		changed, newSyntax bool
-	}{
-		{"0 6 1,15 * 5", true, false}, {"0 0 1-31 * 1", true, false}, {"0 0 13 * 0-6", true, false},
-		{"0 0 29 2 2", true, false}, {"@every 1500ms", true, false},
-		{"0 0 1-31 * 0-7", false, false}, {"0 0 1-29 2 0-6", false, false}, {"0 0 */2 * 1", false, false},
-		{"0 0 ? * 1", false, false}, {"@weekly", false, false}, {"@every 90s", false, false},
-		{"0 0 30 2 1", true, true}, {"0 0 L * *", false, true}, {"*/60 * * * *", false, true}, {"@every 1d", false, true},
+func TestChange(t *testing.T) {
+	for cron, want := range map[string]bool{
+		"0 6 1,15 * 5": true, "0 0 1-31 * 1": true, "0 0 13 * 0-6": true, "0 0 29 2 2": true, "@every 1500ms": true, "0 0 30 2 1": true,
+		"0 0 1-31 * 0-7": false, "0 0 1-29 2 0-6": false, "0 0 */2 * 1": false, "0 0 ? * 1": false, "@weekly": false, "@every 90s": false,
+		"0 0 L * *": false, "*/60 * * * *": false, "@every 1d": false,
 	} {
-		changed, newSyntax := Change(test.cron) != "", NewSyntax(test.cron, time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))
-		if changed != test.changed || newSyntax != test.newSyntax {
-			t.Errorf("%+v: got changed %v, new syntax %v", test, changed, newSyntax)
+		if changed := Change(cron) != ""; changed != want {
+			t.Errorf("%q: changed is %v", cron, changed)
 		}
 	}
 }

@@ -88,12 +88,8 @@ func Upcoming(s *queryv1.ScheduleInfo, n int) []time.Time {
 	return append([]time.Time{due}, t.Following(due, n-1)...)
 }
 
-const (
-	// RewindFormat is the first command format in which a schedule records that it was moved back.
-	RewindFormat = 15
-	// smallJump is the largest jump of the clock that schedules just wait out.
-	smallJump = 10 * time.Second
-)
+// smallJump is the largest jump of the clock that schedules just wait out.
+const smallJump = 10 * time.Second
 
 // Stranded reports whether a schedule waits for a later time than its next one, because the clock was set
 // back. It may wait if the only time in between already has its job.

@@ -221,7 +221,7 @@ func (b *batch) fills(command *logv1.Command, kinds ...keys.Kind) bool {
 }
 
 // isSession reports whether a command grants a session of the native API. etcd's APIs send no request
-// ID, and v3 no card. Nodes before 0.4.0 send a card only if the client has one.
+// ID, and v3 no card.
 func isSession(command *logv1.Command) bool {
 	grant := command.GetGrantLease()
 	return grant != nil && (command.GetRequestId() != nil || grant.GetCard() != nil && grant.GetCard().GetPurpose() != leases.V2Purpose)

@@ -29,8 +29,7 @@ func enqueues(command *logv1.Command) (jobs []*logv1.Enqueue, puts int) {
 
 // hasDoneJobs reports whether the jobs of a command could remove done ones.
 func (b *batch) hasDoneJobs(command *logv1.Command) bool {
-	return b.gate.opts.Format != nil && b.gate.opts.Format() >= entry.EvictFormat &&
-		b.ask(command, &queryv1.Query{Body: &queryv1.Query_FindEvictable{FindEvictable: &queryv1.FindEvictable{}}}).GetFindEvictable().GetFound()
+	return b.ask(command, &queryv1.Query{Body: &queryv1.Query_FindEvictable{FindEvictable: &queryv1.FindEvictable{}}}).GetFindEvictable().GetFound()
 }
 
 // canEvict reports whether a command is admitted at the storageLimits, because its jobs replace done ones.

@@ -16,30 +16,26 @@ import (
 func TestJobsReplaceDoneOnes(t *testing.T) {
 	large := strings.Repeat("v", smallPuts)
 	for name, c := range map[string]struct {
-		format  uint32
 		done    bool
 		nodes   nodes
 		command string
 		want    string // the fields of the first job, or the rejection
 	}{
-		"below a limit":     {16, true, nodes{}, `enqueue{queue:"y"}`, "0 false"},
-		"near a limit":      {16, true, nodes{near: true}, `enqueue{queue:"y"}`, "1000 false"},
-		"near, none done":   {16, false, nodes{near: true}, `enqueue{queue:"y"}`, "0 false"},
-		"near, format 15":   {15, true, nodes{near: true}, `enqueue{queue:"y"}`, "0 false"},
-		"at the limit":      {16, true, nodes{reached: diskLimit}, `enqueue{queue:"y"}`, "1000 true"},
-		"a relay's batch":   {16, true, nodes{reached: diskLimit}, `txn{success{enqueue{}} success{enqueue{}} success{put{value:"1,2"}}}`, "500 true"},
-		"with a large put":  {16, true, nodes{reached: diskLimit}, `txn{success{enqueue{}} success{put{value:"` + large + `"}}}`, "rejected"},
-		"none done":         {16, false, nodes{reached: diskLimit}, `enqueue{queue:"y"}`, "rejected"},
-		"format 15":         {15, true, nodes{reached: diskLimit}, `enqueue{queue:"y"}`, "rejected"},
-		"in the reserve":    {16, true, nodes{reached: diskLimit, reserveUsed: true}, `enqueue{queue:"y"}`, "rejected"},
-		"also short of RAM": {16, true, nodes{reached: diskLimit | memoryLimit}, `enqueue{queue:"y"}`, "rejected"},
-		"not a job":         {16, true, nodes{reached: diskLimit}, `put{key:"k"}`, "rejected"},
+		"below a limit":     {true, nodes{}, `enqueue{queue:"y"}`, "0 false"},
+		"near a limit":      {true, nodes{near: true}, `enqueue{queue:"y"}`, "1000 false"},
+		"near, none done":   {false, nodes{near: true}, `enqueue{queue:"y"}`, "0 false"},
+		"at the limit":      {true, nodes{reached: diskLimit}, `enqueue{queue:"y"}`, "1000 true"},
+		"a relay's batch":   {true, nodes{reached: diskLimit}, `txn{success{enqueue{}} success{enqueue{}} success{put{value:"1,2"}}}`, "500 true"},
+		"with a large put":  {true, nodes{reached: diskLimit}, `txn{success{enqueue{}} success{put{value:"` + large + `"}}}`, "rejected"},
+		"none done":         {false, nodes{reached: diskLimit}, `enqueue{queue:"y"}`, "rejected"},
+		"in the reserve":    {true, nodes{reached: diskLimit, reserveUsed: true}, `enqueue{queue:"y"}`, "rejected"},
+		"also short of RAM": {true, nodes{reached: diskLimit | memoryLimit}, `enqueue{queue:"y"}`, "rejected"},
+		"not a job":         {true, nodes{reached: diskLimit}, `put{key:"k"}`, "rejected"},
 	} {
 		s := newApplying(t)
 		if c.done {
 			s.must(0, withClaim+"ack_job"+theClaim)
 		}
-		s.model.Format = c.format
 		checked := candidate{encoded: encode(t, "namespace_id:1 "+c.command)}
 		got := "rejected"
 		if err := (&batch{gate: s.Gate, to: s, nodes: c.nodes}).check(&checked); !errors.Is(err, api.ErrNoSpace) {

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // A command that ends work must succeed at a limit (promise S6), also if its client knows nothing of limits.
@@ -111,16 +110,15 @@ func (t *trimmer) jobs() {
 		t.cut(&bury.Reason, shortText)
 		t.cut(&bury.Stack, 0)
 	}
-	flagged := t.gate.opts.Format != nil && t.gate.opts.Format() >= entry.LimitFormat
 	eachOperation(t.command, func(op operation) {
 		if ack := op.GetAckJob(); len(ack.GetResult()) > 0 {
-			ack.Result, ack.ResultDropped, t.changed = nil, flagged, true
+			ack.Result, ack.ResultDropped, t.changed = nil, true, true
 			t.gate.dropped.Warn().Uint32("namespace_id", t.command.GetNamespaceId()).Str("queue", ack.GetQueue()).
 				Msg("dropping the results of acked jobs at a disk limit or size quota: free space, raise the limit, or pause the queue")
 		}
 		if nack := op.GetNackJob(); nack != nil {
 			t.cut(&nack.Reason, shortText)
-			nack.Stack, nack.AtLimit, t.changed = "", flagged, true
+			nack.Stack, nack.AtLimit, t.changed = "", true, true
 		}
 	})
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // Commands that prepare several rows.
@@ -194,21 +193,18 @@ func TestExemptCommandsDoNotGrowTheState(t *testing.T) {
 	}
 }
 
-// A result is dropped only for lack of storage, also before an upgrade is finalized. A retry gets the first response.
+// A result is dropped only for lack of storage. A retry gets the first response.
 func TestResultsAtALimit(t *testing.T) {
-	for _, format := range []uint32{14, entry.Format} {
-		for _, reached := range []limits{diskLimit, sizeQuota, memoryLimits} {
-			s := newApplying(t)
-			s.model.Format = format
-			s.must(0, withClaim)
-			before, _ := s.size()
-			ack := fmt.Sprintf(`ack_job{queue:"x" job_id:1 receipt:3 result:"%02000d"} request_id{client:"c" sequence:1}`, 0)
-			first, retry := s.must(reached, ack), s.must(0, ack)
-			after, _ := s.size()
-			dropped, reported := after-before < 1000, first.GetAckJob().GetResultDropped()
-			if dropped != (reached != memoryLimits) || reported != (dropped && format > 14) || !proto.Equal(retry.GetAckJob(), first.GetAckJob()) {
-				t.Errorf("format %d, limits %b: %d bytes more, and the responses %v and %v", format, reached, after-before, first, retry)
-			}
+	for _, reached := range []limits{diskLimit, sizeQuota, memoryLimits} {
+		s := newApplying(t)
+		s.must(0, withClaim)
+		before, _ := s.size()
+		ack := fmt.Sprintf(`ack_job{queue:"x" job_id:1 receipt:3 result:"%02000d"} request_id{client:"c" sequence:1}`, 0)
+		first, retry := s.must(reached, ack), s.must(0, ack)
+		after, _ := s.size()
+		dropped, reported := after-before < 1000, first.GetAckJob().GetResultDropped()
+		if dropped != (reached != memoryLimits) || reported != dropped || !proto.Equal(retry.GetAckJob(), first.GetAckJob()) {
+			t.Errorf("limits %b: %d bytes more, and the responses %v and %v", reached, after-before, first, retry)
 		}
 	}
 }

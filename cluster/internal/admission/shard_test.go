@@ -22,7 +22,7 @@ type applying struct {
 
 func newApplying(t *testing.T) *applying {
 	s := &applying{newRig(t), model.New()}
-	s.model.Format, s.opts.Format = entry.Format, func() uint32 { return s.model.Format }
+	s.model.Format = entry.Format
 	s.must(0, "grant_lease{lease_id:1 ttl_ms:3600000}; grant_lease{lease_id:2 ttl_ms:3600000}")
 	return s
 }

@@ -19,12 +19,6 @@ import (
 	"github.com/conclavehq/conclave/statemachine/store"
 )
 
-// floorFormat is the command format that brought Refound.floor.
-const floorFormat = 8
-
-// quotaFormat is the command format that brought quotas.
-const quotaFormat = 13
-
 // RestoreNamespace restores a backup of one namespace into an empty namespace, which it creates if
 // needed. The namespace cannot be used until the restore is complete. Its revision follows package
 // restored, at least bump above that of the backup, and the holds in the backup are released. After
@@ -37,7 +31,7 @@ func (b *Backups) RestoreNamespace(ctx context.Context, name string, bump int64,
 	}
 	var memory int64
 	s, err := recovery.Stage(ctx, b.opts.Recovery, recovery.Target{
-		ClusterID: b.opts.Catalog.Identity().ClusterID, Format: b.opts.Catalog.Format(),
+		ClusterID: b.opts.Catalog.Identity().ClusterID,
 		Admit: func(needs backup.Needs) error {
 			memory = store.HotMemory(needs.HotRecords, needs.HotBytes)
 			return cmp.Or(b.checkFormat(needs), size{memory: memory}.fit(b.opts.Status()))
@@ -78,9 +72,6 @@ func (b *Backups) checkFormat(needs backup.Needs) error {
 
 // create creates a namespace with those of its saved settings that this cluster supports.
 func (b *Backups) create(ctx context.Context, name string, saved api.NamespaceOptions) (*logv1.Namespace, error) {
-	if b.opts.Catalog.Format() < quotaFormat {
-		saved = api.NamespaceOptions{}
-	}
 	saved.OwnShard = saved.OwnShard && b.opts.Catalog.Placed()
 	created, err := b.opts.Create(ctx, name, saved)
 	if rejected, ok := errors.AsType[*api.RefusedError](err); ok && saved.OwnShard {
@@ -115,11 +106,7 @@ func (r *restoration) run(ctx context.Context, s *recovery.Staged, bump int64) e
 		return err
 	}
 	next := max(restored.Revision(head, bump, s.Made(), time.Now()), r.before+1)
-	floor := restored.Floor(next)
-	if r.opts.Catalog.Format() < floorFormat { // an older node would not follow it
-		floor = 0
-	}
-	if err := s.Refound(next-head, floor); err != nil {
+	if err := s.Refound(next-head, restored.Floor(next)); err != nil {
 		return err
 	}
 	if head, err = s.Revision(ctx); err != nil {

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +42,7 @@ func FindPlace(ctx context.Context, opts *Options, founder datadir.Identity, cli
 			if urls := etcdURLs(reports); err == nil && urls != "" {
 				opts.Log.Warn().Msgf("etcd is running at %s: %s", urls, migrateEtcd)
 			}
-			return id, err
+			return id, cmp.Or(checkVersions(id, reports), err)
 		}
 		waiting.Warn().Msg(err.Error())
 		if !pause.For(ctx, retryPause) {

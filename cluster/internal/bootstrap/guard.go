@@ -15,7 +15,6 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
-	"github.com/conclavehq/conclave/cluster/transport"
 	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
@@ -127,14 +126,6 @@ func (g *Guard) CheckClaim(from peers.Caller, cert *x509.Certificate) {
 // user's certificate without hosts, also one for both server and client use.
 func (g *Guard) mayClaim(cert *x509.Certificate, peer, peerURL string) bool {
 	return g.opts.Secure.AdmitsUnnamed(cert) || secure.Vouches(cert, peer, api.PeerHost(peerURL)) == nil
-}
-
-// CheckHello stops a sole founder if a node that it never added has its cluster ID. Peers of
-// older releases send no claims.
-func (g *Guard) CheckHello(peer transport.Hello) {
-	if id := g.id.Load(); id != nil && peer.Name != id.Name && g.neverGrew() {
-		g.supersede(id, claimant{peer.Name, peer.ClusterID})
-	}
 }
 
 // neverGrew reports whether this sole founder certainly has never had another member.

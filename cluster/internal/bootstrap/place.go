@@ -86,8 +86,6 @@ func enterCluster(opts *Options, id datadir.Identity, v *view) (datadir.Identity
 		return id, datadir.Lost(id.Name, "this node is already a member of the cluster, but its data directory "+string(opts.Dir)+" is empty")
 	case v.GetRemoved():
 		return id, &api.RemovedError{Name: id.Name}
-	case !v.GetAwaited():
-		return id, nil // the peers run an older release, which does not report founders
 	case !opts.JoinExisting && !slices.Equal(id.DataShards, v.GetDataShards()):
 		return id, fmt.Errorf("%s has %d data shards, not %d: start this node with --data-shards %d",
 			v.label(), len(v.GetDataShards()), len(id.DataShards), len(v.GetDataShards()))

@@ -44,7 +44,7 @@ func moreRecent(a, b *peerv1.IdentifyResponse) bool {
 	progress := func(r *peerv1.IdentifyResponse) []uint64 {
 		switch {
 		case r.GetRemoved():
-			return []uint64{r.GetRemovedGeneration(), 4} // older releases report no generation
+			return []uint64{r.GetRemovedGeneration(), 4}
 		case r.GetMustJoin():
 			return []uint64{r.GetGeneration(), 2, r.GetReplicaId()} // 0 if the peer has only heard of the node
 		case r.GetKnown():

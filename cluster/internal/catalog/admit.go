@@ -32,6 +32,9 @@ import (
 // A node that passes may still have been started with an old copy of its data; see
 // [datadir.History]. One that has not registered yet must know the cluster's format; see admitFormat.
 func (c *Catalog) Admit(peer transport.Hello) error {
+	if err := c.admitVersion(peer); err != nil {
+		return err
+	}
 	node, former := c.Node(peer.Name), c.Removed(peer.Name)
 	switch {
 	case node == nil && former != nil && peer.Generation <= former.GetGeneration():
@@ -55,14 +58,13 @@ func (c *Catalog) Admit(peer transport.Hello) error {
 	return checkStart(node, peer)
 }
 
-// OldCopy is in the reason with which every release rejects an old copy of a data directory.
+// OldCopy is in the reason with which a node rejects an old copy of a data directory.
 const OldCopy = "an old copy of its data"
 
 // checkStart rejects a peer that does not know of its own registered start.
 func checkStart(record *logv1.Node, peer transport.Hello) error {
 	nonces := record.GetStartNonces()
-	if record.GetStarts() == 0 || len(nonces) == 0 || peer.Start == 0 ||
-		starts.Known(peer.Start, peer.Starts[:], record.GetStarts(), nonces[0]) {
+	if record.GetStarts() == 0 || len(nonces) == 0 || starts.Known(peer.Start, peer.Starts[:], record.GetStarts(), nonces[0]) {
 		return nil
 	}
 	return datadir.Lost(peer.Name, fmt.Sprintf("node %q was started with %s, from before its start number %d",

@@ -39,7 +39,6 @@ func TestOldCopyIsRefused(t *testing.T) {
 		"a restart":           check(second, third),
 		"two restarts":        check(first, third),
 		"nothing on record":   check(datadir.History{}, second),
-		"an older version":    check(second, datadir.History{}),
 		"a copy not gone old": check(first, begin(copied)),
 	} {
 		if err != nil {

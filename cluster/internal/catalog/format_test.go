@@ -15,7 +15,7 @@ import (
 // Promise S4: commands that a node's program does not know are never proposed.
 func TestNothingNewBeforeAllKnowIt(t *testing.T) {
 	c := New(Options{Identity: datadir.Identity{Name: "n1", Members: []string{"n1", "n2"}}, Configured: []api.Peer{{Name: "n1"}, {Name: "n2"}}})
-	const old, recent = 1, 2
+	const old, recent = entry.MinFormat, entry.Format
 
 	for _, step := range []struct {
 		name    string
@@ -23,12 +23,12 @@ func TestNothingNewBeforeAllKnowIt(t *testing.T) {
 		refused string
 	}{
 		{"nobody has registered", nil, "still starting"},
-		{"n2 has never registered", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}}, ""},
-		{"n2 was restored without a format", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}, "n2": {Name: "n2"}}, ""},
+		{"n2 has never registered", map[string]*logv1.Node{"n1": {Name: "n1", Format: recent}}, ""},
+		{"n2 was restored without a format", map[string]*logv1.Node{"n1": {Name: "n1", Format: recent}, "n2": {Name: "n2"}}, ""},
 		{"both were", map[string]*logv1.Node{"n1": {Name: "n1"}, "n2": {Name: "n2"}}, "still starting"},
-		{"two others were", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}, "n2": {Name: "n2"}, "n3": {Name: "n3"}}, `"n2" has not started yet`},
-		{"n1 is behind", map[string]*logv1.Node{"n1": {Name: "n1", Format: 1}, "n2": {Name: "n2", Format: 2}}, `"n1" runs a version that does not support`},
-		{"all know it", map[string]*logv1.Node{"n1": {Name: "n1", Format: 2}, "n2": {Name: "n2", Format: 3}}, ""},
+		{"two others were", map[string]*logv1.Node{"n1": {Name: "n1", Format: recent}, "n2": {Name: "n2"}, "n3": {Name: "n3"}}, `"n2" has not started yet`},
+		{"n1 is behind", map[string]*logv1.Node{"n1": {Name: "n1", Format: old}, "n2": {Name: "n2", Format: recent}}, "`conclave upgrade finalize`"},
+		{"all know it", map[string]*logv1.Node{"n1": {Name: "n1", Format: recent}, "n2": {Name: "n2", Format: recent + 1}}, ""},
 	} {
 		c.mu.nodes = step.nodes
 		if err := c.CheckFormat(old); err != nil {
@@ -49,22 +49,37 @@ func TestNothingNewBeforeAllKnowIt(t *testing.T) {
 	}
 }
 
-// Promise U2: a request that needs a finalized upgrade names the command for that.
-func TestNewFormatNeedsFinalization(t *testing.T) {
+// A node table from an old release names its format, but new entries have at least MinFormat.
+func TestFormatHasAFloor(t *testing.T) {
 	c := New(Options{})
-	c.mu.nodes = map[string]*logv1.Node{"n1": {Format: entry.AutomaticFormat}, "n2": {Format: entry.Format}}
-	if err := c.CheckFormat(entry.Format); err == nil || !strings.Contains(err.Error(), "`conclave upgrade finalize`") {
-		t.Errorf("got %v", err)
+	c.mu.nodes = map[string]*logv1.Node{"n1": {Format: 3}, "n2": {Format: entry.Format}}
+	if got := c.Format(); got != entry.MinFormat {
+		t.Errorf("the active format is %d", got)
 	}
 }
 
-// The replacement of the last node of an old release can read the log, so it gets as far as its
+// Promise S4: a peer that is too old is never admitted. It is told to stop only by a node that a quorum has accepted.
+func TestOldPeerIsRejected(t *testing.T) {
+	c := New(Options{Identity: datadir.Identity{Name: "n1"}})
+	for own, final := range map[uint32]bool{15: false, entry.MinFormat: true} {
+		c.mu.nodes = map[string]*logv1.Node{"n1": {Format: own}, "n2": {Format: 15, Generation: 1, Incarnation: 7}}
+		err := c.Admit(transport.Hello{Name: "n2", Generation: 1, Incarnation: 7, Format: entry.MinFormat - 1})
+		if err == nil || errors.Is(err, transport.ErrNotYet) == final || !strings.Contains(err.Error(), "upgrade to 0.6.0 first, or stop all nodes") {
+			t.Errorf("with format %d registered: %v", own, err)
+		}
+		if err := c.Admit(transport.Hello{Name: "n2", Generation: 1, Incarnation: 7, Format: entry.MinFormat}); err != nil {
+			t.Errorf("the previous release: %v", err)
+		}
+	}
+}
+
+// The replacement of the last node of the previous release can read the log, so it gets as far as its
 // registration, which tells it what to do.
 func TestAdmitFormatOfAReplacement(t *testing.T) {
 	d := New(Options{})
-	for format, admitted := range map[uint32]bool{unannouncedFormat: true, 8: false} {
-		d.mu.nodes = map[string]*logv1.Node{"n1": {Format: 8}, "n2": {Format: 8}, "n3": {Format: format, Generation: 2}}
-		if err := d.Admit(transport.Hello{Name: "n3", Generation: 2}); (err == nil) != admitted {
+	for format, admitted := range map[uint32]bool{entry.MinFormat: true, entry.Format: false} {
+		d.mu.nodes = map[string]*logv1.Node{"n1": {Format: entry.Format}, "n2": {Format: entry.Format}, "n3": {Format: format, Generation: 2}}
+		if err := d.Admit(transport.Hello{Name: "n3", Generation: 2, Format: entry.MinFormat}); (err == nil) != admitted {
 			t.Errorf("the replaced node had format %d: %v", format, err)
 		}
 	}

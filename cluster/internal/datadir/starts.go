@@ -22,8 +22,8 @@ const startsVersion = 1
 type History struct {
 	Count  uint64           `json:"count"`
 	Nonces transport.Starts `json:"nonces"`
-	// Format is the command format of the binary, and SinceMS the Unix time of its first start. Older
-	// releases drop both fields, so the time begins again after a rollback.
+	// Format is the command format of the binary, and SinceMS the Unix time of its first start. The time
+	// begins again after a rollback.
 	Format  uint32 `json:"format,omitempty"`
 	SinceMS int64  `json:"since_ms,omitempty"`
 }
@@ -43,6 +43,12 @@ func (d Dir) BeginStart() (History, error) {
 	now.Nonces[0] = max(1, rand.Uint64())
 	copy(now.Nonces[1:], before.Nonces[:])
 	return now, d.Save(startsFile, startsVersion, now)
+}
+
+// RanThisFormat reports whether the last start was one of a binary with this one's command format.
+func (d Dir) RanThisFormat() bool {
+	var last History
+	return d.Load(startsFile, startsVersion, &last) == nil && last.Format == entry.Format
 }
 
 // WithdrawStart removes a start that the other nodes rejected. Otherwise an old copy that is

@@ -29,7 +29,7 @@ func (m *Monitor) AdmitSnapshot(ctx context.Context, shard uint64, from string) 
 	return false, nil
 }
 
-// snapshotBytes returns the approximate size of a snapshot from another node, 0 if its version does not report it.
+// snapshotBytes returns the approximate size of a snapshot from another node.
 func (m *Monitor) snapshotBytes(ctx context.Context, from string, shard uint64) (int64, error) {
 	p := m.peers.Get(from)
 	if p == nil {

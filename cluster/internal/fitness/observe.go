@@ -15,8 +15,6 @@ const (
 	// reportLasts is how long a report shows that its node works. A node that is aside for its disk returns
 	// this long after another one fails.
 	reportLasts = 2 * time.Second
-	// assumedCost is that of a node before 0.6.0, which reports none. It is that of a slow disk.
-	assumedCost = 50 * time.Millisecond
 	// A node has ample disk space with ampleFactor times its minimum. Equal disks that the cluster
 	// fills by itself never differ by that much.
 	ampleFactor = 3
@@ -37,11 +35,9 @@ func (m *Monitor) observe(late time.Duration) observation {
 		}
 		// Each node sends on connections of its own, and a proxy can delay those of one side only.
 		roundTrip := max(peer.RoundTrip(), micros(status.GetFitness().GetRoundTripsUs()[self]))
-		other := voter{path: roundTrip + micros(status.GetFitness().GetDelayUs()), cost: assumedCost, slow: peers.Condition(status).Slow()}
-		if status.GetFitness() != nil {
-			other.cost = micros(status.GetFitness().GetCostUs())
-		}
-		o.others = append(o.others, other)
+		o.others = append(o.others, voter{
+			path: roundTrip + micros(status.GetFitness().GetDelayUs()), cost: micros(status.GetFitness().GetCostUs()), slow: peers.Condition(status).Slow(),
+		})
 	}
 	for _, r := range m.opts.Replicas.All() {
 		working, quorum := m.working(r.Shard(), reports, false)
@@ -73,8 +69,7 @@ func (m *Monitor) working(shard uint64, reports map[string]*peerv1.StatusRespons
 		}
 		voters++
 		status := reports[r.GetNode()]
-		// A node before 0.6.0 does not confirm its replicas.
-		if s := peers.ShardOf(status, shard); s != nil && (mayBeStale || !s.GetStale()) && (status.GetFitness() != nil || s.GetLeaderReplicaId() != 0) {
+		if s := peers.ShardOf(status, shard); s != nil && (mayBeStale || !s.GetStale()) {
 			working = append(working, status)
 		}
 	}

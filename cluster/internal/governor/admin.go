@@ -50,11 +50,10 @@ func (g *Governor) SetPlacement(ctx context.Context, change api.PlacementChange)
 	view.Replicas = int(policy.GetReplicas())
 	effect.ToleratedAfter, effect.Warnings = tolerated(view), warnings(view, planner.Assess(view))
 
-	cmd := &logv1.Command{Body: &logv1.Command_SetPlacement{SetPlacement: &logv1.SetPlacement{Placement: policy, ShardIds: g.Catalog.Shards()[1:]}}}
 	if change.DryRun {
-		return effect, g.Router.CheckFormat(cmd)
+		return effect, nil
 	}
-	_, err = g.commit(ctx, cmd)
+	_, err = g.commit(ctx, &logv1.Command{Body: &logv1.Command_SetPlacement{SetPlacement: &logv1.SetPlacement{Placement: policy, ShardIds: g.Catalog.Shards()[1:]}}})
 	return effect, err
 }
 

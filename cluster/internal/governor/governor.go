@@ -36,8 +36,6 @@ const (
 	changeTimeout = 3 * time.Second
 	// creationTimeout is how long a new shard may take to elect a leader before it is deleted.
 	creationTimeout = time.Minute
-	// placementFormat is the first command format of nodes that take part in balancing.
-	placementFormat = 13
 )
 
 // Options has the components that a Governor uses.
@@ -77,7 +75,7 @@ func (g *Governor) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		_, moved := system.Leadership()
 		changed := g.Catalog.Changed()
-		if !system.Leads() || g.Catalog.Format() < placementFormat || g.Catalog.Alone() && !g.Catalog.Placed() {
+		if !system.Leads() || g.Catalog.Alone() && !g.Catalog.Placed() {
 			g.creating = nil
 			select {
 			case <-moved:

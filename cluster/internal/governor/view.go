@@ -66,9 +66,7 @@ func (g *Governor) node(record *logv1.Node) (planner.Node, *peerv1.StatusRespons
 	node.AtLimit, node.Unwell = peers.OverLimit(status), peers.Condition(status) != condition.Well
 	node.State.Limit, node.Memory.Limit = status.GetQuotaBytes(), status.GetMemoryLimitBytes()
 	node.State.Used, node.Memory.Used = peers.Totals(status)
-	if !node.AtLimit && (status.GetNoSpace() || status.GetMemoryPressure() != 0) { // an older version
-		node.FreeBytes = 0
-	} else if status != nil && status.FreeBytes != nil {
+	if status != nil && status.FreeBytes != nil {
 		node.FreeBytes = max(0, status.GetFreeBytes()-status.GetMinFreeBytes())
 	}
 	return node, status

@@ -94,7 +94,7 @@ func (t *Transfers) pin(ctx context.Context, shard uint64, node string) {
 	r, ok := t.replicas.Replica(shard)
 	if p := t.peers.Get(node); p != nil {
 		if _, err := p.Replicas().Pin(ctx, &peerv1.PinRequest{ShardId: shard}); err != nil {
-			t.replicas.System().Log().Debug().Err(err).Str("peer", node).Msg("cannot pin the leader; an older version has no balancing")
+			t.replicas.System().Log().Debug().Err(err).Str("peer", node).Msg("cannot pin the leader")
 		}
 	} else if ok {
 		r.Pin()

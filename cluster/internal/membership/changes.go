@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
@@ -87,7 +86,7 @@ func (c *Controller) Remove(ctx context.Context, name string) error {
 		}
 	}
 	if absent {
-		if err := c.registerAbsent(ctx, name, cmd); err != nil {
+		if err := c.registerAbsent(ctx, name); err != nil {
 			return err
 		}
 	}
@@ -166,17 +165,14 @@ func (c *Controller) Replace(ctx context.Context, name string) (*logv1.Node, err
 	if err != nil {
 		return nil, err
 	}
-	replace := &logv1.ReplaceNode{Name: name, Staged: true, LastFounderId: last}
-	cmd := &logv1.Command{Body: &logv1.Command_ReplaceNode{ReplaceNode: replace}}
-	if c.router.CheckFormat(cmd) != nil {
-		replace.Staged = false // the leader may run a version that leaves the rest to this node
-	}
 	if old == nil && c.catalog.Awaited(name) {
-		if err := c.registerAbsent(ctx, name, cmd); err != nil {
+		if err := c.registerAbsent(ctx, name); err != nil {
 			return nil, err
 		}
 	}
-	result, err := c.router.ProposeSystem(ctx, cmd)
+	result, err := c.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_ReplaceNode{
+		ReplaceNode: &logv1.ReplaceNode{Name: name, Staged: true, LastFounderId: last},
+	}})
 	if err != nil {
 		return nil, err
 	}
@@ -184,17 +180,7 @@ func (c *Controller) Replace(ctx context.Context, name string) (*logv1.Node, err
 	if node.GetJoinsAsLearner() && !node.GetLearner() {
 		return node, nil // it was added and has never started; that change ends when it does
 	}
-	if replace.GetStaged() {
-		return node, c.untilReconciled(ctx, node, result.GetIndex())
-	}
-	node.RemovedReplicaId = result.GetReplaceNode().GetRemovedReplicaId()
-	for _, s := range c.everywhere() {
-		if err := c.retry(ctx, func(ctx context.Context) error { return c.enter(ctx, s, node) }); err != nil {
-			return nil, fmt.Errorf("node %q is being replaced, but not yet in shard %d; run the replacement again: %w",
-				name, s.Shard(), err)
-		}
-	}
-	return node, nil
+	return node, c.untilReconciled(ctx, node, result.GetIndex())
 }
 
 // untilReconciled waits until the shards have the members that a change asked for. index is

@@ -14,9 +14,6 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// lastFounderFormat is the command format that has AddNode.last_founder_id.
-const lastFounderFormat = 8
-
 // MayRemove returns an error if a shard would have no quorum without a replica. If replaced is
 // set, a replica that is not running yet takes its vote.
 func (c *Controller) MayRemove(ctx context.Context, s *replica.Replica, name string, id uint64, replaced bool) error {
@@ -148,10 +145,6 @@ func (c *Controller) lastFounder(ctx context.Context, except string) (id uint64,
 		if name == except || slices.ContainsFunc(nodes, func(n *logv1.Node) bool { return n.GetName() == name }) {
 			continue
 		}
-		if c.catalog.Format() < lastFounderFormat {
-			return 0, api.Reject(logv1.Reason_REASON_WRONG_STATE,
-				"node %q has never started; start it first, or run `conclave member remove %s`", name, name)
-		}
 		id = max(id, founder.GetReplicaId())
 	}
 	return id, nil
@@ -160,11 +153,7 @@ func (c *Controller) lastFounder(ctx context.Context, except string) (id uint64,
 // registerAbsent registers a founder that has never started, with a data directory that does not
 // exist, so that it can be removed or replaced like any failed node. The record also keeps its
 // replica ID from being given to another node.
-func (c *Controller) registerAbsent(ctx context.Context, name string, next *logv1.Command) error {
-	// The founder cannot start afterwards, so the next command must not be rejected.
-	if err := c.router.CheckFormat(next); err != nil {
-		return err
-	}
+func (c *Controller) registerAbsent(ctx context.Context, name string) error {
 	nodes, err := c.nodes(ctx)
 	if err != nil {
 		return err

@@ -6,10 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -100,22 +98,6 @@ func (c *Controller) attempt(ctx context.Context, s *replica.Replica, node *logv
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	return step(ctx, s, node)
-}
-
-// retry repeats attempts until one succeeds or ctx is done.
-func (c *Controller) retry(ctx context.Context, attempt func(context.Context) error) error {
-	for {
-		limited, cancel := context.WithTimeout(ctx, memberTimeout)
-		err := attempt(limited)
-		cancel()
-		if err == nil {
-			return nil
-		}
-		c.log.Debug().Err(err).Msg("cannot change the membership yet")
-		if !pause.For(ctx, pollPause) {
-			return api.ErrUnavailable
-		}
-	}
 }
 
 // enter gives a node its replica in a shard, in place of the one that it replaces.

@@ -5,8 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
@@ -92,10 +90,9 @@ func (p *Peer) Forward(ctx context.Context, shard uint64, proposals []Proposal, 
 func (p *Peer) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.StatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, StatusTimeout)
 	defer cancel()
-	ctx, call := connect.NewClientContext(ctx)
 	asked := time.Now()
 	response, err := p.service().Status(ctx, req)
-	if uptime := response.GetUptimeMs(); p.uptime.Swap(uptime) >= uptime { // 0 after an error, and from an old version
+	if uptime := response.GetUptimeMs(); p.uptime.Swap(uptime) >= uptime { // 0 after an error
 		select {
 		case p.disturbed <- struct{}{}:
 		default:
@@ -104,7 +101,7 @@ func (p *Peer) Status(ctx context.Context, req *peerv1.StatusRequest) (*peerv1.S
 	if err != nil {
 		return nil, err
 	}
-	p.clocks.Store(readClocks(asked, response.GetClocks(), call.ResponseHeader()))
+	p.clocks.Store(readClocks(asked, response.GetClocks()))
 	p.pool.record(p, NodeStatus{p.name, response, asked})
 	return response, nil
 }

@@ -137,14 +137,12 @@ func Condition(node *peerv1.StatusResponse) condition.Condition {
 	return condition.Condition(node.GetFitness().GetCondition())
 }
 
-// OverLimit reports whether a node rejects writes, or is about to. It is false for a node before 0.4.0: that
-// reports no limits, so a copy that was canceled would be planned again.
+// OverLimit reports whether a node rejects writes, or is about to.
 func OverLimit(node *peerv1.StatusResponse) bool {
 	over := func(used, limit int64) bool { return limit > 0 && used > limit }
 	bytes, memory := Totals(node)
-	return node.GetBinary() != nil &&
-		(node.GetNoSpace() || Condition(node) == condition.LowDisk || node.GetMemoryPressure() != 0 ||
-			over(bytes, node.GetQuotaBytes()) || over(memory, node.GetMemoryLimitBytes()))
+	return node.GetNoSpace() || Condition(node) == condition.LowDisk || node.GetMemoryPressure() != 0 ||
+		over(bytes, node.GetQuotaBytes()) || over(memory, node.GetMemoryLimitBytes())
 }
 
 // Quarantined reports whether a node has quarantined its replica of a shard.
@@ -165,12 +163,11 @@ func (c *Client) Status(ctx context.Context, url string) (*peerv1.StatusResponse
 func (c *Client) LogEnd(ctx context.Context, url string, shard uint64) (replica.LogEnd, bool) {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
-	const anyNamespace = 1 // version 0.4.0 requires one
-	stream, err := c.Replicas(url).Save(ctx, &peerv1.SaveRequest{ShardId: shard, NamespaceId: anyNamespace, Rescue: true, Probe: true})
+	stream, err := c.Replicas(url).Save(ctx, &peerv1.SaveRequest{ShardId: shard, Rescue: true, Probe: true})
 	if err != nil {
 		return replica.LogEnd{}, false
 	}
-	known := stream.Receive() && len(stream.Msg().GetData()) == 0
+	known := stream.Receive()
 	end := replica.LogEnd{Term: stream.Msg().GetLastTerm(), Index: stream.Msg().GetLastIndex()}
 	cancel() // Close would read the rest
 	_ = stream.Close()

@@ -2,6 +2,7 @@ package reader
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -20,7 +21,7 @@ func (s *Server) rescue(ctx context.Context, req *peerv1.SaveRequest, stream *co
 	r, ok := s.Replicas.Replica(req.GetShardId())
 	ofNamespace := req.GetShardId() != api.SystemShard && req.GetNamespaceId() != 0
 	if !ok || !ofNamespace && !req.GetProbe() || !s.usable(r) {
-		return connect.NewError(connect.CodeNotFound, errNoReplica.Unwrap()) // older nodes send errNoReplica
+		return connect.NewError(connect.CodeNotFound, errNoReplica.Unwrap())
 	}
 	if req.GetProbe() {
 		end, err := r.LogEnd()
@@ -49,14 +50,10 @@ func RemoteLogEnd(ctx context.Context, from *peers.Peer, ns api.Namespace) (end 
 		cancel() // Close would read the rest
 		_ = stream.Close()
 	}()
-	if stream.Receive() && len(stream.Msg().GetData()) == 0 {
-		return replica.LogEnd{Term: stream.Msg().GetLastTerm(), Index: stream.Msg().GetLastIndex()}, nil
+	if !stream.Receive() {
+		return end, explainRescue(from, cmp.Or(stream.Err(), io.ErrUnexpectedEOF))
 	}
-	if err := stream.Err(); err != nil && connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		return end, explainRescue(from, err)
-	}
-	return end, api.Reject(logv1.Reason_REASON_WRONG_STATE,
-		"node %s runs a version that does not support --rescue: upgrade it, or stop it and use --data-dir", from.Name())
+	return replica.LogEnd{Term: stream.Msg().GetLastTerm(), Index: stream.Msg().GetLastIndex()}, nil
 }
 
 // RescueRemote writes a namespace as of the end of another node's log.

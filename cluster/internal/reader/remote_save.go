@@ -2,7 +2,6 @@ package reader
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,13 +20,10 @@ import (
 // errSaveFailed means that a node has an up-to-date replica, but could not write the snapshot.
 var errSaveFailed = errors.New("could not write the snapshot")
 
-// unstatedFormat is the newest command format of a caller that states none.
-const unstatedFormat = 14
-
 // Save implements ReplicaService.
 func (s *Server) Save(ctx context.Context, req *peerv1.SaveRequest, stream *connect.ServerStream[peerv1.SaveResponse]) error {
 	// A node that was rolled back too late may rebuild its state before it learns of the finalization (promise S4).
-	if active := s.Format(); !req.GetProbe() && cmp.Or(req.GetFormat(), unstatedFormat) < active {
+	if active := s.Format(); !req.GetProbe() && req.GetFormat() < active {
 		return connect.NewError(connect.CodeAborted, fmt.Errorf("the state has command format %d, which the requesting node does not support: upgrade that node", active))
 	}
 	if req.GetRescue() {

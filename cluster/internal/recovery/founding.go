@@ -17,11 +17,9 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
-// lingerFormat is the command format that has Refound.linger.
-const lingerFormat = 14
-
-// tokenKeyFormat is the command format that has Refound.token_key.
-const tokenKeyFormat = 15
+// The command formats that brought Refound.linger and Refound.token_key. A directory that an earlier release has
+// prepared is completed in its own format, because another founder may already have done so.
+const lingerFormat, tokenKeyFormat = 14, 15
 
 // founding makes the data directory of a node in a new cluster, whose shards begin with the
 // state that they had in another one. Before anybody can reach that state, Refound has seen to

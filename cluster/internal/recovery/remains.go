@@ -149,7 +149,7 @@ func (t tables) format(sources map[uint64]*source) (format uint32) {
 	for _, s := range sources {
 		format = max(format, s.format)
 	}
-	return max(format, entry.AutomaticFormat)
+	return max(format, entry.MinFormat)
 }
 
 // label names a shard and its contents.

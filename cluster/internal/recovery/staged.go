@@ -41,8 +41,6 @@ type Staged struct {
 // Target is the running cluster into which a namespace is restored.
 type Target struct {
 	ClusterID uint64
-	// Format is its active command format.
-	Format uint32
 	// Admit may reject the backup by its header, and by its records before they are interpreted or loaded into memory.
 	Admit func(backup.Needs) error
 }
@@ -74,7 +72,7 @@ func Stage(ctx context.Context, opts *Options, target Target, in io.Reader) (*St
 		return nil, err
 	}
 	err = backup.Pipe(
-		func(out io.Writer) error { return backup.Measure(out, state, target.Format, target.Admit) },
+		func(out io.Writer) error { return backup.Measure(out, state, target.Admit) },
 		func(admitted io.Reader) error { return s.fill(ctx, opts, shard, admitted) })
 	if err != nil {
 		return nil, errors.Join(err, s.Close())

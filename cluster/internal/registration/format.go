@@ -2,11 +2,9 @@ package registration
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/internal/pause"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -34,7 +32,7 @@ func (r *Registrar) firstFormat(ctx context.Context) (format uint32, ok bool) {
 			return 0, false
 		}
 	}
-	return min(max(entry.AutomaticFormat, r.catalog.Format()), entry.Format), true
+	return min(r.catalog.Format(), entry.Format), true
 }
 
 // Binary describes this node's binary to the node that finalizes an upgrade.
@@ -44,27 +42,4 @@ func (r *Registrar) Binary() *peerv1.Binary {
 		binary.FinalizeInMs = new(max(0, r.opts.FinalizeAfter-time.Since(time.UnixMilli(r.history.SinceMS))).Milliseconds())
 	}
 	return binary
-}
-
-// olderTimeout is how long a founder waits for one with an older format to register.
-const olderTimeout = 5 * time.Second
-
-// waitForOlder waits while a running founder has an older format and no node has registered. The
-// first registration sets the oldest format that the cluster accepts, so the oldest must be first.
-func (r *Registrar) waitForOlder(ctx context.Context) {
-	undecided := func() bool { return !r.id.Join && len(r.id.Members) > 1 && len(r.catalog.Nodes()) == 0 }
-	if !undecided() {
-		return
-	}
-	if _, _, err := r.replicas.System().WaitLeader(ctx); err != nil {
-		return // stopping
-	}
-	ctx, cancel := context.WithTimeout(ctx, olderTimeout)
-	defer cancel()
-	older := func(report peers.Report) bool {
-		return report.Response.GetClusterId() == r.id.ClusterID && report.Response.GetFormat() < entry.Format
-	}
-	for undecided() && slices.ContainsFunc(r.opts.Client.Survey(ctx, "", nil), older) && pause.For(ctx, retryPause/10) {
-		r.log.Debug().Msg("waiting for a founding member with an older version to register first")
-	}
 }

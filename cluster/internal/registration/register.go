@@ -3,9 +3,6 @@ package registration
 import (
 	"context"
 	"errors"
-	"sync"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
@@ -18,19 +15,14 @@ import (
 // register registers this node with its current addresses, and then waits until it finds
 // itself there, for the default namespace, and for a leader of every shard. After that the node is
 // part of the cluster and serves.
-func (r *Registrar) register(ctx context.Context, work *sync.WaitGroup) {
-	r.waitForOlder(ctx)
+func (r *Registrar) register(ctx context.Context) {
 	format, ok := r.firstFormat(ctx)
 	if !ok {
 		return
 	}
 	for {
-		cmd, complete := r.registration(format)
-		result, err := r.router.Propose(ctx, api.SystemShard, cmd)
+		result, err := r.router.Propose(ctx, api.SystemShard, r.registration(format))
 		if err == nil && result.GetRefusal() == nil {
-			if !complete {
-				work.Go(func() { r.registerStart(ctx, cmd) })
-			}
 			break
 		}
 		switch reason := result.GetRefusal().GetReason(); {
@@ -95,10 +87,9 @@ func (r *Registrar) awaitLeader(ctx context.Context, s *replica.Replica) bool {
 	}
 }
 
-// registration returns the command that registers this node with a format. It includes the
-// node's start and zone if all nodes know these fields; complete reports whether it has both.
-func (r *Registrar) registration(format uint32) (cmd *logv1.Command, complete bool) {
-	node := &logv1.Node{
+// registration returns the command that registers this node with a format.
+func (r *Registrar) registration(format uint32) *logv1.Command {
+	return &logv1.Command{Body: &logv1.Command_RegisterNode{RegisterNode: &logv1.RegisterNode{Node: &logv1.Node{
 		Name:        r.id.Name,
 		Incarnation: r.id.Incarnation,
 		Generation:  r.id.Generation,
@@ -106,51 +97,11 @@ func (r *Registrar) registration(format uint32) (cmd *logv1.Command, complete bo
 		PeerUrl:     r.catalog.PeerURL(),
 		ClientUrls:  r.opts.ClientURLs,
 		Version:     r.opts.Version,
+		Zone:        r.opts.Zone,
 		Format:      format,
 		Starts:      r.history.Count,
 		StartNonces: r.history.Nonces[:],
-	}
-	node.Zone = r.opts.Zone
-	cmd = &logv1.Command{Body: &logv1.Command_RegisterNode{RegisterNode: &logv1.RegisterNode{Node: node}}}
-	if r.router.CheckFormat(cmd) == nil {
-		return cmd, true
-	}
-	if node.Zone = ""; r.router.CheckFormat(cmd) != nil {
-		node.Starts, node.StartNonces = 0, nil
-	}
-	return cmd, false
-}
-
-// registerStart registers again when all nodes know more fields than the last registration had:
-// those of a new cluster learn of each other by registering.
-func (r *Registrar) registerStart(ctx context.Context, last *logv1.Command) {
-	for {
-		changed := r.catalog.Changed()
-		format := max(last.GetRegisterNode().GetNode().GetFormat(), r.catalog.Format())
-		if cmd, complete := r.registration(format); !proto.Equal(cmd, last) {
-			result, err := r.router.Propose(ctx, api.SystemShard, cmd)
-			if err == nil && result.GetRefusal() == nil {
-				if last = cmd; complete {
-					return
-				}
-				continue
-			}
-			if result.GetRefusal().GetReason() == logv1.Reason_REASON_NODE_REPLACED {
-				r.opts.Dir.WithdrawStart(r.history)
-				r.opts.Fatal(datadir.Lost(r.id.Name, result.GetRefusal().GetDetail()))
-				return
-			}
-			if !pause.For(ctx, retryPause) {
-				return
-			}
-			continue
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-	}
+	}}}}
 }
 
 // LearnNodes asks the peers for the nodes of the cluster. A joining node needs them

@@ -90,7 +90,7 @@ func (r *Registrar) Run(ctx context.Context) {
 	close(r.running)
 	var work sync.WaitGroup
 	work.Go(func() { r.warnOfNonMembers(ctx) })
-	work.Go(func() { r.register(ctx, &work) })
+	work.Go(func() { r.register(ctx) })
 	work.Go(func() { r.awaitRemoval(ctx) })
 	work.Wait()
 }

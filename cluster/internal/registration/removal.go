@@ -54,14 +54,8 @@ func (r *Registrar) RemovalError(ctx context.Context) error {
 // confirmsRemoval reports whether a member's response proves that this node was removed. A member
 // that is behind may report the removal of an earlier node with the same name.
 func (r *Registrar) confirmsRemoval(response *peerv1.IdentifyResponse) bool {
-	generation := response.GetRemovedGeneration() // older releases do not report it
-	switch {
-	case !response.GetRemoved():
-		return false
-	case generation == 0 && r.leaving():
-		return true
-	}
-	return max(1, generation) >= r.id.Generation && (r.leaving() || r.conclusive(response.GetName(), (&api.RemovedError{Name: r.id.Name}).Error()))
+	return response.GetRemoved() && response.GetRemovedGeneration() >= r.id.Generation &&
+		(r.leaving() || r.conclusive(response.GetName(), (&api.RemovedError{Name: r.id.Name}).Error()))
 }
 
 // leaving reports whether this node's own table says that it is being removed.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"time"
@@ -15,12 +14,8 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
-const (
-	// closePause is the time between two checks whether Raft has closed a quarantined replica.
-	closePause = 10 * time.Millisecond
-	// staleFormat is the command format of the first version that sends its state without a quorum.
-	staleFormat = 15
-)
+// closePause is the time between two checks whether Raft has closed a quarantined replica.
+const closePause = 10 * time.Millisecond
 
 var errMembersChanged = errors.New("the members have changed")
 
@@ -42,9 +37,6 @@ func (r *Repairer) rebuild(ctx context.Context, s *replica.Replica, damage datad
 		return err
 	}
 	if own.shard == api.SystemShard {
-		if !others.majority() && r.Peers.Reports().Of(from.Name).Status.GetBinary().GetFormat() < staleFormat {
-			return fmt.Errorf("the version of node %s cannot send its state without a quorum: upgrade it", from.Name)
-		}
 		s.Quarantine(damage) // the node restarts, and Startup copies the state
 		return nil
 	}

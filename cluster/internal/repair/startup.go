@@ -131,7 +131,7 @@ func (s *Startup) ask(ctx context.Context) (*peerv1.ApproveResponse, error) {
 		if reason, ok := errors.AsType[*connect.Error](err); ok && reason.Code() == connect.CodeFailedPrecondition {
 			rejected = errors.New(reason.Message())
 		}
-		failed = fmt.Errorf("no other node with version 0.4.0 or later responds (%s: %w): start them or, if they have a quorum, run `conclave member replace %s` "+
+		failed = fmt.Errorf("no other node responds (%s: %w): start them or, if they have a quorum, run `conclave member replace %s` "+
 			"and start this node with an empty directory and --initial-cluster-state existing", p.Name, err, s.Identity.Name)
 	}
 	return nil, cmp.Or(rejected, failed)

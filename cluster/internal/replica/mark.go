@@ -38,7 +38,7 @@ type logPosition struct {
 // markSuffix follows the path of the state in that of the file.
 const markSuffix = ".applied"
 
-// The file has two records with a checksum each. Releases before 0.4.0 know only the first.
+// The file has two records with a checksum each. A file from before 0.4.0 has only the first.
 const (
 	commitBytes = 8 + 4
 	markBytes   = commitBytes + 3*8 + 4

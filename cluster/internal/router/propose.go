@@ -8,6 +8,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/leader"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // The pause before a retry, which doubles each time. A change of leader ends and resets it.
@@ -52,7 +53,7 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 		case err == nil && n > leader.MaxCommandBytes:
 			err = api.ErrTooLarge
 		case err == nil:
-			command, err = r.downgrade(cmd, command)
+			err = r.catalog.CheckFormat(entry.MarksOf(command).Format)
 		}
 		if err != nil {
 			all.over = append(all.over, api.Outcome{Index: i, Err: err})

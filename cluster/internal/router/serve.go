@@ -16,7 +16,7 @@ import (
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
-// drainTimeout is how long Drain waits. Nodes of older releases never end their streams.
+// drainTimeout is how long Drain waits. A peer that hangs never ends its stream.
 const drainTimeout = time.Second
 
 // Drain tells the other nodes to stop forwarding commands, and waits until they have the outcomes

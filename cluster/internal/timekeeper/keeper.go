@@ -161,7 +161,7 @@ func (k *Keeper) update(now time.Time, voters []string, readings map[string]*pee
 			continue
 		}
 		relative := func(clock time.Time) span {
-			return span{clock.Add(now.Sub(r.Received)).Sub(before), clock.Add(now.Sub(r.Asked) + r.Precision).Sub(before)}
+			return span{clock.Add(now.Sub(r.Received)).Sub(before), clock.Add(now.Sub(r.Asked) + time.Microsecond).Sub(before)}
 		}
 		if systems[node] = relative(r.System); slices.Contains(voters, node) {
 			all.system = append(all.system, systems[node])

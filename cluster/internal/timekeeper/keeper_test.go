@@ -69,7 +69,7 @@ func TestKeeperFollowsAQuorum(t *testing.T) {
 	for range 2 {
 		check(time.Hour, time.Hour, 0, time.Hour, time.Hour) // the time before the first quorum does not count
 	}
-	if k.Offset("0") != -time.Hour || k.Offset("1") != 0 || strings.Count(log.String(), "differs") != 1 {
+	if k.Offset("0") != -time.Hour+time.Microsecond || k.Offset("1") != 0 || strings.Count(log.String(), "differs") != 1 {
 		t.Errorf("the offsets are %v and %v, and the log has:\n%s", k.Offset("0"), k.Offset("1"), &log)
 	}
 	check(time.Hour, time.Hour, 0, time.Hour, time.Hour, 0, 0) // learners have no vote

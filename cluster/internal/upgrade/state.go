@@ -33,8 +33,8 @@ func (s State) Finalized() bool { return s.Active >= s.Newest }
 func stateOf(active uint32, members []membership.Member) State {
 	s := State{Active: active, Newest: entry.Format}
 	for _, m := range members {
-		s.Nodes = append(s.Nodes, Node{Name: m.Node.GetName(), Version: m.Node.GetVersion(), Format: supported(m)})
-		s.Newest = max(s.Newest, supported(m))
+		s.Nodes = append(s.Nodes, Node{Name: m.Node.GetName(), Version: m.Node.GetVersion(), Format: m.Binary.GetFormat()})
+		s.Newest = max(s.Newest, m.Binary.GetFormat())
 	}
 	if s.Finalized() {
 		return s
@@ -51,18 +51,6 @@ func stateOf(active uint32, members []membership.Member) State {
 		s.FinalizeIn = &left
 	}
 	return s
-}
-
-// supported returns the newest format of a member's binary, 0 if it is unreachable. Releases that
-// do not describe their binary register that format.
-func supported(m membership.Member) uint32 {
-	switch {
-	case !m.Reachable:
-		return 0
-	case m.Binary == nil:
-		return min(m.Node.GetFormat(), entry.AutomaticFormat)
-	}
-	return m.Binary.GetFormat()
 }
 
 // obstacle returns why a member prevents the activation of a format, or "". A node that is down may

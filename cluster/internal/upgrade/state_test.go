@@ -14,7 +14,7 @@ import (
 // Promise U2: the slowest node decides when an upgrade is finalized.
 func TestState(t *testing.T) {
 	member := func(binary *peerv1.Binary) membership.Member {
-		return membership.Member{Node: &logv1.Node{Name: "n", Format: entry.AutomaticFormat, Starts: 2}, Reachable: true, Binary: binary}
+		return membership.Member{Node: &logv1.Node{Name: "n", Format: entry.MinFormat, Starts: 2}, Reachable: true, Binary: binary}
 	}
 	upgraded := func(finalizeInMS *int64) membership.Member {
 		return member(&peerv1.Binary{Format: entry.Format, Start: 2, FinalizeInMs: finalizeInMS})
@@ -28,12 +28,12 @@ func TestState(t *testing.T) {
 		"due":         {other: upgraded(new(int64(0))), in: time.Second},
 		"later":       {other: upgraded(new(int64(5000))), in: 5 * time.Second},
 		"disabled":    {other: upgraded(nil), in: never},
-		"old":         {other: member(nil), blocked: "older version", in: never},
+		"old":         {other: member(&peerv1.Binary{Format: entry.MinFormat, Start: 2}), blocked: "older version", in: never},
 		"unreachable": {other: membership.Member{Node: &logv1.Node{Format: entry.Format}}, blocked: "unreachable", in: never},
 		"restarted":   {other: member(&peerv1.Binary{Format: entry.Format, Start: 3}), blocked: "is starting", in: never},
 	} {
 		members := []membership.Member{upgraded(new(int64(1000))), c.other}
-		s, in := stateOf(entry.AutomaticFormat, members), never
+		s, in := stateOf(entry.MinFormat, members), never
 		if s.FinalizeIn != nil {
 			in = *s.FinalizeIn
 		}

@@ -71,10 +71,6 @@ func NamespaceOf(ns *logv1.Namespace, protected bool) *Namespace {
 
 // Write writes a backup. state writes the state of one shard.
 func Write(out io.Writer, h Header, state func(shard uint64, out io.Writer) error) error {
-	return write(out, h.version(), h, state)
-}
-
-func write(out io.Writer, version byte, h Header, state func(shard uint64, out io.Writer) error) error {
 	sum := sha256.New()
 	both := io.MultiWriter(out, sum)
 	header := &storagev1.BackupHeader{ClusterId: h.Cluster, ShardIds: h.Shards, MadeMs: h.Made.UnixMilli(), Program: h.Program, CommandFormat: h.Format}
@@ -88,7 +84,7 @@ func write(out io.Writer, version byte, h Header, state func(shard uint64, out i
 	if err != nil {
 		return err
 	}
-	start := append([]byte(magic), version)
+	start := append([]byte(magic), Version)
 	start = binary.BigEndian.AppendUint32(start, uint32(len(raw)))
 	start = append(start, raw...)
 	start = binary.BigEndian.AppendUint32(start, crc32.Checksum(raw, castagnoli))
@@ -149,7 +145,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 		return nil, fmt.Errorf("%w: invalid header", ErrDamaged)
 	}
 	r.header = Header{Cluster: h.GetClusterId(), Shards: h.GetShardIds(), Made: time.UnixMilli(h.GetMadeMs()), Program: h.GetProgram(), Format: h.GetCommandFormat()}
-	r.guarded = version < r.header.version()
+	r.guarded = version == 1 && r.header.Format > uncheckedFormat
 	if ns := h.GetNamespace(); ns != nil {
 		r.header.Namespace = &Namespace{
 			Name: ns.GetName(), ID: ns.GetId(), Protected: ns.GetProtected(),

@@ -96,13 +96,42 @@ func TestRoundTrip(t *testing.T) {
 func TestGolden(t *testing.T) {
 	stated := header
 	stated.Format = 15
-	checkGolden(t, "backup_v1.hex", header)
-	checkGolden(t, "backup_v2.hex", stated)
+	checkGolden(t, "backup_v2.hex", writtenWith(t, stated))
+	old := inVersion1(written(t))
+	checkGolden(t, "backup_v1.hex", old)
+	if _, records, err := read(old); err != nil || len(records) != 9 {
+		t.Errorf("version 1: %q, %v", records, err)
+	}
 }
 
-func checkGolden(t *testing.T, name string, header Header) {
+// inVersion1 changes the version of a backup to 1, which has the same layout.
+func inVersion1(file []byte) []byte {
+	file[len(magic)] = 1
+	body := file[:len(file)-sha256.Size]
+	sum := sha256.Sum256(body)
+	return append(body, sum[:]...)
+}
+
+// Promise U1: a file of version 1 with a newer command format was stored with guardOffset, which the reader removes.
+func TestGuardedBackupOpens(t *testing.T) {
+	var file bytes.Buffer
+	err := Write(&file, Header{Shards: []uint64{2}, Format: uncheckedFormat + 1}, func(shard uint64, out io.Writer) error {
+		w, err := snapshot.NewWriter(out, &storagev1.SnapshotHeader{ShardId: shard})
+		return errors.Join(err, addRecord(w, shardKey, &storagev1.ShardRecord{Format: plainFormat + guardOffset}), w.Finish())
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	plain, _ := (&storagev1.ShardRecord{Format: plainFormat}).MarshalVT()
+	want := []string{fmt.Sprintf("0: %s %s", shardKey, plain)}
+	if _, records, err := read(inVersion1(file.Bytes())); err != nil || !slices.Equal(records, want) {
+		t.Errorf("got %q, %v; want %q", records, err, want)
+	}
+}
+
+func checkGolden(t *testing.T, name string, file []byte) {
 	path := filepath.Join("testdata", name)
-	now := hex.Dump(writtenWith(t, header))
+	now := hex.Dump(file)
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(now), 0o644); err != nil {
 			t.Fatal(err)

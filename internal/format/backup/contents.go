@@ -28,13 +28,11 @@ type Listed struct {
 	Keys, Leases, Jobs int64
 	// Incomplete reports that the backup lacks its data, because it was being created, restored or deleted.
 	Incomplete bool
-	// Format is the command format that a cluster needs to restore it.
-	Format uint32
 }
 
 // Count reads the rest of a backup, and lists its contents.
 func (r *Reader) Count() (Contents, error) {
-	c := counter{format: r.header.Format, index: make(map[keys.Namespace]int)}
+	c := counter{index: make(map[keys.Namespace]int)}
 	ns, shards := r.header.Namespace, r.header.Shards
 	if ns != nil {
 		if len(shards) != 1 {
@@ -63,12 +61,11 @@ func (r *Reader) Count() (Contents, error) {
 // counter builds Contents from records.
 type counter struct {
 	Contents
-	format uint32                 // of the header
-	index  map[keys.Namespace]int // into Namespaces
+	index map[keys.Namespace]int // into Namespaces
 }
 
 func (c *counter) list(ns Listed) {
-	ns.Revision, ns.Format = firstRevision, c.format
+	ns.Revision = firstRevision
 	c.index[keys.Namespace(ns.ID)] = len(c.Namespaces)
 	c.Namespaces = append(c.Namespaces, ns)
 }
@@ -109,7 +106,6 @@ func (c *counter) addData(shard uint64, key, value []byte) error {
 	if !listed || c.Namespaces[i].Shard != shard {
 		return nil
 	}
-	c.Namespaces[i].Format = max(c.Namespaces[i].Format, formatOf(key, value))
 	switch ns, table := &c.Namespaces[i], keys.TableOf(key); {
 	case isHead:
 		var head storagev1.NamespaceRecord

@@ -61,7 +61,7 @@ func invalidRecord(key []byte) error {
 }
 
 // Redact writes the state of the system shard that save produces, without the key that signs tokens: its
-// reader could act as any user. A random key takes its place, because earlier releases restore it as it is.
+// reader could act as any user. A random key takes its place.
 func Redact(out io.Writer, save func(io.Writer) error) error {
 	return Pipe(save, func(in io.Reader) error {
 		return transform(out, in, func(records *snapshot.Reader, w *snapshot.Writer) error {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/internal/format/backup"
-	"github.com/conclavehq/conclave/internal/format/recordformat"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -47,9 +46,6 @@ func (r *restoring) restoreNamespace(ctx context.Context, a *cli.App, in *input,
 			return err
 		}
 	}
-	if err := checkFormat(ctx, a, client, backup.Needs{Format: ns.Format}); err != nil {
-		return err
-	}
 	show := a.NewProgress()
 	counted := &countingReader{in: in, each: func(done int64) { show.Bytes("restoring", done, found.size) }}
 	var revision conclave.Revision
@@ -79,24 +75,6 @@ func (r *restoring) restoreNamespace(ctx context.Context, a *cli.App, in *input,
 	return a.PrintOne(map[string]any{"namespace": a.NamespaceName(), "revision": revision},
 		fmt.Sprintf("restored namespace %s, which is at revision %d now; all holds were released", a.NamespaceName(), revision),
 		[]string{"NAMESPACE", "REVISION"}, a.NamespaceName(), fmt.Sprint(revision))
-}
-
-// unreportedFormat is the newest command format of nodes that do not report the active one.
-const unreportedFormat = 13
-
-// checkFormat rejects a backup that is newer than the cluster's command format. Nodes check that too, but
-// those before 0.5.0 do not, and one of them may receive the restore during an upgrade.
-func checkFormat(ctx context.Context, a *cli.App, client *conclave.Client, needs backup.Needs) error {
-	if needs.Format <= unreportedFormat || needs.Format == recordformat.Unknown { // the nodes may be newer than this program
-		return nil
-	}
-	ctx, cancel := a.WithTimeout(ctx)
-	defer cancel()
-	upgrade, err := client.Upgrade(ctx)
-	if errors.Is(err, conclave.ErrNotUpgraded) || err == nil && uint32(upgrade.ActiveFormat) < needs.Format {
-		return &conclave.Error{Reason: "NOT_UPGRADED", Message: needs.FormatProblem()}
-	}
-	return err
 }
 
 // restoreQuotas sets the saved limits that the destination lacks, because it already existed or an
