@@ -60,12 +60,12 @@ func TestExtractEqualsNamespaceBackup(t *testing.T) {
 	a := newRig(t, 1, func(c *cluster.Config) { c.DataShards = 1 }).nodes[0]
 	a.putIn("default", "k", "v")
 	var first, all bytes.Buffer
-	err := a.BackupNamespace(within(t), "default", 0, &first)
+	err := a.Backups().BackupNamespace(within(t), "default", 0, &first)
 	a.putIn("default", "k", "w")
 	if err = errors.Join(err,
-		second(a.CreateNamespaceWith(within(t), "empty", cluster.NamespaceOptions{MaxBytes: 1 << 30, MaxWrites: 7})),
-		second(a.RestoreNamespace(within(t), "restored", 1, &first)),
-		a.Backup(within(t), &all),
+		second(a.CreateNamespace(within(t), "empty", cluster.NamespaceOptions{MaxBytes: 1 << 30, MaxWrites: 7})),
+		second(a.Backups().RestoreNamespace(within(t), "restored", 1, &first)),
+		a.Backups().Backup(within(t), &all),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func TestExtractEqualsNamespaceBackup(t *testing.T) {
 	}
 	for _, ns := range namespaces {
 		var got, want bytes.Buffer
-		if err := errors.Join(backup.Extract(&got, bytes.NewReader(all.Bytes()), ns), a.BackupNamespace(within(t), ns.Name, 0, &want)); err != nil {
+		if err := errors.Join(backup.Extract(&got, bytes.NewReader(all.Bytes()), ns), a.Backups().BackupNamespace(within(t), ns.Name, 0, &want)); err != nil {
 			t.Fatal(err)
 		}
 		if !maps.Equal(savedRecords(t, got.Bytes()), savedRecords(t, want.Bytes())) || listed(t, got.Bytes())[0] != ns || listed(t, want.Bytes())[0] != ns {
@@ -88,8 +88,8 @@ func TestConfirmedBackupSurvivesARestart(t *testing.T) {
 	r := newRig(t, 1)
 	a, made := r.nodes[0], time.Now().Add(-time.Hour)
 	id := a.Status().ClusterID
-	wantSentence(t, a.ConfirmBackup(within(t), id+1, true, time.Now()), "the backup is of cluster")
-	if err := errors.Join(a.ConfirmBackup(within(t), id, true, made), a.ConfirmBackup(within(t), id, true, made.Add(-time.Hour))); err != nil {
+	wantSentence(t, a.Backups().Confirm(id+1, true, time.Now(), 0), "the backup is of cluster")
+	if err := errors.Join(a.Backups().Confirm(id, true, made, 0), a.Backups().Confirm(id, true, made.Add(-time.Hour), 0)); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []int64{made.Unix(), 0} { // the second start finds a damaged file

@@ -75,7 +75,7 @@ func TestEarlyElection(t *testing.T) {
 					n.wantValue("k", "last", cluster.ReadOptions{})
 					n.put(n.config.Name, "after")
 				}
-				if _, err := behind[0].CreateNamespace(within(t), "after"); err != nil {
+				if _, err := behind[0].CreateNamespace(within(t), "after", cluster.NamespaceOptions{}); err != nil {
 					t.Fatal(err)
 				}
 				if took := time.Since(began); took > longTimeout*3/4 {

@@ -42,7 +42,7 @@ func TestStalledShardDoesNotBlockForwarding(t *testing.T) {
 	})
 	leading := r.leader(r.nodes[0], shard)
 	follower := r.others(leading)[0]
-	blue, err := follower.CreateNamespaceWith(within(t), "blue", cluster.NamespaceOptions{})
+	blue, err := follower.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{})
 	if err != nil || blue.GetShardId() == shard {
 		t.Fatalf("%v, %v", blue, err)
 	}

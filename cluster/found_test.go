@@ -40,7 +40,7 @@ func startAll(t *testing.T, nodes ...*node) {
 func backupOf(n *node) []byte {
 	n.rig.t.Helper()
 	var backup bytes.Buffer
-	if err := n.Backup(within(n.rig.t), &backup); err != nil {
+	if err := n.Backups().Backup(within(n.rig.t), &backup); err != nil {
 		n.rig.t.Fatal(err)
 	}
 	return backup.Bytes()

@@ -142,7 +142,7 @@ func TestReplicaMovesUnderReads(t *testing.T) {
 	blocked.Store(true)
 	network.set(refusing, ways(with[:1], without)...)
 	network.set(up, ways(with[:1], without)...)
-	if err := leader.MoveShard(within(t), shard, from.config.Name, to.config.Name); err != nil {
+	if err := leader.Governor().Move(within(t), shard, from.config.Name, to.config.Name); err != nil {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, patience, func(context.Context) error {

@@ -58,11 +58,11 @@ func TestFailedRestoreIsAbandonedAtALimit(t *testing.T) {
 	}).nodes[0]
 	n.put("k", "v")
 	var file bytes.Buffer
-	if err := n.BackupNamespace(within(t), "default", 0, &file); err != nil {
+	if err := n.Backups().BackupNamespace(within(t), "default", 0, &file); err != nil {
 		t.Fatal(err)
 	}
 	armed.Store(n)
-	if _, err := n.RestoreNamespace(within(t), "copy", 1, &file); !errors.Is(err, cluster.ErrNoSpace) {
+	if _, err := n.Backups().RestoreNamespace(within(t), "copy", 1, &file); !errors.Is(err, cluster.ErrNoSpace) {
 		t.Fatalf("the restore: %v", err)
 	}
 	if all, err := n.ListNamespaces(within(t)); err != nil || len(all) != 1 {
@@ -88,7 +88,7 @@ func TestNamespacesAreCreatedWithoutAList(t *testing.T) {
 	lists.Store(0)
 	for i, want := range []uint64{4, 2, 4} {
 		name := fmt.Sprint("n", i)
-		_, created := n.CreateNamespace(within(t), name)
+		_, created := n.CreateNamespace(within(t), name, cluster.NamespaceOptions{})
 		if ns, err := n.Namespace(within(t), name); created != nil || err != nil || ns.Shard != want {
 			t.Fatalf("%+v, want shard %d: %v, %v", ns, want, created, err)
 		}

@@ -18,7 +18,7 @@ func TestLogsShareABudget(t *testing.T) {
 	n := r.nodes[0]
 	names, shardOf := []string{"default"}, map[string]uint64{"default": shard}
 	for len(names) < shards {
-		ns, err := n.CreateNamespaceWith(within(t), numbered("ns", len(names)), cluster.NamespaceOptions{})
+		ns, err := n.CreateNamespace(within(t), numbered("ns", len(names)), cluster.NamespaceOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -85,7 +85,7 @@ func TestOperatorsAtOnce(t *testing.T) {
 func TestRestoreUnderOtherNames(t *testing.T) {
 	r := newRig(t, 3)
 	var backup bytes.Buffer
-	if err := r.nodes[0].Backup(within(t), &backup); err != nil {
+	if err := r.nodes[0].Backups().Backup(within(t), &backup); err != nil {
 		t.Fatal(err)
 	}
 	var peers []cluster.Peer
@@ -132,7 +132,7 @@ func TestTwoFoundersServe(t *testing.T) {
 	testtier.Timed(t)
 	r := twoOfThree(t, func(c *cluster.Config) { c.ClusterToken = "prod" })
 	a, c := r.nodes[0], r.nodes[2]
-	if err := a.ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_AddRole{AddRole: &logv1.AddRole{Name: "r"}}}); err != nil {
+	if err := a.Tables().ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_AddRole{AddRole: &logv1.AddRole{Name: "r"}}}); err != nil {
 		t.Error(err)
 	}
 	members, err := a.Members(within(t))

@@ -212,7 +212,7 @@ func TestConfiguredMembersOfARestart(t *testing.T) {
 		t.Errorf("members %v, want three", members)
 	}
 	// What needs the newest format is not put off by a node that is only configured.
-	if err := r.nodes[2].ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_AddRole{AddRole: &logv1.AddRole{Name: "r"}}}); err != nil {
+	if err := r.nodes[2].Tables().ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_AddRole{AddRole: &logv1.AddRole{Name: "r"}}}); err != nil {
 		t.Error(err)
 	}
 }

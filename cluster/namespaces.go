@@ -28,13 +28,8 @@ func (c *Cluster) ListNamespaces(ctx context.Context) ([]*logv1.Namespace, error
 	return c.tables.ListNamespaces(ctx)
 }
 
-// CreateNamespace creates a namespace on the data shard with the fewest namespaces.
-func (c *Cluster) CreateNamespace(ctx context.Context, name string) (*logv1.Namespace, error) {
-	return c.CreateNamespaceWith(ctx, name, NamespaceOptions{})
-}
-
-// CreateNamespaceWith is CreateNamespace with limits, or in a shard of its own.
-func (c *Cluster) CreateNamespaceWith(ctx context.Context, name string, opts NamespaceOptions) (*logv1.Namespace, error) {
+// CreateNamespace creates a namespace in a shard of its own, or in the data shard with the fewest namespaces.
+func (c *Cluster) CreateNamespace(ctx context.Context, name string, opts NamespaceOptions) (*logv1.Namespace, error) {
 	if opts.OwnShard {
 		return c.governor.CreateNamespace(ctx, name, opts.Quota())
 	}
@@ -48,16 +43,4 @@ func (c *Cluster) LocalNamespaceByID(id uint32) (Namespace, bool) {
 		return Namespace{}, false
 	}
 	return Namespace{Name: ns.GetName(), ID: id, Shard: ns.GetShardId()}, true
-}
-
-// ProtectNamespace sets whether the deletion of a namespace is rejected.
-func (c *Cluster) ProtectNamespace(ctx context.Context, name string, protected bool) (*logv1.Namespace, error) {
-	return c.tables.ProtectNamespace(ctx, name, protected)
-}
-
-// DeleteNamespace deletes a namespace and everything in it. It returns when the name
-// can be reused. If ctx ends first, it returns ErrUnavailable, and the deletion
-// continues in the background.
-func (c *Cluster) DeleteNamespace(ctx context.Context, name string) error {
-	return c.tables.DeleteNamespace(ctx, name)
 }

@@ -20,7 +20,7 @@ func (n *node) backupAround(change func()) ([]byte, error) {
 	var file bytes.Buffer
 	var saving sync.WaitGroup
 	in, out := io.Pipe()
-	saving.Go(func() { _ = out.CloseWithError(n.Backup(within(n.rig.t), out)) })
+	saving.Go(func() { _ = out.CloseWithError(n.Backups().Backup(within(n.rig.t), out)) })
 	defer saving.Wait()
 	defer func() { _ = in.Close() }()
 	r, err := backup.NewReader(io.TeeReader(in, &file))
@@ -42,12 +42,12 @@ func TestNamespaceDeletedDuringBackup(t *testing.T) {
 	r := newRig(t, 1)
 	a := r.nodes[0]
 	a.put("k", "v")
-	if ns, err := a.CreateNamespace(within(t), "blue"); err != nil || ns.GetShardId() == shard {
+	if ns, err := a.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}); err != nil || ns.GetShardId() == shard {
 		t.Fatal(ns, err)
 	}
 	a.putIn("blue", "k", "v")
 	file, err := a.backupAround(func() {
-		if err := a.DeleteNamespace(within(t), "blue"); err != nil {
+		if err := a.Tables().DeleteNamespace(within(t), "blue"); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -64,7 +64,7 @@ func TestNamespaceDeletedDuringBackup(t *testing.T) {
 	}
 	next.startAll(a)
 	a.wantValue("k", "v", cluster.ReadOptions{})
-	if err := a.DeleteNamespace(within(t), "blue"); err != nil {
+	if err := a.Tables().DeleteNamespace(within(t), "blue"); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -83,7 +83,7 @@ func TestShardsChangeDuringBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = with[0].backupAround(func() {
-		if err := with[1].DeleteNamespace(within(t), "blue"); err != nil {
+		if err := with[1].Tables().DeleteNamespace(within(t), "blue"); err != nil {
 			t.Fatal(err)
 		}
 		testkit.Eventually(t, patience, func(context.Context) error { // until it applies the deletion, the node can still save the shard
@@ -109,7 +109,7 @@ func TestEmptyFounderJoinsRestoredPlacedCluster(t *testing.T) {
 	r := newPlacedRig(t, 3)
 	r.nodes[0].put("k", "v")
 	var file bytes.Buffer
-	if err := r.nodes[0].Backup(within(t), &file); err != nil {
+	if err := r.nodes[0].Backups().Backup(within(t), &file); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range r.nodes {

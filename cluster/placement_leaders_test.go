@@ -30,7 +30,7 @@ func TestNodeWasDownWhenPlacementBegan(t *testing.T) {
 	down.kill()
 	testkit.Eventually(t, patience, func(context.Context) error { // otherwise the planner may keep its replicas
 		for _, n := range r.nodes[:3] {
-			for _, peer := range n.Placement().Nodes {
+			for _, peer := range n.Governor().Placement().Nodes {
 				if peer.Reachable == (peer.Name == down.config.Name) {
 					return fmt.Errorf("node %s sees %+v", n.config.Name, peer)
 				}
@@ -41,7 +41,7 @@ func TestNodeWasDownWhenPlacementBegan(t *testing.T) {
 	r.place(cluster.PlacementChange{Replicas: 3, Balance: new(false)})
 	r.placed(r.nodes[:3]...)
 	for i := range 100 { // so that it needs a snapshot, and registers before it has caught up
-		if _, err := a.CreateNamespace(within(t), numbered("ns", i)); err != nil {
+		if _, err := a.CreateNamespace(within(t), numbered("ns", i), cluster.NamespaceOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}

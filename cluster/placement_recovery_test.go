@@ -26,7 +26,7 @@ func TestRestorePlacedCluster(t *testing.T) {
 	r.nodes[0].putIn("blue", "k", "w")
 	_, without := r.split(shard)
 	var file bytes.Buffer
-	if err := without[0].Backup(within(t), &file); err != nil {
+	if err := without[0].Backups().Backup(within(t), &file); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range r.nodes {
@@ -69,7 +69,7 @@ func TestShardLosesItsQuorum(t *testing.T) {
 			r.move(4, from, slices.DeleteFunc(free, func(n *node) bool { return slices.Contains(with[1:], n) })[0])
 		}
 	}
-	if _, err := outside.CreateNamespace(within(t), "blue"); err != nil {
+	if _, err := outside.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	before := outside.putIn("default", "k", "v")
@@ -84,7 +84,7 @@ func TestShardLosesItsQuorum(t *testing.T) {
 		}
 		return nil
 	})
-	if err := outside.Backup(within(t), io.Discard); err == nil || !strings.Contains(err.Error(), "namespaces: default") {
+	if err := outside.Backups().Backup(within(t), io.Discard); err == nil || !strings.Contains(err.Error(), "namespaces: default") {
 		t.Errorf("a backup without shard %d: %v", shard, err)
 	}
 	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, outside.RemoveMember(within(t), with[1].config.Name))
@@ -98,14 +98,14 @@ func TestShardLosesItsQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.startAll(survivor)
-	if _, err := outside.ProtectNamespace(within(t), "default", true); err != nil {
+	if _, err := outside.Tables().ProtectNamespace(within(t), "default", true); err != nil {
 		t.Fatal(err)
 	}
-	wantSentence(t, second(outside.DropShard(within(t), shard, true)), "is protected")
-	if _, err := outside.ProtectNamespace(within(t), "default", false); err != nil {
+	wantSentence(t, second(outside.Governor().Drop(within(t), shard, cluster.DropOptions{Lost: true})), "is protected")
+	if _, err := outside.Tables().ProtectNamespace(within(t), "default", false); err != nil {
 		t.Fatal(err)
 	}
-	if names, err := outside.DropShard(within(t), shard, true); err != nil || !slices.Equal(names, []string{"default"}) {
+	if names, err := outside.Governor().Drop(within(t), shard, cluster.DropOptions{Lost: true}); err != nil || !slices.Equal(names, []string{"default"}) {
 		t.Fatal(names, err)
 	}
 	testkit.Eventually(t, patience, func(context.Context) error {
@@ -114,7 +114,7 @@ func TestShardLosesItsQuorum(t *testing.T) {
 		}
 		return nil
 	})
-	if revision, err := outside.RestoreNamespace(within(t), "default", restored.DefaultBump, &file); err != nil || revision <= before {
+	if revision, err := outside.Backups().RestoreNamespace(within(t), "default", restored.DefaultBump, &file); err != nil || revision <= before {
 		t.Fatal(revision, err)
 	}
 	survivor.wantIn("default", "k", "v")

@@ -129,7 +129,7 @@ func TestBackupNamesTheErrorOfARemoteReplica(t *testing.T) {
 		c.NewMachine = wrapDataMachines(func(m *statemachine.Machine) cluster.Machine { return unreadableMachine{m} })
 	})
 	_, without := r.split(shard)
-	err := without[0].BackupNamespace(t.Context(), "default", 0, io.Discard)
+	err := without[0].Backups().BackupNamespace(t.Context(), "default", 0, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), errBadBlock.Error()) {
 		t.Errorf("the backup returns %v, want %q", err, errBadBlock)
 	}

@@ -44,7 +44,7 @@ func TestBlockedRemovalAllowsOtherChanges(t *testing.T) {
 			dead.kill()
 			testkit.Eventually(t, patience, func(context.Context) error { // or the replica would begin to move there
 				for _, n := range with {
-					if !slices.ContainsFunc(n.Placement().Nodes, func(n cluster.PlacedNode) bool { return n.Name == dead.config.Name && !n.Reachable }) {
+					if !slices.ContainsFunc(n.Governor().Placement().Nodes, func(n cluster.PlacedNode) bool { return n.Name == dead.config.Name && !n.Reachable }) {
 						return fmt.Errorf("%s has not noticed the failure", n.config.Name)
 					}
 				}
@@ -58,12 +58,12 @@ func TestBlockedRemovalAllowsOtherChanges(t *testing.T) {
 				}
 				return nil
 			})
-			wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, via.DrainMember(within(t), leaver, true))
+			wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, via.Governor().Drain(within(t), leaver, true))
 			if err := unblock(r, via, dead); err != nil {
 				t.Fatal(err)
 			}
 			testkit.Eventually(t, patience, func(context.Context) error {
-				if p := via.Placement(); slices.ContainsFunc(p.Nodes, func(n cluster.PlacedNode) bool { return n.Name == leaver }) {
+				if p := via.Governor().Placement(); slices.ContainsFunc(p.Nodes, func(n cluster.PlacedNode) bool { return n.Name == leaver }) {
 					return fmt.Errorf("not removed: %+v", p)
 				}
 				return nil

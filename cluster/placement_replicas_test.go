@@ -18,7 +18,7 @@ func (r *rig) replicated(count int, nodes []*node) {
 	r.t.Helper()
 	testkit.Eventually(r.t, patience, func(context.Context) error {
 		for _, n := range nodes {
-			for _, s := range n.Placement().Shards {
+			for _, s := range n.Governor().Placement().Shards {
 				zones := make(map[string]int)
 				for _, replica := range s.Replicas {
 					if replica.Role == "voting" && slices.Contains(nodes, r.node(replica.Node)) {
@@ -83,7 +83,7 @@ func TestFiveReplicasSurviveTwoFailures(t *testing.T) {
 	}
 
 	testkit.Eventually(t, patience, func(context.Context) error {
-		_, err := alive[0].SetPlacement(within(t), cluster.PlacementChange{RepairAfter: 100 * time.Millisecond})
+		_, err := alive[0].Governor().SetPlacement(within(t), cluster.PlacementChange{RepairAfter: 100 * time.Millisecond})
 		return err
 	})
 	r.replicated(5, alive)

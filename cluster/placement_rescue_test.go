@@ -71,7 +71,7 @@ func TestRescuePrefersTheLatestDirectory(t *testing.T) {
 		if err := rescue(&file, dirs...); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := next.RestoreNamespace(within(t), name, 1, &file); err != nil {
+		if _, err := next.Backups().RestoreNamespace(within(t), name, 1, &file); err != nil {
 			t.Fatal(err)
 		}
 		next.wantIn(name, "k", "new")
@@ -83,7 +83,7 @@ func TestRescueWithoutALostShard(t *testing.T) {
 	r := newPlacedRig(t, 4)
 	_, without := r.split(shard)
 	survivor := without[0]
-	blue, err := survivor.CreateNamespace(within(t), "blue")
+	blue, err := survivor.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,10 +93,10 @@ func TestRescueWithoutALostShard(t *testing.T) {
 	survivor.putIn("blue", "k", "v")
 	survivor.wantIn("blue", "k", "v")
 	before := survivor.putIn("default", "k", "v")
-	if _, err := survivor.ProtectNamespace(within(t), "default", true); err != nil { // which must not block the rescue
+	if _, err := survivor.Tables().ProtectNamespace(within(t), "default", true); err != nil { // which must not block the rescue
 		t.Fatal(err)
 	}
-	if err := survivor.ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: "alice"}}}); err != nil {
+	if err := survivor.Tables().ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: "alice"}}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range r.nodes {
@@ -118,7 +118,7 @@ func TestRescueWithoutALostShard(t *testing.T) {
 	if after := a.putIn("default", "k", "w"); after <= before+1 {
 		t.Errorf("revision %d follows %d", after, before)
 	}
-	rights, err := a.Rights(within(t), cluster.ReadOptions{}, &queryv1.GetRights{})
+	rights, err := a.Tables().Rights(within(t), cluster.ReadOptions{}, &queryv1.GetRights{})
 	if err != nil || !slices.ContainsFunc(rights.GetUsers(), func(u *queryv1.User) bool { return u.GetName() == "alice" }) {
 		t.Errorf("the users: %v, %v", rights, err)
 	}
@@ -141,7 +141,7 @@ func TestRescueFromARunningSurvivor(t *testing.T) {
 	with, without := r.split(shard)
 	stale, complete, lost, outsider := with[0], with[1], with[2], without[0]
 	if err := errors.Join(
-		second(lost.CreateNamespace(within(t), "neighbor")),
+		second(lost.CreateNamespace(within(t), "neighbor", cluster.NamespaceOptions{})),
 		outsider.TransferLeader(within(t), cluster.SystemShard, outsider.config.Name), lost.TransferLeader(within(t), shard, lost.config.Name),
 	); err != nil {
 		t.Fatal(err)
@@ -160,13 +160,13 @@ func TestRescueFromARunningSurvivor(t *testing.T) {
 	next := startRig(t, 1).nodes[0]
 	for _, through := range []*node{outsider, complete} {
 		var file bytes.Buffer
-		if err := through.RescueNamespace(within(t), "default", &file); err != nil {
+		if err := through.Backups().RescueNamespace(within(t), "default", &file); err != nil {
 			t.Fatal(err)
 		}
 		if ns := listed(t, file.Bytes())[0]; ns.RescuedFrom != complete.config.Name || ns.Keys != 2 {
 			t.Errorf("the rescue has %+v", ns)
 		}
-		if _, err := next.RestoreNamespace(within(t), through.config.Name, 1, &file); err != nil {
+		if _, err := next.Backups().RestoreNamespace(within(t), through.config.Name, 1, &file); err != nil {
 			t.Fatal(err)
 		}
 		next.wantIn(through.config.Name, "logged", "v")

@@ -21,7 +21,7 @@ func newPlacedRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig 
 	// The planner retires the replicas of an unreachable node first, which would leave an uneven layout.
 	testkit.Eventually(t, patience, func(context.Context) error {
 		for _, n := range r.nodes {
-			seen := n.Placement().Nodes
+			seen := n.Governor().Placement().Nodes
 			if len(seen) != size || slices.ContainsFunc(seen, func(other cluster.PlacedNode) bool { return !other.Reachable }) {
 				return fmt.Errorf("node %s does not reach all nodes: %+v", n.config.Name, seen)
 			}
@@ -35,7 +35,7 @@ func newPlacedRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig 
 
 func (r *rig) place(change cluster.PlacementChange) {
 	r.t.Helper()
-	testkit.Eventually(r.t, patience, func(context.Context) error { return second(r.nodes[0].SetPlacement(within(r.t), change)) }) // until all have registered
+	testkit.Eventually(r.t, patience, func(context.Context) error { return second(r.nodes[0].Governor().SetPlacement(within(r.t), change)) }) // until all have registered
 }
 
 // placed waits until each shard has three voters and a leader, and each of the nodes, which default to
@@ -56,7 +56,7 @@ func (r *rig) placed(nodes ...*node) {
 }
 
 func (n *node) matchesTable() error {
-	placement, want := n.Placement(), 1
+	placement, want := n.Governor().Placement(), 1
 	for _, s := range placement.Shards {
 		moving := slices.ContainsFunc(s.Replicas, func(r cluster.PlacedReplica) bool { return r.Role != "voting" || !r.Reachable })
 		if placement.Replicas == 0 || moving || len(s.Replicas) != 3 || s.Leader == "" || s.Creating || hosts(s, n) != n.HasReplica(s.ID) {
@@ -77,7 +77,7 @@ func hosts(s cluster.PlacedShard, n *node) bool {
 }
 
 func (n *node) row(id uint64) cluster.PlacedShard {
-	for _, s := range n.Placement().Shards {
+	for _, s := range n.Governor().Placement().Shards {
 		if s.ID == id {
 			return s
 		}
@@ -101,7 +101,7 @@ func (r *rig) split(id uint64) (with, without []*node) {
 // move moves a replica and waits until all nodes have followed.
 func (r *rig) move(id uint64, from, to *node) {
 	r.t.Helper()
-	if err := to.MoveShard(within(r.t), id, from.config.Name, to.config.Name); err != nil {
+	if err := to.Governor().Move(within(r.t), id, from.config.Name, to.config.Name); err != nil {
 		r.t.Fatal(err)
 	}
 	testkit.Eventually(r.t, patience, func(context.Context) error {
@@ -155,7 +155,7 @@ func (n *node) wantIn(name, key, value string) {
 
 func (n *node) ownShard(name string) uint64 {
 	n.rig.t.Helper()
-	ns, err := n.CreateNamespaceWith(within(n.rig.t), name, cluster.NamespaceOptions{OwnShard: true})
+	ns, err := n.CreateNamespace(within(n.rig.t), name, cluster.NamespaceOptions{OwnShard: true})
 	if err != nil || !ns.GetOwnShard() || ns.GetState() != logv1.Namespace_STATE_ACTIVE {
 		n.rig.t.Fatalf("namespace %s: %v, %v", name, ns, err)
 	}

@@ -123,7 +123,7 @@ func TestFloorTravelsWithRemoteData(t *testing.T) {
 		{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: "root", Roles: []string{"root"}}}},
 		{Body: &logv1.Command_EnableAuth{EnableAuth: &logv1.EnableAuth{TokenKey: []byte("key")}}},
 	} {
-		if err := with[0].ChangeRights(within(t), cmd); err != nil {
+		if err := with[0].Tables().ChangeRights(within(t), cmd); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -136,7 +136,7 @@ func TestFloorTravelsWithRemoteData(t *testing.T) {
 	}
 	defer w.Close()
 	revoke := func(through *node) uint64 {
-		if err := through.ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_RevokeTokens{RevokeTokens: &logv1.RevokeTokens{Name: "root"}}}); err != nil {
+		if err := through.Tables().ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_RevokeTokens{RevokeTokens: &logv1.RevokeTokens{Name: "root"}}}); err != nil {
 			t.Fatal(err)
 		}
 		return through.Floor(cluster.SystemShard)
@@ -164,7 +164,7 @@ func TestGrowDrainAndRemove(t *testing.T) {
 	r := newPlacedRig(t, 3, func(c *cluster.Config) { c.DataShards = 4 })
 	a := r.nodes[0]
 	a.put("k", "v")
-	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, a.DrainMember(within(t), "b", false))
+	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, a.Governor().Drain(within(t), "b", false))
 	d := r.join("d")
 	if _, err := a.AddMember(within(t), "d", d.url(), false); err != nil {
 		t.Fatal(err)
@@ -179,7 +179,7 @@ func TestGrowDrainAndRemove(t *testing.T) {
 		t.Helper()
 		testkit.Eventually(t, patience, func(context.Context) error {
 			var have []int
-			for _, n := range a.Placement().Nodes {
+			for _, n := range a.Governor().Placement().Nodes {
 				have = append(have, n.Replicas)
 			}
 			if !slices.Equal(have, want) {
@@ -190,12 +190,12 @@ func TestGrowDrainAndRemove(t *testing.T) {
 	}
 	r.place(cluster.PlacementChange{Balance: new(true)})
 	wantReplicas(3, 3, 3, 3)
-	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, a.MoveShard(within(t), shard, "a", "d"))
-	if err := a.DrainMember(within(t), "b", false); err != nil {
+	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, a.Governor().Move(within(t), shard, "a", "d"))
+	if err := a.Governor().Drain(within(t), "b", false); err != nil {
 		t.Fatal(err)
 	}
 	wantReplicas(4, 0, 4, 4)
-	if err := a.DrainMember(within(t), "b", true); err != nil {
+	if err := a.Governor().Drain(within(t), "b", true); err != nil {
 		t.Fatal(err)
 	}
 	wantReplicas(3, 3, 3, 3)
@@ -253,7 +253,7 @@ func TestKillsDuringMoves(t *testing.T) {
 		with, without := r.split(shard)
 		from, to := with[i%3], without[0]
 		victim := []*node{from, to, r.leader(from, shard), r.leader(from, cluster.SystemShard)}[i%4]
-		if err := from.MoveShard(within(t), shard, from.config.Name, to.config.Name); err != nil {
+		if err := from.Governor().Move(within(t), shard, from.config.Name, to.config.Name); err != nil {
 			t.Fatal(err)
 		}
 		pause.For(t.Context(), rand.N(200*time.Millisecond))
@@ -287,7 +287,7 @@ func TestOwnShardsLeaveNothingBehind(t *testing.T) {
 			}
 			watchers = append(watchers, w)
 		}
-		if err := n.DeleteNamespace(within(t), name); err != nil {
+		if err := n.Tables().DeleteNamespace(within(t), name); err != nil {
 			t.Fatal(err)
 		}
 		for _, w := range watchers {
@@ -314,7 +314,7 @@ func TestOwnShardsLeaveNothingBehind(t *testing.T) {
 		}
 		return nil
 	})
-	if shards := r.nodes[0].Placement().Shards; len(shards) != 2 {
+	if shards := r.nodes[0].Governor().Placement().Shards; len(shards) != 2 {
 		t.Errorf("the table has %d shards", len(shards))
 	}
 }
@@ -348,20 +348,20 @@ func TestAddAndDropShards(t *testing.T) {
 	r := newRig(t, 3)
 	a := r.nodes[0]
 	r.place(cluster.PlacementChange{Replicas: 3, DryRun: true})
-	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, second(a.AddShards(within(t), 1)))
+	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, second(a.Governor().AddShards(within(t), 1)))
 	r.place(cluster.PlacementChange{Replicas: 3})
-	ids, err := a.AddShards(within(t), 2)
+	ids, err := a.Governor().AddShards(within(t), 2)
 	if err != nil || !slices.Equal(ids, []uint64{6, 8}) {
 		t.Fatal(ids, err)
 	}
-	if _, err := a.DropShard(within(t), 4, false); err != nil {
+	if _, err := a.Governor().Drop(within(t), 4, cluster.DropOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if ns, err := a.CreateNamespace(within(t), "blue"); ns.GetShardId() != 6 {
+	if ns, err := a.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}); ns.GetShardId() != 6 {
 		t.Fatal(ns, err)
 	}
 	for _, lost := range []bool{false, true} {
-		wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, second(a.DropShard(within(t), 6, lost)))
+		wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, second(a.Governor().Drop(within(t), 6, cluster.DropOptions{Lost: lost})))
 	}
 	r.placed()
 	r.nodes[1].putIn("blue", "k", "v")

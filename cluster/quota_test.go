@@ -30,7 +30,7 @@ func newTenant(t *testing.T, opts cluster.NamespaceOptions, change ...func(*clus
 	follower := r.others(r.leader(r.nodes[0], shard))[0]
 	var created *logv1.Namespace
 	testkit.Eventually(t, patience, func(context.Context) (err error) { // until all nodes have reported their format
-		created, err = follower.CreateNamespaceWith(within(t), "blue", opts)
+		created, err = follower.CreateNamespace(within(t), "blue", opts)
 		return err
 	})
 	return tenant{follower, cluster.Namespace{Name: "blue", ID: created.GetId(), Shard: created.GetShardId()}}
@@ -216,7 +216,7 @@ func TestIdleTenantIsNotMeasured(t *testing.T) {
 	var idle *logv1.Namespace
 	for _, name := range []string{"busy", "idle"} {
 		testkit.Eventually(t, patience, func(context.Context) (err error) { // until the node has reported its format
-			idle, err = n.CreateNamespaceWith(within(t), name, cluster.NamespaceOptions{MaxBytes: 1 << 20})
+			idle, err = n.CreateNamespace(within(t), name, cluster.NamespaceOptions{MaxBytes: 1 << 20})
 			return err
 		})
 	}

@@ -46,7 +46,7 @@ func TestRestoredNamespace(t *testing.T) {
 	}
 	a.put("k", "saved")
 	var backup bytes.Buffer
-	if err := a.BackupNamespace(within(t), "default", 0, &backup); err != nil {
+	if err := a.Backups().BackupNamespace(within(t), "default", 0, &backup); err != nil {
 		t.Fatal(err)
 	}
 	a.put("k", "later")
@@ -57,14 +57,14 @@ func TestRestoredNamespace(t *testing.T) {
 		cancel()
 		return 0, ctx.Err()
 	}))
-	if _, err := b.RestoreNamespace(ctx, "undo", 1000, half); err == nil {
+	if _, err := b.Backups().RestoreNamespace(ctx, "undo", 1000, half); err == nil {
 		t.Error("half a backup is restored")
 	}
 	if _, err := a.Namespace(within(t), "undo"); err == nil {
 		t.Error("half a backup left a namespace")
 	}
 
-	revision, err := b.RestoreNamespace(within(t), "undo", 1000, bytes.NewReader(backup.Bytes()))
+	revision, err := b.Backups().RestoreNamespace(within(t), "undo", 1000, bytes.NewReader(backup.Bytes()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func TestRestoredNamespace(t *testing.T) {
 	if err != nil || len(hashes) != 3 || hashes[0].Hash == "" || hashes[0].Hash != hashes[1].Hash || hashes[0].Hash != hashes[2].Hash {
 		t.Errorf("hashes: %v, %v", hashes, err)
 	}
-	if _, err := b.RestoreNamespace(within(t), "undo", 1000, bytes.NewReader(backup.Bytes())); err == nil {
+	if _, err := b.Backups().RestoreNamespace(within(t), "undo", 1000, bytes.NewReader(backup.Bytes())); err == nil {
 		t.Error("a namespace in use was replaced")
 	}
 }
@@ -110,7 +110,7 @@ func TestFailedRestoreKeepsDataOfOthers(t *testing.T) {
 	n := newRig(t, 1).nodes[0]
 	n.put("k", "v")
 	var backup bytes.Buffer
-	if err := n.BackupNamespace(within(t), "default", 0, &backup); err != nil {
+	if err := n.Backups().BackupNamespace(within(t), "default", 0, &backup); err != nil {
 		t.Fatal(err)
 	}
 	read := func(ns cluster.Namespace) (*queryv1.Answer, error) {
@@ -127,7 +127,7 @@ func TestFailedRestoreKeepsDataOfOthers(t *testing.T) {
 			if answer, err := read(ns); err == nil && answer.GetRefusal() == nil {
 				return false // the first restore has not begun
 			}
-			_, err := n.RestoreNamespace(within(t), ns.Name, 1, bytes.NewReader(backup.Bytes()))
+			_, err := n.Backups().RestoreNamespace(within(t), ns.Name, 1, bytes.NewReader(backup.Bytes()))
 			return err == nil
 		},
 	} {
@@ -137,7 +137,7 @@ func TestFailedRestoreKeepsDataOfOthers(t *testing.T) {
 				done = interfere(ns)
 			}
 		}}
-		if _, err := n.RestoreNamespace(ctx, name, 1, bytes.NewReader(backup.Bytes())); err == nil || !done {
+		if _, err := n.Backups().RestoreNamespace(ctx, name, 1, bytes.NewReader(backup.Bytes())); err == nil || !done {
 			t.Fatalf("%s: the restore returned %v, and was disturbed: %t", name, err, done)
 		}
 		ns, err := n.Namespace(within(t), name)
@@ -167,7 +167,7 @@ func TestRestoreMustFit(t *testing.T) {
 		source.putRandom()
 	}
 	var file bytes.Buffer
-	if err := source.BackupNamespace(within(t), "default", 0, &file); err != nil {
+	if err := source.Backups().BackupNamespace(within(t), "default", 0, &file); err != nil {
 		t.Fatal(err)
 	}
 	for resource, limit := range map[string]func(*cluster.Config){
@@ -180,7 +180,7 @@ func TestRestoreMustFit(t *testing.T) {
 			}
 		})
 		for _, n := range r.nodes {
-			_, err := n.RestoreNamespace(within(t), "copy", 1000, bytes.NewReader(file.Bytes()))
+			_, err := n.Backups().RestoreNamespace(within(t), "copy", 1000, bytes.NewReader(file.Bytes()))
 			if large, ok := errors.AsType[*cluster.FitError](err); !ok || large.Node != "b" || large.Resource != resource {
 				t.Errorf("%s, through %s: %v", resource, n.config.Name, err)
 			}
@@ -207,5 +207,5 @@ func TestBackupOfALaterFormat(t *testing.T) {
 	}
 	r.startAll(r.nodes...)
 	header.Shards, header.Namespace = []uint64{shard}, &backup.Namespace{ID: namespace}
-	wantRefusal(t, logv1.Reason_REASON_UNKNOWN_COMMAND, second(r.nodes[0].RestoreNamespace(within(t), "copy", 1000, file())))
+	wantRefusal(t, logv1.Reason_REASON_UNKNOWN_COMMAND, second(r.nodes[0].Backups().RestoreNamespace(within(t), "copy", 1000, file())))
 }

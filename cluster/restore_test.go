@@ -30,7 +30,7 @@ func TestRestoredCluster(t *testing.T) {
 	early := propose(a, acquire(1, "early")).GetAcquireMutex().GetToken()
 	a.put("k", "saved")
 	var backup bytes.Buffer
-	if err := a.Backup(within(t), &backup); err != nil {
+	if err := a.Backups().Backup(within(t), &backup); err != nil {
 		t.Fatal(err)
 	}
 	a.put("k", "later")

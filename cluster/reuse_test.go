@@ -22,7 +22,7 @@ func TestRecreatedNamespace(t *testing.T) {
 	r := newRig(t, 3)
 	create := func(name string) (propose func(*logv1.Command) *logv1.Result, where cluster.Namespace) {
 		t.Helper()
-		if _, err := r.nodes[0].CreateNamespace(within(t), name); err != nil {
+		if _, err := r.nodes[0].CreateNamespace(within(t), name, cluster.NamespaceOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		where, err := r.nodes[1].Namespace(within(t), name)
@@ -67,7 +67,7 @@ func TestRecreatedNamespace(t *testing.T) {
 			t.Errorf("revision %d, token %d and job %d follow token %d and job %d", put, token, job, lastToken, lastJob)
 		}
 		lastToken, lastJob = token, job
-		if err := r.nodes[2].DeleteNamespace(within(t), "blue"); err != nil {
+		if err := r.nodes[2].Tables().DeleteNamespace(within(t), "blue"); err != nil {
 			t.Fatal(err)
 		}
 		testkit.Eventually(t, patience, func(context.Context) error {
@@ -113,12 +113,12 @@ func TestRecreatedNamespaceIsFilled(t *testing.T) {
 			t.Errorf("after %s, job %d follows job %d", after, job, last)
 		}
 		last = job
-		check(nil, n.DeleteNamespace(within(t), "blue"))
+		check(nil, n.Tables().DeleteNamespace(within(t), "blue"))
 	}
-	check(n.CreateNamespace(within(t), "blue"))
+	check(n.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}))
 	rises("the creation", enqueue())
 
-	check(n.CreateNamespace(within(t), "blue"))
+	check(n.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}))
 	for _, cmd := range []*logv1.Command{acquire(404, "m"), {Body: &logv1.Command_DeleteRange{DeleteRange: &logv1.DeleteRange{Key: []byte("k")}}}} {
 		if result := propose(cmd); result.GetRevision() != 1 {
 			t.Errorf("%v has moved the revision: %v", cmd, result)
@@ -135,7 +135,7 @@ func TestRecreatedNamespaceIsFilled(t *testing.T) {
 	}
 	rises("a failed restore", enqueue())
 
-	check(n.CreateNamespace(within(t), "blue"))
+	check(n.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}))
 	if result := propose(&logv1.Command{Body: &logv1.Command_ImportKeys{ImportKeys: &logv1.ImportKeys{
 		Source: "etcd", ExpectedRevision: 1, Part: &logv1.ImportPart{First: true, Last: true, Revision: 4e15, Key: []byte{0}, RangeEnd: []byte{0}},
 	}}}); result.GetRefusal() != nil {
@@ -150,8 +150,8 @@ func TestRecreatedNamespaceIsFilled(t *testing.T) {
 	check(n.Propose(within(t), source.Shard, &logv1.Command{NamespaceId: source.ID, Body: &logv1.Command_PutSchedule{PutSchedule: &logv1.PutSchedule{
 		Name: "s", DueMs: time.Now().UnixMilli(), Schedule: &logv1.Schedule{Cron: "@every 1s", Job: &logv1.Enqueue{Queue: "q"}},
 	}}}))
-	check(nil, n.BackupNamespace(within(t), "default", 0, &backup))
-	restoredAt, err := n.RestoreNamespace(within(t), "blue", 1, &backup)
+	check(nil, n.Backups().BackupNamespace(within(t), "default", 0, &backup))
+	restoredAt, err := n.Backups().RestoreNamespace(within(t), "blue", 1, &backup)
 	check(restoredAt, err)
 	where, err = n.Namespace(within(t), "blue")
 	check(where, err)

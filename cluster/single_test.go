@@ -102,7 +102,7 @@ func TestNamespaces(t *testing.T) {
 	if err != nil || ns != (cluster.Namespace{Name: "default", ID: 1, Shard: 2}) {
 		t.Fatalf("default namespace: %+v, %v", ns, err)
 	}
-	made, err := n.CreateNamespace(ctx, "billing")
+	made, err := n.CreateNamespace(ctx, "billing", cluster.NamespaceOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,11 +113,11 @@ func TestNamespaces(t *testing.T) {
 	if err != nil || ns.ID != made.GetId() || ns.Shard != 4 {
 		t.Fatalf("new namespace: %+v, %v", ns, err)
 	}
-	if err := n.DeleteNamespace(ctx, "billing"); err != nil {
+	if err := n.Tables().DeleteNamespace(ctx, "billing"); err != nil {
 		t.Fatal(err)
 	}
 	wantRefusal(t, logv1.Reason_REASON_NAMESPACE_NOT_FOUND, second(n.Namespace(ctx, "billing")))
-	again, err := n.CreateNamespace(ctx, "billing")
+	again, err := n.CreateNamespace(ctx, "billing", cluster.NamespaceOptions{})
 	if err != nil || again.GetId() == made.GetId() {
 		t.Fatalf("made again: %v, %v; want a new id", again, err)
 	}

@@ -67,7 +67,7 @@ func stallable(t *testing.T) (n *node, stall func() (resume func())) {
 // A stalled data shard does not delay another one.
 func TestShardsApplyIndependently(t *testing.T) {
 	n, stall := stallable(t)
-	other, err := n.CreateNamespace(within(t), "other")
+	other, err := n.CreateNamespace(within(t), "other", cluster.NamespaceOptions{})
 	if err != nil || other.GetShardId() == shard {
 		t.Fatalf("namespace %v, error %v", other, err)
 	}

@@ -188,9 +188,7 @@ func (c *Cluster) Stats() Stats {
 		s.Peers[name] = c.port.Mux().Traffic(name)
 	}
 	for _, r := range c.replicas.All() {
-		if operations := r.Operations(); operations != nil {
-			s.Operations[r.Shard()] = operations
-		}
+		s.Operations[r.Shard()] = r.Operations()
 	}
 	return s
 }

@@ -109,7 +109,7 @@ func TestRescueOfASparedNamespace(t *testing.T) {
 	testtier.Slow(t)
 	r := newRig(t, 1, func(c *cluster.Config) { c.DataShards = 1 })
 	n := r.nodes[0]
-	if _, err := n.CreateNamespace(within(t), "blue"); err != nil {
+	if _, err := n.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	n.putRandom()
@@ -126,7 +126,7 @@ func TestRescueOfASparedNamespace(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.startAll(n)
-	if err := n.RescueNamespace(within(t), "blue", &running); err != nil {
+	if err := n.Backups().RescueNamespace(within(t), "blue", &running); err != nil {
 		t.Fatal(err)
 	}
 	for _, file := range [][]byte{stopped.Bytes(), running.Bytes()} {
@@ -181,9 +181,9 @@ func TestRescueBesideADamagedSurvivor(t *testing.T) {
 	with[1].kill()
 	with[2].kill()
 	startWithoutLog(t, with[1])
-	wantParts(t, with[0].RescueNamespace(within(t), "default", new(bytes.Buffer)), "node "+with[1].config.Name+" is damaged", "--data-dir")
+	wantParts(t, with[0].Backups().RescueNamespace(within(t), "default", new(bytes.Buffer)), "node "+with[1].config.Name+" is damaged", "--data-dir")
 	testkit.Eventually(t, patience, func(context.Context) error {
-		_, err := with[0].DropShard(within(t), shard, true)
+		_, err := with[0].Governor().Drop(within(t), shard, cluster.DropOptions{Lost: true})
 		if strings.Contains(fmt.Sprint(err), "still has a quorum or a leader") {
 			return err
 		}
@@ -203,7 +203,7 @@ func TestDropBesideAQuarantinedSurvivor(t *testing.T) {
 	survivor.Quarantine(datadir.Quarantine{Reason: "its hash differs", Diverged: true})
 	for _, n := range []*node{with[0], without[0]} {
 		testkit.Eventually(t, patience, func(context.Context) error {
-			_, err := n.DropShard(within(t), shard, true)
+			_, err := n.Governor().Drop(within(t), shard, cluster.DropOptions{Lost: true})
 			if strings.Contains(fmt.Sprint(err), "still has a quorum or a leader") {
 				return err
 			}
@@ -211,7 +211,7 @@ func TestDropBesideAQuarantinedSurvivor(t *testing.T) {
 			return nil
 		})
 	}
-	if names, err := without[0].DiscardLostShard(within(t), shard); err != nil || len(names) != 1 {
+	if names, err := without[0].Governor().Drop(within(t), shard, cluster.DropOptions{Lost: true, Quarantined: true}); err != nil || len(names) != 1 {
 		t.Errorf("the drop deleted %v: %v", names, err)
 	}
 }
@@ -236,7 +236,7 @@ func TestForceReportsTheLossOfEachShard(t *testing.T) {
 	testtier.Slow(t)
 	r := newRig(t, 2)
 	n := r.nodes[0]
-	blue, err := n.CreateNamespace(within(t), "blue")
+	blue, err := n.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{})
 	for i := 0; i < 3 && err == nil; i++ { // without a request ID, whose timer would keep the shard busy
 		_, err = n.Propose(within(t), blue.GetShardId(), in(cluster.Namespace{ID: blue.GetId()}, putCommand("k", "v")))
 	}

@@ -1,10 +1,9 @@
 package cluster
 
 import (
-	"context"
-
 	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
+	"github.com/conclavehq/conclave/cluster/internal/governor"
 	"github.com/conclavehq/conclave/cluster/internal/membership"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/cluster/internal/registration"
@@ -98,6 +97,11 @@ type (
 	// Conflict is a peer that is running, but not as the member that this node knows.
 	Conflict = registration.Conflict
 
+	// DropOptions say what the drop of a shard may delete.
+	DropOptions = governor.DropOptions
+	// Upgrade is the state of a rolling upgrade.
+	Upgrade = upgrade.State
+
 	// Holdings describes the contents of a data directory.
 	Holdings = recovery.Holdings
 	// Draft is the state of a new cluster while Convert fills it.
@@ -105,14 +109,3 @@ type (
 	// Conversion describes the data that was written to a Draft.
 	Conversion = recovery.Conversion
 )
-
-// Upgrade is the state of a rolling upgrade.
-type Upgrade = upgrade.State
-
-// Upgrade returns the state of the upgrade as this node sees it. It needs no quorum.
-func (c *Cluster) Upgrade(ctx context.Context) (Upgrade, error) { return c.upgrade.State(ctx), nil }
-
-// FinalizeUpgrade activates the newest command format. Nodes cannot be rolled back afterwards.
-func (c *Cluster) FinalizeUpgrade(ctx context.Context) (Upgrade, error) {
-	return c.upgrade.Finalize(ctx)
-}

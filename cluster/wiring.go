@@ -92,7 +92,7 @@ func (c *Cluster) assemble(tolerate bool) {
 	c.tables = system.New(stopping, c.registrar.Ready(), c.replicas, c.catalog, c.router, c.reader)
 	c.backups = backups.New(backups.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Locator: c.locator, Reader: c.reader, Router: c.router, Tables: c.tables,
-		Peers: c.peers, Status: c.report, Create: c.CreateNamespaceWith, Recovery: cfg.recovery(), Version: cfg.Version, Log: cfg.Log,
+		Peers: c.peers, Status: c.report, Create: c.CreateNamespace, Recovery: cfg.recovery(), Version: cfg.Version, Log: cfg.Log,
 	})
 	c.reconciler = reconciler.New(reconciler.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Router: c.router, Leadership: c.leadership, Members: c.members,

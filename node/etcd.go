@@ -48,7 +48,7 @@ func (p *etcdPort) open(n *Node, opts Options) (err error) {
 		Tuning:        tuning(&opts.Settings.Etcd),
 		Scratch:       func(bytes int64) (string, error) { return space.make(n, bytes) },
 		Size:          func() (total, deleted int64) { return n.cluster.StateBytes(), n.cluster.DeletedBytes() },
-		Placement:     n.cluster.Placement,
+		Placement:     n.cluster.Governor().Placement,
 		Usage:         n.cluster.NamespaceUsage,
 		Quota:         max(0, opts.Settings.QuotaBackendBytes),
 	})

@@ -22,7 +22,7 @@ func newRegistry(n *Node) *prometheus.Registry {
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		shardMetrics{c},
-		placementMetrics{c.Placement, c.Status},
+		placementMetrics{c.Governor().Placement, c.Status},
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "conclave_client_connections", Help: "Open client connections.",
 		}, func() float64 { return float64(d.Open()) }),

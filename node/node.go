@@ -169,7 +169,6 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 	registry.MustRegister(clockMetric(n.cluster), issuerMetrics{n.rights.cfg.Issuers})
 	n.dns.attach(n, registry)
 	n.api = rpc.New(rpc.Config{
-		Cluster:  n.rights.Guard,
 		Rights:   n.rights.Guard,
 		Now:      n.cluster.Now,
 		Hosts:    ownHosts(&opts.Settings),

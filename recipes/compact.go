@@ -13,16 +13,6 @@ const (
 	sweepDue Clock = 0
 )
 
-// Sweeper is a Tx that can remove history in steps.
-type Sweeper interface {
-	Tx
-	// BeginCompaction is CompactTo, but removes at most limit changes. If more is set, the rest is
-	// unreadable, and stays until Sweep removes it.
-	BeginCompaction(rev Revision, limit int) (removed int64, more bool)
-	// Sweep removes up to limit further changes, and reports whether more remain.
-	Sweep(limit int) (more bool)
-}
-
 // Compact makes the history before a revision unreadable. It takes no revision itself. From
 // format 9, it removes only the first part of that history, and a timer removes the rest in steps.
 func Compact(tx Tx, cmd *logv1.Compact) (*logv1.CompactResult, *logv1.Refusal) {
@@ -36,11 +26,10 @@ func Compact(tx Tx, cmd *logv1.Compact) (*logv1.CompactResult, *logv1.Refusal) {
 	if refusal := checkRevision(tx, cmd.GetRevision()); refusal != nil {
 		return nil, refusal
 	}
-	sweeper, ok := tx.(Sweeper)
-	if !ok || !since(tx, format9) {
+	if !since(tx, format9) {
 		return &logv1.CompactResult{RemovedVersions: tx.CompactTo(revision)}, nil
 	}
-	removed, more := sweeper.BeginCompaction(revision, sweepChanges)
+	removed, more := tx.BeginCompaction(revision, sweepChanges)
 	if more {
 		setTimer(tx, sweepDue, timerSweep, nil)
 	}
@@ -49,7 +38,7 @@ func Compact(tx Tx, cmd *logv1.Compact) (*logv1.CompactResult, *logv1.Refusal) {
 
 // sweep takes the next step of a compaction. Only format 9 arms its timer.
 func sweep(tx Tx) {
-	if sweeper, ok := tx.(Sweeper); ok && sweeper.Sweep(sweepChanges) {
+	if tx.Sweep(sweepChanges) {
 		setTimer(tx, sweepDue, timerSweep, nil)
 	}
 }

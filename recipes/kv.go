@@ -61,31 +61,16 @@ func put(tx Tx, cmd *logv1.Put) *logv1.PutResult {
 	return result
 }
 
-// BulkDeleter is a Tx that can delete a range without holding its keys in memory.
-type BulkDeleter interface {
-	Tx
-	// DropKeys is DeleteKeys, but only returns the number of keys.
-	DropKeys(key, rangeEnd []byte) int64
-	// DropEach deletes keys, which must ascend, and returns how many existed.
-	DropEach(keys [][]byte) int64
-	// KeysExceed reports whether the keys and values in a range have more than limit bytes.
-	KeysExceed(key, rangeEnd []byte, limit int) bool
-}
-
 // DeleteRange deletes keys. It takes no revision if there are none to delete.
 func DeleteRange(tx Tx, cmd *logv1.DeleteRange) (*logv1.DeleteRangeResult, *logv1.Refusal) {
-	switch bulk, ok := tx.(BulkDeleter); {
-	case !ok:
+	switch {
 	case !cmd.GetPrevious():
-		return &logv1.DeleteRangeResult{Deleted: bulk.DropKeys(cmd.GetKey(), cmd.GetRangeEnd())}, nil
-	case bulk.KeysExceed(cmd.GetKey(), cmd.GetRangeEnd(), maxAnswerBytes):
+		return &logv1.DeleteRangeResult{Deleted: tx.DropKeys(cmd.GetKey(), cmd.GetRangeEnd())}, nil
+	case tx.KeysExceed(cmd.GetKey(), cmd.GetRangeEnd(), maxAnswerBytes):
 		return nil, answerTooLarge()
 	}
 	previous := tx.DeleteKeys(cmd.GetKey(), cmd.GetRangeEnd())
-	result := &logv1.DeleteRangeResult{Deleted: int64(len(previous))}
-	if cmd.GetPrevious() {
-		result.Previous = previous
-	}
+	result := &logv1.DeleteRangeResult{Deleted: int64(len(previous)), Previous: previous}
 	if result.SizeVT() > maxAnswerBytes {
 		return nil, answerTooLarge()
 	}
@@ -100,22 +85,15 @@ const manyKeys = 1000
 // and no other key lies between them, it uses one range delete, which is faster.
 func deleteAttached(tx Tx, leaseID int64) (deleted int64) {
 	attached := attachedKeys(tx, leaseID)
-	bulk, ok := tx.(BulkDeleter)
-	if !ok {
-		for _, key := range attached {
-			deleted += int64(len(tx.DeleteKeys(key, nil)))
-		}
-		return deleted
-	}
 	if len(attached) >= manyKeys {
 		from, to := attached[0], slices.Concat(attached[len(attached)-1], []byte{0})
 		between, refusal := tx.Range(&logv1.Range{Key: from, RangeEnd: to, Limit: int64(len(attached)), KeysOnly: true, Uncounted: true})
 		foreign := func(kv *logv1.KeyValue) bool { return kv.GetLeaseId() != leaseID }
 		if refusal == nil && !between.GetMore() && !slices.ContainsFunc(between.GetKvs(), foreign) {
-			return bulk.DropKeys(from, to)
+			return tx.DropKeys(from, to)
 		}
 	}
-	return bulk.DropEach(attached)
+	return tx.DropEach(attached)
 }
 
 // GetRange answers a range read.

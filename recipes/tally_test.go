@@ -55,6 +55,15 @@ func (tx tallyTx) DeleteKeys(key, rangeEnd []byte) []*logv1.KeyValue {
 	return deleted
 }
 
+func (tx tallyTx) DropKeys(key, rangeEnd []byte) int64 {
+	return int64(len(tx.DeleteKeys(key, rangeEnd)))
+}
+
+func (tx tallyTx) DropEach(keys [][]byte) int64 {
+	tx.count(len(keys))
+	return tx.Tx.DropEach(keys)
+}
+
 // try runs a command. $rev stands for the current revision.
 func (s *tally) try(format string, args ...any) *logv1.Result {
 	s.Helper()

@@ -57,6 +57,8 @@ type Reader interface {
 // them back.
 type Tx interface {
 	Reader
+	// Format returns the command format of the running command's batch, 0 if it is below 7.
+	Format() uint32
 	// WallMS returns the leader's wall clock in Unix milliseconds, only to show to
 	// people.
 	WallMS() int64
@@ -92,9 +94,20 @@ type Tx interface {
 	// DeleteKeys deletes the keys in [key, rangeEnd) (one key if rangeEnd is empty, no
 	// upper bound if it is one zero byte) and returns their last versions.
 	DeleteKeys(key, rangeEnd []byte) []*logv1.KeyValue
+	// DropKeys is DeleteKeys, but only returns the number of keys, and does not hold them in memory.
+	DropKeys(key, rangeEnd []byte) int64
+	// DropEach deletes keys, which must ascend, and returns how many existed.
+	DropEach(keys [][]byte) int64
+	// KeysExceed reports whether the keys and values in a range have more than limit bytes.
+	KeysExceed(key, rangeEnd []byte, limit int) bool
 	// CompactTo removes the history before rev and returns the number of removed
 	// versions.
 	CompactTo(rev Revision) int64
+	// BeginCompaction is CompactTo, but removes at most limit changes. If more is set, the rest is
+	// unreadable, and stays until Sweep removes it.
+	BeginCompaction(rev Revision, limit int) (removed int64, more bool)
+	// Sweep removes up to limit further changes, and reports whether more remain.
+	Sweep(limit int) (more bool)
 
 	// Import writes. They copy keys of another store with their revisions and versions.
 	// The rules in transfer.go check everything before they call them.

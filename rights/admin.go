@@ -75,15 +75,6 @@ func (g *Guard) ListNamespaces(ctx context.Context) ([]*logv1.Namespace, error) 
 	return slices.DeleteFunc(slices.Clone(all), func(ns *logv1.Namespace) bool { return !by.enters(ns.GetId()) }), nil
 }
 
-// CreateNamespace creates a namespace.
-func (g *Guard) CreateNamespace(ctx context.Context, name string) (created *logv1.Namespace, err error) {
-	err = g.administer(ctx, "create namespace "+name, func(ctx context.Context) error {
-		created, err = g.cluster.CreateNamespace(ctx, name)
-		return err
-	})
-	return created, err
-}
-
 // ProtectNamespace sets whether the deletion of a namespace is rejected.
 func (g *Guard) ProtectNamespace(ctx context.Context, name string, protected bool) (changed *logv1.Namespace, err error) {
 	what := "remove the protection of namespace "
@@ -91,7 +82,7 @@ func (g *Guard) ProtectNamespace(ctx context.Context, name string, protected boo
 		what = "protect namespace "
 	}
 	err = g.administer(ctx, what+name, func(ctx context.Context) error {
-		changed, err = g.cluster.ProtectNamespace(ctx, name, protected)
+		changed, err = g.cluster.Tables().ProtectNamespace(ctx, name, protected)
 		return err
 	})
 	return changed, err
@@ -99,7 +90,7 @@ func (g *Guard) ProtectNamespace(ctx context.Context, name string, protected boo
 
 // DeleteNamespace deletes a namespace and everything in it.
 func (g *Guard) DeleteNamespace(ctx context.Context, name string) error {
-	return g.administer(ctx, "delete namespace "+name, func(ctx context.Context) error { return g.cluster.DeleteNamespace(ctx, name) })
+	return g.administer(ctx, "delete namespace "+name, func(ctx context.Context) error { return g.cluster.Tables().DeleteNamespace(ctx, name) })
 }
 
 // TransferLeader moves the leadership of a shard to a node.
@@ -165,7 +156,7 @@ func (g *Guard) Backup(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	err = g.cluster.Backup(ctx, out)
+	err = g.cluster.Backups().Backup(ctx, out)
 	g.audit.did(ctx, t, "back up the cluster", err)
 	return err
 }
@@ -176,7 +167,7 @@ func (g *Guard) BackupNamespace(ctx context.Context, name string, from int64, ou
 	if err != nil {
 		return err
 	}
-	err = g.cluster.BackupNamespace(ctx, name, from, out)
+	err = g.cluster.Backups().BackupNamespace(ctx, name, from, out)
 	g.audit.did(ctx, t, "back up namespace "+name, err)
 	return err
 }
@@ -187,35 +178,30 @@ func (g *Guard) RescueNamespace(ctx context.Context, name string, out io.Writer)
 	if err != nil {
 		return err
 	}
-	err = g.cluster.RescueNamespace(ctx, name, out)
+	err = g.cluster.Backups().RescueNamespace(ctx, name, out)
 	g.audit.did(ctx, t, "rescue namespace "+name, err)
 	return err
 }
 
-// ConfirmBackup records that the caller has stored a backup.
-func (g *Guard) ConfirmBackup(ctx context.Context, clusterID uint64, all bool, made time.Time) error {
-	return g.ConfirmPeriodicBackup(ctx, clusterID, all, made, 0)
-}
-
-// ConfirmPeriodicBackup is ConfirmBackup with the time between two backups.
-func (g *Guard) ConfirmPeriodicBackup(ctx context.Context, clusterID uint64, all bool, made time.Time, period time.Duration) error {
+// ConfirmBackup records that the caller has stored a backup. period is the time between two backups, or 0.
+func (g *Guard) ConfirmBackup(ctx context.Context, clusterID uint64, all bool, made time.Time, period time.Duration) error {
 	if _, err := g.require(ctx, saveBackups); err != nil {
 		return err
 	}
-	return g.cluster.ConfirmPeriodicBackup(ctx, clusterID, all, made, period)
+	return g.cluster.Backups().Confirm(clusterID, all, made, period)
 }
 
 // RestoreNamespace restores a backup of a namespace.
 func (g *Guard) RestoreNamespace(ctx context.Context, name string, bump int64, in io.Reader) (revision int64, err error) {
 	err = g.administer(ctx, "restore namespace "+name, func(ctx context.Context) error {
-		revision, err = g.cluster.RestoreNamespace(ctx, name, bump, in)
+		revision, err = g.cluster.Backups().RestoreNamespace(ctx, name, bump, in)
 		return err
 	})
 	return revision, err
 }
 
 // BackupBytes estimates the size of the backup of a namespace or, without a name, of all.
-func (g *Guard) BackupBytes(name string) int64 { return g.cluster.BackupBytes(name) }
+func (g *Guard) BackupBytes(name string) int64 { return g.cluster.Backups().BackupBytes(name) }
 
 // administer carries out a change of the cluster by one who may administer it, on the strength
 // of the rights that the decision was made by.

@@ -99,7 +99,7 @@ func (g *Guard) Follow(ctx context.Context) {
 // load replaces the table if there is a newer one.
 func (g *Guard) load(ctx context.Context, read cluster.ReadOptions) error {
 	known := g.table.Load()
-	rights, err := g.cluster.Rights(ctx, read, &queryv1.GetRights{Known: known.GetRevision(), KnownEnabled: known.GetEnabled()})
+	rights, err := g.cluster.Tables().Rights(ctx, read, &queryv1.GetRights{Known: known.GetRevision(), KnownEnabled: known.GetEnabled()})
 	if err != nil || rights.GetSame() {
 		return err
 	}

@@ -27,7 +27,7 @@ func enable(t testing.TB, c *cluster.Cluster) {
 		{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: "root"}}},
 		{Body: &logv1.Command_EnableAuth{EnableAuth: &logv1.EnableAuth{TokenKey: []byte("key"), GrantRoot: true}}},
 	} {
-		if err := c.ChangeRights(t.Context(), cmd); err != nil {
+		if err := c.Tables().ChangeRights(t.Context(), cmd); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -80,7 +80,7 @@ func TestUnconfirmedDenialIsRetryable(t *testing.T) {
 		{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: "ada"}}},
 		{Body: &logv1.Command_GrantRole{GrantRole: &logv1.GrantRole{User: "ada", Role: "root"}}},
 	} {
-		testkit.Must(t, c.ChangeRights(t.Context(), change))
+		testkit.Must(t, c.Tables().ChangeRights(t.Context(), change))
 		expectRefusal(t, watch(unreachable), logv1.Reason_REASON_STALE_RIGHTS)
 		if err = watch(t.Context()); change.GetAddUser() != nil {
 			expectRefusal(t, err, logv1.Reason_REASON_PERMISSION_DENIED)
@@ -118,7 +118,7 @@ func TestEnabledMeanwhile(t *testing.T) {
 		if attempts++; attempts == 1 {
 			enable(t, c)
 		}
-		_, err := c.CreateNamespace(ctx, "mine")
+		_, err := c.CreateNamespace(ctx, "mine", cluster.NamespaceOptions{})
 		return err
 	})
 	expectRefusal(t, err, logv1.Reason_REASON_NOT_LOGGED_IN)
@@ -196,7 +196,7 @@ func TestPlacesLeftBehind(t *testing.T) {
 		}}}},
 		{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: "ada", Roles: []string{"r"}}}},
 	} {
-		if err := c.ChangeRights(t.Context(), cmd); err != nil {
+		if err := c.Tables().ChangeRights(t.Context(), cmd); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -240,7 +240,7 @@ func TestPlacesLeftBehind(t *testing.T) {
 		if cmd == nil {
 			return
 		}
-		if err := c.ChangeRights(t.Context(), proto.CloneOf(cmd)); err != nil {
+		if err := c.Tables().ChangeRights(t.Context(), proto.CloneOf(cmd)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -280,7 +280,7 @@ func TestHiddenMutexes(t *testing.T) {
 		}}}},
 		{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: "ada", Roles: []string{"r"}}}},
 	} {
-		if err := c.ChangeRights(t.Context(), cmd); err != nil {
+		if err := c.Tables().ChangeRights(t.Context(), cmd); err != nil {
 			t.Fatal(err)
 		}
 	}

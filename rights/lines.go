@@ -49,7 +49,7 @@ func (g *Guard) settle(ctx context.Context) error {
 	}
 	// The table can have a change that another call is still telling the shards of. Until they know,
 	// they let more of these waits in, which nobody would look for again.
-	if err := g.cluster.RaiseFloors(ctx); err != nil {
+	if err := g.cluster.Tables().RaiseFloors(ctx); err != nil {
 		return err
 	}
 	pages, err := g.firstPages(ctx)
@@ -83,7 +83,7 @@ func (g *Guard) settleLed(ctx context.Context, shards []cluster.ShardStatus, set
 	if slices.ContainsFunc(slices.Collect(maps.Keys(due)), behind) {
 		brief, cancel := context.WithTimeout(ctx, quorumWait)
 		defer cancel()
-		unraised = g.cluster.RaiseFloors(brief)
+		unraised = g.cluster.Tables().RaiseFloors(brief)
 	}
 	pages, err := g.firstPages(ctx)
 	if err != nil {

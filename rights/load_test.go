@@ -51,7 +51,7 @@ func TestLoadByChange(t *testing.T) {
 				cmd.Body = &logv1.Command_EnableAuth{EnableAuth: &logv1.EnableAuth{TokenKey: []byte(name()), GrantRoot: true}}
 			}
 		}
-		if err := c.ChangeRights(t.Context(), cmd); err != nil {
+		if err := c.Tables().ChangeRights(t.Context(), cmd); err != nil {
 			continue // there is no such user or role
 		}
 		changed++
@@ -63,7 +63,7 @@ func TestLoadByChange(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if news, err := c.Rights(t.Context(), cluster.ReadOptions{}, &queryv1.GetRights{Known: before.GetRevision(), KnownEnabled: before.GetEnabled()}); err == nil && news.GetChanges() {
+		if news, err := c.Tables().Rights(t.Context(), cluster.ReadOptions{}, &queryv1.GetRights{Known: before.GetRevision(), KnownEnabled: before.GetEnabled()}); err == nil && news.GetChanges() {
 			byChange++
 		}
 		want, err := NewGuard(c, Config{Log: zerolog.Nop()}).latest(t.Context())
@@ -100,7 +100,7 @@ func BenchmarkAddUser(b *testing.B) {
 			add := func() {
 				added++
 				cmd := &logv1.Command{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: fmt.Sprint("user", added), PasswordHash: make([]byte, 60)}}}
-				if err := c.ChangeRights(b.Context(), cmd); err != nil {
+				if err := c.Tables().ChangeRights(b.Context(), cmd); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -35,7 +35,7 @@ func TestMemoryUseHidesNamespaces(t *testing.T) {
 	}
 	check(t.Context(), "anyone, without authentication", true)
 	enable(t, c)
-	testkit.Must(t, c.ChangeRights(t.Context(), &logv1.Command{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: "ada"}}}))
+	testkit.Must(t, c.Tables().ChangeRights(t.Context(), &logv1.Command{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: "ada"}}}))
 	testkit.Value(g.latest(t.Context()))(t)
 	check(as("root"), "root", true)
 	check(as("ada"), "a user without a role", false)

@@ -10,7 +10,7 @@ import (
 
 // Placement returns this node's view of the replicas. Like Status, it has no caller: pass it through
 // Viewer.Placement before a client sees its shards.
-func (g *Guard) Placement() cluster.Placement { return g.cluster.Placement() }
+func (g *Guard) Placement() cluster.Placement { return g.cluster.Governor().Placement() }
 
 // Placement removes the namespaces in which the viewer may do nothing, and the size of each shard
 // that has a namespace whose size it may not see.
@@ -29,7 +29,7 @@ func (v Viewer) Placement(all cluster.Placement) cluster.Placement {
 // SetPlacement enables placement or changes its policy.
 func (g *Guard) SetPlacement(ctx context.Context, change cluster.PlacementChange) (effect cluster.PlacementEffect, err error) {
 	err = g.administer(ctx, describePlacement(change), func(ctx context.Context) error {
-		effect, err = g.cluster.SetPlacement(ctx, change)
+		effect, err = g.cluster.Governor().SetPlacement(ctx, change)
 		return err
 	})
 	return effect, err
@@ -58,13 +58,13 @@ func (g *Guard) DrainMember(ctx context.Context, name string, undo bool) error {
 	if undo {
 		what = "stop draining member " + name
 	}
-	return g.administer(ctx, what, func(ctx context.Context) error { return g.cluster.DrainMember(ctx, name, undo) })
+	return g.administer(ctx, what, func(ctx context.Context) error { return g.cluster.Governor().Drain(ctx, name, undo) })
 }
 
 // AddShards creates shared shards.
 func (g *Guard) AddShards(ctx context.Context, count int) (ids []uint64, err error) {
 	err = g.administer(ctx, fmt.Sprintf("add %d shards", count), func(ctx context.Context) error {
-		ids, err = g.cluster.AddShards(ctx, count)
+		ids, err = g.cluster.Governor().AddShards(ctx, count)
 		return err
 	})
 	return ids, err
@@ -73,27 +73,21 @@ func (g *Guard) AddShards(ctx context.Context, count int) (ids []uint64, err err
 // MoveShard begins to move a replica to another node.
 func (g *Guard) MoveShard(ctx context.Context, shard uint64, from, to string) error {
 	return g.administer(ctx, fmt.Sprintf("move shard %d from %s to %s", shard, from, to), func(ctx context.Context) error {
-		return g.cluster.MoveShard(ctx, shard, from, to)
+		return g.cluster.Governor().Move(ctx, shard, from, to)
 	})
 }
 
 // DropShard deletes a shard, and returns the namespaces that were deleted with it.
-func (g *Guard) DropShard(ctx context.Context, shard uint64, lost bool) (namespaces []string, err error) {
+func (g *Guard) DropShard(ctx context.Context, shard uint64, opts cluster.DropOptions) (namespaces []string, err error) {
 	what := fmt.Sprint("drop shard ", shard)
-	if lost {
+	if opts.Lost {
 		what = fmt.Sprint("drop lost shard ", shard)
 	}
+	if opts.Quarantined {
+		what += " with its quarantined replicas"
+	}
 	err = g.administer(ctx, what, func(ctx context.Context) error {
-		namespaces, err = g.cluster.DropShard(ctx, shard, lost)
-		return err
-	})
-	return namespaces, err
-}
-
-// DiscardLostShard is DropShard for a lost shard that has quarantined replicas.
-func (g *Guard) DiscardLostShard(ctx context.Context, shard uint64) (namespaces []string, err error) {
-	err = g.administer(ctx, fmt.Sprintf("drop lost shard %d with its quarantined replicas", shard), func(ctx context.Context) error {
-		namespaces, err = g.cluster.DiscardLostShard(ctx, shard)
+		namespaces, err = g.cluster.Governor().Drop(ctx, shard, opts)
 		return err
 	})
 	return namespaces, err

@@ -9,10 +9,10 @@ import (
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
-// CreateNamespaceWith creates a namespace with limits, or in a shard of its own.
-func (g *Guard) CreateNamespaceWith(ctx context.Context, name string, opts cluster.NamespaceOptions) (created *logv1.Namespace, err error) {
+// CreateNamespace creates a namespace.
+func (g *Guard) CreateNamespace(ctx context.Context, name string, opts cluster.NamespaceOptions) (created *logv1.Namespace, err error) {
 	err = g.administer(ctx, "create namespace "+name, func(ctx context.Context) error {
-		created, err = g.cluster.CreateNamespaceWith(ctx, name, opts)
+		created, err = g.cluster.CreateNamespace(ctx, name, opts)
 		return err
 	})
 	return created, err

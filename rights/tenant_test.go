@@ -18,7 +18,7 @@ func TestCallKeepsTheMappingThatChoseItsNamespace(t *testing.T) {
 	c := inprocess.Alone(t)
 	enable(t, c)
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
-	blue, err := c.CreateNamespace(t.Context(), "blue")
+	blue, err := c.CreateNamespace(t.Context(), "blue", cluster.NamespaceOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestCallKeepsTheMappingThatChoseItsNamespace(t *testing.T) {
 			where = before
 		}
 		change := &logv1.SetEtcdNamespace{User: "root", NamespaceId: next}
-		if err := c.ChangeRights(t.Context(), &logv1.Command{Body: &logv1.Command_SetEtcdNamespace{SetEtcdNamespace: change}}); err != nil {
+		if err := c.Tables().ChangeRights(t.Context(), &logv1.Command{Body: &logv1.Command_SetEtcdNamespace{SetEtcdNamespace: change}}); err != nil {
 			t.Fatal(err)
 		}
 		result, err := g.Propose(call, where.Shard, &logv1.Command{NamespaceId: where.ID, Body: &logv1.Command_Put{Put: &logv1.Put{Key: []byte("k")}}})

@@ -175,7 +175,7 @@ func (g *Guard) Change(ctx context.Context, what string, cmd *logv1.Command) err
 		if err := g.checkChange(cmd); err != nil {
 			return err
 		}
-		return g.cluster.ChangeRights(ctx, cmd)
+		return g.cluster.Tables().ChangeRights(ctx, cmd)
 	})
 	if err != nil {
 		return err

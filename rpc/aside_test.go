@@ -36,7 +36,7 @@ func (s *site) awaitPage(path string, want int, text string) {
 func TestNodeStepsAsideAndReturns(t *testing.T) {
 	t.Parallel()
 	well, fitness := newSite(t), new(testkit.Fitness)
-	s := serveConfig(t, well.node, rpc.Config{Cluster: well.node, Condition: fitness.Condition, Probes: rpc.Probes{
+	s := serveConfig(t, well.node, rpc.Config{Condition: fitness.Condition, Probes: rpc.Probes{
 		Responsive: func() error { return nil },
 		Read: func(context.Context, cluster.ReadOptions) error {
 			if fitness.Condition().Aside() {

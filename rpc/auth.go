@@ -12,7 +12,6 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/translate"
 )
@@ -22,7 +21,6 @@ const maxPasswordBytes = 72
 
 type authHandler struct {
 	*core
-	rights *rights.Guard
 }
 
 // calls are the unary calls of AuthService.

@@ -20,11 +20,10 @@ import (
 // session, the Cancel calls and the loss of the permission end it.
 func (s *core) await(ctx context.Context, where cluster.Namespace, cmd *logv1.Command, ticket int64, index uint64) (*queryv1.TicketEvent, error) {
 	grant, err := s.awaitEnd(ctx, where, cmd, ticket, index)
-	guard, guarded := s.cluster.(*rights.Guard)
-	if err == nil || !guarded || apierror.From(err).Info.GetReason() != conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED {
+	if err == nil || apierror.From(err).Info.GetReason() != conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED {
 		return grant, err
 	}
-	if failed := guard.Withdraw(ctx, where.Shard, cmd, ticket); failed != nil {
+	if failed := s.rights.Withdraw(ctx, where.Shard, cmd, ticket); failed != nil {
 		f := apierror.New(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN,
 			"the permission was revoked during the wait, which could not be canceled and may have been granted; close the session")
 		f.Cause = failed

@@ -59,16 +59,12 @@ func (h clusterHandler) BackupNamespace(ctx context.Context, req *conclavev1.Bac
 		return err
 	}
 	name := cmp.Or(req.GetNamespace(), cluster.DefaultNamespace)
-	keeper, supported := h.cluster.(backupKeeper)
-	switch {
-	case req.GetRescue() && !supported:
-		return errNoBackupKeeper
-	case req.GetRescue() && req.GetFromRevision() != 0:
+	if req.GetRescue() && req.GetFromRevision() != 0 {
 		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "rescue and from_revision cannot both be set")
 	}
 	write := func(out io.Writer) error {
 		if req.GetRescue() {
-			return keeper.RescueNamespace(ctx, name, out)
+			return h.cluster.RescueNamespace(ctx, name, out)
 		}
 		return h.cluster.BackupNamespace(ctx, name, req.GetFromRevision(), out)
 	}

@@ -29,6 +29,7 @@ var local = cluster.ReadOptions{Serializable: true}
 // core is shared by all handlers.
 type core struct {
 	cluster Cluster
+	rights  *rights.Guard
 	edge    *edge.Edge
 	leaders *leaders.Leaders
 	// clusterID does not change while the node runs.
@@ -45,11 +46,7 @@ type core struct {
 // The caller must call done.
 func (s *core) whileLed(ctx context.Context, shard uint64) (_ context.Context, done func()) {
 	ctx, led := edge.EndedWith(ctx, s.leaders.Lost(shard), apierror.ErrLeaderless)
-	guard, guarded := s.cluster.(*rights.Guard)
-	if !guarded {
-		return ctx, led
-	}
-	ctx, loggedIn := guard.WhileLoggedIn(ctx, apierror.ErrLoginExpired)
+	ctx, loggedIn := s.rights.WhileLoggedIn(ctx, apierror.ErrLoginExpired)
 	return ctx, func() {
 		loggedIn()
 		led()

@@ -28,7 +28,7 @@ func (h clusterHandler) ListMembers(ctx context.Context, req *conclavev1.ListMem
 			leader = shard.Leader
 		}
 	}
-	placement := h.placement()
+	placement := h.cluster.Placement()
 	for _, m := range members {
 		out.Members = append(out.Members, member(m, leader, placement))
 	}

@@ -21,12 +21,11 @@ import (
 
 // Config configures a Server.
 type Config struct {
-	// Cluster carries out the calls. Required.
-	Cluster Cluster
-
-	// Rights says who calls, and manages users. It is the Cluster, too, unless there are no
-	// users.
+	// Rights identifies the callers, and carries out what they may do.
 	Rights *rights.Guard
+
+	// Cluster replaces Rights in tests. Default: Rights.
+	Cluster Cluster
 
 	// Hosts are the names under which clients know this node, for web browsers. If there are
 	// AnsweredHosts, HTTP requests for other names are refused.

@@ -68,6 +68,14 @@ func (f *fake) ProposeAll(ctx context.Context, _ uint64, cmds []*logv1.Command, 
 	}
 }
 
+func (f *fake) HasReplica(uint64) bool { return true }
+
+func (f *fake) Stale(uint64) bool { return false }
+
+func (f *fake) HistoryID(uint32) uint64 { return 0 }
+
+func (f *fake) Placement() cluster.Placement { return cluster.Placement{} }
+
 func (f *fake) Current() bool { return true }
 
 func (f *fake) LeaderURLs(uint64) []string { return f.leaderURLs }

@@ -71,7 +71,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	out.LastBackup, out.LastBackupKnown = translate.Timestamp(backupMs), reported
 	var voters, reached int32
 	aside := make(map[string]bool)
-	placement := h.placement()
+	placement := h.cluster.Placement()
 	out.Warnings = clusterWarnings(members, placement, h.rights.QuotaAlarms(viewer), func(m cluster.Member) string {
 		return cluster.MemoryAdvice(h.rights.MemoryUse(ctx, m.Status.GetMostMemory()))
 	})

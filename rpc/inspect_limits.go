@@ -52,7 +52,7 @@ func (h *inspectHandler) reachedLimits(ctx context.Context, s *overview.Scan) (l
 	if len(status.NoSpace)+len(status.NoMemory) == 0 {
 		return limits
 	}
-	for _, shard := range h.placement().Shards {
+	for _, shard := range h.cluster.Placement().Shards {
 		if status.Placed && shard.ID == s.Reader.Namespace().Shard {
 			elsewhere := func(node string) bool {
 				return !slices.ContainsFunc(shard.Replicas, func(r cluster.PlacedReplica) bool { return r.Node == node })

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/inspect"
 	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc"
@@ -61,9 +62,8 @@ func TestAPIPage(t *testing.T) {
 	})
 }
 
-// newSiteWithAuth returns a site on which authentication can be enabled.
-func newSiteWithAuth(t *testing.T) *site {
-	node := newSite(t).node
+// newGuard returns a guard that follows the users of a node.
+func newGuard(t *testing.T, node *cluster.Cluster) *rights.Guard {
 	guard := rights.NewGuard(node, rights.Config{TokenTTL: patience, BcryptCost: bcrypt.MinCost, Log: zerolog.Nop()})
 	ctx, cancel := context.WithCancel(context.Background())
 	var following sync.WaitGroup
@@ -72,6 +72,12 @@ func newSiteWithAuth(t *testing.T) *site {
 		cancel()
 		following.Wait()
 	})
+	return guard
+}
+
+// newSiteWithAuth returns a site with the console's data, on which authentication can be enabled.
+func newSiteWithAuth(t *testing.T) *site {
+	node := newSite(t).node
 	sampler, keys := inspect.NewSampler(node, zerolog.Nop()), inspect.NewKeyCounter(node, zerolog.Nop())
-	return serveConfig(t, node, rpc.Config{Cluster: guard, Rights: guard, Sampler: sampler, Keys: keys})
+	return serveConfig(t, node, rpc.Config{Sampler: sampler, Keys: keys})
 }

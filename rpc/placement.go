@@ -12,7 +12,6 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/translate"
 )
@@ -24,31 +23,7 @@ const (
 	maxAddedShards = 64
 )
 
-// placer is a Cluster that can place shards on a subset of its nodes.
-type placer interface {
-	Placement() cluster.Placement
-	SetPlacement(ctx context.Context, change cluster.PlacementChange) (cluster.PlacementEffect, error)
-	DrainMember(ctx context.Context, name string, undo bool) error
-	AddShards(ctx context.Context, count int) ([]uint64, error)
-	MoveShard(ctx context.Context, shard uint64, from, to string) error
-	DropShard(ctx context.Context, shard uint64, lost bool) ([]string, error)
-	DiscardLostShard(ctx context.Context, shard uint64) ([]string, error)
-}
-
-var _, _ placer = (*cluster.Cluster)(nil), (*rights.Guard)(nil)
-
-// placement returns this node's view of the replicas, whatever the caller may see.
-func (s *core) placement() cluster.Placement {
-	if p, ok := s.cluster.(placer); ok {
-		return p.Placement()
-	}
-	return cluster.Placement{}
-}
-
-type placementHandler struct {
-	*core
-	rights *rights.Guard
-}
+type placementHandler struct{ *core }
 
 // calls are the unary calls of PlacementService.
 func (h placementHandler) calls() []*procedure {
@@ -64,15 +39,11 @@ func (h placementHandler) calls() []*procedure {
 
 // change makes a change whose request has passed c. It may have several steps, so a timeout does
 // not mean that nothing happened.
-func (h placementHandler) change(ctx context.Context, c *check, do func(placer) error) error {
+func (h placementHandler) change(ctx context.Context, c *check, do func() error) error {
 	if err := c.done(); err != nil {
 		return err
 	}
-	p, ok := h.cluster.(placer)
-	if !ok {
-		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_WRONG_STATE, "this server does not support placement")
-	}
-	err := do(p)
+	err := do()
 	if errors.Is(err, cluster.ErrUnavailable) {
 		f := apierror.New(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN, "the change timed out; list the shards to see its state")
 		f.Cause = err
@@ -89,7 +60,7 @@ func (h placementHandler) GetPlacement(ctx context.Context, _ *conclavev1.GetPla
 	if err != nil {
 		return nil, apierror.Unanswered(ctx, err)
 	}
-	p := viewer.Placement(h.placement())
+	p := viewer.Placement(h.cluster.Placement())
 	out := &conclavev1.GetPlacementResponse{
 		Replicas: int32(p.Replicas), Balance: p.Balance, Warnings: p.Warnings,
 		Nodes: translate.Each(p.Nodes, placedNode), Shards: translate.Each(p.Shards, placedShard),
@@ -134,8 +105,8 @@ func (h placementHandler) SetPlacement(ctx context.Context, req *conclavev1.SetP
 	}
 	c.duration("repair_after", req.GetRepairAfter(), minRepairAfter, maxRepairAfter)
 	var effect cluster.PlacementEffect
-	err := h.change(ctx, &c, func(p placer) (err error) {
-		effect, err = p.SetPlacement(ctx, cluster.PlacementChange{
+	err := h.change(ctx, &c, func() (err error) {
+		effect, err = h.rights.SetPlacement(ctx, cluster.PlacementChange{
 			Replicas: int(req.GetReplicas()), RepairAfter: req.GetRepairAfter().AsDuration(), Balance: req.Balance, DryRun: req.GetDryRun(),
 		})
 		return err
@@ -151,7 +122,7 @@ func (h placementHandler) SetPlacement(ctx context.Context, req *conclavev1.SetP
 func (h placementHandler) DrainMember(ctx context.Context, req *conclavev1.DrainMemberRequest) (*conclavev1.DrainMemberResponse, error) {
 	var c check
 	c.name("name", req.GetName())
-	if err := h.change(ctx, &c, func(p placer) error { return p.DrainMember(ctx, req.GetName(), req.GetUndo()) }); err != nil {
+	if err := h.change(ctx, &c, func() error { return h.rights.DrainMember(ctx, req.GetName(), req.GetUndo()) }); err != nil {
 		return nil, err
 	}
 	return &conclavev1.DrainMemberResponse{}, nil
@@ -161,8 +132,8 @@ func (h placementHandler) AddShards(ctx context.Context, req *conclavev1.AddShar
 	var c check
 	between(&c, "count", req.GetCount(), 1, maxAddedShards)
 	out := &conclavev1.AddShardsResponse{}
-	err := h.change(ctx, &c, func(p placer) (err error) {
-		out.ShardIds, err = p.AddShards(ctx, int(req.GetCount()))
+	err := h.change(ctx, &c, func() (err error) {
+		out.ShardIds, err = h.rights.AddShards(ctx, int(req.GetCount()))
 		return err
 	})
 	if err != nil {
@@ -176,7 +147,7 @@ func (h placementHandler) MoveShard(ctx context.Context, req *conclavev1.MoveSha
 	c.name("from", req.GetFrom())
 	c.name("to", req.GetTo())
 	c.dataShard(req.GetShardId())
-	if err := h.change(ctx, &c, func(p placer) error { return p.MoveShard(ctx, req.GetShardId(), req.GetFrom(), req.GetTo()) }); err != nil {
+	if err := h.change(ctx, &c, func() error { return h.rights.MoveShard(ctx, req.GetShardId(), req.GetFrom(), req.GetTo()) }); err != nil {
 		return nil, err
 	}
 	return &conclavev1.MoveShardResponse{}, nil
@@ -186,12 +157,10 @@ func (h placementHandler) DropShard(ctx context.Context, req *conclavev1.DropSha
 	var c check
 	c.dataShard(req.GetShardId())
 	out := &conclavev1.DropShardResponse{}
-	err := h.change(ctx, &c, func(p placer) (err error) {
-		if req.GetLost() && req.GetDiscardQuarantined() {
-			out.Namespaces, err = p.DiscardLostShard(ctx, req.GetShardId())
-		} else {
-			out.Namespaces, err = p.DropShard(ctx, req.GetShardId(), req.GetLost())
-		}
+	err := h.change(ctx, &c, func() (err error) {
+		out.Namespaces, err = h.rights.DropShard(ctx, req.GetShardId(), cluster.DropOptions{
+			Lost: req.GetLost(), Quarantined: req.GetLost() && req.GetDiscardQuarantined(),
+		})
 		return err
 	})
 	if err != nil {

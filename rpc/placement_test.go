@@ -42,7 +42,7 @@ func TestPlacementService(t *testing.T) {
 
 // placedAs is a node that reports placement, with some state of data shard 2.
 type placedAs struct {
-	*cluster.Cluster
+	rpc.Cluster
 	shard cluster.ShardStatus
 	// voter is the node that the table names as the shard's voter.
 	voter string
@@ -72,7 +72,7 @@ func TestReadinessWithPlacement(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := serveConfig(t, node, rpc.Config{
-				Cluster: placedAs{node, cluster.ShardStatus{Shard: 2, Leader: c.leader, Remote: c.remote}, c.voter},
+				Cluster: placedAs{newGuard(t, node), cluster.ShardStatus{Shard: 2, Leader: c.leader, Remote: c.remote}, c.voter},
 				Probes: rpc.Probes{
 					ReadSystem: func(context.Context) error { return nil },
 					Read: func(_ context.Context, how cluster.ReadOptions) error {

@@ -132,7 +132,7 @@ func (s *Server) checkReplicas(ctx context.Context, status cluster.Status) (prob
 		return nil
 	}
 	votes := map[uint64]bool{}
-	for _, shard := range s.core.placement().Shards {
+	for _, shard := range s.core.cluster.Placement().Shards {
 		votes[shard.ID] = slices.ContainsFunc(shard.Replicas, func(r cluster.PlacedReplica) bool { return r.Node == status.Name && r.Role == "voting" })
 	}
 	for _, shard := range status.Shards {

@@ -48,14 +48,17 @@ func serve(t *testing.T, n *cluster.Cluster) *site { return serveWithin(t, n, rp
 // serveWithin does so within limits.
 func serveWithin(t *testing.T, n *cluster.Cluster, limits rpc.Limits) *site {
 	t.Helper()
-	return serveConfig(t, n, rpc.Config{Cluster: n, Limits: limits})
+	return serveConfig(t, n, rpc.Config{Limits: limits})
 }
 
-// serveConfig does so with a configuration, to which it adds the version and the registry.
+// serveConfig does so with a configuration, to which it adds the version, the registry and, unless it has one, a guard.
 func serveConfig(t *testing.T, n *cluster.Cluster, config rpc.Config) *site {
 	t.Helper()
 	s := &site{t: t, node: n, registry: prometheus.NewRegistry()}
 	config.Version, config.Registry = "v0-test", s.registry
+	if config.Rights == nil {
+		config.Rights = newGuard(t, n)
+	}
 	s.server = rpc.New(config)
 	listener := inprocess.Listen(t)
 	s.url = "http://" + listener.Addr().String()

@@ -33,10 +33,7 @@ func TestUnwellNodeEndsWaitsAndWatches(t *testing.T) {
 			l.set(ledBy("b"))
 			defer l.drain()
 			l.core.edge.StepAside(fitness.Condition)
-			l.core.leaders = leaders.New(struct {
-				leaders.Cluster
-				*testkit.Fitness
-			}{l.core.cluster, fitness}, false)
+			l.core.leaders = leaders.New(staleCluster{l.core.cluster, fitness}, false)
 			go l.core.leaders.Run(t.Context())
 
 			for range 2 {
@@ -92,3 +89,11 @@ func TestNodeAsideReportsNoDisconnect(t *testing.T) {
 		}
 	})
 }
+
+// staleCluster is a cluster whose replicas a test can make stale.
+type staleCluster struct {
+	leaders.Cluster
+	fitness *testkit.Fitness
+}
+
+func (c staleCluster) Stale(shard uint64) bool { return c.fitness.Stale(shard) }

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"io"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -10,7 +11,7 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// Cluster has the methods of cluster.Cluster that the handlers need.
+// Cluster has the methods of rights.Guard that the handlers need, so that tests can replace it.
 type Cluster interface {
 	Store
 	Admin
@@ -30,6 +31,11 @@ type Store interface {
 	Current() bool
 	// LeaderURLs returns the client URLs of a shard's leader, if that is another node.
 	LeaderURLs(shard uint64) []string
+	// HasReplica reports whether this node has a replica of a shard, and Stale whether that cannot confirm that it is current.
+	HasReplica(shard uint64) bool
+	Stale(shard uint64) bool
+	// HistoryID identifies the revision history of a namespace.
+	HistoryID(namespace uint32) uint64
 	// Standing returns this node's view of a shard.
 	Standing(shard uint64) cluster.Standing
 	// Query queries a shard, on this node or another.
@@ -46,9 +52,15 @@ type Store interface {
 // Admin has the operations for operators.
 type Admin interface {
 	// CreateNamespace and DeleteNamespace return once the work is done.
-	CreateNamespace(ctx context.Context, name string) (*logv1.Namespace, error)
+	CreateNamespace(ctx context.Context, name string, opts cluster.NamespaceOptions) (*logv1.Namespace, error)
 	DeleteNamespace(ctx context.Context, name string) error
 	ListNamespaces(ctx context.Context) ([]*logv1.Namespace, error)
+	ProtectNamespace(ctx context.Context, name string, protected bool) (*logv1.Namespace, error)
+	// SetQuota changes the limits of a namespace, and NamespaceSizes returns the sizes that count toward them, by ID.
+	SetQuota(ctx context.Context, name string, maxBytes, maxWrites *int64) (*logv1.Namespace, error)
+	NamespaceSizes(ctx context.Context, namespaces []*logv1.Namespace) map[uint32]int64
+	// Placement returns this node's view of the replicas, whatever the caller may see.
+	Placement() cluster.Placement
 	// Status returns this node's view of the cluster.
 	Status() cluster.Status
 	// Members returns the nodes of the cluster.
@@ -61,6 +73,10 @@ type Admin interface {
 	// BackupNamespace writes everything that a namespace has, and RestoreNamespace restores it.
 	BackupNamespace(ctx context.Context, name string, from int64, out io.Writer) error
 	RestoreNamespace(ctx context.Context, name string, bump int64, in io.Reader) (revision int64, err error)
+	// RescueNamespace is BackupNamespace without a quorum.
+	RescueNamespace(ctx context.Context, name string, out io.Writer) error
+	// ConfirmBackup records that a backup is stored.
+	ConfirmBackup(ctx context.Context, clusterID uint64, all bool, made time.Time, period time.Duration) error
 	// ReplaceMember lets a node come back with an empty data directory.
 	ReplaceMember(ctx context.Context, name string) (*logv1.Node, error)
 	// AddMember makes room for a new node, RemoveMember takes one out, PromoteMember gives a

@@ -126,7 +126,7 @@ func TestMultiplexedWatchesAreLimited(t *testing.T) {
 func TestStreamsLeaveConnections(t *testing.T) {
 	var percent atomic.Int32
 	node := newSite(t).node
-	s, ctx := serveConfig(t, node, rpc.Config{Cluster: node, ConnectionsUsed: func() float64 { return float64(percent.Load()) / 100 }}), within(t)
+	s, ctx := serveConfig(t, node, rpc.Config{ConnectionsUsed: func() float64 { return float64(percent.Load()) / 100 }}), within(t)
 	lease := s.newLease()
 	testkit.Must(t, s.attach(ctx, lease, 0, 1))
 	percent.Store(85)

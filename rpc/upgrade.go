@@ -9,29 +9,10 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc/apierror"
 )
 
-// upgrader is a Cluster that can finalize an upgrade.
-type upgrader interface {
-	Upgrade(ctx context.Context) (cluster.Upgrade, error)
-	FinalizeUpgrade(ctx context.Context) (cluster.Upgrade, error)
-}
-
-var _, _ upgrader = (*cluster.Cluster)(nil), (*rights.Guard)(nil)
-
 type upgradeHandler struct{ *core }
-
-// call makes a call of the upgrader, and converts its result.
-func (h upgradeHandler) call(ctx context.Context, do func(upgrader, context.Context) (cluster.Upgrade, error)) (*conclavev1.Upgrade, error) {
-	u, ok := h.cluster.(upgrader)
-	if !ok {
-		return nil, apierror.New(conclavev1.ErrorReason_ERROR_REASON_WRONG_STATE, "this server does not support upgrades")
-	}
-	state, err := do(u, ctx)
-	return upgradeState(state), err
-}
 
 // calls are the unary calls of UpgradeService.
 func (h upgradeHandler) calls() []*procedure {
@@ -42,15 +23,15 @@ func (h upgradeHandler) calls() []*procedure {
 }
 
 func (h upgradeHandler) GetUpgrade(ctx context.Context, _ *conclavev1.GetUpgradeRequest) (*conclavev1.GetUpgradeResponse, error) {
-	state, err := h.call(ctx, upgrader.Upgrade)
+	state, err := h.rights.Upgrade(ctx)
 	if err != nil {
 		return nil, apierror.Unanswered(ctx, err)
 	}
-	return &conclavev1.GetUpgradeResponse{Upgrade: state}, nil
+	return &conclavev1.GetUpgradeResponse{Upgrade: upgradeState(state)}, nil
 }
 
 func (h upgradeHandler) FinalizeUpgrade(ctx context.Context, _ *conclavev1.FinalizeUpgradeRequest) (*conclavev1.FinalizeUpgradeResponse, error) {
-	state, err := h.call(ctx, upgrader.FinalizeUpgrade)
+	state, err := h.rights.FinalizeUpgrade(ctx)
 	if errors.Is(err, cluster.ErrUnavailable) {
 		f := apierror.New(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN, "the request timed out; run `conclave upgrade status` to see whether it took effect")
 		f.Cause = err
@@ -59,7 +40,7 @@ func (h upgradeHandler) FinalizeUpgrade(ctx context.Context, _ *conclavev1.Final
 	if err != nil {
 		return nil, apierror.Undecided(ctx, err)
 	}
-	return &conclavev1.FinalizeUpgradeResponse{Upgrade: state}, nil
+	return &conclavev1.FinalizeUpgradeResponse{Upgrade: upgradeState(state)}, nil
 }
 
 func upgradeState(state cluster.Upgrade) *conclavev1.Upgrade {

@@ -49,7 +49,7 @@ type txMark struct {
 	events    int
 }
 
-var _ recipes.Versioned = (*tx)(nil)
+var _ recipes.Tx = (*tx)(nil)
 
 // command begins a command of a user.
 func (t *tx) command(command *logv1.Command, shard *storagev1.ShardRecord) {

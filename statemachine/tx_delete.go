@@ -12,11 +12,6 @@ import (
 // neither the state nor the result.
 const streamBytes = 8 << 20
 
-var (
-	_ recipes.Sweeper     = (*tx)(nil)
-	_ recipes.BulkDeleter = (*tx)(nil)
-)
-
 // DropKeys is DeleteKeys with bounded memory. A large delete has no events, so the watchers of
 // its range read this commit from the history.
 func (t *tx) DropKeys(key, rangeEnd []byte) int64 {

@@ -152,6 +152,34 @@ func (tx *Tx) emitKV(kind queryv1.KVEvent_Type, kv, before *logv1.KeyValue) {
 	}}})
 }
 
+// DropKeys implements recipes.Tx.
+func (tx *Tx) DropKeys(key, rangeEnd []byte) int64 { return int64(len(tx.DeleteKeys(key, rangeEnd))) }
+
+// DropEach implements recipes.Tx.
+func (tx *Tx) DropEach(keys [][]byte) (deleted int64) {
+	for _, key := range keys {
+		deleted += tx.DropKeys(key, nil)
+	}
+	return deleted
+}
+
+// KeysExceed implements recipes.Tx.
+func (tx *Tx) KeysExceed(key, rangeEnd []byte, limit int) bool {
+	found, tooLarge := tx.Range(&logv1.Range{Key: key, RangeEnd: rangeEnd})
+	for _, kv := range found.GetKvs() {
+		limit -= len(kv.GetKey()) + len(kv.GetValue())
+	}
+	return tooLarge != nil || limit < 0
+}
+
+// BeginCompaction implements recipes.Tx. The model compacts in one step.
+func (tx *Tx) BeginCompaction(rev recipes.Revision, _ int) (removed int64, more bool) {
+	return tx.CompactTo(rev), false
+}
+
+// Sweep implements recipes.Tx.
+func (tx *Tx) Sweep(int) (more bool) { return false }
+
 // CompactTo implements recipes.Tx. Keys stay readable as they were at rev.
 func (tx *Tx) CompactTo(rev recipes.Revision) int64 {
 	var removed int64

@@ -103,7 +103,7 @@ type Tx struct {
 	undo   []func()
 }
 
-var _ recipes.Versioned = (*Tx)(nil)
+var _ recipes.Tx = (*Tx)(nil)
 
 // Namespace implements recipes.Reader.
 func (tx *Tx) Namespace() keys.Namespace { return tx.ns }
@@ -114,7 +114,7 @@ func (tx *Tx) Clock() recipes.Clock { return tx.state.clock }
 // WallMS implements recipes.Tx.
 func (tx *Tx) WallMS() int64 { return tx.wallMS }
 
-// Format implements recipes.Versioned.
+// Format implements recipes.Tx.
 func (tx *Tx) Format() uint32 { return tx.state.Format }
 
 // Caller implements recipes.Reader.

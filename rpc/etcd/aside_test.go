@@ -32,6 +32,8 @@ type unwell struct {
 	*testkit.Fitness
 }
 
+func (u unwell) Stale(shard uint64) bool { return u.Fitness.Stale(shard) }
+
 func (u unwell) Propose(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error) {
 	if u.Stale(shard) {
 		return nil, cluster.ErrUnavailable

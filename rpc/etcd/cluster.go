@@ -24,6 +24,8 @@ type Cluster interface {
 	Watch(ctx context.Context, shard uint64, req feed.WatchRequest) (*feed.Watcher, error)
 	// Standing returns this node's view of a shard. It is cheap.
 	Standing(shard uint64) cluster.Standing
+	// Stale reports whether this node cannot confirm that its replica of a shard is current.
+	Stale(shard uint64) bool
 	// Status returns this node's view of the cluster.
 	Status() cluster.Status
 	// Members returns the nodes of the cluster, after asking each for its state.

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -13,6 +14,7 @@ import (
 // fake is a namespace in memory, with a feed that keeps little. Its history is
 // read in small parts.
 type fake struct {
+	fitness testkit.Fitness
 	Cluster // what is not here is not called
 	feed    *feed.Feed
 
@@ -143,3 +145,5 @@ func change(key, value string) *queryv1.KVEvent {
 	}
 	return out
 }
+
+func (f *fake) Stale(shard uint64) bool { return f.fitness.Stale(shard) }

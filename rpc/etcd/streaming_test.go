@@ -107,13 +107,10 @@ func TestLeaderless(t *testing.T) {
 // if the node stays stale without stepping aside, as a partitioned learner does.
 func TestStaleNodeReportsNoLeaderLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fitness := new(testkit.Fitness)
-		s := testkit.Value(New(Config{Cluster: struct {
-			*fake
-			*testkit.Fitness
-		}{newFake(0), fitness}}))(t)
+		f := newFake(0)
+		s := testkit.Value(New(Config{Cluster: f}))(t)
 		defer s.Close()
-		fitness.SetStale(true)
+		f.fitness.SetStale(true)
 		if err := <-s.watch(t.Context(), true); !errors.Is(err, rpctypes.ErrGRPCUnhealthy) {
 			t.Errorf("the first watch ended with %v", err)
 		}

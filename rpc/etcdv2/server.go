@@ -190,6 +190,8 @@ type Cluster interface {
 	Watch(ctx context.Context, shard uint64, req feed.WatchRequest) (*feed.Watcher, error)
 	// Standing is how this node stands in a shard; it is cheap.
 	Standing(shard uint64) cluster.Standing
+	// Stale reports whether this node cannot confirm that its replica of a shard is current.
+	Stale(shard uint64) bool
 	// Status is how this node sees itself and its shards; it asks nobody.
 	Status() cluster.Status
 	// EtcdURLs returns the URLs of a node for etcd's clients.

@@ -17,10 +17,7 @@ import (
 func TestUnwellNodeEndsWaits(t *testing.T) {
 	t.Parallel()
 	s, fitness := newSite(t), new(testkit.Fitness)
-	api := etcdv2.New(etcdv2.Config{Condition: fitness.Condition, Cluster: struct {
-		etcdv2.Cluster
-		*testkit.Fitness
-	}{s.node, fitness}})
+	api := etcdv2.New(etcdv2.Config{Condition: fitness.Condition, Cluster: staleCluster{s.node, fitness}})
 	web := httptest.NewServer(api)
 	defer web.Close()
 	defer api.Drain()
@@ -52,3 +49,11 @@ func TestUnwellNodeEndsWaits(t *testing.T) {
 	awaitPut(`"action":"set"`)
 	endsWait(func() { fitness.SetStale(true) })
 }
+
+// staleCluster is a cluster whose replicas a test can make stale.
+type staleCluster struct {
+	etcdv2.Cluster
+	fitness *testkit.Fitness
+}
+
+func (c staleCluster) Stale(shard uint64) bool { return c.fitness.Stale(shard) }

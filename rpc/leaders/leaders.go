@@ -45,9 +45,11 @@ type shard struct {
 	graceEnd time.Time // when calls of Await stop waiting; zero while there is a leader
 }
 
-// Cluster reports the leader that a node knows. It may also have the method Stale of cluster.Cluster.
+// Cluster reports the leader that a node knows.
 type Cluster interface {
 	Standing(shard uint64) cluster.Standing
+	// Stale reports whether the node cannot confirm that its replica of a shard is current.
+	Stale(shard uint64) bool
 }
 
 // New returns Leaders for the shards of a cluster. A wait or stream that begins at a
@@ -75,7 +77,7 @@ func (l *Leaders) look(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id, s := range l.shards {
-		switch stale := l.stale(id); {
+		switch stale := l.cluster.Stale(id); {
 		case l.cluster.Standing(id).LeaderID != 0 && !stale:
 			s.gone, s.graceEnd = time.Time{}, time.Time{}
 			if s.over.Err() != nil {
@@ -96,11 +98,6 @@ func (l *Leaders) end(s *shard, now time.Time, cause error) {
 		s.begin()
 		s.gone = now
 	}
-}
-
-func (l *Leaders) stale(id uint64) bool {
-	c, ok := l.cluster.(interface{ Stale(shard uint64) bool })
-	return ok && c.Stale(id)
 }
 
 func (s *shard) begin() { s.over, s.end = context.WithCancelCause(context.Background()) }

@@ -125,6 +125,8 @@ func (f *fakeCluster) ReadShards(context.Context, cluster.ReadOptions) (err erro
 	return err
 }
 
+func (f *fakeCluster) Status() cluster.Status { return cluster.Status{} }
+
 func (f *fakeCluster) Healthy() (err error) {
 	f.change(func() { err = f.leader })
 	return err

@@ -10,7 +10,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -111,7 +110,7 @@ func recent(at *time.Time) bool { return at != nil && time.Since(*at) < transfer
 // check returns an error if the local state must not be served. If complete is false, the node has
 // restarted without a quorum: its records may be served, but it may lack others.
 func (f *freshness) check() (complete bool, err error) {
-	if c, ok := f.cluster.(interface{ Condition() condition.Condition }); ok && c.Condition().Aside() {
+	if f.cluster.Condition().Aside() {
 		return false, errAside
 	}
 	return f.judge(f.confirmed.Load(), func() bool { return errors.Is(f.cluster.Healthy(), cluster.ErrNoLeader) })

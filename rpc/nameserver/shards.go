@@ -15,11 +15,6 @@ import (
 // confirmed by a linearizable read. A remote shard is confirmed by its leader's reports, and its
 // services are read linearizably.
 
-// placed is a Cluster whose shards may be on other nodes.
-type placed interface {
-	Status() cluster.Status
-}
-
 // shardView is the state of a data shard at the last check.
 type shardView struct {
 	remote, led bool
@@ -71,13 +66,9 @@ func (f *freshness) oldest() time.Duration {
 // confirmShards updates the views, and starts a read of each local replica that has none in
 // progress. It does nothing without placement.
 func (f *freshness) confirmShards(ctx context.Context) {
-	c, ok := f.cluster.(placed)
-	if !ok {
-		return
-	}
 	f.updating.Lock()
 	defer f.updating.Unlock()
-	status, now := c.Status(), time.Now()
+	status, now := f.cluster.Status(), time.Now()
 	before := f.shards.Load()
 	if before == nil && !status.Placed && !slices.ContainsFunc(status.Shards, func(s cluster.ShardStatus) bool { return s.Remote }) {
 		return

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/api/usable"
 	"github.com/conclavehq/conclave/internal/net/dnsname"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -32,6 +33,8 @@ type Cluster interface {
 	Subscribe(ctx context.Context, shard uint64, filter feed.Filter) (*feed.Subscription, error)
 	ReadShards(ctx context.Context, read cluster.ReadOptions) error
 	Healthy() error
+	Condition() condition.Condition
+	Status() cluster.Status
 	Ready() <-chan struct{}
 }
 

@@ -5,7 +5,9 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/internal/stats"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 const (
@@ -41,8 +43,12 @@ func (b *Backups) LoadConfirmed() {
 	}
 }
 
-// Confirm records that a client has stored a backup of the cluster, or of a namespace.
-func (b *Backups) Confirm(all bool, made time.Time, period time.Duration) {
+// Confirm records that a client has stored a backup of the cluster, or of a namespace. period is the time between
+// two backups, or 0 if that is unknown. It rejects the ID of another cluster, unless that is 0.
+func (b *Backups) Confirm(clusterID uint64, all bool, made time.Time, period time.Duration) error {
+	if own := b.opts.Catalog.Identity().ClusterID; clusterID != 0 && clusterID != own {
+		return api.Reject(logv1.Reason_REASON_INVALID_ARGUMENT, "the backup is of cluster %x, and this is cluster %x", clusterID, own)
+	}
 	b.confirming.Lock()
 	defer b.confirming.Unlock()
 	newest, now := &b.confirmed.Namespace, time.Now().Unix()
@@ -64,4 +70,5 @@ func (b *Backups) Confirm(all bool, made time.Time, period time.Duration) {
 	if err != nil {
 		b.opts.Log.Warn().Err(err).Msg("cannot store the time of the last backup, so a restart will lose it")
 	}
+	return nil
 }

@@ -11,13 +11,6 @@ import (
 // compaction. That only corrects their metrics, so it need not be fast.
 const refreshedAtOnce = 16
 
-// changing has the methods of a state machine that report changes. They are not in replica.State
-// because that interface is released.
-type changing interface {
-	TakeChanged() map[uint32]struct{}
-	FilesVersion() uint64
-}
-
 // shard decides which tenants of a shard are measured. It belongs to Run.
 type shard struct {
 	tenants map[uint32]*Tenant
@@ -41,11 +34,11 @@ func (s *shard) setReplica(local *replica.Replica) {
 // takeDue returns the tenants to measure in this round. Its cost does not depend on the number of
 // idle ones. state is nil without a replica.
 func (s *shard) takeDue(state replica.State) map[uint32]*Tenant {
-	if changes, ok := state.(changing); ok {
-		for id := range changes.TakeChanged() {
+	if state != nil {
+		for id := range state.TakeChanged() {
 			s.markDue(id)
 		}
-		if files := changes.FilesVersion(); files != s.files && len(s.stale) == 0 {
+		if files := state.FilesVersion(); files != s.files && len(s.stale) == 0 {
 			s.files, s.stale = files, slices.Collect(maps.Keys(s.tenants))
 		}
 		n := min(len(s.stale), refreshedAtOnce)
@@ -53,8 +46,6 @@ func (s *shard) takeDue(state replica.State) map[uint32]*Tenant {
 			s.markDue(id)
 		}
 		s.stale = s.stale[n:]
-	} else if state != nil {
-		maps.Copy(s.due, s.tenants)
 	}
 	if len(s.due) == 0 {
 		return nil

@@ -45,12 +45,6 @@ type size struct {
 	idlePause time.Duration
 }
 
-// reclaimer is the method of a state machine that frees a namespace's disk space. It is not in
-// replica.State because that interface is released.
-type reclaimer interface {
-	ReclaimNamespace(ctx context.Context, namespace uint32) error
-}
-
 // measure measures the tenants that are due. local is nil if the node has no replica.
 func (s *shard) measure(ctx context.Context, local *replica.Replica, reclaims *sync.WaitGroup) {
 	var state replica.State
@@ -129,8 +123,7 @@ func (s *size) observe(used, limit int64, now time.Time) bool {
 // reclaimIfDue frees the space of deleted records. Pebble would only do so after further writes,
 // which are rejected. It reports whether it has tried.
 func (s *size) reclaimIfDue(ctx context.Context, local *replica.Replica, namespace uint32) bool {
-	state, ok := local.State().(reclaimer)
-	if !ok || time.Since(s.ended) < min(reclaimShare*s.took, maxReclaimPause) {
+	if time.Since(s.ended) < min(reclaimShare*s.took, maxReclaimPause) {
 		return false
 	}
 	answer, err := local.State().Query(ctx, &queryv1.Query{NamespaceId: namespace, Body: &queryv1.Query_GetStatus{GetStatus: &queryv1.GetStatus{}}})
@@ -146,7 +139,7 @@ func (s *size) reclaimIfDue(ctx context.Context, local *replica.Replica, namespa
 		s.idlePause = min(max(2*s.idlePause, minIdlePause), maxIdlePause)
 	}
 	began := time.Now()
-	if err := state.ReclaimNamespace(ctx, namespace); err != nil && ctx.Err() == nil {
+	if err := local.State().ReclaimNamespace(ctx, namespace); err != nil && ctx.Err() == nil {
 		local.Log().Debug().Err(err).Uint32("namespace", namespace).Msg("cannot free the space of deleted records yet")
 	}
 	s.ended, s.took = time.Now(), time.Since(began)

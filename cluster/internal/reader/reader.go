@@ -145,15 +145,11 @@ func (r *Reader) Watch(ctx context.Context, shard uint64, req feed.WatchRequest)
 	return subscribe(ctx, t, func() (*feed.Watcher, error) { return t.feed.Watch(history{t}, req) })
 }
 
-// direct returns the state of a replica whose subscribers use its own feed: that of the system shard,
-// which never moves, or one whose machine cannot relay its events.
+// direct returns the state of the system shard's replica, and nil for other shards. That replica never moves,
+// so its subscribers use its own feed.
 func (r *Reader) direct(shard uint64) replica.State {
-	local, ok := r.replicas.Replica(shard)
-	if !ok {
-		return nil
+	if local, ok := r.replicas.Replica(shard); ok && shard == api.SystemShard {
+		return local.State()
 	}
-	if source, _ := local.Feed(); source != nil && shard != api.SystemShard {
-		return nil
-	}
-	return local.State()
+	return nil
 }

@@ -30,7 +30,7 @@ func (s *Server) Follow(ctx context.Context, stream *connect.BidiStream[peerv1.F
 		return err
 	}
 	source, _ := r.Feed()
-	if source == nil || s.isolated(r) {
+	if s.isolated(r) {
 		return errNoReplica
 	}
 	out := newOutbox(first.GetKeyNamespaces())

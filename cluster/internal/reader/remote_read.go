@@ -74,9 +74,6 @@ func (s *Server) read(ctx context.Context, req *peerv1.ReadRequest, send func(*p
 
 func readHistory(r *replica.Replica, req *peerv1.HistoryRequest, out *list) (*peerv1.HistoryResult, error) {
 	_, history := r.Feed()
-	if history == nil {
-		return nil, errNoReplica
-	}
 	var part feed.Changes
 	var err error
 	watch := feed.WatchRequest{Namespace: req.GetNamespaceId(), Key: req.GetKey(), RangeEnd: req.GetRangeEnd(), PrevKV: req.GetPrevious()}

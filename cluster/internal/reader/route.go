@@ -47,10 +47,8 @@ type route struct {
 }
 
 func newRoute(r *Reader, shard uint64) *route {
-	t := &route{reader: r, shard: shard, feed: feed.New(0), wake: make(chan struct{}, 1), fed: make(chan struct{})}
-	if system, _ := r.replicas.System().Feed(); system != nil {
-		t.feed = system.Sibling()
-	}
+	system, _ := r.replicas.System().Feed()
+	t := &route{reader: r, shard: shard, feed: system.Sibling(), wake: make(chan struct{}, 1), fed: make(chan struct{})}
 	if local := r.locator.Serving(shard); local != nil {
 		t.attach(local)
 	}
@@ -159,10 +157,8 @@ func (t *route) choose(ctx context.Context, serving *replica.Replica) {
 func (t *route) attach(local *replica.Replica) {
 	t.local.Store(local)
 	t.former.CompareAndSwap(local, nil)
-	t.detach = func() {}
-	if source, _ := local.Feed(); source != nil {
-		t.detach = source.Relay(t.feed)
-	}
+	source, _ := local.Feed()
+	t.detach = source.Relay(t.feed)
 	t.setFed(true)
 }
 

@@ -134,11 +134,7 @@ func panicError(value any) error {
 
 // Unload frees the memory of the staged state, so that this node does not hold it twice while it is restored.
 // Only Records, Clock and Close may follow.
-func (s *Staged) Unload() {
-	if m, ok := s.log.machine.(interface{ Unload() }); ok {
-		m.Unload()
-	}
-}
+func (s *Staged) Unload() { s.log.machine.Unload() }
 
 // DiskBytes returns the size of the staged state on disk.
 func (s *Staged) DiskBytes() int64 { return s.log.machine.DiskBytes() }

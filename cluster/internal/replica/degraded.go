@@ -48,7 +48,7 @@ func (r *Replica) Damage() *datadir.Quarantine {
 // an error, and not degraded if none is. A rate of 0 is no limit.
 func (r *Replica) Verify(ctx context.Context, bytesPerSecond int64) error {
 	before := r.Degraded()
-	switch damaged, err := r.checkFiles(ctx, bytesPerSecond); {
+	switch damaged, err := r.machine.Check(ctx, bytesPerSecond); {
 	case damaged:
 		r.degrade(err.Error())
 		return nil
@@ -56,13 +56,6 @@ func (r *Replica) Verify(ctx context.Context, bytesPerSecond int64) error {
 		return err
 	}
 	return r.release(before.Reason)
-}
-
-func (r *Replica) checkFiles(ctx context.Context, bytesPerSecond int64) (damaged bool, err error) {
-	if m, ok := r.state.(verifiedMachine); ok {
-		return m.Check(ctx, bytesPerSecond)
-	}
-	return false, nil
 }
 
 func (r *Replica) degrade(reason string) {
@@ -96,9 +89,7 @@ func (r *Replica) release(reason string) error {
 }
 
 func (r *Replica) setDegraded(d *Degradation) {
-	if m, ok := r.state.(verifiedMachine); ok {
-		m.SkipHashes(d != nil)
-	}
+	r.machine.SkipHashes(d != nil)
 	r.degraded.Store(d)
 }
 

@@ -5,17 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"github.com/conclavehq/conclave/internal/pause"
 )
 
 // ErrHashUnknown means that a replica has no hash of an index: a snapshot skipped the
 // index, or the hash is no longer kept.
 var ErrHashUnknown = errors.New("this replica has no hash for that index")
-
-// hashPause is how long to wait between checks whether a hash is ready: it is computed
-// in the background.
-const hashPause = 5 * time.Millisecond
 
 // hashLag is how long a replica may take to apply the index of a hash.
 const hashLag = 10 * time.Second
@@ -33,24 +27,14 @@ func (r *Replica) Hash(ctx context.Context, index uint64, background bool) (stri
 	if err := r.machine.WaitApplied(applying, index); err != nil {
 		return "", r.unavailable(applying, err)
 	}
-	if m, ok := r.state.(verifiedMachine); ok {
-		hash, ok := m.AwaitHash(ctx, index, background)
-		switch {
-		case r.Quarantined() != nil:
-			return "", ErrQuarantined
-		case !ok && ctx.Err() != nil:
-			return "", fmt.Errorf("the hash is not complete: %w", ctx.Err())
-		case !ok:
-			return "", ErrHashUnknown
-		}
-		return hash, nil
+	hash, ok := r.machine.AwaitHash(ctx, index, background)
+	switch {
+	case r.Quarantined() != nil:
+		return "", ErrQuarantined
+	case !ok && ctx.Err() != nil:
+		return "", fmt.Errorf("the hash is not complete: %w", ctx.Err())
+	case !ok:
+		return "", ErrHashUnknown
 	}
-	for {
-		if hash, ok := r.machine.Hash(index); ok {
-			return hash, nil
-		}
-		if !pause.For(ctx, hashPause) {
-			return "", ErrHashUnknown
-		}
-	}
+	return hash, nil
 }

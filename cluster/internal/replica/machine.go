@@ -7,6 +7,8 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 	"github.com/rs/zerolog"
 
+	"github.com/conclavehq/conclave/internal/format/keys"
+	"github.com/conclavehq/conclave/internal/stats"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -50,10 +52,16 @@ type State interface {
 	// SnapshotBytes estimates the size of a snapshot, and NamespaceBytes that of a namespace in it.
 	SnapshotBytes() int64
 	NamespaceBytes(namespace uint32) int64
+	// ReclaimNamespace frees the disk space of a namespace's deleted records.
+	ReclaimNamespace(ctx context.Context, namespace uint32) error
+	// TakeChanged returns the namespaces that have changed since the last call. FilesVersion changes
+	// whenever the files on disk do.
+	TakeChanged() map[uint32]struct{}
+	FilesVersion() uint64
 }
 
 // Machine is the state machine of one replica. All methods except Update, Sync and the
-// snapshot methods are safe for concurrent use at any time. The method set is released.
+// snapshot methods are safe for concurrent use at any time.
 type Machine interface {
 	dbsm.IOnDiskStateMachine
 	State
@@ -71,17 +79,36 @@ type Machine interface {
 	SaveNamespace(token any, namespace uint32, from int64, out io.Writer, stop <-chan struct{}) error
 	// DeleteLeftovers deletes states that a crash left unfinished. It is called before Open.
 	DeleteLeftovers() error
-	// Hash returns the hash that ComputeHash made at index, if it is still kept.
-	Hash(index uint64) (hash string, ok bool)
-}
+	// SaveOnly is SaveSnapshot without the records of other namespaces.
+	SaveOnly(token any, namespace uint32, out io.Writer, stop <-chan struct{}) error
 
-// leaderMachine is what the leader uses of a Machine that also has it. These methods are not in
-// Machine because that interface is released.
-type leaderMachine interface {
+	// NextLeaseDue is NextDue for leases. RenewalDeadline returns the deadline of the lease that a command renews.
 	NextLeaseDue() (ms int64, ok bool)
 	RenewalDeadline(command []byte) (ms int64, ok bool)
+	// Schedules and OldSchedules are those of leader.Config.
 	Schedules(ctx context.Context, visit func([]*queryv1.ScheduleInfo) error) error
 	OldSchedules(ctx context.Context, after uint64, visit func([]*queryv1.ScheduleInfo) error) (visited uint64, err error)
+
+	// Feed returns the events and the history, so that they can be served from another node. Visible
+	// returns the last index whose changes a read may have seen.
+	Feed() (*feed.Feed, feed.PartHistory)
+	Visible() uint64
+
+	// AwaitHash waits for the hash that ComputeHash began at index; ok is false if it is not kept.
+	// SkipHashes stops or resumes the computation of hashes.
+	AwaitHash(ctx context.Context, index uint64, background bool) (hash string, ok bool)
+	SkipHashes(skip bool)
+	// Check verifies the files, and Quarantine ends all use of the state.
+	Check(ctx context.Context, bytesPerSecond int64) (damaged bool, err error)
+	Quarantine()
+
+	// HotBytes returns the size of the records in memory, and EachMemoryUse visits its parts.
+	// Unload frees that memory; only snapshots and Close may follow.
+	HotBytes() int64
+	EachMemoryUse(visit func(keys.MemoryUse))
+	Unload()
+	// Operations returns the counts of the operations on keys.
+	Operations() *stats.Operations
 }
 
 // MachineConfig is the configuration of a replica's machine.

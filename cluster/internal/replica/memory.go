@@ -16,22 +16,12 @@ func (h *Host) StateMemory() (bytes int64) {
 }
 
 // Memory returns the size of the records that the replica must keep in memory.
-func (r *Replica) Memory() int64 {
-	// The method is not in Machine because that interface is released.
-	if m, ok := r.machine.Machine.(interface{ HotBytes() int64 }); ok {
-		return m.HotBytes()
-	}
-	return 0
-}
+func (r *Replica) Memory() int64 { return r.machine.HotBytes() }
 
 // MostMemory returns the n largest parts of StateMemory, the largest first.
 func (h *Host) MostMemory(n int) (most []keys.MemoryUse) {
 	for _, r := range h.All() {
-		m, ok := r.machine.Machine.(interface{ EachMemoryUse(func(keys.MemoryUse)) })
-		if !ok {
-			continue
-		}
-		m.EachMemoryUse(func(use keys.MemoryUse) {
+		r.machine.EachMemoryUse(func(use keys.MemoryUse) {
 			at, _ := slices.BinarySearchFunc(most, use, func(a, b keys.MemoryUse) int { return cmp.Compare(b.Bytes, a.Bytes) })
 			if at < n {
 				most = slices.Insert(most, at, use)

@@ -37,27 +37,12 @@ func (p Position) Merge(other Position) Position {
 	return p
 }
 
-// feedMachine is a Machine whose events and history can be served from elsewhere. These methods are
-// not in Machine because that interface is released.
-type feedMachine interface {
-	Feed() (*feed.Feed, feed.PartHistory)
-	Visible() uint64
-}
-
-// Feed returns the replica's feed and history, or nil if its machine does not provide them.
-func (r *Replica) Feed() (*feed.Feed, feed.PartHistory) {
-	if m, ok := r.state.(feedMachine); ok {
-		return m.Feed()
-	}
-	return nil, nil
-}
+// Feed returns the replica's feed and history.
+func (r *Replica) Feed() (*feed.Feed, feed.PartHistory) { return r.machine.Feed() }
 
 // Position returns a position that covers everything read from the replica before the call.
 func (r *Replica) Position() Position {
-	index := r.state.Applied()
-	if m, ok := r.state.(feedMachine); ok {
-		index = m.Visible()
-	}
+	index := r.machine.Visible()
 	revision, floor := r.state.FloorRevision(), r.state.Floor()
 	return Position{Index: index, Floor: max(revision, floor), AuthDisabled: floor == 0}
 }

@@ -20,14 +20,6 @@ var ErrQuarantined = errors.New("the replica is quarantined")
 // ErrLogUnreadable is the only error of Replace and Reopen after which the node may continue. Nothing has changed.
 var ErrLogUnreadable = errors.New("the Raft log cannot be read")
 
-// verifiedMachine is a Machine that can find damage. These methods are not in Machine because that interface is released.
-type verifiedMachine interface {
-	Quarantine()
-	SkipHashes(skip bool)
-	Check(ctx context.Context, bytesPerSecond int64) (damaged bool, err error)
-	AwaitHash(ctx context.Context, index uint64, background bool) (hash string, ok bool)
-}
-
 // Quarantined returns why the replica is quarantined, or nil.
 func (r *Replica) Quarantined() *datadir.Quarantine { return r.quarantine.Load() }
 
@@ -35,9 +27,7 @@ func (r *Replica) Quarantined() *datadir.Quarantine { return r.quarantine.Load()
 func (r *Replica) Quarantine(q datadir.Quarantine) {
 	r.quarantineOnce.Do(func() {
 		r.quarantine.Store(&q)
-		if m, ok := r.state.(verifiedMachine); ok {
-			m.Quarantine()
-		}
+		r.machine.Quarantine()
 		r.machine.endSaves()
 		r.log.Error().Str("reason", q.Reason).Msg("the replica is damaged and has been quarantined")
 		r.recording.Lock()

@@ -97,11 +97,8 @@ func newReplica(h *Host, record datadir.Replica, dataShards int) *Replica {
 	leading := leader.Config{
 		Node: opts.Identity.Name, MaxOps: opts.MaxQueuedOps, MaxBytes: opts.MaxQueuedBytes, Now: opts.Now, Time: opts.Time, Log: r.log,
 		Floor: r.machine.Floor, Format: opts.Format, RoundTrip: func() time.Duration { return opts.Mux.RoundTrip() },
-		AtLimit: func(namespace uint32) bool { return opts.AtLimit != nil && opts.AtLimit(shard, namespace) },
-	}
-	if m, ok := machine.(leaderMachine); ok {
-		leading.NextLeaseDue, leading.RenewalDeadline, leading.OldSchedules = m.NextLeaseDue, m.RenewalDeadline, m.OldSchedules
-		leading.Schedules = m.Schedules
+		AtLimit:      func(namespace uint32) bool { return opts.AtLimit != nil && opts.AtLimit(shard, namespace) },
+		NextLeaseDue: machine.NextLeaseDue, RenewalDeadline: machine.RenewalDeadline, Schedules: machine.Schedules, OldSchedules: machine.OldSchedules,
 	}
 	r.asLeader = leader.New(raftLog{r}, r.machine, leading)
 	return r
@@ -191,13 +188,8 @@ func (r *Replica) WaitLeader(ctx context.Context) (leader uint64, moved <-chan s
 // Committed returns the index of the last entry that the replica knows to be committed.
 func (r *Replica) Committed() uint64 { return max(r.state.Applied(), r.committed.Load()) }
 
-// Operations returns the counts of the replica's operations on keys, or nil if its machine has none.
-func (r *Replica) Operations() *stats.Operations {
-	if counting, ok := r.state.(interface{ Operations() *stats.Operations }); ok {
-		return counting.Operations()
-	}
-	return nil
-}
+// Operations returns the counts of the replica's operations on keys.
+func (r *Replica) Operations() *stats.Operations { return r.machine.Operations() }
 
 // Applies returns how long the replicas took to apply and store each batch of entries.
 func (h *Host) Applies() *stats.Durations { return &h.applies }

@@ -27,17 +27,9 @@ func (r *Replica) SaveIsolated(ctx context.Context, namespace uint32, out io.Wri
 	})
 }
 
-// partialMachine is a Machine that can skip namespaces. The method is not in Machine because that interface is released.
-type partialMachine interface {
-	SaveOnly(token any, namespace uint32, out io.Writer, stop <-chan struct{}) error
-}
-
 // SaveIsolated writes a prepared snapshot with all namespaces but one dropped. The shard's log can continue it.
 func SaveIsolated(ctx context.Context, m Machine, token any, namespace uint32, out io.Writer) error {
 	return backup.Pipe(func(state io.Writer) error {
-		if partial, ok := m.(partialMachine); ok {
-			return partial.SaveOnly(token, namespace, state, ctx.Done())
-		}
-		return m.SaveSnapshot(token, state, ctx.Done())
+		return m.SaveOnly(token, namespace, state, ctx.Done())
 	}, func(state io.Reader) error { return backup.Isolate(out, state, keys.Namespace(namespace)) })
 }

@@ -83,7 +83,7 @@ func (r *Replica) openState(ctx context.Context, copied uint64, tolerate bool) e
 	if before == nil || r.Degraded() != nil {
 		return nil
 	}
-	switch damaged, err := r.checkFiles(ctx, 0); {
+	switch damaged, err := r.machine.Check(ctx, 0); {
 	case damaged && tolerate && r.HasLog():
 		r.degrade(err.Error())
 		return nil
