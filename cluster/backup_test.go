@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/format/backup"
 	"github.com/conclavehq/conclave/internal/format/snapshot"
 )
@@ -63,7 +64,7 @@ func TestExtractEqualsNamespaceBackup(t *testing.T) {
 	err := a.Backups().BackupNamespace(within(t), "default", 0, &first)
 	a.putIn("default", "k", "w")
 	if err = errors.Join(err,
-		second(a.CreateNamespace(within(t), "empty", cluster.NamespaceOptions{MaxBytes: 1 << 30, MaxWrites: 7})),
+		second(a.CreateNamespace(within(t), "empty", api.NamespaceOptions{MaxBytes: 1 << 30, MaxWrites: 7})),
 		second(a.Backups().RestoreNamespace(within(t), "restored", 1, &first)),
 		a.Backups().Backup(within(t), &all),
 	); err != nil {

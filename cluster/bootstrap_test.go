@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
@@ -29,7 +30,7 @@ func TestRegressionDragonboatHostnameChanged(t *testing.T) {
 	}
 	n.start()
 	n.ready()
-	n.wantValue("k", "v", cluster.ReadOptions{})
+	n.wantValue("k", "v", api.ReadOptions{})
 }
 
 // A configuration error is reported in one clear sentence, and nothing is left running.
@@ -75,7 +76,7 @@ func TestCannotStart(t *testing.T) {
 			}
 		}, "the Raft log in"},
 		{"no port", func(*testing.T) { n.config.PeerListeners = []net.Listener{} }, "needs an address to listen on"},
-		{"bad URL", func(*testing.T) { n.config.InitialCluster = []cluster.Peer{{Name: "a", URL: "10.0.0.1:7401"}} }, "must look like http://host:7401"},
+		{"bad URL", func(*testing.T) { n.config.InitialCluster = []api.Peer{{Name: "a", URL: "10.0.0.1:7401"}} }, "must look like http://host:7401"},
 		{"directory is a file", func(t *testing.T) {
 			n.config.Dir = filepath.Join(t.TempDir(), "file")
 			if err := os.WriteFile(n.config.Dir, nil, 0o600); err != nil {
@@ -105,12 +106,12 @@ func TestAddressesChange(t *testing.T) {
 	for _, n := range r.nodes {
 		n.stop()
 	}
-	var moved []cluster.Peer
+	var moved []api.Peer
 	var listeners []net.Listener
 	for _, n := range r.nodes {
 		ln := testport.Listen(t)
 		listeners = append(listeners, ln)
-		moved = append(moved, cluster.Peer{Name: n.config.Name, URL: "http://" + ln.Addr().String()})
+		moved = append(moved, api.Peer{Name: n.config.Name, URL: "http://" + ln.Addr().String()})
 	}
 	for i, n := range r.nodes {
 		n.config.PeerListeners = listeners[i : i+1]
@@ -119,7 +120,7 @@ func TestAddressesChange(t *testing.T) {
 	}
 	for i, n := range r.nodes {
 		n.ready()
-		n.wantValue("k", "v", cluster.ReadOptions{})
+		n.wantValue("k", "v", api.ReadOptions{})
 		testkit.Eventually(t, patience, func(context.Context) error {
 			if got := n.Status().Members[i].GetPeerUrl(); got != moved[i].URL {
 				return errors.New("the record still has " + got)
@@ -141,7 +142,7 @@ func TestRegressionDragonboatCatchUpBySnapshot(t *testing.T) {
 	}
 	away.start()
 	away.ready()
-	away.wantValue("k0049", "v", cluster.ReadOptions{})
+	away.wantValue("k0049", "v", api.ReadOptions{})
 	_, hashes, err := rest[0].Hash(within(t), shard)
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/cluster/internal/timekeeper"
 	"github.com/conclavehq/conclave/internal/pause"
@@ -87,7 +88,7 @@ func (c *Clock) untilWake(d time.Duration) time.Duration {
 func (c *Clock) shardIDs() (shards []uint64) {
 	nodes := c.running()
 	if len(nodes) == 0 {
-		return []uint64{SystemShard} // which has no leader
+		return []uint64{api.SystemShard} // which has no leader
 	}
 	for _, node := range nodes {
 		for _, r := range node.All() {
@@ -115,7 +116,7 @@ func (c *Clock) elapse(ctx context.Context, shard uint64, d time.Duration) error
 			}
 		}
 		if !pause.For(ctx, retryElapse) {
-			return ErrNoLeader
+			return api.ErrNoLeader
 		}
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/admission"
-	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/backups"
 	"github.com/conclavehq/conclave/cluster/internal/bootstrap"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -20,19 +21,19 @@ func (c *Cluster) Propose(ctx context.Context, shard uint64, cmd *logv1.Command)
 // one. It calls decided in this goroutine as commands are decided, once for those of
 // one log entry, and returns when all are. The slice is only valid during the call.
 // A namespace's commands in one log entry keep their order; others may be reordered.
-func (c *Cluster) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]Outcome)) {
+func (c *Cluster) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]api.Outcome)) {
 	c.router.ProposeAll(ctx, shard, cmds, decided)
 }
 
 // Query answers a query from this node's replica or, if it has none, from another node's.
-func (c *Cluster) Query(ctx context.Context, shard uint64, opts ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (c *Cluster) Query(ctx context.Context, shard uint64, opts api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	return c.reader.Query(ctx, shard, opts, q)
 }
 
 // QueryAll answers many queries from one state of a shard, and waits for
 // that state only once. It calls answered in this goroutine, in order. An error applies
 // to all queries that were not answered.
-func (c *Cluster) QueryAll(ctx context.Context, shard uint64, opts ReadOptions, queries []*queryv1.Query,
+func (c *Cluster) QueryAll(ctx context.Context, shard uint64, opts api.ReadOptions, queries []*queryv1.Query,
 	answered func(i int, answer *queryv1.Answer)) error {
 	return c.reader.QueryAll(ctx, shard, opts, queries, answered)
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/security/secure"
@@ -62,7 +62,7 @@ type Config struct {
 	// The set of names is part of the cluster's identity. Once the data directory has one,
 	// only the addresses are used, for nodes that do not respond at their known one. Empty
 	// means a cluster of this node alone.
-	InitialCluster []Peer
+	InitialCluster []api.Peer
 
 	// JoinExisting makes a node with an empty data directory join a running cluster, which
 	// must have a place for it: see AddMember and ReplaceMember. It has no effect if the
@@ -207,7 +207,7 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("the number of data shards must be 1 to %d, not %d", datadir.MaxDataShards, c.DataShards)
 	}
 	if len(c.InitialCluster) == 0 {
-		c.InitialCluster = []Peer{{Name: c.Name, URL: c.AdvertisePeerURL}}
+		c.InitialCluster = []api.Peer{{Name: c.Name, URL: c.AdvertisePeerURL}}
 	}
 	if c.Tick < time.Millisecond || c.ElectionTicks < 10*c.HeartbeatTicks {
 		return c, errors.New("the heartbeat interval must be at least 1ms, and the election timeout at least ten heartbeat intervals")

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/repair"
@@ -90,21 +90,21 @@ func (c *Cluster) rebuild(ctx context.Context, startup repair.Startup) (err erro
 	return cfg.dir().PlaceLog(cfg.WALDir, c.id, cfg.Log)
 }
 
-func (c *Config) knownPeers(id datadir.Identity) []Peer {
+func (c *Config) knownPeers(id datadir.Identity) []api.Peer {
 	return repair.KnownPeers(c.dir(), id, c.InitialCluster)
 }
 
 // clientFor returns a client that accepts exactly some peers.
-func (c Config) clientFor(id datadir.Identity, accepted []Peer) *peers.Client {
+func (c Config) clientFor(id datadir.Identity, accepted []api.Peer) *peers.Client {
 	c.InitialCluster, id.Seeded = accepted, false
 	return c.startupClient(id)
 }
 
 // configuredPeers returns InitialCluster. That was not written for a node that has replaced itself, which
 // uses the members that it knew.
-func (c *Config) configuredPeers(id datadir.Identity) []Peer {
+func (c *Config) configuredPeers(id datadir.Identity) []api.Peer {
 	if recorded := c.dir().Peers(id.ClusterID); recorded != nil && id.Join && recorded.Incarnation != id.Incarnation {
-		return append(c.knownPeers(id), Peer{Name: id.Name, URL: c.AdvertisePeerURL})
+		return append(c.knownPeers(id), api.Peer{Name: id.Name, URL: c.AdvertisePeerURL})
 	}
 	return c.InitialCluster
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/statemachine"
 )
@@ -59,7 +60,7 @@ func TestRebuildWaitsForSpaceWithoutHashes(t *testing.T) {
 	})
 	n := r.node("c")
 	n.put("k", "v")
-	n.wantValue("k", "v", cluster.ReadOptions{})
+	n.wantValue("k", "v", api.ReadOptions{})
 	n.stop()
 	n.removeFiles("sm/2-*/CURRENT")
 	free["c"].Store(least - 1)
@@ -85,7 +86,7 @@ func TestRebuildWaitsForSpaceWithoutHashes(t *testing.T) {
 		}
 		return nil
 	})
-	n.wantValue("k", "v", cluster.ReadOptions{})
+	n.wantValue("k", "v", api.ReadOptions{})
 }
 
 // A node that has replaced itself deletes its damaged files if the new replicas need their space. Promise S7
@@ -127,7 +128,7 @@ func TestDamagedFilesYieldToNewReplicas(t *testing.T) {
 				}
 				return nil
 			})
-			n.wantValue(numbered("k", 0), string(value), cluster.ReadOptions{})
+			n.wantValue(numbered("k", 0), string(value), api.ReadOptions{})
 		})
 	}
 }

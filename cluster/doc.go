@@ -1,13 +1,11 @@
 // Package cluster runs a node: its Raft replicas, the route to the leader of each shard, and its
 // membership. It orders and carries commands. It interprets them only where the cluster's own state
-// requires it: to batch them, to reject growth at a limit, and to rewrite new fields for nodes
-// of an older version.
+// requires it: to batch them, and to reject growth at a limit.
 //
 // This package is a facade. It starts and stops the components and delegates to them. Each lives in
-// a package under internal/, owns its state and goroutines, and may import only those listed
-// before it:
+// a package under internal/, owns its state and goroutines, and may import only package api and
+// those listed before it:
 //
-//	api           errors and value types
 //	planner       where replicas and leaders go; a pure function
 //	datadir       the data directory and the node's identity
 //	raftdb        the store of the Raft log

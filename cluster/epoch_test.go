@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -43,17 +43,17 @@ func TestRegressionEtcd15247DeposedLeader(t *testing.T) {
 		return nil
 	})
 	rest[0].put("k", "after")
-	old.wantValue("k", "before", cluster.ReadOptions{Serializable: true})
+	old.wantValue("k", "before", api.ReadOptions{Serializable: true})
 
 	w.heal()
 	got := <-late
 	if got.err != nil || got.result.GetRefusal() != nil {
 		t.Fatalf("the command of the deposed leader's caller: %v %v", got.err, got.result.GetRefusal())
 	}
-	if v := rest[1].get("late", cluster.ReadOptions{}).GetVersion(); v != 1 {
+	if v := rest[1].get("late", api.ReadOptions{}).GetVersion(); v != 1 {
 		t.Errorf("it was applied %d times", v)
 	}
-	old.wantValue("k", "after", cluster.ReadOptions{})
+	old.wantValue("k", "after", api.ReadOptions{})
 }
 
 // A lease does not end early, and ends soon after its time, even if the leader dies
@@ -111,7 +111,7 @@ func grant(t *testing.T, n *node, id int64, ttl time.Duration) {
 
 func getLease(t *testing.T, n *node, id int64) *queryv1.LeaseInfo {
 	t.Helper()
-	answer, err := n.Query(within(t), shard, cluster.ReadOptions{}, &queryv1.Query{
+	answer, err := n.Query(within(t), shard, api.ReadOptions{}, &queryv1.Query{
 		NamespaceId: namespace, Body: &queryv1.Query_GetLease{GetLease: &queryv1.GetLease{LeaseId: id}},
 	})
 	if err != nil {
@@ -127,7 +127,7 @@ func TestClockKeepsUpWhileIdle(t *testing.T) {
 	const ttl = time.Hour
 	grant(t, n, 7, ttl)
 	testkit.Eventually(t, patience, func(context.Context) error {
-		answer, err := n.Query(within(t), shard, cluster.ReadOptions{Serializable: true}, &queryv1.Query{
+		answer, err := n.Query(within(t), shard, api.ReadOptions{Serializable: true}, &queryv1.Query{
 			NamespaceId: namespace, Body: &queryv1.Query_GetLease{GetLease: &queryv1.GetLease{LeaseId: 7}},
 		})
 		if err != nil {

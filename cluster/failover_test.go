@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
@@ -37,7 +38,7 @@ func (r *rig) leadAll(leader *node) {
 	}
 	for _, n := range r.nodes {
 		n.put("k", "before")
-		n.wantValue("k", "before", cluster.ReadOptions{})
+		n.wantValue("k", "before", api.ReadOptions{})
 		testkit.Eventually(r.t, patience, func(context.Context) error {
 			for _, s := range n.Status().Shards {
 				if s.Leader != leader.config.Name {
@@ -72,10 +73,10 @@ func TestEarlyElection(t *testing.T) {
 				}
 				leader[0].kill()
 				for _, n := range r.nodes[1:] {
-					n.wantValue("k", "last", cluster.ReadOptions{})
+					n.wantValue("k", "last", api.ReadOptions{})
 					n.put(n.config.Name, "after")
 				}
-				if _, err := behind[0].CreateNamespace(within(t), "after", cluster.NamespaceOptions{}); err != nil {
+				if _, err := behind[0].CreateNamespace(within(t), "after", api.NamespaceOptions{}); err != nil {
 					t.Fatal(err)
 				}
 				if took := time.Since(began); took > longTimeout*3/4 {
@@ -107,7 +108,7 @@ func TestEarlyElectionAfterFailedElection(t *testing.T) {
 
 	began := time.Now()
 	leader.kill()
-	behind.wantValue("k", "last", cluster.ReadOptions{})
+	behind.wantValue("k", "last", api.ReadOptions{})
 	if took := time.Since(began); took > longTimeout*3/4 {
 		t.Errorf("the failover took %v with an election timeout of %v", took, longTimeout)
 	}
@@ -150,7 +151,7 @@ func TestHealthyLeaderIsNotDeposed(t *testing.T) {
 				}
 				for _, n := range r.nodes { // until all are connected again
 					n.put("k", fault.name)
-					n.wantValue("k", fault.name, cluster.ReadOptions{})
+					n.wantValue("k", fault.name, api.ReadOptions{})
 				}
 				if after := terms(r.nodes...); !slices.Equal(before, after) {
 					t.Fatalf("%s: the terms changed from %v to %v", fault.name, before, after)

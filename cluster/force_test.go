@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -119,7 +120,7 @@ func TestForcedNodeGoesOn(t *testing.T) {
 	survivor.start()
 	survivor.ready()
 	for key := range seen.written {
-		survivor.wantValue(key, "v", cluster.ReadOptions{})
+		survivor.wantValue(key, "v", api.ReadOptions{})
 	}
 	passed := 0
 	for _, token := range seen.tokens {
@@ -153,7 +154,7 @@ func TestLostNodesComeBack(t *testing.T) {
 	r := newRig(t, 3)
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
 	a.put("k", "before")
-	c.wantValue("k", "before", cluster.ReadOptions{}) // the quorum of the put need not include c
+	c.wantValue("k", "before", api.ReadOptions{}) // the quorum of the put need not include c
 	c.config.ForceNewCluster = true
 	c.stop()
 	if err := c.try(); err == nil || !strings.Contains(err.Error(), "a, b can be reached") {
@@ -163,7 +164,7 @@ func TestLostNodesComeBack(t *testing.T) {
 	b.kill()
 	c.start()
 	c.ready()
-	c.wantValue("k", "before", cluster.ReadOptions{})
+	c.wantValue("k", "before", api.ReadOptions{})
 	c.put("k", "after")
 	own := c.Status().ClusterID
 
@@ -182,7 +183,7 @@ func TestLostNodesComeBack(t *testing.T) {
 	a.ready()
 	b.ready()
 	a.put("k", "in the old cluster")
-	c.wantValue("k", "after", cluster.ReadOptions{})
+	c.wantValue("k", "after", api.ReadOptions{})
 
 	a.kill()
 	b.kill()
@@ -205,7 +206,7 @@ func TestLostNodesComeBack(t *testing.T) {
 	a.start()
 	for _, n := range []*node{a, c} {
 		n.ready()
-		n.wantValue("k", "after", cluster.ReadOptions{})
+		n.wantValue("k", "after", api.ReadOptions{})
 	}
 }
 
@@ -228,7 +229,7 @@ func TestForceIsInterrupted(t *testing.T) {
 		finished = !interrupt(t, a, step)
 		a.start()
 		a.ready()
-		a.wantValue("k", "v", cluster.ReadOptions{})
+		a.wantValue("k", "v", api.ReadOptions{})
 		a.put("k", "w")
 		a.kill()
 		if finished && step < 8 {

@@ -11,6 +11,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
@@ -42,7 +43,7 @@ func TestStalledShardDoesNotBlockForwarding(t *testing.T) {
 	})
 	leading := r.leader(r.nodes[0], shard)
 	follower := r.others(leading)[0]
-	blue, err := follower.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{})
+	blue, err := follower.CreateNamespace(within(t), "blue", api.NamespaceOptions{})
 	if err != nil || blue.GetShardId() == shard {
 		t.Fatalf("%v, %v", blue, err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
@@ -116,7 +117,7 @@ func TestRestoredTwice(t *testing.T) {
 
 	restoreInto(t, backup, a, b)
 	startAll(t, a, b)
-	a.wantValue("k", "saved", cluster.ReadOptions{})
+	a.wantValue("k", "saved", api.ReadOptions{})
 	if second, next := a.Status().ClusterID, a.token(1); second == first || next <= token || next >= 1<<53 {
 		t.Errorf("cluster %x with token %d after cluster %x with token %d", second, next, first, token)
 	}
@@ -124,7 +125,7 @@ func TestRestoredTwice(t *testing.T) {
 
 	restoreInto(t, backup, c)
 	startAll(t, c)
-	c.wantValue("k", "second", cluster.ReadOptions{})
+	c.wantValue("k", "second", api.ReadOptions{})
 	for _, id := range []uint64{1, shard} {
 		_, hashes, err := a.Hash(within(t), id)
 		if err != nil || len(hashes) != 3 || hashes[0].Hash == "" || hashes[0].Hash != hashes[1].Hash || hashes[0].Hash != hashes[2].Hash {
@@ -190,7 +191,7 @@ func TestFoundingIsInterrupted(t *testing.T) {
 		}
 	}
 	startAll(t, a)
-	a.wantValue("k", "saved", cluster.ReadOptions{})
+	a.wantValue("k", "saved", api.ReadOptions{})
 	if _, err := os.Stat(filepath.Join(a.config.Dir, "prepared")); err == nil {
 		t.Error("the prepared state is still there")
 	}

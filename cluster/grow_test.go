@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -86,7 +87,7 @@ func (r *rig) write(clients int) *load {
 					if err == nil && result.GetRefusal() == nil {
 						break
 					}
-					if !errors.Is(err, cluster.ErrStopped) && !errors.Is(err, cluster.ErrOutcomeUnknown) {
+					if !errors.Is(err, api.ErrStopped) && !errors.Is(err, api.ErrOutcomeUnknown) {
 						r.t.Errorf("client %d, request %d: %v %v", client, seq, err, result.GetRefusal())
 						return
 					}
@@ -139,7 +140,7 @@ func TestFromOneNodeToFiveAndBack(t *testing.T) {
 	for pass := range 2 {
 		written := int64(0)
 		for client := range 4 {
-			kv := last.get(fmt.Sprint("client", client), cluster.ReadOptions{})
+			kv := last.get(fmt.Sprint("client", client), api.ReadOptions{})
 			if string(kv.GetValue()) != fmt.Sprint(kv.GetVersion()) {
 				t.Errorf("client %d: value %s has version %d", client, kv.GetValue(), kv.GetVersion())
 			}
@@ -178,8 +179,8 @@ func TestFirstNodeIsNotAloneAnyMore(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.isolate("a")
-	err := cluster.ErrOutcomeUnknown // as of what is on its way to a at that moment
-	for until := within(t); errors.Is(err, cluster.ErrOutcomeUnknown) && until.Err() == nil; {
+	err := api.ErrOutcomeUnknown // as of what is on its way to a at that moment
+	for until := within(t); errors.Is(err, api.ErrOutcomeUnknown) && until.Err() == nil; {
 		_, err = r.nodes[1].Propose(until, shard, putCommand("k", "v2"))
 	}
 	if err != nil {
@@ -187,11 +188,11 @@ func TestFirstNodeIsNotAloneAnyMore(t *testing.T) {
 	}
 	ctx, cancel := timeLimit(t, patience/100)
 	defer cancel()
-	if answer, err := first.Query(ctx, shard, cluster.ReadOptions{}, rangeQuery("k")); err == nil {
+	if answer, err := first.Query(ctx, shard, api.ReadOptions{}, rangeQuery("k")); err == nil {
 		t.Errorf("the first node answers from the past: %v", answer)
 	}
 	w.heal()
-	first.wantValue("k", "v2", cluster.ReadOptions{})
+	first.wantValue("k", "v2", api.ReadOptions{})
 }
 
 // A removed node does not come back, neither with its old directory nor with an empty one, and
@@ -230,7 +231,7 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 	}
 	gone.start()
 	gone.ready()
-	gone.wantValue("k", "v", cluster.ReadOptions{})
+	gone.wantValue("k", "v", api.ReadOptions{})
 }
 
 // Changes that could leave no majority are refused, and say why.
@@ -287,7 +288,7 @@ func TestLearnerIsPromoted(t *testing.T) {
 	fill("v1")
 	b.start()
 	b.ready()
-	b.wantValue("k0099", "v1", cluster.ReadOptions{})
+	b.wantValue("k0099", "v1", api.ReadOptions{})
 	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, a.TransferLeader(within(t), 0, "b"))
 
 	b.kill()
@@ -313,8 +314,8 @@ func TestLearnerIsPromoted(t *testing.T) {
 	b.stop()
 	b.start()
 	b.ready()
-	b.wantValue("k", "alone", cluster.ReadOptions{})
-	b.wantValue("k0099", "v3", cluster.ReadOptions{})
+	b.wantValue("k", "alone", api.ReadOptions{})
+	b.wantValue("k0099", "v3", api.ReadOptions{})
 }
 
 // A change of members goes on when the node dies that has just made a step of it, after each
@@ -375,7 +376,7 @@ func TestMembersChangeWhileLeadersDie(t *testing.T) {
 	}
 	for _, n := range original {
 		n.ready()
-		n.wantValue("k", "v", cluster.ReadOptions{})
+		n.wantValue("k", "v", api.ReadOptions{})
 	}
 	testkit.Eventually(t, patience, func(context.Context) error { // the node may still have to hear that d is out
 		_, hashes, err := original[0].Hash(within(t), 1)

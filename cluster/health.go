@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -22,11 +23,11 @@ func (c *Cluster) Ready() <-chan struct{} {
 // otherwise what is wrong. With placement, only the system shard counts.
 func (c *Cluster) Healthy() error {
 	if c.life.stopping.Err() != nil {
-		return ErrStopped
+		return api.ErrStopped
 	}
 	for _, s := range c.replicas.All() {
-		if info, _ := s.Leadership(); info.Leader == 0 && (s.Shard() == SystemShard || !c.catalog.Placed() && s.Serving()) {
-			return ErrNoLeader
+		if info, _ := s.Leadership(); info.Leader == 0 && (s.Shard() == api.SystemShard || !c.catalog.Placed() && s.Serving()) {
+			return api.ErrNoLeader
 		}
 	}
 	return nil
@@ -71,12 +72,12 @@ func (c *Cluster) Works(ctx context.Context) error {
 
 // ReadShards reads from this node's replica of every shard, and returns the first error. With
 // placement, it skips the data shards that have no replica here or no leader.
-func (c *Cluster) ReadShards(ctx context.Context, read ReadOptions) error {
+func (c *Cluster) ReadShards(ctx context.Context, read api.ReadOptions) error {
 	for _, id := range c.catalog.Shards() {
 		if s, ok := c.replicas.Replica(id); ok && s.Quarantined() != nil {
 			continue
 		}
-		if id != SystemShard && c.catalog.Placed() && !(c.HasReplica(id) && c.locator.Leader(id).Known) {
+		if id != api.SystemShard && c.catalog.Placed() && !(c.HasReplica(id) && c.locator.Leader(id).Known) {
 			continue
 		}
 		if _, err := c.reader.Query(ctx, id, read, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}}); err != nil {

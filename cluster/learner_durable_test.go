@@ -13,12 +13,13 @@ import (
 	"github.com/cockroachdb/pebble/vfs"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
-var localRead = cluster.ReadOptions{Serializable: true}
+var localRead = api.ReadOptions{Serializable: true}
 
 // addLearner adds a learner and waits until it is ready.
 func (r *rig) addLearner(name string) *node {
@@ -90,7 +91,7 @@ func TestLearnerWaitsForTheSoleVotersDisk(t *testing.T) {
 				r.shrink(voter, "b")
 			}
 			voter.put("k", "old")
-			learner.wantValue("k", "old", cluster.ReadOptions{})
+			learner.wantValue("k", "old", api.ReadOptions{})
 			// A deferred commit index would stall the replica before it appends the write.
 			pause.For(t.Context(), 200*time.Millisecond)
 
@@ -113,7 +114,7 @@ func TestLearnerWaitsForTheSoleVotersDisk(t *testing.T) {
 			if err := <-written; err != nil {
 				t.Fatal(err)
 			}
-			learner.wantValue("k", "new", cluster.ReadOptions{})
+			learner.wantValue("k", "new", api.ReadOptions{})
 		})
 	}
 }

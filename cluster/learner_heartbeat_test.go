@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/pause"
 )
@@ -69,7 +70,7 @@ func (r *rig) joinLate(name string, learner bool) *node {
 	r.nodes[0].put("k", name)
 	n.start()
 	n.ready()
-	n.wantValue("k", name, cluster.ReadOptions{})
+	n.wantValue("k", name, api.ReadOptions{})
 	return n
 }
 
@@ -91,7 +92,7 @@ func TestLearnerJoinsAndRestartsUnderReads(t *testing.T) {
 	learner.kill()
 	learner.start()
 	learner.ready()
-	learner.wantValue("k", "l", cluster.ReadOptions{})
+	learner.wantValue("k", "l", api.ReadOptions{})
 }
 
 // A read that is pending when the last other voter leaves must not withhold heartbeats forever.
@@ -133,7 +134,7 @@ func TestReplicaMovesUnderReads(t *testing.T) {
 	})
 	with, without := r.split(shard)
 	leader, from, to := with[0], with[1], without[0]
-	for id, n := range map[uint64]*node{shard: leader, cluster.SystemShard: with[2]} {
+	for id, n := range map[uint64]*node{shard: leader, api.SystemShard: with[2]} {
 		testkit.Eventually(t, patience, func(context.Context) error { return n.TransferLeader(within(t), id, n.config.Name) })
 	}
 	leader.keepReadPending()
@@ -155,5 +156,5 @@ func TestReplicaMovesUnderReads(t *testing.T) {
 	leader.put("k", "v")
 	blocked.Store(false)
 	r.placed()
-	to.wantValue("k", "v", cluster.ReadOptions{})
+	to.wantValue("k", "v", api.ReadOptions{})
 }

@@ -12,6 +12,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine"
@@ -49,7 +50,7 @@ func TestFailedRestoreIsAbandonedAtALimit(t *testing.T) {
 		c.DataShards = 1
 		c.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
 			return tracedMachine{newMachine(c).(*statemachine.Machine), func() {
-				if n := armed.Load(); n != nil && c.Shard != cluster.SystemShard {
+				if n := armed.Load(); n != nil && c.Shard != api.SystemShard {
 					for free["a"].Store(least - 1); !n.DiskRoom().Short && pause.For(t.Context(), 10*time.Millisecond); {
 					}
 				}
@@ -62,7 +63,7 @@ func TestFailedRestoreIsAbandonedAtALimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	armed.Store(n)
-	if _, err := n.Backups().RestoreNamespace(within(t), "copy", 1, &file); !errors.Is(err, cluster.ErrNoSpace) {
+	if _, err := n.Backups().RestoreNamespace(within(t), "copy", 1, &file); !errors.Is(err, api.ErrNoSpace) {
 		t.Fatalf("the restore: %v", err)
 	}
 	if all, err := n.ListNamespaces(within(t)); err != nil || len(all) != 1 {
@@ -88,7 +89,7 @@ func TestNamespacesAreCreatedWithoutAList(t *testing.T) {
 	lists.Store(0)
 	for i, want := range []uint64{4, 2, 4} {
 		name := fmt.Sprint("n", i)
-		_, created := n.CreateNamespace(within(t), name, cluster.NamespaceOptions{})
+		_, created := n.CreateNamespace(within(t), name, api.NamespaceOptions{})
 		if ns, err := n.Namespace(within(t), name); created != nil || err != nil || ns.Shard != want {
 			t.Fatalf("%+v, want shard %d: %v, %v", ns, want, created, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
@@ -18,7 +19,7 @@ func TestLogsShareABudget(t *testing.T) {
 	n := r.nodes[0]
 	names, shardOf := []string{"default"}, map[string]uint64{"default": shard}
 	for len(names) < shards {
-		ns, err := n.CreateNamespace(within(t), numbered("ns", len(names)), cluster.NamespaceOptions{})
+		ns, err := n.CreateNamespace(within(t), numbered("ns", len(names)), api.NamespaceOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/callstack"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
@@ -74,7 +75,7 @@ func TestCatchingUpTakesOneSnapshot(t *testing.T) {
 	}
 	close(slow.rebuilt)
 	away.ready()
-	away.wantValue("k", "0299", cluster.ReadOptions{})
+	away.wantValue("k", "0299", api.ReadOptions{})
 	if n := slow.begun.Load(); n != 1 {
 		t.Errorf("it took %d snapshots to catch up", n)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -31,7 +32,7 @@ func TestWrongMemberIsNamed(t *testing.T) {
 		}
 	}
 	a.put("k", "v")
-	b.wantValue("k", "v", cluster.ReadOptions{})
+	b.wantValue("k", "v", api.ReadOptions{})
 	if _, err := a.ReplaceMember(within(t), "c"); err != nil {
 		t.Fatal(err)
 	}
@@ -88,12 +89,12 @@ func TestRestoreUnderOtherNames(t *testing.T) {
 	if err := r.nodes[0].Backups().Backup(within(t), &backup); err != nil {
 		t.Fatal(err)
 	}
-	var peers []cluster.Peer
+	var peers []api.Peer
 	for _, n := range r.nodes {
 		n.kill()
 		n.config.Name = "new-" + n.config.Name
 		n.config.Dir = filepath.Join(t.TempDir(), "restored")
-		peers = append(peers, cluster.Peer{Name: n.config.Name, URL: n.url()})
+		peers = append(peers, api.Peer{Name: n.config.Name, URL: n.url()})
 	}
 	for _, n := range r.nodes {
 		n.config.InitialCluster = peers
@@ -148,7 +149,7 @@ func TestTwoFoundersServe(t *testing.T) {
 	c.config.DataShards = 3
 	wantSentence(t, c.try(), "--data-shards 2")
 	c.config = own
-	c.config.InitialCluster = append(own.InitialCluster[:3:3], cluster.Peer{Name: "d", URL: "http://127.0.0.1:1"})
+	c.config.InitialCluster = append(own.InitialCluster[:3:3], api.Peer{Name: "d", URL: "http://127.0.0.1:1"})
 	wantSentence(t, c.try(), "--initial-cluster lists a, b, c, not a, b, c, d")
 
 	c.config = own
@@ -200,7 +201,7 @@ func TestAbsentMemberFindsNewLeader(t *testing.T) {
 			testkit.Eventually(t, patience, func(context.Context) error { return d.TransferLeader(within(t), 0, "d") })
 			d.put("k", "v")
 			r.startAll(c)
-			c.wantValue("k", "v", cluster.ReadOptions{})
+			c.wantValue("k", "v", api.ReadOptions{})
 		})
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -40,9 +40,9 @@ func TestRegressionDragonboatInvalidCommitTo(t *testing.T) {
 	victim.config.JoinExisting = true
 	victim.start()
 	victim.ready()
-	victim.wantValue("k", "v2", cluster.ReadOptions{})
+	victim.wantValue("k", "v2", api.ReadOptions{})
 	victim.put("k", "v3")
-	rest[0].wantValue("k", "v3", cluster.ReadOptions{})
+	rest[0].wantValue("k", "v3", api.ReadOptions{})
 
 	// The new node counts: with it and one other there is a majority.
 	rest[0].kill()
@@ -51,12 +51,12 @@ func TestRegressionDragonboatInvalidCommitTo(t *testing.T) {
 	if result, err := victim.Propose(within(t), shard, withID(putCommand("k", "v4"), "t", 1)); err != nil || result.GetRefusal() != nil {
 		t.Fatalf("put without the killed node: %v, %v", err, result.GetRefusal())
 	}
-	rest[1].wantValue("k", "v4", cluster.ReadOptions{})
+	rest[1].wantValue("k", "v4", api.ReadOptions{})
 
 	victim.stop()
 	victim.start()
 	victim.ready()
-	victim.wantValue("k", "v4", cluster.ReadOptions{})
+	victim.wantValue("k", "v4", api.ReadOptions{})
 }
 
 // Every node is replaced in turn. Nodes that join later accept the replaced ones as
@@ -82,7 +82,7 @@ func TestAllAreReplaced(t *testing.T) {
 		victim.config.JoinExisting = true
 		victim.start()
 		victim.ready()
-		victim.wantValue("k", "v", cluster.ReadOptions{})
+		victim.wantValue("k", "v", api.ReadOptions{})
 		// The next node joins shards that this one leads.
 		if err := victim.TransferLeader(within(t), 0, victim.config.Name); err != nil {
 			t.Fatal(err)
@@ -200,14 +200,14 @@ func TestConfiguredMembersOfARestart(t *testing.T) {
 	r.nodes[0].put("k", "v1")
 	for i, n := range r.nodes {
 		n.stop()
-		n.config.InitialCluster = []cluster.Peer{{Name: n.config.Name, URL: "http://" + n.address}}
+		n.config.InitialCluster = []api.Peer{{Name: n.config.Name, URL: "http://" + n.address}}
 		if i == 2 {
-			n.config.InitialCluster = append(n.config.InitialCluster, cluster.Peer{Name: "gone", URL: "http://127.0.0.1:1"})
+			n.config.InitialCluster = append(n.config.InitialCluster, api.Peer{Name: "gone", URL: "http://127.0.0.1:1"})
 		}
 		n.start()
 		n.ready()
 	}
-	r.nodes[2].wantValue("k", "v1", cluster.ReadOptions{})
+	r.nodes[2].wantValue("k", "v1", api.ReadOptions{})
 	if members := r.nodes[2].Status().Members; len(members) != 3 {
 		t.Errorf("members %v, want three", members)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -64,7 +65,7 @@ func TestMemoryLimit(t *testing.T) {
 	for _, n := range r.nodes {
 		for _, cmd := range []*logv1.Command{grant(10), {Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{}}}} {
 			err := propose(n, cmd)
-			if full, ok := errors.AsType[*cluster.MemoryError](err); !ok || full.Node != "b" || !errors.Is(err, cluster.ErrNoSpace) {
+			if full, ok := errors.AsType[*api.MemoryError](err); !ok || full.Node != "b" || !errors.Is(err, api.ErrNoSpace) {
 				t.Errorf("%T through %s: %v", cmd.GetBody(), n.config.Name, err)
 			}
 		}
@@ -73,14 +74,14 @@ func TestMemoryLimit(t *testing.T) {
 				t.Errorf("%T through %s: %v", cmd.GetBody(), n.config.Name, err)
 			}
 		}
-		n.wantValue("k", "cold", cluster.ReadOptions{})
+		n.wantValue("k", "cold", api.ReadOptions{})
 	}
 
 	// A node whose stored state exceeds its limit starts.
 	b := r.node("b")
 	b.stop()
 	r.startAll(b)
-	b.wantValue("k", "cold", cluster.ReadOptions{})
+	b.wantValue("k", "cold", api.ReadOptions{})
 	wantFull("b")
 
 	must(&logv1.Command{Body: &logv1.Command_RevokeLease{RevokeLease: &logv1.RevokeLease{LeaseId: 9}}})
@@ -118,7 +119,7 @@ func TestMemoryLimitWithPlacement(t *testing.T) {
 	fill(with[0])
 	for _, n := range r.nodes {
 		err := grant(n, 9)
-		if full, ok := errors.AsType[*cluster.MemoryError](err); !ok || full.Node != with[0].config.Name {
+		if full, ok := errors.AsType[*api.MemoryError](err); !ok || full.Node != with[0].config.Name {
 			t.Errorf("through %s, while a node with a replica is full: %v", n.config.Name, err)
 		}
 	}
@@ -127,7 +128,7 @@ func TestMemoryLimitWithPlacement(t *testing.T) {
 // Guarantee S8: a backlog stops no lock, and the rejection names it, through every node.
 func TestBacklogStopsNoLock(t *testing.T) {
 	testtier.Timed(t)
-	blue := newTenant(t, cluster.NamespaceOptions{}, func(c *cluster.Config) { c.StateMemory = 64 << 10 })
+	blue := newTenant(t, api.NamespaceOptions{}, func(c *cluster.Config) { c.StateMemory = 64 << 10 })
 	enqueue := func() error {
 		return second(blue.try(&logv1.Command{Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: "q"}}}))
 	}
@@ -142,7 +143,7 @@ func TestBacklogStopsNoLock(t *testing.T) {
 		})
 	}
 	const want = `unfinished jobs in the namespace "blue" take the most (0.1 MiB); run more workers, remove jobs with ` + "`conclave -n blue queue purge QUEUE`"
-	if err := enqueue(); !errors.Is(err, cluster.ErrNoSpace) || !strings.Contains(err.Error(), want) {
+	if err := enqueue(); !errors.Is(err, api.ErrNoSpace) || !strings.Contains(err.Error(), want) {
 		t.Errorf("the enqueue: %v", err)
 	}
 	blue.lock()
@@ -157,7 +158,7 @@ func TestBacklogStopsNoLock(t *testing.T) {
 // Guarantee S8: no limit stops delayed jobs from becoming ready, so they must not take more memory then.
 func TestDueJobsTakeNoMoreMemory(t *testing.T) {
 	testtier.Timed(t)
-	blue := newTenant(t, cluster.NamespaceOptions{})
+	blue := newTenant(t, api.NamespaceOptions{})
 	const jobs = 20
 	for i := range jobs {
 		name := fmt.Sprint("tenant-", i)
@@ -175,7 +176,7 @@ func TestDueJobsTakeNoMoreMemory(t *testing.T) {
 // Guarantee S8: no limit stops a retry either.
 func TestRetriesTakeNoMoreMemory(t *testing.T) {
 	testtier.Timed(t)
-	blue := newTenant(t, cluster.NamespaceOptions{})
+	blue := newTenant(t, api.NamespaceOptions{})
 	const jobs = 100
 	blue.must(&logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: 7, TtlMs: 600_000}}})
 	for range jobs {
@@ -192,6 +193,6 @@ func TestRetriesTakeNoMoreMemory(t *testing.T) {
 
 // memory returns the node's StateMemory once it has applied all writes.
 func (b tenant) memory() int64 {
-	testkit.Must(b.rig.t, b.ReadShards(within(b.rig.t), cluster.ReadOptions{}))
+	testkit.Must(b.rig.t, b.ReadShards(within(b.rig.t), api.ReadOptions{}))
 	return b.StateMemory()
 }

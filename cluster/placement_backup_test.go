@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/format/backup"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -42,7 +43,7 @@ func TestNamespaceDeletedDuringBackup(t *testing.T) {
 	r := newRig(t, 1)
 	a := r.nodes[0]
 	a.put("k", "v")
-	if ns, err := a.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}); err != nil || ns.GetShardId() == shard {
+	if ns, err := a.CreateNamespace(within(t), "blue", api.NamespaceOptions{}); err != nil || ns.GetShardId() == shard {
 		t.Fatal(ns, err)
 	}
 	a.putIn("blue", "k", "v")
@@ -63,7 +64,7 @@ func TestNamespaceDeletedDuringBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	next.startAll(a)
-	a.wantValue("k", "v", cluster.ReadOptions{})
+	a.wantValue("k", "v", api.ReadOptions{})
 	if err := a.Tables().DeleteNamespace(within(t), "blue"); err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +128,7 @@ func TestEmptyFounderJoinsRestoredPlacedCluster(t *testing.T) {
 	next.startAll(next.others(late)...)
 	next.startAll(late)
 	next.placed()
-	late.wantValue("k", "v", cluster.ReadOptions{})
+	late.wantValue("k", "v", api.ReadOptions{})
 	late.sameReplicas(shard)
 	late.kill()
 	next.startAll(late)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
@@ -38,15 +39,15 @@ func TestNodeWasDownWhenPlacementBegan(t *testing.T) {
 		}
 		return nil
 	})
-	r.place(cluster.PlacementChange{Replicas: 3, Balance: new(false)})
+	r.place(api.PlacementChange{Replicas: 3, Balance: new(false)})
 	r.placed(r.nodes[:3]...)
 	for i := range 100 { // so that it needs a snapshot, and registers before it has caught up
-		if _, err := a.CreateNamespace(within(t), numbered("ns", i), cluster.NamespaceOptions{}); err != nil {
+		if _, err := a.CreateNamespace(within(t), numbered("ns", i), api.NamespaceOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	down.start()
 	down.ready()
-	down.wantValue("k", "v", cluster.ReadOptions{})
+	down.wantValue("k", "v", api.ReadOptions{})
 	r.placed()
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/format/restored"
@@ -69,7 +70,7 @@ func TestShardLosesItsQuorum(t *testing.T) {
 			r.move(4, from, slices.DeleteFunc(free, func(n *node) bool { return slices.Contains(with[1:], n) })[0])
 		}
 	}
-	if _, err := outside.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}); err != nil {
+	if _, err := outside.CreateNamespace(within(t), "blue", api.NamespaceOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	before := outside.putIn("default", "k", "v")
@@ -101,11 +102,11 @@ func TestShardLosesItsQuorum(t *testing.T) {
 	if _, err := outside.Tables().ProtectNamespace(within(t), "default", true); err != nil {
 		t.Fatal(err)
 	}
-	wantSentence(t, second(outside.Governor().Drop(within(t), shard, cluster.DropOptions{Lost: true})), "is protected")
+	wantSentence(t, second(outside.Governor().Drop(within(t), shard, api.DropOptions{Lost: true})), "is protected")
 	if _, err := outside.Tables().ProtectNamespace(within(t), "default", false); err != nil {
 		t.Fatal(err)
 	}
-	if names, err := outside.Governor().Drop(within(t), shard, cluster.DropOptions{Lost: true}); err != nil || !slices.Equal(names, []string{"default"}) {
+	if names, err := outside.Governor().Drop(within(t), shard, api.DropOptions{Lost: true}); err != nil || !slices.Equal(names, []string{"default"}) {
 		t.Fatal(names, err)
 	}
 	testkit.Eventually(t, patience, func(context.Context) error {

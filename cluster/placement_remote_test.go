@@ -14,6 +14,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/statemachine"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -52,7 +53,7 @@ func TestRemoteReadsReuseStreams(t *testing.T) {
 	for range 8 {
 		readers.Go(func() {
 			for range 50 {
-				if _, err := outside.Query(within(t), shard, cluster.ReadOptions{}, rangeQuery("k")); err != nil {
+				if _, err := outside.Query(within(t), shard, api.ReadOptions{}, rangeQuery("k")); err != nil {
 					t.Error(err)
 				}
 			}
@@ -67,7 +68,7 @@ func TestRemoteReadsReuseStreams(t *testing.T) {
 		n.kill()
 		r.startAll(n)
 	}
-	outside.wantValue("k", "v", cluster.ReadOptions{})
+	outside.wantValue("k", "v", api.ReadOptions{})
 	outside.stop()
 	testkit.Eventually(t, patience, func(context.Context) error {
 		if callsOf("reader.(*Server).Read") > 0 {
@@ -100,7 +101,7 @@ func TestRemoteEventsNeverGoBack(t *testing.T) {
 	resume := sync.OnceFunc(gates[behind.config.Name].Unlock)
 	defer resume()
 	outside.put("k", "v")
-	outside.wantValue("k", "v", cluster.ReadOptions{})
+	outside.wantValue("k", "v", api.ReadOptions{})
 	for _, n := range with {
 		if n != behind {
 			w.separate(outside.config.Name, n.config.Name)
@@ -137,7 +138,7 @@ func TestBackupNamesTheErrorOfARemoteReplica(t *testing.T) {
 
 func wrapDataMachines(wrap func(*statemachine.Machine) cluster.Machine) func(cluster.MachineConfig) cluster.Machine {
 	return func(c cluster.MachineConfig) cluster.Machine {
-		if c.Shard == cluster.SystemShard {
+		if c.Shard == api.SystemShard {
 			return newMachine(c)
 		}
 		return wrap(newMachine(c).(*statemachine.Machine))

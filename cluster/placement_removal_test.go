@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -44,7 +45,7 @@ func TestBlockedRemovalAllowsOtherChanges(t *testing.T) {
 			dead.kill()
 			testkit.Eventually(t, patience, func(context.Context) error { // or the replica would begin to move there
 				for _, n := range with {
-					if !slices.ContainsFunc(n.Governor().Placement().Nodes, func(n cluster.PlacedNode) bool { return n.Name == dead.config.Name && !n.Reachable }) {
+					if !slices.ContainsFunc(n.Governor().Placement().Nodes, func(n api.PlacedNode) bool { return n.Name == dead.config.Name && !n.Reachable }) {
 						return fmt.Errorf("%s has not noticed the failure", n.config.Name)
 					}
 				}
@@ -63,7 +64,7 @@ func TestBlockedRemovalAllowsOtherChanges(t *testing.T) {
 				t.Fatal(err)
 			}
 			testkit.Eventually(t, patience, func(context.Context) error {
-				if p := via.Governor().Placement(); slices.ContainsFunc(p.Nodes, func(n cluster.PlacedNode) bool { return n.Name == leaver }) {
+				if p := via.Governor().Placement(); slices.ContainsFunc(p.Nodes, func(n api.PlacedNode) bool { return n.Name == leaver }) {
 					return fmt.Errorf("not removed: %+v", p)
 				}
 				return nil
@@ -91,7 +92,7 @@ func TestRemovedWhileDeletingAReplica(t *testing.T) {
 		}
 		c.NewMachine = func(config cluster.MachineConfig) cluster.Machine {
 			return closingMachine{newMachine(config), func(closeMachine func() error) error {
-				if config.Shard == cluster.SystemShard {
+				if config.Shard == api.SystemShard {
 					defer leave()
 				} else {
 					select {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
@@ -59,7 +60,7 @@ func TestChangeReplicaCountUnderLoad(t *testing.T) {
 		writers.Go(func() { writeAndRead(ctx, t, n) })
 	}
 	for _, count := range []int{5, 7, 5, 3, 7, 3} {
-		r.place(cluster.PlacementChange{Replicas: count})
+		r.place(api.PlacementChange{Replicas: count})
 		r.replicated(count, r.nodes)
 		r.nodes[0].equalReplicas(count)
 	}
@@ -68,7 +69,7 @@ func TestChangeReplicaCountUnderLoad(t *testing.T) {
 
 func TestFiveReplicasSurviveTwoFailures(t *testing.T) {
 	r := newRig(t, 7, inThreeZones)
-	r.place(cluster.PlacementChange{Replicas: 5})
+	r.place(api.PlacementChange{Replicas: 5})
 	r.replicated(5, r.nodes)
 	r.nodes[0].putIn("default", "k", "before")
 	with, _ := r.split(shard)
@@ -83,13 +84,13 @@ func TestFiveReplicasSurviveTwoFailures(t *testing.T) {
 	}
 
 	testkit.Eventually(t, patience, func(context.Context) error {
-		_, err := alive[0].Governor().SetPlacement(within(t), cluster.PlacementChange{RepairAfter: 100 * time.Millisecond})
+		_, err := alive[0].Governor().SetPlacement(within(t), api.PlacementChange{RepairAfter: 100 * time.Millisecond})
 		return err
 	})
 	r.replicated(5, alive)
 	alive[0].equalReplicas(5)
 	r.startAll(leader, second)
-	r.place(cluster.PlacementChange{Replicas: 3, RepairAfter: time.Minute})
+	r.place(api.PlacementChange{Replicas: 3, RepairAfter: time.Minute})
 	r.placed()
 	leader.wantIn("default", alive[0].config.Name, "v")
 }

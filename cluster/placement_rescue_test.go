@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine"
@@ -24,7 +25,7 @@ func TestForceWhileOthersServeAShard(t *testing.T) {
 	with, without := r.split(shard)
 	a := with[0]
 	a.put("k", "v")
-	a.wantValue("k", "v", cluster.ReadOptions{})
+	a.wantValue("k", "v", api.ReadOptions{})
 	for _, n := range append(without, a) {
 		n.kill()
 	}
@@ -34,7 +35,7 @@ func TestForceWhileOthersServeAShard(t *testing.T) {
 	}
 	with[1].kill()
 	r.startAll(a)
-	a.wantValue("k", "v", cluster.ReadOptions{})
+	a.wantValue("k", "v", api.ReadOptions{})
 }
 
 // In any order of the directories, a shard comes from the latest, here a replica that has joined.
@@ -83,7 +84,7 @@ func TestRescueWithoutALostShard(t *testing.T) {
 	r := newPlacedRig(t, 4)
 	_, without := r.split(shard)
 	survivor := without[0]
-	blue, err := survivor.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{})
+	blue, err := survivor.CreateNamespace(within(t), "blue", api.NamespaceOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +119,7 @@ func TestRescueWithoutALostShard(t *testing.T) {
 	if after := a.putIn("default", "k", "w"); after <= before+1 {
 		t.Errorf("revision %d follows %d", after, before)
 	}
-	rights, err := a.Tables().Rights(within(t), cluster.ReadOptions{}, &queryv1.GetRights{})
+	rights, err := a.Tables().Rights(within(t), api.ReadOptions{}, &queryv1.GetRights{})
 	if err != nil || !slices.ContainsFunc(rights.GetUsers(), func(u *queryv1.User) bool { return u.GetName() == "alice" }) {
 		t.Errorf("the users: %v, %v", rights, err)
 	}
@@ -132,7 +133,7 @@ func TestRescueFromARunningSurvivor(t *testing.T) {
 		gate := new(sync.Mutex)
 		gates[c.Name], c.DataShards = gate, 1
 		c.NewMachine = func(m cluster.MachineConfig) cluster.Machine {
-			if m.Shard == cluster.SystemShard || m.DataShards == 0 { // or temporary
+			if m.Shard == api.SystemShard || m.DataShards == 0 { // or temporary
 				return newMachine(m)
 			}
 			return gatedMachine{newMachine(m).(*statemachine.Machine), gate}
@@ -141,8 +142,8 @@ func TestRescueFromARunningSurvivor(t *testing.T) {
 	with, without := r.split(shard)
 	stale, complete, lost, outsider := with[0], with[1], with[2], without[0]
 	if err := errors.Join(
-		second(lost.CreateNamespace(within(t), "neighbor", cluster.NamespaceOptions{})),
-		outsider.TransferLeader(within(t), cluster.SystemShard, outsider.config.Name), lost.TransferLeader(within(t), shard, lost.config.Name),
+		second(lost.CreateNamespace(within(t), "neighbor", api.NamespaceOptions{})),
+		outsider.TransferLeader(within(t), api.SystemShard, outsider.config.Name), lost.TransferLeader(within(t), shard, lost.config.Name),
 	); err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -22,18 +23,18 @@ func newPlacedRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig 
 	testkit.Eventually(t, patience, func(context.Context) error {
 		for _, n := range r.nodes {
 			seen := n.Governor().Placement().Nodes
-			if len(seen) != size || slices.ContainsFunc(seen, func(other cluster.PlacedNode) bool { return !other.Reachable }) {
+			if len(seen) != size || slices.ContainsFunc(seen, func(other api.PlacedNode) bool { return !other.Reachable }) {
 				return fmt.Errorf("node %s does not reach all nodes: %+v", n.config.Name, seen)
 			}
 		}
 		return nil
 	})
-	r.place(cluster.PlacementChange{Replicas: 3, Balance: new(false)})
+	r.place(api.PlacementChange{Replicas: 3, Balance: new(false)})
 	r.placed()
 	return r
 }
 
-func (r *rig) place(change cluster.PlacementChange) {
+func (r *rig) place(change api.PlacementChange) {
 	r.t.Helper()
 	testkit.Eventually(r.t, patience, func(context.Context) error { return second(r.nodes[0].Governor().SetPlacement(within(r.t), change)) }) // until all have registered
 }
@@ -58,7 +59,7 @@ func (r *rig) placed(nodes ...*node) {
 func (n *node) matchesTable() error {
 	placement, want := n.Governor().Placement(), 1
 	for _, s := range placement.Shards {
-		moving := slices.ContainsFunc(s.Replicas, func(r cluster.PlacedReplica) bool { return r.Role != "voting" || !r.Reachable })
+		moving := slices.ContainsFunc(s.Replicas, func(r api.PlacedReplica) bool { return r.Role != "voting" || !r.Reachable })
 		if placement.Replicas == 0 || moving || len(s.Replicas) != 3 || s.Leader == "" || s.Creating || hosts(s, n) != n.HasReplica(s.ID) {
 			return fmt.Errorf("not settled: %+v", s)
 		}
@@ -72,17 +73,17 @@ func (n *node) matchesTable() error {
 	return nil
 }
 
-func hosts(s cluster.PlacedShard, n *node) bool {
-	return slices.ContainsFunc(s.Replicas, func(r cluster.PlacedReplica) bool { return r.Node == n.config.Name })
+func hosts(s api.PlacedShard, n *node) bool {
+	return slices.ContainsFunc(s.Replicas, func(r api.PlacedReplica) bool { return r.Node == n.config.Name })
 }
 
-func (n *node) row(id uint64) cluster.PlacedShard {
+func (n *node) row(id uint64) api.PlacedShard {
 	for _, s := range n.Governor().Placement().Shards {
 		if s.ID == id {
 			return s
 		}
 	}
-	return cluster.PlacedShard{}
+	return api.PlacedShard{}
 }
 
 // split returns the nodes with and without a replica of a shard.
@@ -147,7 +148,7 @@ func (n *node) wantIn(name, key, value string) {
 	}
 	q := rangeQuery(key)
 	q.NamespaceId = ns.ID
-	answer, err := n.Query(within(n.rig.t), ns.Shard, cluster.ReadOptions{}, q)
+	answer, err := n.Query(within(n.rig.t), ns.Shard, api.ReadOptions{}, q)
 	if kvs := answer.GetRange().GetKvs(); err != nil || len(kvs) != 1 || string(kvs[0].GetValue()) != value {
 		n.rig.t.Fatalf("%s in %s through %s: %v, %v; want %q", key, name, n.config.Name, answer, err, value)
 	}
@@ -155,7 +156,7 @@ func (n *node) wantIn(name, key, value string) {
 
 func (n *node) ownShard(name string) uint64 {
 	n.rig.t.Helper()
-	ns, err := n.CreateNamespace(within(n.rig.t), name, cluster.NamespaceOptions{OwnShard: true})
+	ns, err := n.CreateNamespace(within(n.rig.t), name, api.NamespaceOptions{OwnShard: true})
 	if err != nil || !ns.GetOwnShard() || ns.GetState() != logv1.Namespace_STATE_ACTIVE {
 		n.rig.t.Fatalf("namespace %s: %v, %v", name, ns, err)
 	}

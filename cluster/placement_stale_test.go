@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
 )
@@ -24,10 +24,10 @@ func TestRemoteReadsNeverGoBack(t *testing.T) {
 		behind = with[1]
 	}
 	outside.put("k", "old")
-	behind.wantValue("k", "old", cluster.ReadOptions{})
+	behind.wantValue("k", "old", api.ReadOptions{})
 	w.isolate(behind.config.Name)
 	outside.put("k", "new")
-	outside.wantValue("k", "new", cluster.ReadOptions{})
+	outside.wantValue("k", "new", api.ReadOptions{})
 
 	for _, n := range with {
 		w.isolate(n.config.Name)
@@ -35,11 +35,11 @@ func TestRemoteReadsNeverGoBack(t *testing.T) {
 	w.reconnect(behind.config.Name)
 	ctx, cancel := timeLimit(t, 2*time.Second)
 	defer cancel()
-	if answer, err := outside.Query(ctx, shard, cluster.ReadOptions{Serializable: true}, rangeQuery("k")); err == nil {
+	if answer, err := outside.Query(ctx, shard, api.ReadOptions{Serializable: true}, rangeQuery("k")); err == nil {
 		t.Errorf("only a stale replica is reachable, and a read returns %v", answer)
 	}
 	w.heal()
-	outside.wantValue("k", "new", cluster.ReadOptions{Serializable: true})
+	outside.wantValue("k", "new", api.ReadOptions{Serializable: true})
 }
 
 // The state has no write-ahead log, so after a crash a node's table can be older than its replicas.
@@ -59,7 +59,7 @@ func TestOldTableDeletesNoReplica(t *testing.T) {
 	replay := make(chan struct{})
 	resume := sync.OnceFunc(func() { close(replay) })
 	defer resume()
-	n.config.NewMachine = hookShard(cluster.SystemShard, func() { <-replay }, func(string) {})
+	n.config.NewMachine = hookShard(api.SystemShard, func() { <-replay }, func(string) {})
 	n.start()
 	if row := n.row(shard); len(row.Replicas) == 0 || hosts(row, n) {
 		t.Fatalf("the node does not have the old table: %+v", row)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
@@ -99,7 +100,7 @@ func writeAndRead(ctx context.Context, t *testing.T, n *node) (longest time.Dura
 			break
 		}
 		for _, serializable := range []bool{false, true} {
-			answer, err := n.Query(t.Context(), shard, cluster.ReadOptions{Serializable: serializable}, rangeQuery(name))
+			answer, err := n.Query(t.Context(), shard, api.ReadOptions{Serializable: serializable}, rangeQuery(name))
 			if kvs := answer.GetRange().GetKvs(); err != nil || len(kvs) != 1 || string(kvs[0].GetValue()) != value {
 				t.Errorf("get through %s (serializable: %v): %v, %v; want %s", name, serializable, answer, err, value)
 				return longest
@@ -127,7 +128,7 @@ func TestFloorTravelsWithRemoteData(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if floor := outside.Floor(shard); floor < with[0].Floor(cluster.SystemShard) {
+	if floor := outside.Floor(shard); floor < with[0].Floor(api.SystemShard) {
 		t.Errorf("before any read, the floor is %d", floor)
 	}
 	w, err := outside.Watch(within(t), shard, feed.WatchRequest{Namespace: namespace, Key: []byte("k")})
@@ -139,7 +140,7 @@ func TestFloorTravelsWithRemoteData(t *testing.T) {
 		if err := through.Tables().ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_RevokeTokens{RevokeTokens: &logv1.RevokeTokens{Name: "root"}}}); err != nil {
 			t.Fatal(err)
 		}
-		return through.Floor(cluster.SystemShard)
+		return through.Floor(api.SystemShard)
 	}
 	floor, put := revoke(with[0]), putCommand("k", "v")
 	put.Rights = floor
@@ -170,7 +171,7 @@ func TestGrowDrainAndRemove(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.startAll(d)
-	d.wantValue("k", "v", cluster.ReadOptions{})
+	d.wantValue("k", "v", api.ReadOptions{})
 	if r.placed(); d.HasReplica(shard) {
 		t.Error("a new node has a replica although balancing is off")
 	}
@@ -188,7 +189,7 @@ func TestGrowDrainAndRemove(t *testing.T) {
 			return nil
 		})
 	}
-	r.place(cluster.PlacementChange{Balance: new(true)})
+	r.place(api.PlacementChange{Balance: new(true)})
 	wantReplicas(3, 3, 3, 3)
 	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, a.Governor().Move(within(t), shard, "a", "d"))
 	if err := a.Governor().Drain(within(t), "b", false); err != nil {
@@ -203,13 +204,13 @@ func TestGrowDrainAndRemove(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.placed(r.others(r.node("c"))...)
-	d.wantValue("k", "v", cluster.ReadOptions{})
+	d.wantValue("k", "v", api.ReadOptions{})
 	d.sameReplicas(shard)
 }
 
 func TestRepairAndReturn(t *testing.T) {
 	r := newPlacedRig(t, 4)
-	r.place(cluster.PlacementChange{RepairAfter: 100 * time.Millisecond})
+	r.place(api.PlacementChange{RepairAfter: 100 * time.Millisecond})
 	r.nodes[0].put("k", "1")
 	dead := r.leader(r.nodes[0], shard)
 	dead.kill()
@@ -224,7 +225,7 @@ func TestRepairAndReturn(t *testing.T) {
 	alive[0].put("k", "2")
 	r.startAll(dead) // with replicas that were removed meanwhile
 	r.placed()
-	dead.wantValue("k", "2", cluster.ReadOptions{})
+	dead.wantValue("k", "2", api.ReadOptions{})
 }
 
 func TestReplacePlacedNode(t *testing.T) {
@@ -240,7 +241,7 @@ func TestReplacePlacedNode(t *testing.T) {
 	c.config.JoinExisting = true
 	r.startAll(c)
 	r.placed()
-	c.wantValue("k", "v", cluster.ReadOptions{})
+	c.wantValue("k", "v", api.ReadOptions{})
 	c.sameReplicas(shard)
 }
 
@@ -252,7 +253,7 @@ func TestKillsDuringMoves(t *testing.T) {
 		r.nodes[0].putIn("default", "k", fmt.Sprint(i))
 		with, without := r.split(shard)
 		from, to := with[i%3], without[0]
-		victim := []*node{from, to, r.leader(from, shard), r.leader(from, cluster.SystemShard)}[i%4]
+		victim := []*node{from, to, r.leader(from, shard), r.leader(from, api.SystemShard)}[i%4]
 		if err := from.Governor().Move(within(t), shard, from.config.Name, to.config.Name); err != nil {
 			t.Fatal(err)
 		}
@@ -266,7 +267,7 @@ func TestKillsDuringMoves(t *testing.T) {
 			return nil
 		})
 		r.placed()
-		from.wantValue("k", fmt.Sprint(i), cluster.ReadOptions{})
+		from.wantValue("k", fmt.Sprint(i), api.ReadOptions{})
 	}
 	r.nodes[0].sameReplicas(shard)
 }
@@ -347,21 +348,21 @@ func shardGoroutines() (count int) {
 func TestAddAndDropShards(t *testing.T) {
 	r := newRig(t, 3)
 	a := r.nodes[0]
-	r.place(cluster.PlacementChange{Replicas: 3, DryRun: true})
+	r.place(api.PlacementChange{Replicas: 3, DryRun: true})
 	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, second(a.Governor().AddShards(within(t), 1)))
-	r.place(cluster.PlacementChange{Replicas: 3})
+	r.place(api.PlacementChange{Replicas: 3})
 	ids, err := a.Governor().AddShards(within(t), 2)
 	if err != nil || !slices.Equal(ids, []uint64{6, 8}) {
 		t.Fatal(ids, err)
 	}
-	if _, err := a.Governor().Drop(within(t), 4, cluster.DropOptions{}); err != nil {
+	if _, err := a.Governor().Drop(within(t), 4, api.DropOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if ns, err := a.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}); ns.GetShardId() != 6 {
+	if ns, err := a.CreateNamespace(within(t), "blue", api.NamespaceOptions{}); ns.GetShardId() != 6 {
 		t.Fatal(ns, err)
 	}
 	for _, lost := range []bool{false, true} {
-		wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, second(a.Governor().Drop(within(t), 6, cluster.DropOptions{Lost: lost})))
+		wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, second(a.Governor().Drop(within(t), 6, api.DropOptions{Lost: lost})))
 	}
 	r.placed()
 	r.nodes[1].putIn("blue", "k", "v")

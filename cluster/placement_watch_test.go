@@ -11,6 +11,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine"
@@ -86,12 +87,12 @@ func TestWatchBeginsAfterRemoteRead(t *testing.T) {
 	var err error
 	ctx := within(t)
 	read.Go(func() {
-		answer, err = arriving.Query(ctx, shard, cluster.ReadOptions{Serializable: true}, rangeQuery("slow"))
+		answer, err = arriving.Query(ctx, shard, api.ReadOptions{Serializable: true}, rangeQuery("slow"))
 	})
 	<-reached.Done()
 	r.move(shard, leaving, arriving)
 	testkit.Eventually(t, patience, func(context.Context) error {
-		if arriving.get("probe", cluster.ReadOptions{}); lastReader.Load() != arriving.config.Name {
+		if arriving.get("probe", api.ReadOptions{}); lastReader.Load() != arriving.config.Name {
 			return errors.New("the node does not read its new replica")
 		}
 		return nil

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/quota"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -19,13 +19,13 @@ type QuotaError = api.QuotaError
 
 // NamespaceUsage returns the estimated size of a namespace on one of its replicas, and its size
 // quota, which is 0 if it has none. It needs no quorum and checks no permissions.
-func (c *Cluster) NamespaceUsage(ctx context.Context, ns Namespace) (used, maxBytes int64, err error) {
-	answer, err := c.reader.Query(ctx, ns.Shard, ReadOptions{Serializable: true}, usageQuery(ns.ID))
+func (c *Cluster) NamespaceUsage(ctx context.Context, ns api.Namespace) (used, maxBytes int64, err error) {
+	answer, err := c.reader.Query(ctx, ns.Shard, api.ReadOptions{Serializable: true}, usageQuery(ns.ID))
 	if err != nil {
 		return 0, 0, err
 	}
 	if refusal := answer.GetRefusal(); refusal != nil {
-		return 0, 0, &RefusedError{Refusal: refusal}
+		return 0, 0, &api.RefusedError{Refusal: refusal}
 	}
 	return answer.GetGetUsage().GetBytes(), c.catalog.NamespaceByID(ns.ID).GetQuota().GetMaxBytes(), nil
 }
@@ -53,7 +53,7 @@ func (c *Cluster) NamespaceSizes(ctx context.Context, namespaces []*logv1.Namesp
 	var asking sync.WaitGroup
 	for shard, queries := range byShard {
 		asking.Go(func() {
-			_ = c.reader.QueryAll(ctx, shard, ReadOptions{Serializable: true}, queries, func(i int, answer *queryv1.Answer) {
+			_ = c.reader.QueryAll(ctx, shard, api.ReadOptions{Serializable: true}, queries, func(i int, answer *queryv1.Answer) {
 				if usage := answer.GetGetUsage(); usage != nil {
 					mu.Lock()
 					defer mu.Unlock()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -22,10 +23,10 @@ import (
 // tenant is a namespace with limits in the default namespace's shard, used through a follower.
 type tenant struct {
 	*node
-	cluster.Namespace
+	api.Namespace
 }
 
-func newTenant(t *testing.T, opts cluster.NamespaceOptions, change ...func(*cluster.Config)) tenant {
+func newTenant(t *testing.T, opts api.NamespaceOptions, change ...func(*cluster.Config)) tenant {
 	r := startRig(t, 3, append(change, func(c *cluster.Config) { c.DataShards = 1 })...)
 	follower := r.others(r.leader(r.nodes[0], shard))[0]
 	var created *logv1.Namespace
@@ -33,14 +34,14 @@ func newTenant(t *testing.T, opts cluster.NamespaceOptions, change ...func(*clus
 		created, err = follower.CreateNamespace(within(t), "blue", opts)
 		return err
 	})
-	return tenant{follower, cluster.Namespace{Name: "blue", ID: created.GetId(), Shard: created.GetShardId()}}
+	return tenant{follower, api.Namespace{Name: "blue", ID: created.GetId(), Shard: created.GetShardId()}}
 }
 
 func (b tenant) try(cmd *logv1.Command) (*logv1.Result, error) {
 	cmd.NamespaceId = b.ID
 	result, err := b.Propose(within(b.rig.t), b.Shard, cmd)
 	if result.GetRefusal() != nil {
-		err = &cluster.RefusedError{Refusal: result.GetRefusal()}
+		err = &api.RefusedError{Refusal: result.GetRefusal()}
 	}
 	return result, err
 }
@@ -84,7 +85,7 @@ func (b tenant) cleanUp(token int64) {
 func TestSizeQuota(t *testing.T) {
 	testtier.Timed(t)
 	const limit = 1 << 20
-	blue := newTenant(t, cluster.NamespaceOptions{MaxBytes: limit})
+	blue := newTenant(t, api.NamespaceOptions{MaxBytes: limit})
 	token := blue.lock()
 	value := make([]byte, 64<<10)
 	for i := range 20 {
@@ -94,7 +95,7 @@ func TestSizeQuota(t *testing.T) {
 		}
 	}
 	over := blue.untilRejected()
-	if !errors.Is(over, cluster.ErrNoSpace) || !strings.Contains(over.Error(), `"blue"`) || !strings.Contains(over.Error(), "size quota of 1048576") {
+	if !errors.Is(over, api.ErrNoSpace) || !strings.Contains(over.Error(), `"blue"`) || !strings.Contains(over.Error(), "size quota of 1048576") {
 		t.Errorf("rejected with %v", over)
 	}
 	blue.put("neighbor", "is not affected")
@@ -113,7 +114,7 @@ func TestSizeQuota(t *testing.T) {
 
 func TestRaisedSizeQuotaAdmitsTheNextWrite(t *testing.T) {
 	testtier.Timed(t)
-	blue := newTenant(t, cluster.NamespaceOptions{MaxBytes: 1})
+	blue := newTenant(t, api.NamespaceOptions{MaxBytes: 1})
 	blue.node = blue.rig.leader(blue.node, blue.Shard) // it knows the new quota when SetQuota returns
 	for range 3 {
 		blue.untilRejected()
@@ -130,13 +131,13 @@ func TestRaisedSizeQuotaAdmitsTheNextWrite(t *testing.T) {
 
 func TestWriteQuota(t *testing.T) {
 	testtier.Timed(t)
-	blue := newTenant(t, cluster.NamespaceOptions{MaxBytes: 1 << 30})
+	blue := newTenant(t, api.NamespaceOptions{MaxBytes: 1 << 30})
 	token := blue.lock()
 	if ns, err := blue.SetQuota(within(t), "blue", nil, new(int64(1))); err != nil || ns.GetQuota().GetMaxBytes() != 1<<30 {
 		t.Fatalf("%v, %v", ns, err)
 	}
 	over := blue.untilRejected()
-	if !errors.Is(over, cluster.ErrOverloaded) || over.RetryAfter <= 0 || !strings.Contains(over.Error(), `"blue" is over its write quota of 1 `) {
+	if !errors.Is(over, api.ErrOverloaded) || over.RetryAfter <= 0 || !strings.Contains(over.Error(), `"blue" is over its write quota of 1 `) {
 		t.Errorf("rejected with %+v", *over)
 	}
 	blue.put("neighbor", "is not affected")
@@ -160,7 +161,7 @@ func TestWriteQuota(t *testing.T) {
 
 // Both tenants write through the same follower, so their commands share its messages to the leader.
 func TestQuietTenantBesideFlood(t *testing.T) {
-	blue := newTenant(t, cluster.NamespaceOptions{}, func(c *cluster.Config) { c.MaxQueuedOps = 100 })
+	blue := newTenant(t, api.NamespaceOptions{}, func(c *cluster.Config) { c.MaxQueuedOps = 100 })
 	var rejected atomic.Int64
 	var flood sync.WaitGroup
 	defer flood.Wait()
@@ -173,8 +174,8 @@ func TestQuietTenantBesideFlood(t *testing.T) {
 				commands = append(commands, putCommand("flood", ""))
 			}
 			for ctx.Err() == nil {
-				blue.ProposeAll(ctx, shard, commands, func(decided []cluster.Outcome) {
-					if errors.Is(decided[0].Err, cluster.ErrOverloaded) {
+				blue.ProposeAll(ctx, shard, commands, func(decided []api.Outcome) {
+					if errors.Is(decided[0].Err, api.ErrOverloaded) {
 						rejected.Add(1)
 					}
 				})
@@ -216,7 +217,7 @@ func TestIdleTenantIsNotMeasured(t *testing.T) {
 	var idle *logv1.Namespace
 	for _, name := range []string{"busy", "idle"} {
 		testkit.Eventually(t, patience, func(context.Context) (err error) { // until the node has reported its format
-			idle, err = n.CreateNamespace(within(t), name, cluster.NamespaceOptions{MaxBytes: 1 << 20})
+			idle, err = n.CreateNamespace(within(t), name, api.NamespaceOptions{MaxBytes: 1 << 20})
 			return err
 		})
 	}
@@ -251,7 +252,7 @@ func TestIdleTenantIsNotMeasured(t *testing.T) {
 func TestDoneJobsGiveWayAtTheSizeQuota(t *testing.T) {
 	testtier.Timed(t)
 	const limit, size = 2 << 20, 16 << 10
-	blue := newTenant(t, cluster.NamespaceOptions{MaxBytes: limit})
+	blue := newTenant(t, api.NamespaceOptions{MaxBytes: limit})
 	blue.lock()
 	body, last := make([]byte, size), uint64(0)
 	for began := time.Now(); last < 5*limit/size || time.Since(began) < 3*time.Second; {
@@ -262,7 +263,7 @@ func TestDoneJobsGiveWayAtTheSizeQuota(t *testing.T) {
 		last = job.GetJobId()
 	}
 	for id, want := range map[uint64]bool{1: false, last: true} {
-		answer, err := blue.Query(within(t), blue.Shard, cluster.ReadOptions{}, &queryv1.Query{
+		answer, err := blue.Query(within(t), blue.Shard, api.ReadOptions{}, &queryv1.Query{
 			NamespaceId: blue.ID, Body: &queryv1.Query_GetJob{GetJob: &queryv1.GetJob{Queue: "q", JobId: id}},
 		})
 		if retained := answer.GetGetJob() != nil; err != nil || retained != want {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -33,18 +33,18 @@ func TestRegressionEtcd20418NoReadWithoutAMajority(t *testing.T) {
 		if role == "follower" {
 			alone = r.others(alone)[0]
 		}
-		alone.wantValue("k", "before", cluster.ReadOptions{})
+		alone.wantValue("k", "before", api.ReadOptions{})
 		w.isolate(alone.config.Name)
 		for range 10 { // until long after the leader has stepped down
 			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-			_, err := alone.Query(ctx, shard, cluster.ReadOptions{}, rangeQuery("k"))
+			_, err := alone.Query(ctx, shard, api.ReadOptions{}, rangeQuery("k"))
 			cancel()
-			if !errors.Is(err, cluster.ErrUnavailable) {
+			if !errors.Is(err, api.ErrUnavailable) {
 				t.Fatalf("the %s, cut off, answers a linearizable read: %v", role, err)
 			}
 		}
 		w.heal()
-		alone.wantValue("k", "before", cluster.ReadOptions{})
+		alone.wantValue("k", "before", api.ReadOptions{})
 	}
 }
 
@@ -104,7 +104,7 @@ func TestRegressionComparesAreDecidedInApply(t *testing.T) {
 		n := r.nodes[i%3]
 		workers.Go(func() {
 			for range 15 {
-				kv := n.get("n", cluster.ReadOptions{Serializable: true})
+				kv := n.get("n", api.ReadOptions{Serializable: true})
 				value, _ := strconv.Atoi(string(kv.GetValue()))
 				result, err := n.Propose(within(t), shard, incremented("n", kv.GetModRevision(), value+1))
 				if err != nil {
@@ -116,7 +116,7 @@ func TestRegressionComparesAreDecidedInApply(t *testing.T) {
 		})
 	}
 	workers.Wait()
-	if kv := r.nodes[0].get("n", cluster.ReadOptions{}); string(kv.GetValue()) != fmt.Sprint(done.Load()) {
+	if kv := r.nodes[0].get("n", api.ReadOptions{}); string(kv.GetValue()) != fmt.Sprint(done.Load()) {
 		t.Errorf("%s after %d increments", kv.GetValue(), done.Load())
 	}
 }
@@ -153,7 +153,7 @@ func TestRegressionDragonboatRestartedNodeLeads(t *testing.T) {
 			n.ready()
 		}
 		for _, n := range r.nodes {
-			n.wantValue("k", value, cluster.ReadOptions{})
+			n.wantValue("k", value, api.ReadOptions{})
 		}
 	}
 }

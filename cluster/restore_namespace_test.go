@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/format/backup"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -18,7 +19,7 @@ import (
 )
 
 // in puts a command into another namespace.
-func in(ns cluster.Namespace, command *logv1.Command) *logv1.Command {
+func in(ns api.Namespace, command *logv1.Command) *logv1.Command {
 	command.NamespaceId = ns.ID
 	return command
 }
@@ -72,7 +73,7 @@ func TestRestoredNamespace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := a.Query(within(t), undo.Shard, cluster.ReadOptions{}, &queryv1.Query{
+	answer, err := a.Query(within(t), undo.Shard, api.ReadOptions{}, &queryv1.Query{
 		NamespaceId: undo.ID, Body: &queryv1.Query_Range{Range: &logv1.Range{Key: []byte("k")}},
 	})
 	if err != nil || answer.GetRevision() != revision || string(answer.GetRange().GetKvs()[0].GetValue()) != "saved" {
@@ -113,17 +114,17 @@ func TestFailedRestoreKeepsDataOfOthers(t *testing.T) {
 	if err := n.Backups().BackupNamespace(within(t), "default", 0, &backup); err != nil {
 		t.Fatal(err)
 	}
-	read := func(ns cluster.Namespace) (*queryv1.Answer, error) {
-		return n.Query(within(t), ns.Shard, cluster.ReadOptions{}, &queryv1.Query{
+	read := func(ns api.Namespace) (*queryv1.Answer, error) {
+		return n.Query(within(t), ns.Shard, api.ReadOptions{}, &queryv1.Query{
 			NamespaceId: ns.ID, Body: &queryv1.Query_Range{Range: &logv1.Range{Key: []byte("k")}},
 		})
 	}
-	for name, interfere := range map[string]func(cluster.Namespace) (done bool){
-		"client": func(ns cluster.Namespace) bool {
+	for name, interfere := range map[string]func(api.Namespace) (done bool){
+		"client": func(ns api.Namespace) bool {
 			result, err := n.Propose(within(t), ns.Shard, in(ns, putCommand("k", "v")))
 			return err == nil && result.GetRefusal() == nil
 		},
-		"restore": func(ns cluster.Namespace) bool {
+		"restore": func(ns api.Namespace) bool {
 			if answer, err := read(ns); err == nil && answer.GetRefusal() == nil {
 				return false // the first restore has not begun
 			}
@@ -181,7 +182,7 @@ func TestRestoreMustFit(t *testing.T) {
 		})
 		for _, n := range r.nodes {
 			_, err := n.Backups().RestoreNamespace(within(t), "copy", 1000, bytes.NewReader(file.Bytes()))
-			if large, ok := errors.AsType[*cluster.FitError](err); !ok || large.Node != "b" || large.Resource != resource {
+			if large, ok := errors.AsType[*api.FitError](err); !ok || large.Node != "b" || large.Resource != resource {
 				t.Errorf("%s, through %s: %v", resource, n.config.Name, err)
 			}
 			if _, err := n.Namespace(within(t), "copy"); err == nil {
@@ -193,7 +194,7 @@ func TestRestoreMustFit(t *testing.T) {
 
 // Promise S4.
 func TestBackupOfALaterFormat(t *testing.T) {
-	header := backup.Header{Shards: []uint64{cluster.SystemShard, shard}, Format: entry.Format + 1}
+	header := backup.Header{Shards: []uint64{api.SystemShard, shard}, Format: entry.Format + 1}
 	file := func() *bytes.Reader {
 		var out bytes.Buffer
 		if err := backup.Write(&out, header, func(uint64, io.Writer) error { return nil }); err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -52,7 +53,7 @@ func TestRestoredCluster(t *testing.T) {
 	}
 	startAll(t, r.nodes...)
 	for _, n := range r.nodes {
-		n.wantValue("k", "saved", cluster.ReadOptions{})
+		n.wantValue("k", "saved", api.ReadOptions{})
 	}
 	for name, token := range map[string]int64{"early": early, "late": late} {
 		if propose(a, guarded(name, token)).GetRefusal() == nil || propose(a, release(name, token)).GetRefusal() == nil {

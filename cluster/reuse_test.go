@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -20,9 +20,9 @@ import (
 func TestRecreatedNamespace(t *testing.T) {
 	testtier.Timed(t)
 	r := newRig(t, 3)
-	create := func(name string) (propose func(*logv1.Command) *logv1.Result, where cluster.Namespace) {
+	create := func(name string) (propose func(*logv1.Command) *logv1.Result, where api.Namespace) {
 		t.Helper()
-		if _, err := r.nodes[0].CreateNamespace(within(t), name, cluster.NamespaceOptions{}); err != nil {
+		if _, err := r.nodes[0].CreateNamespace(within(t), name, api.NamespaceOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		where, err := r.nodes[1].Namespace(within(t), name)
@@ -72,7 +72,7 @@ func TestRecreatedNamespace(t *testing.T) {
 		}
 		testkit.Eventually(t, patience, func(context.Context) error {
 			if _, known := r.nodes[1].LocalNamespace("blue"); known {
-				return cluster.ErrUnavailable
+				return api.ErrUnavailable
 			}
 			return nil
 		})
@@ -92,7 +92,7 @@ func TestRecreatedNamespaceIsFilled(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var where cluster.Namespace
+	var where api.Namespace
 	propose := func(cmd *logv1.Command) *logv1.Result {
 		t.Helper()
 		var err error
@@ -115,10 +115,10 @@ func TestRecreatedNamespaceIsFilled(t *testing.T) {
 		last = job
 		check(nil, n.Tables().DeleteNamespace(within(t), "blue"))
 	}
-	check(n.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}))
+	check(n.CreateNamespace(within(t), "blue", api.NamespaceOptions{}))
 	rises("the creation", enqueue())
 
-	check(n.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}))
+	check(n.CreateNamespace(within(t), "blue", api.NamespaceOptions{}))
 	for _, cmd := range []*logv1.Command{acquire(404, "m"), {Body: &logv1.Command_DeleteRange{DeleteRange: &logv1.DeleteRange{Key: []byte("k")}}}} {
 		if result := propose(cmd); result.GetRevision() != 1 {
 			t.Errorf("%v has moved the revision: %v", cmd, result)
@@ -135,7 +135,7 @@ func TestRecreatedNamespaceIsFilled(t *testing.T) {
 	}
 	rises("a failed restore", enqueue())
 
-	check(n.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}))
+	check(n.CreateNamespace(within(t), "blue", api.NamespaceOptions{}))
 	if result := propose(&logv1.Command{Body: &logv1.Command_ImportKeys{ImportKeys: &logv1.ImportKeys{
 		Source: "etcd", ExpectedRevision: 1, Part: &logv1.ImportPart{First: true, Last: true, Revision: 4e15, Key: []byte{0}, RangeEnd: []byte{0}},
 	}}}); result.GetRefusal() != nil {
@@ -157,7 +157,7 @@ func TestRecreatedNamespaceIsFilled(t *testing.T) {
 	check(where, err)
 	var newest uint64
 	testkit.Eventually(t, patience, func(context.Context) error {
-		answer, err := n.Query(within(t), where.Shard, cluster.ReadOptions{}, &queryv1.Query{
+		answer, err := n.Query(within(t), where.Shard, api.ReadOptions{}, &queryv1.Query{
 			NamespaceId: where.ID, Body: &queryv1.Query_PeekJobs{PeekJobs: &queryv1.PeekJobs{Queue: "q", State: logv1.JobState_JOB_STATE_READY}},
 		})
 		if err != nil || answer.GetRevision() == restoredAt {

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
@@ -73,12 +74,12 @@ func slowRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 func prepareRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 	t.Helper()
 	r := &rig{t: t}
-	var peers []cluster.Peer
+	var peers []api.Peer
 	var listeners []net.Listener
 	for i := range size {
 		ln := testport.Listen(t)
 		listeners = append(listeners, ln)
-		peers = append(peers, cluster.Peer{Name: string(rune('a' + i)), URL: "http://" + ln.Addr().String()})
+		peers = append(peers, api.Peer{Name: string(rune('a' + i)), URL: "http://" + ln.Addr().String()})
 	}
 	base := t.TempDir()
 	for i, p := range peers {
@@ -134,9 +135,9 @@ func (r *rig) join(name string) *node {
 	n.config.Dir = filepath.Join(filepath.Dir(first.config.Dir), name)
 	n.config.PeerListeners = []net.Listener{ln}
 	n.config.AdvertisePeerURL = ""
-	n.config.InitialCluster = []cluster.Peer{{Name: name, URL: n.url()}}
+	n.config.InitialCluster = []api.Peer{{Name: name, URL: n.url()}}
 	for _, other := range r.nodes {
-		n.config.InitialCluster = append(n.config.InitialCluster, cluster.Peer{Name: other.config.Name, URL: other.url()})
+		n.config.InitialCluster = append(n.config.InitialCluster, api.Peer{Name: other.config.Name, URL: other.url()})
 	}
 	n.config.ClientURLs = []string{"http://" + name}
 	n.config.JoinExisting = true
@@ -279,7 +280,7 @@ func (n *node) put(key, value string) *logv1.Result {
 }
 
 // get reads a key through a node; nil if there is none.
-func (n *node) get(key string, opts cluster.ReadOptions) *logv1.KeyValue {
+func (n *node) get(key string, opts api.ReadOptions) *logv1.KeyValue {
 	n.rig.t.Helper()
 	answer, err := n.Query(within(n.rig.t), shard, opts, rangeQuery(key))
 	if err != nil || answer.GetRefusal() != nil {
@@ -303,7 +304,7 @@ func timeLimit(t *testing.T, d time.Duration) (context.Context, context.CancelFu
 	return context.WithTimeout(t.Context(), d)
 }
 
-func (n *node) wantValue(key, value string, opts cluster.ReadOptions) {
+func (n *node) wantValue(key, value string, opts api.ReadOptions) {
 	n.rig.t.Helper()
 	if kv := n.get(key, opts); string(kv.GetValue()) != value {
 		n.rig.t.Fatalf("%s read through %s: %q, want %q", key, n.config.Name, kv.GetValue(), value)
@@ -316,7 +317,7 @@ func second[A any](_ A, err error) error { return err }
 
 func wantRefusal(t *testing.T, reason logv1.Reason, err error) {
 	t.Helper()
-	var refusal *cluster.RefusedError
+	var refusal *api.RefusedError
 	if !errors.As(err, &refusal) || refusal.Refusal.GetReason() != reason {
 		t.Errorf("error %v, want a refusal with %v", err, reason)
 	}

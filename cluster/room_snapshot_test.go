@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/statemachine"
@@ -63,7 +64,7 @@ func TestNoRoomForASnapshot(t *testing.T) {
 	}
 	free[away.config.Name].Store(1 << 50)
 	away.ready()
-	away.wantValue("after", large, cluster.ReadOptions{})
+	away.wantValue("after", large, api.ReadOptions{})
 }
 
 // stalledMachine applies nothing until proceed is done.
@@ -94,7 +95,7 @@ func TestNoRoomForASnapshotOnANewNode(t *testing.T) {
 	proceed, release := context.WithCancel(t.Context())
 	defer release()
 	n.config.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
-		if c.Shard != cluster.SystemShard || c.Replica == 3 {
+		if c.Shard != api.SystemShard || c.Replica == 3 {
 			return newMachine(c)
 		}
 		return stalledMachine{newMachine(c).(*statemachine.Machine), proceed}
@@ -110,7 +111,7 @@ func TestNoRoomForASnapshotOnANewNode(t *testing.T) {
 	release()
 	free["c"].Store(1 << 50)
 	n.ready()
-	n.wantValue(numbered("k", 0), large, cluster.ReadOptions{})
+	n.wantValue(numbered("k", 0), large, api.ReadOptions{})
 }
 
 // slowSizeMachine does not report the size of a snapshot from when slow is set until proceed is done.
@@ -157,10 +158,10 @@ func TestSnapshotOfUnknownSize(t *testing.T) {
 		}
 		return nil
 	})
-	if away.get(numbered("k", 0), cluster.ReadOptions{Serializable: true}) != nil {
+	if away.get(numbered("k", 0), api.ReadOptions{Serializable: true}) != nil {
 		t.Error("the node has applied the snapshot")
 	}
 	release()
 	away.ready()
-	away.wantValue(numbered("k", 199), "v", cluster.ReadOptions{})
+	away.wantValue(numbered("k", 199), "v", api.ReadOptions{})
 }

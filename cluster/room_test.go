@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -66,7 +67,7 @@ func TestNoSpace(t *testing.T) {
 		r.wantShort(name)
 		for _, n := range r.nodes {
 			for _, cmd := range growing() {
-				if _, err := n.Propose(within(t), shard, cmd); !errors.Is(err, cluster.ErrNoSpace) {
+				if _, err := n.Propose(within(t), shard, cmd); !errors.Is(err, api.ErrNoSpace) {
 					t.Errorf("%s is short, %T through %s: %v", name, cmd.GetBody(), n.config.Name, err)
 				}
 			}
@@ -75,7 +76,7 @@ func TestNoSpace(t *testing.T) {
 					t.Errorf("%s is short, %T through %s: %v", name, cmd.GetBody(), n.config.Name, err)
 				}
 			}
-			n.wantValue("k", "before", cluster.ReadOptions{})
+			n.wantValue("k", "before", api.ReadOptions{})
 		}
 		free[name].Store(least + least/8) // not enough to begin again
 		r.wantShort(name)
@@ -146,14 +147,14 @@ func TestNoSpaceForSomeOfMany(t *testing.T) {
 	}
 	cmds := slices.Concat(growing(), harmless(), growing())
 	failed := make([]error, len(cmds))
-	r.nodes[0].ProposeAll(within(t), shard, cmds, func(decided []cluster.Outcome) {
+	r.nodes[0].ProposeAll(within(t), shard, cmds, func(decided []api.Outcome) {
 		for _, o := range decided {
 			failed[o.Index] = o.Err
 		}
 	})
 	for i, err := range failed {
 		grows := i < len(growing()) || i >= len(cmds)-len(growing())
-		if errors.Is(err, cluster.ErrNoSpace) != grows || err != nil && !grows {
+		if errors.Is(err, api.ErrNoSpace) != grows || err != nil && !grows {
 			t.Errorf("%T: %v", cmds[i].GetBody(), err)
 		}
 	}
@@ -185,9 +186,9 @@ func TestNoSpaceForDeletes(t *testing.T) {
 		free[name].Store(least / 2)
 		r.wantShort(name)
 		for _, n := range r.nodes {
-			r.nodes[0].wantValue("large/0000", strings.Repeat("v", 64<<10), cluster.ReadOptions{})
+			r.nodes[0].wantValue("large/0000", strings.Repeat("v", 64<<10), api.ReadOptions{})
 			for _, cmd := range deletesOf("large/", "large0") {
-				if _, err := n.Propose(within(t), shard, cmd); !errors.Is(err, cluster.ErrNoSpace) {
+				if _, err := n.Propose(within(t), shard, cmd); !errors.Is(err, api.ErrNoSpace) {
 					t.Errorf("%s has nothing to spare, %T through %s: %v", name, cmd.GetBody(), n.config.Name, err)
 				}
 			}
@@ -206,7 +207,7 @@ func TestNoSpaceForDeletes(t *testing.T) {
 	testkit.Eventually(t, patience, func(context.Context) error { // that there is more to spare comes with the next answer
 		return second(r.nodes[0].Propose(within(t), shard, deletesOf("large/", "large0")[0]))
 	})
-	if kv := r.nodes[0].get("large/0000", cluster.ReadOptions{}); kv != nil {
+	if kv := r.nodes[0].get("large/0000", api.ReadOptions{}); kv != nil {
 		t.Error("what was deleted is there")
 	}
 }

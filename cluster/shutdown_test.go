@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testport"
 )
 
@@ -42,13 +43,13 @@ func TestReplicaIsRemovedDuringStart(t *testing.T) {
 		c.ElectionTicks = 200
 		c.NewMachine = func(config cluster.MachineConfig) cluster.Machine {
 			m := observedMachine{newMachine(config), make(chan struct{})}
-			if config.Shard == cluster.SystemShard {
+			if config.Shard == api.SystemShard {
 				unloaded.Store(c.Name, m.closed)
 			}
 			return m
 		}
 	})
-	removed := r.leader(r.nodes[0], cluster.SystemShard)
+	removed := r.leader(r.nodes[0], api.SystemShard)
 	awaitUnload := func() {
 		closed, _ := unloaded.Load(removed.config.Name)
 		select {
@@ -71,7 +72,7 @@ func TestReplicaIsRemovedDuringStart(t *testing.T) {
 	if err == nil {
 		c.Kill()
 	}
-	if _, ok := errors.AsType[*cluster.RemovedError](err); !ok {
+	if _, ok := errors.AsType[*api.RemovedError](err); !ok {
 		t.Errorf("Start returned %v, want a RemovedError", err)
 	}
 }

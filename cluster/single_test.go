@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -21,14 +22,14 @@ func TestSingleNode(t *testing.T) {
 	}
 	writers.Wait()
 	last := n.put("last", "1")
-	n.wantValue("last", "1", cluster.ReadOptions{})
-	n.wantValue("last", "1", cluster.ReadOptions{Serializable: true, MinIndex: last.GetIndex()})
+	n.wantValue("last", "1", api.ReadOptions{})
+	n.wantValue("last", "1", api.ReadOptions{Serializable: true, MinIndex: last.GetIndex()})
 
 	n.stop()
 	n.start()
 	n.ready()
-	n.wantValue("last", "1", cluster.ReadOptions{})
-	n.wantValue("k0099", "v", cluster.ReadOptions{})
+	n.wantValue("last", "1", api.ReadOptions{})
+	n.wantValue("k0099", "v", api.ReadOptions{})
 	if got := n.put("last", "2").GetRevision(); got != last.GetRevision()+1 {
 		t.Errorf("revision %d after the restart, want %d", got, last.GetRevision()+1)
 	}
@@ -41,7 +42,7 @@ func TestSingleNodeLeadsAtOnce(t *testing.T) {
 	n.stop()
 	n.start()
 	n.ready()
-	n.wantValue("k", "v", cluster.ReadOptions{})
+	n.wantValue("k", "v", api.ReadOptions{})
 }
 
 // A single node does not ask Raft before a read. After a crash, reads wait until it has
@@ -60,7 +61,7 @@ func TestRegressionDragonboatReadRightAfterACrash(t *testing.T) {
 	n.put("k", "last")
 	n.crash()
 	n.start()
-	n.wantValue("k", "last", cluster.ReadOptions{})
+	n.wantValue("k", "last", api.ReadOptions{})
 }
 
 // crash stops the node and restores its files as they were before, without what the
@@ -99,10 +100,10 @@ func TestNamespaces(t *testing.T) {
 	n := newRig(t, 1).nodes[0]
 	ctx := within(t)
 	ns, err := n.Namespace(ctx, "")
-	if err != nil || ns != (cluster.Namespace{Name: "default", ID: 1, Shard: 2}) {
+	if err != nil || ns != (api.Namespace{Name: "default", ID: 1, Shard: 2}) {
 		t.Fatalf("default namespace: %+v, %v", ns, err)
 	}
-	made, err := n.CreateNamespace(ctx, "billing", cluster.NamespaceOptions{})
+	made, err := n.CreateNamespace(ctx, "billing", api.NamespaceOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +118,7 @@ func TestNamespaces(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantRefusal(t, logv1.Reason_REASON_NAMESPACE_NOT_FOUND, second(n.Namespace(ctx, "billing")))
-	again, err := n.CreateNamespace(ctx, "billing", cluster.NamespaceOptions{})
+	again, err := n.CreateNamespace(ctx, "billing", api.NamespaceOptions{})
 	if err != nil || again.GetId() == made.GetId() {
 		t.Fatalf("made again: %v, %v; want a new id", again, err)
 	}

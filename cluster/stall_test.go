@@ -11,6 +11,7 @@ import (
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
@@ -67,7 +68,7 @@ func stallable(t *testing.T) (n *node, stall func() (resume func())) {
 // A stalled data shard does not delay another one.
 func TestShardsApplyIndependently(t *testing.T) {
 	n, stall := stallable(t)
-	other, err := n.CreateNamespace(within(t), "other", cluster.NamespaceOptions{})
+	other, err := n.CreateNamespace(within(t), "other", api.NamespaceOptions{})
 	if err != nil || other.GetShardId() == shard {
 		t.Fatalf("namespace %v, error %v", other, err)
 	}
@@ -121,7 +122,7 @@ func TestLargeCommandsAcrossAFailover(t *testing.T) {
 	for i := range 40 {
 		commands = append(commands, putCommand(numbered("large/", i), strings.Repeat("v", 256<<10)))
 	}
-	first.ProposeAll(within(t), shard, commands, func(decided []cluster.Outcome) {
+	first.ProposeAll(within(t), shard, commands, func(decided []api.Outcome) {
 		for _, o := range decided {
 			if o.Err != nil {
 				t.Fatal(o.Err)
@@ -141,7 +142,7 @@ func TestLargeCommandsAcrossAFailover(t *testing.T) {
 	first.start()
 	first.ready()
 	testkit.Eventually(t, patience, func(context.Context) error {
-		head, err := first.Query(within(t), shard, cluster.ReadOptions{},
+		head, err := first.Query(within(t), shard, api.ReadOptions{},
 			&queryv1.Query{NamespaceId: namespace, Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
 		if err == nil && head.GetGetHead().GetCompacting() {
 			err = errors.New("the compaction has not finished")

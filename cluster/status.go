@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/internal/security/secure"
@@ -21,7 +21,7 @@ type Status struct {
 	Version   string
 	// Placed reports whether the cluster has placement. Shards has all active shards nevertheless.
 	Placed  bool
-	Shards  []ShardStatus
+	Shards  []api.ShardStatus
 	Members []*logv1.Node
 	// Unstarted lists the founders that have never registered, and so are not in Members.
 	Unstarted []*logv1.Node
@@ -111,12 +111,12 @@ func earlier(ms int64, t time.Time) int64 {
 }
 
 // shards returns the status of all active shards.
-func (c *Cluster) shards() []ShardStatus {
+func (c *Cluster) shards() []api.ShardStatus {
 	local := c.peers.LocalShards()
-	var all []ShardStatus
+	var all []api.ShardStatus
 	for _, id := range c.catalog.Shards() {
 		r, ok := c.replicas.Replica(id)
-		if i := slices.IndexFunc(local, func(s ShardStatus) bool { return s.Shard == id }); i >= 0 && ok && r.Serving() {
+		if i := slices.IndexFunc(local, func(s api.ShardStatus) bool { return s.Shard == id }); i >= 0 && ok && r.Serving() {
 			if c.catalog.Node(c.id.Name).GetLearner() && c.Stale(id) { // it never campaigns, so it would remember its leader forever
 				local[i].Leader = ""
 			}
@@ -124,7 +124,7 @@ func (c *Cluster) shards() []ShardStatus {
 			continue
 		}
 		leader := c.locator.Leader(id)
-		all = append(all, ShardStatus{Shard: id, Term: leader.Term, Leader: leader.Node, IsLeader: leader.Local != nil, Remote: true})
+		all = append(all, api.ShardStatus{Shard: id, Term: leader.Term, Leader: leader.Node, IsLeader: leader.Local != nil, Remote: true})
 	}
 	return all
 }

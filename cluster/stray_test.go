@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
@@ -130,7 +131,7 @@ func TestStrayStopsNoMajority(t *testing.T) {
 			testkit.Eventually(t, patience, rejected)
 			r.startAll(b)
 			a.ready()
-			a.wantValue("k", "v", cluster.ReadOptions{})
+			a.wantValue("k", "v", api.ReadOptions{})
 			a.wantRunning()
 			b.wantRunning()
 
@@ -180,7 +181,7 @@ func TestStaleRemovalStopsNobody(t *testing.T) {
 	// d probes its peers when it starts, so it has asked c by now.
 	testkit.Eventually(t, patience, func(context.Context) error { return reachable(t, d, "c") })
 	b.put("k", "v")
-	d.wantValue("k", "v", cluster.ReadOptions{})
+	d.wantValue("k", "v", api.ReadOptions{})
 	d.wantRunning()
 }
 
@@ -247,14 +248,14 @@ func TestFirstNodeLosesItsDisk(t *testing.T) {
 	wantSentence(t, a.try(), "does not start a second cluster")
 	a.config.InitialCluster, a.config.JoinExisting = c.config.InitialCluster, true
 	r.startAll(a)
-	a.wantValue("k", "v", cluster.ReadOptions{})
+	a.wantValue("k", "v", api.ReadOptions{})
 }
 
 // A sole founder says so if its configuration lists nodes that are not members.
 func TestConfiguredNonMembers(t *testing.T) {
 	a := newRig(t, 1).nodes[0]
 	a.stop()
-	a.config.InitialCluster = append(a.config.InitialCluster, cluster.Peer{Name: "b", URL: "http://127.0.0.1:1"})
+	a.config.InitialCluster = append(a.config.InitialCluster, api.Peer{Name: "b", URL: "http://127.0.0.1:1"})
 	warned := a.logs("not members of this node's cluster: b")
 	a.start()
 	testkit.Eventually(t, patience, warned)

@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
@@ -92,7 +93,7 @@ func TestRescueCombinesStateAndLog(t *testing.T) {
 	for range 60 { // the log is compacted past the other state, but retains these entries
 		damaged.put("k", "new")
 	}
-	damaged.wantValue("k", "new", cluster.ReadOptions{})
+	damaged.wantValue("k", "new", api.ReadOptions{})
 	lost.kill()
 	damaged.stop()
 	damaged.spoil(t, fmt.Sprintf("sm/%d-*/db-*/*.blob", shard), flipMiddle)
@@ -100,7 +101,7 @@ func TestRescueCombinesStateAndLog(t *testing.T) {
 	damaged.config.ForceNewCluster, damaged.config.AcceptDataLoss = true, true
 	wantParts(t, damaged.try(), fmt.Sprintf("the state of shard %d", shard), "conclave snapshot save")
 	restored, warnings := rescued(t, damaged, behind)
-	restored.wantValue("k", "new", cluster.ReadOptions{})
+	restored.wantValue("k", "new", api.ReadOptions{})
 	wantParts(t, warnings, "is damaged", "the state in "+behind.config.Dir+" and the log in "+damaged.config.Dir)
 }
 
@@ -109,7 +110,7 @@ func TestRescueOfASparedNamespace(t *testing.T) {
 	testtier.Slow(t)
 	r := newRig(t, 1, func(c *cluster.Config) { c.DataShards = 1 })
 	n := r.nodes[0]
-	if _, err := n.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{}); err != nil {
+	if _, err := n.CreateNamespace(within(t), "blue", api.NamespaceOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	n.putRandom()
@@ -152,7 +153,7 @@ func TestForceRejectsASurvivorThatIsBehind(t *testing.T) {
 	behind.config.ForceNewCluster, ahead.config.ForceNewCluster = false, true
 	behind.start()
 	r.startAll(ahead)
-	ahead.wantValue("k", "v", cluster.ReadOptions{})
+	ahead.wantValue("k", "v", api.ReadOptions{})
 }
 
 // startWithoutLog deletes the log of a stopped node, and returns when the node waits for its rebuild.
@@ -183,7 +184,7 @@ func TestRescueBesideADamagedSurvivor(t *testing.T) {
 	startWithoutLog(t, with[1])
 	wantParts(t, with[0].Backups().RescueNamespace(within(t), "default", new(bytes.Buffer)), "node "+with[1].config.Name+" is damaged", "--data-dir")
 	testkit.Eventually(t, patience, func(context.Context) error {
-		_, err := with[0].Governor().Drop(within(t), shard, cluster.DropOptions{Lost: true})
+		_, err := with[0].Governor().Drop(within(t), shard, api.DropOptions{Lost: true})
 		if strings.Contains(fmt.Sprint(err), "still has a quorum or a leader") {
 			return err
 		}
@@ -203,7 +204,7 @@ func TestDropBesideAQuarantinedSurvivor(t *testing.T) {
 	survivor.Quarantine(datadir.Quarantine{Reason: "its hash differs", Diverged: true})
 	for _, n := range []*node{with[0], without[0]} {
 		testkit.Eventually(t, patience, func(context.Context) error {
-			_, err := n.Governor().Drop(within(t), shard, cluster.DropOptions{Lost: true})
+			_, err := n.Governor().Drop(within(t), shard, api.DropOptions{Lost: true})
 			if strings.Contains(fmt.Sprint(err), "still has a quorum or a leader") {
 				return err
 			}
@@ -211,7 +212,7 @@ func TestDropBesideAQuarantinedSurvivor(t *testing.T) {
 			return nil
 		})
 	}
-	if names, err := without[0].Governor().Drop(within(t), shard, cluster.DropOptions{Lost: true, Quarantined: true}); err != nil || len(names) != 1 {
+	if names, err := without[0].Governor().Drop(within(t), shard, api.DropOptions{Lost: true, Quarantined: true}); err != nil || len(names) != 1 {
 		t.Errorf("the drop deleted %v: %v", names, err)
 	}
 }
@@ -236,9 +237,9 @@ func TestForceReportsTheLossOfEachShard(t *testing.T) {
 	testtier.Slow(t)
 	r := newRig(t, 2)
 	n := r.nodes[0]
-	blue, err := n.CreateNamespace(within(t), "blue", cluster.NamespaceOptions{})
+	blue, err := n.CreateNamespace(within(t), "blue", api.NamespaceOptions{})
 	for i := 0; i < 3 && err == nil; i++ { // without a request ID, whose timer would keep the shard busy
-		_, err = n.Propose(within(t), blue.GetShardId(), in(cluster.Namespace{ID: blue.GetId()}, putCommand("k", "v")))
+		_, err = n.Propose(within(t), blue.GetShardId(), in(api.Namespace{ID: blue.GetId()}, putCommand("k", "v")))
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -24,11 +24,11 @@ func TestAnyNodeServes(t *testing.T) {
 	r := startRig(t, 3) // the smoke test of make test
 	for i := range 30 {
 		r.nodes[i%3].put("k", fmt.Sprint(i))
-		r.nodes[(i+1)%3].wantValue("k", fmt.Sprint(i), cluster.ReadOptions{})
+		r.nodes[(i+1)%3].wantValue("k", fmt.Sprint(i), api.ReadOptions{})
 	}
 	last := r.nodes[0].put("k", "last")
 	for _, n := range r.nodes {
-		n.wantValue("k", "last", cluster.ReadOptions{Serializable: true, MinIndex: last.GetIndex()})
+		n.wantValue("k", "last", api.ReadOptions{Serializable: true, MinIndex: last.GetIndex()})
 	}
 }
 
@@ -63,7 +63,7 @@ func TestConcurrentCommands(t *testing.T) {
 		writers.Go(func() { r.nodes[i%3].put("k", "v") })
 	}
 	writers.Wait()
-	if v := r.nodes[0].get("k", cluster.ReadOptions{}).GetVersion(); v != 300 {
+	if v := r.nodes[0].get("k", api.ReadOptions{}).GetVersion(); v != 300 {
 		t.Errorf("version %d after 300 puts", v)
 	}
 	index, hashes, err := r.nodes[0].Hash(within(t), shard)
@@ -104,13 +104,13 @@ func TestLeaderDies(t *testing.T) {
 		})
 	}
 	writers.Wait()
-	if v := rest[0].get("k", cluster.ReadOptions{}).GetVersion(); v != clients*each {
+	if v := rest[0].get("k", api.ReadOptions{}).GetVersion(); v != clients*each {
 		t.Errorf("version %d after %d puts", v, clients*each)
 	}
 
 	leader.start()
 	leader.ready()
-	if v := leader.get("k", cluster.ReadOptions{}).GetVersion(); v != clients*each {
+	if v := leader.get("k", api.ReadOptions{}).GetVersion(); v != clients*each {
 		t.Errorf("version %d on the node that came back", v)
 	}
 }
@@ -134,7 +134,7 @@ func TestStopHandsOver(t *testing.T) {
 	if took := time.Since(began); took > 15*time.Second {
 		t.Errorf("the next write took %v, with an election timeout of 20 s", took)
 	}
-	if _, err := leader.Propose(within(t), shard, putCommand("k", "w")); !errors.Is(err, cluster.ErrStopped) {
+	if _, err := leader.Propose(within(t), shard, putCommand("k", "w")); !errors.Is(err, api.ErrStopped) {
 		t.Errorf("propose on a stopped node: %v", err)
 	}
 }
@@ -207,13 +207,13 @@ func TestNoMajority(t *testing.T) {
 	})
 	ctx, cancel := timeLimit(t, 200*time.Millisecond)
 	defer cancel()
-	if _, err := n.Propose(ctx, shard, putCommand("k", "v")); !errors.Is(err, cluster.ErrNoLeader) {
+	if _, err := n.Propose(ctx, shard, putCommand("k", "v")); !errors.Is(err, api.ErrNoLeader) {
 		t.Errorf("propose without a majority: %v", err)
 	}
-	if _, err := n.Query(ctx, shard, cluster.ReadOptions{}, rangeQuery("k")); !errors.Is(err, cluster.ErrUnavailable) {
+	if _, err := n.Query(ctx, shard, api.ReadOptions{}, rangeQuery("k")); !errors.Is(err, api.ErrUnavailable) {
 		t.Errorf("query without a majority: %v", err)
 	}
-	if _, err := n.Query(within(t), shard, cluster.ReadOptions{Serializable: true}, rangeQuery("k")); err != nil {
+	if _, err := n.Query(within(t), shard, api.ReadOptions{Serializable: true}, rangeQuery("k")); err != nil {
 		t.Errorf("serializable query without a majority: %v", err)
 	}
 }
@@ -263,7 +263,7 @@ func TestLeadershipWanders(t *testing.T) {
 	}
 	close(stop)
 	writers.Wait()
-	if v := r.nodes[0].get("k", cluster.ReadOptions{}).GetVersion(); v != count.Load() {
+	if v := r.nodes[0].get("k", api.ReadOptions{}).GetVersion(); v != count.Load() {
 		t.Errorf("version %d after %d puts", v, count.Load())
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
@@ -40,7 +41,7 @@ func TestTokenOnlyAppliesAtBootstrap(t *testing.T) {
 	b.stop()
 	a.config.ClusterToken, b.config.ClusterToken = "", "other"
 	r.startAll(a, b)
-	a.wantValue("k", "v", cluster.ReadOptions{})
+	a.wantValue("k", "v", api.ReadOptions{})
 }
 
 // Each node in turn is stopped, wiped and started with a new token. The first waits, and the new
@@ -68,17 +69,17 @@ func TestRebuildInPlace(t *testing.T) {
 	}
 	a.ready()
 	b.ready()
-	a.wantValue("k", "", cluster.ReadOptions{})
+	a.wantValue("k", "", api.ReadOptions{})
 	a.put("k", "new")
 	c.wipe()
 	r.startAll(c)
-	c.wantValue("k", "new", cluster.ReadOptions{})
+	c.wantValue("k", "new", api.ReadOptions{})
 }
 
 // A node that is to join an etcd cluster says so.
 func TestJoiningEtcd(t *testing.T) {
 	a := prepareRig(t, 1).nodes[0]
-	a.config.InitialCluster = append(a.config.InitialCluster, cluster.Peer{Name: "b", URL: etcdPeerPort(t)})
+	a.config.InitialCluster = append(a.config.InitialCluster, api.Peer{Name: "b", URL: etcdPeerPort(t)})
 	a.config.JoinExisting = true
 	wantSentence(t, a.try(), "is an etcd cluster", "conclave import etcd")
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testport"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -23,9 +24,9 @@ func TestTransferReadsLatestMembers(t *testing.T) {
 				<-thawed.Done()
 			}
 		}
-		c.NewMachine = hookShard(cluster.SystemShard, updating, func(string) {})
+		c.NewMachine = hookShard(api.SystemShard, updating, func(string) {})
 	})
-	leader := r.leader(r.nodes[0], cluster.SystemShard)
+	leader := r.leader(r.nodes[0], api.SystemShard)
 	behind := r.others(leader)[0]
 	frozen.Store(behind.config.Name)
 	defer time.AfterFunc(time.Second, thaw).Stop()

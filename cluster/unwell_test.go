@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
@@ -61,8 +62,8 @@ func TestFullNodeStepsAside(t *testing.T) {
 	rest[1].kill()
 	r.nodes = []*node{full, rest[0]}
 	r.wantShort(full.config.Name)
-	full.wantValue("k", "2", cluster.ReadOptions{})
-	if _, err := rest[0].Propose(within(t), shard, putCommand("k", "3")); !errors.Is(err, cluster.ErrNoSpace) {
+	full.wantValue("k", "2", api.ReadOptions{})
+	if _, err := rest[0].Propose(within(t), shard, putCommand("k", "3")); !errors.Is(err, api.ErrNoSpace) {
 		t.Errorf("while the quorum needs the full node: %v", err)
 	}
 	free[full.config.Name].Store(4 * least)
@@ -105,7 +106,7 @@ func TestHungNodeStepsAside(t *testing.T) {
 	}
 	resume()
 	wantAside(t, r.nodes, nil, condition.Well)
-	hung.wantValue("k", "v", cluster.ReadOptions{})
+	hung.wantValue("k", "v", api.ReadOptions{})
 }
 
 // Guarantee N3.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -26,7 +26,7 @@ const recountAfter = time.Minute
 type KeyCounter struct {
 	from   Querier
 	log    zerolog.Logger
-	wanted chan cluster.Namespace
+	wanted chan api.Namespace
 
 	mu     sync.Mutex // protects counts
 	counts map[uint32]keyCount
@@ -41,11 +41,11 @@ type keyCount struct {
 
 // NewKeyCounter returns a counter that does nothing before Run.
 func NewKeyCounter(from Querier, log zerolog.Logger) *KeyCounter {
-	return &KeyCounter{from: from, log: log, wanted: make(chan cluster.Namespace, 1), counts: make(map[uint32]keyCount)}
+	return &KeyCounter{from: from, log: log, wanted: make(chan api.Namespace, 1), counts: make(map[uint32]keyCount)}
 }
 
 // Count returns the last count of a namespace's keys, if there is one, and requests another if that is due.
-func (c *KeyCounter) Count(where cluster.Namespace) (keys int64, known bool) {
+func (c *KeyCounter) Count(where api.Namespace) (keys int64, known bool) {
 	last := c.last(where)
 	if !time.Now().Before(last.due) {
 		select {
@@ -56,7 +56,7 @@ func (c *KeyCounter) Count(where cluster.Namespace) (keys int64, known bool) {
 	return last.keys, last.known
 }
 
-func (c *KeyCounter) last(where cluster.Namespace) keyCount {
+func (c *KeyCounter) last(where api.Namespace) keyCount {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.counts[where.ID]
@@ -76,7 +76,7 @@ func (c *KeyCounter) Run(ctx context.Context) {
 	}
 }
 
-func (c *KeyCounter) count(ctx context.Context, where cluster.Namespace) (counted bool) {
+func (c *KeyCounter) count(ctx context.Context, where api.Namespace) (counted bool) {
 	began, r := time.Now(), Reader{ctx: ctx, from: c.from, where: where}
 	next := keyCount{keys: r.countKeys(), pace: pace{least: time.Second, factor: keysRestFactor, last: c.last(where).pace.last}}
 	rest := next.pace.after(time.Since(began))

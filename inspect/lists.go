@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -22,7 +22,7 @@ const maxQueues = 100_000
 
 // Querier answers queries, as a cluster does.
 type Querier interface {
-	Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
+	Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
 }
 
 // Reader reads one namespace on this node's replica. After an error, it reads nothing more. Its list
@@ -30,7 +30,7 @@ type Querier interface {
 type Reader struct {
 	ctx   context.Context
 	from  Querier
-	where cluster.Namespace
+	where api.Namespace
 	limit int // 0: none
 	err   error
 	// MoreOutboxes reports that Outboxes may have omitted some.
@@ -38,12 +38,12 @@ type Reader struct {
 }
 
 // NewReader returns a reader for one call. A list visits about limit resources at most, or twice as many queues.
-func NewReader(ctx context.Context, from Querier, where cluster.Namespace, limit int) *Reader {
+func NewReader(ctx context.Context, from Querier, where api.Namespace, limit int) *Reader {
 	return &Reader{ctx: ctx, from: from, where: where, limit: limit}
 }
 
 // Namespace returns the reader's namespace.
-func (r *Reader) Namespace() cluster.Namespace { return r.where }
+func (r *Reader) Namespace() api.Namespace { return r.where }
 
 // Err returns the first error.
 func (r *Reader) Err() error { return r.err }
@@ -55,14 +55,14 @@ func (r *Reader) Ask(q *queryv1.Query, tolerated ...logv1.Reason) *queryv1.Answe
 		return nil
 	}
 	q.NamespaceId = r.where.ID
-	answer, err := r.from.Query(r.ctx, r.where.Shard, cluster.ReadOptions{Serializable: true}, q)
+	answer, err := r.from.Query(r.ctx, r.where.Shard, api.ReadOptions{Serializable: true}, q)
 	if refusal := answer.GetRefusal(); refusal != nil {
 		for _, reason := range tolerated {
 			if refusal.GetReason() == reason {
 				return nil
 			}
 		}
-		err = &cluster.RefusedError{Refusal: refusal}
+		err = &api.RefusedError{Refusal: refusal}
 	}
 	if r.err = err; err != nil {
 		return nil

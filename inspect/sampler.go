@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -26,7 +27,7 @@ const (
 // Cluster is what a Sampler needs of a cluster.
 type Cluster interface {
 	Querier
-	ReadShards(ctx context.Context, read cluster.ReadOptions) error
+	ReadShards(ctx context.Context, read api.ReadOptions) error
 	Status() cluster.Status
 	Stats() cluster.Stats
 }
@@ -104,7 +105,7 @@ func (s *Sampler) Idle(shard uint64) time.Duration {
 // Run takes samples until ctx is done.
 func (s *Sampler) Run(ctx context.Context) {
 	for {
-		err := s.cluster.ReadShards(ctx, cluster.ReadOptions{})
+		err := s.cluster.ReadShards(ctx, api.ReadOptions{})
 		if err == nil {
 			break
 		}
@@ -126,7 +127,7 @@ func (s *Sampler) Run(ctx context.Context) {
 
 // sample replaces the latest sample.
 func (s *Sampler) sample(ctx context.Context, now time.Time) error {
-	system := Reader{ctx: ctx, from: s.cluster, where: cluster.Namespace{Shard: cluster.SystemShard}}
+	system := Reader{ctx: ctx, from: s.cluster, where: api.Namespace{Shard: api.SystemShard}}
 	all := system.Ask(&queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
 	if system.err != nil {
 		return system.err
@@ -150,7 +151,7 @@ func (s *Sampler) sample(ctx context.Context, now time.Time) error {
 			keys[ns.GetId()] = Key{NamespaceID: ns.GetId(), Namespace: ns.GetName()}
 		}
 		if idle, led := idle[ns.GetShardId()]; led {
-			r := &Reader{ctx: ctx, from: s.cluster, where: cluster.Namespace{Name: ns.GetName(), ID: ns.GetId(), Shard: ns.GetShardId()}}
+			r := &Reader{ctx: ctx, from: s.cluster, where: api.Namespace{Name: ns.GetName(), ID: ns.GetId(), Shard: ns.GetShardId()}}
 			s.read(r, next, keys[ns.GetId()], idle)
 			if read[ns.GetId()] = r.err == nil; r.err != nil { // as while it is restored or deleted
 				s.log.Debug().Err(r.err).Str("namespace", ns.GetName()).Msg("cannot sample a namespace")

@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/stats"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -33,17 +34,17 @@ func (f *fakeCluster) queue(name string) *queryv1.QueueStats {
 	return &queryv1.QueueStats{Queue: name, Ready: f.jobs[name].GetReady(), Dead: f.jobs[name].GetDead(), EnqueuedTotal: 1}
 }
 
-func (*fakeCluster) ReadShards(context.Context, cluster.ReadOptions) error { return nil }
+func (*fakeCluster) ReadShards(context.Context, api.ReadOptions) error { return nil }
 
 func (f *fakeCluster) Status() cluster.Status {
-	return cluster.Status{Shards: []cluster.ShardStatus{{Shard: 2, Leader: f.leader, Applied: f.applied, Remote: f.remote}}}
+	return cluster.Status{Shards: []api.ShardStatus{{Shard: 2, Leader: f.leader, Applied: f.applied, Remote: f.remote}}}
 }
 
 func (f *fakeCluster) Stats() cluster.Stats {
 	return cluster.Stats{Operations: map[uint64]*stats.Operations{2: &f.operations}}
 }
 
-func (f *fakeCluster) Query(_ context.Context, _ uint64, _ cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (f *fakeCluster) Query(_ context.Context, _ uint64, _ api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	switch {
 	case q.GetListNamespaces() != nil:
 		list := &queryv1.ListNamespacesResult{}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/internal/version"
@@ -66,7 +67,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		cfg.PlainPeers = s.Plain
 	}
 	for _, m := range members {
-		cfg.InitialCluster = append(cfg.InitialCluster, cluster.Peer{Name: m.Name, URL: m.URL})
+		cfg.InitialCluster = append(cfg.InitialCluster, api.Peer{Name: m.Name, URL: m.URL})
 	}
 	n.buffers.configure(&cfg)
 	setRaftTime(&cfg, settings)

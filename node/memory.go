@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/memory"
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/node/internal/connlimit"
@@ -117,7 +118,7 @@ func (b *buffers) forShard(c cluster.MachineConfig) (_ store.Options, excess int
 		return store.Options{Cache: b.cache, Files: b.files, MemTableBytes: uint64(sizes.MemTable), RecentBytes: int(sizes.Recent)}
 	}
 	switch {
-	case c.Shard == cluster.SystemShard:
+	case c.Shard == api.SystemShard:
 		return with(b.storage.System), 0, func() {}
 	case c.DataShards == 0: // a temporary machine
 		return with(b.storage.Data), 0, func() {}

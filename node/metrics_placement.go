@@ -7,11 +7,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 )
 
 // placementMetrics reports this node's view of the members and the data shards' replicas.
 type placementMetrics struct {
-	placement func() cluster.Placement
+	placement func() api.Placement
 	status    func() cluster.Status
 }
 

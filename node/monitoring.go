@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/listener"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -54,7 +54,7 @@ func onMonitorPort(ctx context.Context) bool { return ctx.Value(monitorPortKey{}
 
 // probeRead is the read behind /livez and /readyz. A node that is starting or joining is alive,
 // although its replicas may not be open yet.
-func (n *Node) probeRead(ctx context.Context, read cluster.ReadOptions) error {
+func (n *Node) probeRead(ctx context.Context, read api.ReadOptions) error {
 	select {
 	case <-n.ready:
 		return n.cluster.ReadShards(ctx, read)
@@ -67,7 +67,7 @@ func (n *Node) probeRead(ctx context.Context, read cluster.ReadOptions) error {
 func (n *Node) probeSystem(ctx context.Context) error {
 	select {
 	case <-n.ready:
-		_, err := n.cluster.Query(ctx, cluster.SystemShard, cluster.ReadOptions{}, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
+		_, err := n.cluster.Query(ctx, api.SystemShard, api.ReadOptions{}, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
 		return err
 	default:
 		return nil // problems keeps it unready

@@ -7,6 +7,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/version"
 )
@@ -48,7 +49,7 @@ func Offline(settings config.Server, log zerolog.Logger, prepare func(cluster.Co
 		Log:              log,
 	}
 	for _, m := range members {
-		cfg.InitialCluster = append(cfg.InitialCluster, cluster.Peer{Name: m.Name, URL: m.URL})
+		cfg.InitialCluster = append(cfg.InitialCluster, api.Peer{Name: m.Name, URL: m.URL})
 	}
 	buffers.configure(&cfg)
 	setRaftTime(&cfg, settings)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/inspect"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/pause"
@@ -70,7 +71,7 @@ func (n *Node) compact(ctx context.Context, keep retention) {
 			if _, local := led[ns.GetShardId()]; !local || ns.GetState() != logv1.Namespace_STATE_ACTIVE {
 				continue
 			}
-			answer, err := n.cluster.Query(ctx, ns.GetShardId(), cluster.ReadOptions{Serializable: true}, &queryv1.Query{NamespaceId: ns.GetId(), Body: head})
+			answer, err := n.cluster.Query(ctx, ns.GetShardId(), api.ReadOptions{Serializable: true}, &queryv1.Query{NamespaceId: ns.GetId(), Body: head})
 			if err != nil {
 				continue
 			}
@@ -83,7 +84,7 @@ func (n *Node) compact(ctx context.Context, keep retention) {
 			cmd := &logv1.Command{NamespaceId: ns.GetId(), Body: &logv1.Command_Compact{Compact: &logv1.Compact{Revision: to}}}
 			result, err := n.cluster.Propose(ctx, ns.GetShardId(), entry.Internal(cmd, n.cluster.Floor(ns.GetShardId())))
 			if r := result.GetRefusal(); r != nil && r.GetReason() != logv1.Reason_REASON_COMPACTED { // a client may have compacted further
-				err = &cluster.RefusedError{Refusal: r}
+				err = &api.RefusedError{Refusal: r}
 			}
 			if err != nil && ctx.Err() == nil {
 				n.log.Warn().Err(err).Str("namespace", ns.GetName()).Msg("cannot compact the history; retrying later")

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
@@ -121,7 +121,7 @@ func describe(cmd *logv1.Command) string {
 }
 
 // failure returns why a command did not do what it was to do.
-func failure(o cluster.Outcome) error {
+func failure(o api.Outcome) error {
 	if refusal := o.Result.GetRefusal(); refusal != nil {
 		return errors.New(refusal.GetDetail())
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
@@ -16,7 +17,7 @@ import (
 
 // Namespace finds a namespace. What a caller may do there is decided by what follows. That
 // there is none is told to users alone.
-func (g *Guard) Namespace(ctx context.Context, name string) (cluster.Namespace, error) {
+func (g *Guard) Namespace(ctx context.Context, name string) (api.Namespace, error) {
 	where, err := g.cluster.Namespace(ctx, name)
 	if refusedFor(err, logv1.Reason_REASON_NAMESPACE_NOT_FOUND) {
 		if _, stranger := g.require(ctx, entry.Need{Right: logv1.Right_RIGHT_USER}); stranger != nil {
@@ -70,7 +71,7 @@ func (g *Guard) ListNamespaces(ctx context.Context) ([]*logv1.Namespace, error) 
 	}
 	by, refusal := t.who(ctx)
 	if refusal != nil {
-		return nil, &cluster.RefusedError{Refusal: refusal}
+		return nil, &api.RefusedError{Refusal: refusal}
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(ns *logv1.Namespace) bool { return !by.enters(ns.GetId()) }), nil
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
@@ -68,7 +68,7 @@ func (d *rangeDeletes) describe() string {
 }
 
 // recordDeletes audits the range deletes of a command, and reports whether it had any.
-func (p *proposal) recordDeletes(o cluster.Outcome) bool {
+func (p *proposal) recordDeletes(o api.Outcome) bool {
 	cmd := p.cmds[o.Index]
 	var d rangeDeletes
 	d.add(cmd.GetDeleteRange(), o.Result.GetDeleteRange())

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -99,7 +99,7 @@ func (g *Guard) checkLockout(ctx context.Context, t *table) (warning string, err
 	case c.cert.Subject.CommonName != root:
 		return "the caller that enabled authentication is locked out: " + refusal.GetDetail() + "; " + noPassword, nil
 	}
-	return "", &cluster.RefusedError{Refusal: &logv1.Refusal{
+	return "", &api.RefusedError{Refusal: &logv1.Refusal{
 		Reason: logv1.Reason_REASON_INVALID_ARGUMENT,
 		Detail: "enabling authentication would lock you out, because root has no password (`user passwd root` sets one) and " + refusal.GetDetail(),
 	}}

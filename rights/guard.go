@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/security/oidc"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -80,14 +81,14 @@ func NewGuard(c *cluster.Cluster, cfg Config) *Guard {
 
 // Follow keeps the copy of the rights up to date until ctx is done.
 func (g *Guard) Follow(ctx context.Context) {
-	changes, err := g.cluster.Subscribe(ctx, cluster.SystemShard, feed.System())
+	changes, err := g.cluster.Subscribe(ctx, api.SystemShard, feed.System())
 	if err != nil {
 		g.log.Error().Err(err).Msg("cannot watch users and roles for changes")
 		return
 	}
 	defer changes.Close()
 	for {
-		if err := g.load(ctx, cluster.ReadOptions{Serializable: true}); err != nil && ctx.Err() == nil {
+		if err := g.load(ctx, api.ReadOptions{Serializable: true}); err != nil && ctx.Err() == nil {
 			g.log.Warn().Err(err).Msg("cannot read the users and roles")
 		}
 		if _, err := changes.Next(ctx); ctx.Err() != nil || errors.Is(err, feed.ErrClosed) {
@@ -97,7 +98,7 @@ func (g *Guard) Follow(ctx context.Context) {
 }
 
 // load replaces the table if there is a newer one.
-func (g *Guard) load(ctx context.Context, read cluster.ReadOptions) error {
+func (g *Guard) load(ctx context.Context, read api.ReadOptions) error {
 	known := g.table.Load()
 	rights, err := g.cluster.Tables().Rights(ctx, read, &queryv1.GetRights{Known: known.GetRevision(), KnownEnabled: known.GetEnabled()})
 	if err != nil || rights.GetSame() {
@@ -126,7 +127,7 @@ func (g *Guard) publish(t *table) {
 
 // latest returns the table as it is after everything that was acknowledged before the call.
 func (g *Guard) latest(ctx context.Context) (*table, error) {
-	if err := g.load(ctx, cluster.ReadOptions{}); err != nil {
+	if err := g.load(ctx, api.ReadOptions{}); err != nil {
 		return nil, err
 	}
 	return g.table.Load(), nil
@@ -149,7 +150,7 @@ func (g *Guard) decide(ctx context.Context, decision func(*table) *logv1.Refusal
 func (g *Guard) evaluate(ctx context.Context, decision func(*table) *logv1.Refusal) (t *table, refusal *logv1.Refusal, current bool) {
 	t = g.table.Load()
 	refusal = decision(t)
-	if refusal == nil && !t.behind(g.cluster.Floor(cluster.SystemShard)) {
+	if refusal == nil && !t.behind(g.cluster.Floor(api.SystemShard)) {
 		return t, nil, true
 	}
 	now, err := g.latest(ctx)
@@ -199,7 +200,7 @@ func (g *Guard) require(ctx context.Context, need entry.Need) (*table, error) {
 	}
 	if _, refusal := t.allow(ctx, 0, func(found func(entry.Need)) { found(need) }); refusal != nil {
 		g.refused(ctx, t, refusal)
-		return nil, &cluster.RefusedError{Refusal: refusal}
+		return nil, &api.RefusedError{Refusal: refusal}
 	}
 	return t, nil
 }
@@ -266,7 +267,7 @@ func (g *Guard) SeesUsers(ctx context.Context) func(name string) bool {
 // scraper returns the caller, unless it is no user or this node's copy of the permissions is outdated.
 func (g *Guard) scraper(ctx context.Context) (_ Viewer, ok bool) {
 	t := g.table.Load()
-	outdated := t.behind(g.cluster.Floor(cluster.SystemShard))
+	outdated := t.behind(g.cluster.Floor(api.SystemShard))
 	u, refusal := t.allow(ctx, 0, func(func(entry.Need)) {})
 	return Viewer{user: u}, !outdated && refusal == nil
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -35,7 +36,7 @@ func enable(t testing.TB, c *cluster.Cluster) {
 
 func expectRefusal(t *testing.T, err error, want logv1.Reason) {
 	t.Helper()
-	refused, ok := errors.AsType[*cluster.RefusedError](err)
+	refused, ok := errors.AsType[*api.RefusedError](err)
 	if !ok || refused.Refusal.GetReason() != want {
 		t.Errorf("got %v, want %v", err, want)
 	}
@@ -118,7 +119,7 @@ func TestEnabledMeanwhile(t *testing.T) {
 		if attempts++; attempts == 1 {
 			enable(t, c)
 		}
-		_, err := c.CreateNamespace(ctx, "mine", cluster.NamespaceOptions{})
+		_, err := c.CreateNamespace(ctx, "mine", api.NamespaceOptions{})
 		return err
 	})
 	expectRefusal(t, err, logv1.Reason_REASON_NOT_LOGGED_IN)
@@ -227,7 +228,7 @@ func TestPlacesLeftBehind(t *testing.T) {
 	}
 	waiting := func() int64 {
 		t.Helper()
-		answer, err := c.Query(t.Context(), where.Shard, cluster.ReadOptions{}, &queryv1.Query{NamespaceId: where.ID, Body: &queryv1.Query_GetMutex{GetMutex: &queryv1.GetMutex{Name: "m"}}})
+		answer, err := c.Query(t.Context(), where.Shard, api.ReadOptions{}, &queryv1.Query{NamespaceId: where.ID, Body: &queryv1.Query_GetMutex{GetMutex: &queryv1.GetMutex{Name: "m"}}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -303,7 +304,7 @@ func TestHiddenMutexes(t *testing.T) {
 	}
 	ask := &queryv1.Query{NamespaceId: where.ID, Body: &queryv1.Query_GetMutex{GetMutex: &queryv1.GetMutex{Name: "m", Waiters: 10}}}
 	for user, want := range map[string][]string{"ada": {"m"}, "root": {"m", "secret"}} {
-		answer, err := g.Query(with(t.Context(), &caller{cert: certificateOf(user)}), where.Shard, cluster.ReadOptions{}, ask)
+		answer, err := g.Query(with(t.Context(), &caller{cert: certificateOf(user)}), where.Shard, api.ReadOptions{}, ask)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -328,7 +329,7 @@ func TestSettleAfterShardsKnow(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 20 { // the leader tells the shards, too, but seldom this fast
-		result, err := c.Propose(t.Context(), cluster.SystemShard, &logv1.Command{
+		result, err := c.Propose(t.Context(), api.SystemShard, &logv1.Command{
 			Rights: math.MaxUint64, Body: &logv1.Command_RevokeTokens{RevokeTokens: &logv1.RevokeTokens{Name: "root"}},
 		})
 		if err != nil || result.GetRefusal() != nil {

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -65,15 +65,15 @@ func (g *Guard) settle(ctx context.Context) error {
 
 // settleLed is settle for the shards that this node leads, which does not depend on other shards.
 // settled has the floor up to which each is done.
-func (g *Guard) settleLed(ctx context.Context, shards []cluster.ShardStatus, settled map[uint64]uint64) error {
+func (g *Guard) settleLed(ctx context.Context, shards []api.ShardStatus, settled map[uint64]uint64) error {
 	t, due := g.table.Load(), make(map[uint64][]*queryv1.Query)
 	for _, s := range shards {
-		if s.IsLeader && s.Shard != cluster.SystemShard && t.GetEnabled() && settled[s.Shard] < t.GetFloor() {
+		if s.IsLeader && s.Shard != api.SystemShard && t.GetEnabled() && settled[s.Shard] < t.GetFloor() {
 			due[s.Shard] = nil
 		}
 	}
 	maps.DeleteFunc(settled, func(id, _ uint64) bool {
-		return !slices.ContainsFunc(shards, func(s cluster.ShardStatus) bool { return s.Shard == id })
+		return !slices.ContainsFunc(shards, func(s api.ShardStatus) bool { return s.Shard == id })
 	})
 	if len(due) == 0 {
 		return nil
@@ -129,7 +129,7 @@ func (g *Guard) settleShards(ctx context.Context, t *table, pages map[uint64][]*
 			for len(next) > 0 && err == nil {
 				next, err = g.settlePages(ctx, t, shard, next)
 			}
-			if refused, ok := errors.AsType[*cluster.RefusedError](err); err == nil || ok && refused.Refusal.GetReason() == logv1.Reason_REASON_NAMESPACE_NOT_FOUND {
+			if refused, ok := errors.AsType[*api.RefusedError](err); err == nil || ok && refused.Refusal.GetReason() == logv1.Reason_REASON_NAMESPACE_NOT_FOUND {
 				return // a deleted shard has no waits
 			}
 			mu.Lock()
@@ -149,7 +149,7 @@ func waitsOf(namespace uint32, from []byte) *queryv1.Query {
 // the next pages.
 func (g *Guard) settlePages(ctx context.Context, t *table, shard uint64, pages []*queryv1.Query) (next []*queryv1.Query, err error) {
 	denied := make(map[uint32][]*queryv1.Wait)
-	err = g.cluster.QueryAll(ctx, shard, cluster.ReadOptions{}, pages, func(i int, answer *queryv1.Answer) {
+	err = g.cluster.QueryAll(ctx, shard, api.ReadOptions{}, pages, func(i int, answer *queryv1.Answer) {
 		namespace, page := pages[i].GetNamespaceId(), answer.GetListWaits()
 		for _, wait := range page.GetWaits() {
 			if t.cancels(namespace, wait) != nil {
@@ -178,7 +178,7 @@ func (g *Guard) settlePages(ctx context.Context, t *table, shard uint64, pages [
 	if len(lost) == 0 {
 		return next, nil
 	}
-	g.cluster.ProposeAll(ctx, shard, lost, func(outcomes []cluster.Outcome) {
+	g.cluster.ProposeAll(ctx, shard, lost, func(outcomes []api.Outcome) {
 		for _, o := range outcomes {
 			if o.Err != nil {
 				err = o.Err // a refusal means that the wait has ended
@@ -252,7 +252,7 @@ func (g *Guard) Lost(ctx context.Context, cmd *logv1.Command) error {
 	for {
 		t := g.table.Load()
 		if _, refusal := t.allow(ctx, cmd.GetNamespaceId(), func(found func(entry.Need)) { eachNeed(cmd, found) }); refusal != nil {
-			return &cluster.RefusedError{Refusal: refusal}
+			return &api.RefusedError{Refusal: refusal}
 		}
 		select {
 		case <-t.replaced:

@@ -7,7 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -63,7 +63,7 @@ func TestLoadByChange(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if news, err := c.Tables().Rights(t.Context(), cluster.ReadOptions{}, &queryv1.GetRights{Known: before.GetRevision(), KnownEnabled: before.GetEnabled()}); err == nil && news.GetChanges() {
+		if news, err := c.Tables().Rights(t.Context(), api.ReadOptions{}, &queryv1.GetRights{Known: before.GetRevision(), KnownEnabled: before.GetEnabled()}); err == nil && news.GetChanges() {
 			byChange++
 		}
 		want, err := NewGuard(c, Config{Log: zerolog.Nop()}).latest(t.Context())

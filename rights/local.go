@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 )
 
 // reloadTimeout is how long ViewerNamed waits for permissions that a shard already refers to.
@@ -23,7 +23,7 @@ var nobody = &user{}
 // The viewer applies to what was read from the shard before the call (promise A2).
 func (g *Guard) ViewerNamed(ctx context.Context, name string, shard uint64) (Viewer, error) {
 	t := g.table.Load()
-	for t.closed() || t.behind(g.cluster.Floor(shard)) || t.behind(g.cluster.Floor(cluster.SystemShard)) {
+	for t.closed() || t.behind(g.cluster.Floor(shard)) || t.behind(g.cluster.Floor(api.SystemShard)) {
 		select {
 		case <-t.replaced:
 			t = g.table.Load()

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 	"golang.org/x/time/rate"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -60,7 +60,7 @@ func (g *Guard) loginTable(ctx context.Context) (*table, error) {
 	case err != nil:
 		return nil, err
 	case t.closed():
-		return nil, &cluster.RefusedError{Refusal: notEnabledYet()}
+		return nil, &api.RefusedError{Refusal: notEnabledYet()}
 	case !t.GetEnabled():
 		return nil, refused(logv1.Reason_REASON_AUTH_DISABLED, "authentication is not enabled, so there is no need to log in")
 	}
@@ -68,12 +68,12 @@ func (g *Guard) loginTable(ctx context.Context) (*table, error) {
 }
 
 func refusedFor(err error, reason logv1.Reason) bool {
-	rejection, ok := errors.AsType[*cluster.RefusedError](err)
+	rejection, ok := errors.AsType[*api.RefusedError](err)
 	return ok && rejection.Refusal.GetReason() == reason
 }
 
 func refused(reason logv1.Reason, detail string) error {
-	return &cluster.RefusedError{Refusal: &logv1.Refusal{Reason: reason, Detail: detail}}
+	return &api.RefusedError{Refusal: &logv1.Refusal{Reason: reason, Detail: detail}}
 }
 
 // Guessing a password is bounded by user and address, and by address alone for who tries many
@@ -123,7 +123,7 @@ const mostHashing = 64
 func (l *logins) enter(ctx context.Context) (leave func(), err error) {
 	if l.waiting.Add(1) > mostHashing {
 		l.waiting.Add(-1)
-		return nil, cluster.ErrOverloaded
+		return nil, api.ErrOverloaded
 	}
 	select {
 	case l.hashing <- struct{}{}:
@@ -133,7 +133,7 @@ func (l *logins) enter(ctx context.Context) (leave func(), err error) {
 		}, nil
 	case <-ctx.Done():
 		l.waiting.Add(-1)
-		return nil, cluster.ErrOverloaded
+		return nil, api.ErrOverloaded
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -63,7 +63,7 @@ func TestUnknownUsersHashIsValid(t *testing.T) {
 func TestPasswordsAreNotQueuedForEver(t *testing.T) {
 	l := newLogins(bcrypt.MinCost)
 	l.waiting.Store(mostHashing)
-	if _, err := l.hashPassword(t.Context(), "password"); !errors.Is(err, cluster.ErrOverloaded) {
+	if _, err := l.hashPassword(t.Context(), "password"); !errors.Is(err, api.ErrOverloaded) {
 		t.Errorf("got %v", err)
 	}
 }

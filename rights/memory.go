@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
@@ -30,8 +31,8 @@ func (g *Guard) StatusFor(ctx context.Context, status cluster.Status) cluster.St
 }
 
 // withholdMemory applies MemoryUse to a rejection at the memory limit.
-func (p *proposal) withholdMemory(o *cluster.Outcome) {
-	if full, ok := errors.AsType[*cluster.MemoryError](o.Err); ok {
-		o.Err = &cluster.MemoryError{Node: full.Node, Most: p.guard.MemoryUse(p.ctx, full.Most)}
+func (p *proposal) withholdMemory(o *api.Outcome) {
+	if full, ok := errors.AsType[*api.MemoryError](o.Err); ok {
+		o.Err = &api.MemoryError{Node: full.Node, Most: p.guard.MemoryUse(p.ctx, full.Most)}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
@@ -21,8 +22,8 @@ func TestMemoryUseHidesNamespaces(t *testing.T) {
 	use := &peerv1.MemoryUse{NamespaceId: 7, Namespace: "secret", Kind: "jobs", Bytes: 1}
 	check := func(ctx context.Context, who string, sees bool) {
 		t.Helper()
-		outcome := cluster.Outcome{Err: &cluster.MemoryError{Node: "a", Most: use}}
-		(&proposal{guard: g, ctx: ctx, cmds: []*logv1.Command{{}}, decided: func(o []cluster.Outcome) { outcome = o[0] }}).deliver([]cluster.Outcome{outcome})
+		outcome := api.Outcome{Err: &api.MemoryError{Node: "a", Most: use}}
+		(&proposal{guard: g, ctx: ctx, cmds: []*logv1.Command{{}}, decided: func(o []api.Outcome) { outcome = o[0] }}).deliver([]api.Outcome{outcome})
 		status := g.StatusFor(ctx, cluster.Status{MostMemory: map[string]*peerv1.MemoryUse{"a": use}})
 		for _, text := range []string{outcome.Err.Error(), cluster.MemoryAdvice(status.MostMemory["a"])} {
 			if strings.Contains(text, "secret") != sees || !strings.Contains(text, "unfinished jobs") {

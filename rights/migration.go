@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -40,11 +40,11 @@ type Export struct {
 
 // ExportAuth returns the Export for a caller who administers the cluster or may read all keys of
 // the namespace.
-func (g *Guard) ExportAuth(ctx context.Context, where cluster.Namespace, withAuth bool) (Export, error) {
+func (g *Guard) ExportAuth(ctx context.Context, where api.Namespace, withAuth bool) (Export, error) {
 	brief, cancel := context.WithTimeout(ctx, quorumWait)
 	defer cancel()
-	if unconfirmed := g.load(brief, cluster.ReadOptions{}); unconfirmed != nil {
-		if err := g.load(ctx, cluster.ReadOptions{Serializable: true}); err != nil {
+	if unconfirmed := g.load(brief, api.ReadOptions{}); unconfirmed != nil {
+		if err := g.load(ctx, api.ReadOptions{Serializable: true}); err != nil {
 			return Export{}, err
 		}
 		if g.table.Load().behind(g.cluster.Floor(where.Shard)) {
@@ -60,7 +60,7 @@ func (g *Guard) ExportAuth(ctx context.Context, where cluster.Namespace, withAut
 		return refusal
 	})
 	if refusal != nil {
-		return Export{}, &cluster.RefusedError{Refusal: refusal}
+		return Export{}, &api.RefusedError{Refusal: refusal}
 	}
 	export.Exists = t.users.Len()+t.roles.Len() > 0
 	mapping, _ := callerOf(ctx).fixedMapping()
@@ -95,7 +95,7 @@ func (t *table) records() *queryv1.Rights {
 }
 
 // PlanImport returns how etcd's users and roles would be added, to a cluster administrator.
-func (g *Guard) PlanImport(ctx context.Context, where cluster.Namespace, auth etcdauth.State) (etcdauth.Plan, error) {
+func (g *Guard) PlanImport(ctx context.Context, where api.Namespace, auth etcdauth.State) (etcdauth.Plan, error) {
 	t, err := g.administrators(ctx)
 	if err != nil {
 		return etcdauth.Plan{}, err
@@ -121,7 +121,7 @@ func wholeRole(step []*logv1.Command) *logv1.Command {
 
 // alreadyExists reports whether a user or role was added after the plan, for example by an attempt whose node has crashed.
 func alreadyExists(err error) bool {
-	rejected, ok := errors.AsType[*cluster.RefusedError](err)
+	rejected, ok := errors.AsType[*api.RefusedError](err)
 	return ok && (rejected.Refusal.GetReason() == logv1.Reason_REASON_ROLE_EXISTS || rejected.Refusal.GetReason() == logv1.Reason_REASON_USER_EXISTS)
 }
 

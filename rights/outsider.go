@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
@@ -41,7 +41,7 @@ func (p *proposal) checkOutsider(ctx context.Context, by *user, cmd *logv1.Comma
 	if !ok || !by.outsider(cmd.GetNamespaceId()) {
 		return nil, nil
 	}
-	answer, err := p.guard.cluster.Query(ctx, p.shard, cluster.ReadOptions{}, &queryv1.Query{
+	answer, err := p.guard.cluster.Query(ctx, p.shard, api.ReadOptions{}, &queryv1.Query{
 		NamespaceId: cmd.GetNamespaceId(), Body: &queryv1.Query_GetLease{GetLease: &queryv1.GetLease{LeaseId: leaseID}},
 	})
 	if err != nil || answer.GetRefusal() != nil || answer.GetGetLease().GetLease().GetOwner() == by.GetId() {

@@ -5,29 +5,29 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 )
 
 // Placement returns this node's view of the replicas. Like Status, it has no caller: pass it through
 // Viewer.Placement before a client sees its shards.
-func (g *Guard) Placement() cluster.Placement { return g.cluster.Governor().Placement() }
+func (g *Guard) Placement() api.Placement { return g.cluster.Governor().Placement() }
 
 // Placement removes the namespaces in which the viewer may do nothing, and the size of each shard
 // that has a namespace whose size it may not see.
-func (v Viewer) Placement(all cluster.Placement) cluster.Placement {
+func (v Viewer) Placement(all api.Placement) api.Placement {
 	all.Shards = slices.Clone(all.Shards)
 	for i := range all.Shards {
 		shard := &all.Shards[i]
-		if slices.ContainsFunc(shard.Namespaces, func(ns cluster.Namespace) bool { return !v.user.seesSize(ns.ID) }) {
+		if slices.ContainsFunc(shard.Namespaces, func(ns api.Namespace) bool { return !v.user.seesSize(ns.ID) }) {
 			shard.Bytes = 0
 		}
-		shard.Namespaces = slices.DeleteFunc(slices.Clone(shard.Namespaces), func(ns cluster.Namespace) bool { return !v.user.enters(ns.ID) })
+		shard.Namespaces = slices.DeleteFunc(slices.Clone(shard.Namespaces), func(ns api.Namespace) bool { return !v.user.enters(ns.ID) })
 	}
 	return all
 }
 
 // SetPlacement enables placement or changes its policy.
-func (g *Guard) SetPlacement(ctx context.Context, change cluster.PlacementChange) (effect cluster.PlacementEffect, err error) {
+func (g *Guard) SetPlacement(ctx context.Context, change api.PlacementChange) (effect api.PlacementEffect, err error) {
 	err = g.administer(ctx, describePlacement(change), func(ctx context.Context) error {
 		effect, err = g.cluster.Governor().SetPlacement(ctx, change)
 		return err
@@ -35,7 +35,7 @@ func (g *Guard) SetPlacement(ctx context.Context, change cluster.PlacementChange
 	return effect, err
 }
 
-func describePlacement(change cluster.PlacementChange) string {
+func describePlacement(change api.PlacementChange) string {
 	what := "set the placement"
 	if change.Replicas != 0 {
 		what += fmt.Sprint(", replicas ", change.Replicas)
@@ -78,7 +78,7 @@ func (g *Guard) MoveShard(ctx context.Context, shard uint64, from, to string) er
 }
 
 // DropShard deletes a shard, and returns the namespaces that were deleted with it.
-func (g *Guard) DropShard(ctx context.Context, shard uint64, opts cluster.DropOptions) (namespaces []string, err error) {
+func (g *Guard) DropShard(ctx context.Context, shard uint64, opts api.DropOptions) (namespaces []string, err error) {
 	what := fmt.Sprint("drop shard ", shard)
 	if opts.Lost {
 		what = fmt.Sprint("drop lost shard ", shard)

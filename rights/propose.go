@@ -6,21 +6,21 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // Propose proposes a command if the caller may do what it does.
 func (g *Guard) Propose(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error) {
-	var only cluster.Outcome
-	g.ProposeAll(ctx, shard, []*logv1.Command{cmd}, func(decided []cluster.Outcome) { only = decided[0] })
+	var only api.Outcome
+	g.ProposeAll(ctx, shard, []*logv1.Command{cmd}, func(decided []api.Outcome) { only = decided[0] })
 	return only.Result, only.Err
 }
 
 // ProposeAll proposes the commands among cmds whose callers may do what they do, and refuses
 // the others. It calls decided as cluster.ProposeAll does.
-func (g *Guard) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]cluster.Outcome)) {
+func (g *Guard) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]api.Outcome)) {
 	p := proposal{guard: g, ctx: ctx, shard: shard, cmds: cmds, decided: decided}
 	for p.attempt(ctx) {
 		// A right was taken away after the commands were let in: decide by what is left.
@@ -37,7 +37,7 @@ type proposal struct {
 	ctx     context.Context // of the call, for the record
 	shard   uint64
 	cmds    []*logv1.Command
-	decided func([]cluster.Outcome)
+	decided func([]api.Outcome)
 	// late has the indexes of those that a shard refused because of their stamps, nil before
 	// the first attempt.
 	late []int
@@ -61,7 +61,7 @@ func (p *proposal) attempt(ctx context.Context) (again bool) {
 	if len(cmds) == 0 {
 		return false
 	}
-	p.guard.cluster.ProposeAll(ctx, p.shard, cmds, func(outcomes []cluster.Outcome) {
+	p.guard.cluster.ProposeAll(ctx, p.shard, cmds, func(outcomes []api.Outcome) {
 		for i := range outcomes {
 			if indexes != nil {
 				outcomes[i].Index = indexes[outcomes[i].Index]
@@ -73,7 +73,7 @@ func (p *proposal) attempt(ctx context.Context) (again bool) {
 }
 
 // deliver passes outcomes on, except for the commands that have to be decided anew.
-func (p *proposal) deliver(outcomes []cluster.Outcome) {
+func (p *proposal) deliver(outcomes []api.Outcome) {
 	kept := outcomes[:0]
 	for _, o := range outcomes {
 		switch {
@@ -111,7 +111,7 @@ func (p *proposal) insist(cmd *logv1.Command) bool {
 }
 
 // record puts a decided command on record, if it has to be there.
-func (p *proposal) record(o cluster.Outcome) {
+func (p *proposal) record(o api.Outcome) {
 	if p.guard.audit == nil {
 		return
 	}
@@ -135,9 +135,9 @@ func (p *proposal) record(o cluster.Outcome) {
 }
 
 func (p *proposal) giveUp(err error) {
-	outcomes := make([]cluster.Outcome, len(p.late))
+	outcomes := make([]api.Outcome, len(p.late))
 	for i, index := range p.late {
-		outcomes[i] = cluster.Outcome{Index: index, Err: err}
+		outcomes[i] = api.Outcome{Index: index, Err: err}
 	}
 	p.decided(outcomes)
 }
@@ -151,7 +151,7 @@ func (p *proposal) admit(ctx context.Context, cmds []*logv1.Command, indexes []i
 		}
 		return cmds, indexes
 	}
-	var refused []cluster.Outcome
+	var refused []api.Outcome
 	admitted, places := make([]*logv1.Command, 0, len(cmds)), make([]int, 0, len(cmds))
 	for i, cmd := range cmds {
 		place := i
@@ -159,7 +159,7 @@ func (p *proposal) admit(ctx context.Context, cmds []*logv1.Command, indexes []i
 			place = indexes[i]
 		}
 		if result, err := p.admitOne(ctx, cmd); result != nil || err != nil {
-			refused = append(refused, cluster.Outcome{Index: place, Result: result, Err: err})
+			refused = append(refused, api.Outcome{Index: place, Result: result, Err: err})
 			continue
 		}
 		admitted, places = append(admitted, cmd), append(places, place)

@@ -3,14 +3,14 @@ package rights
 import (
 	"context"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // Query answers a query if the caller may see the answer.
-func (g *Guard) Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (g *Guard) Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	var only *queryv1.Answer
 	err := g.QueryAll(ctx, shard, read, []*queryv1.Query{q}, func(_ int, answer *queryv1.Answer) { only = answer })
 	return only, err
@@ -18,7 +18,7 @@ func (g *Guard) Query(ctx context.Context, shard uint64, read cluster.ReadOption
 
 // QueryAll answers queries as cluster.QueryAll does. Those whose answer the caller may not see
 // are refused, and lists leave out what the caller may not see.
-func (g *Guard) QueryAll(ctx context.Context, shard uint64, read cluster.ReadOptions, queries []*queryv1.Query,
+func (g *Guard) QueryAll(ctx context.Context, shard uint64, read api.ReadOptions, queries []*queryv1.Query,
 	answered func(i int, answer *queryv1.Answer)) error {
 	for next := 0; next < len(queries); {
 		t := g.table.Load()
@@ -52,7 +52,7 @@ func (t *table) open(ctx context.Context, q *queryv1.Query) bool {
 
 // askAll asks queries that a table permits. If the shard has heard of later rights by the time
 // that it answers, nothing is answered, and the caller decides anew.
-func (g *Guard) askAll(ctx context.Context, t *table, shard uint64, read cluster.ReadOptions, queries []*queryv1.Query,
+func (g *Guard) askAll(ctx context.Context, t *table, shard uint64, read api.ReadOptions, queries []*queryv1.Query,
 	answered func(i int, answer *queryv1.Answer)) (done int, err error) {
 	late, first := false, true
 	err = g.cluster.QueryAll(ctx, shard, read, queries, func(i int, answer *queryv1.Answer) {
@@ -75,7 +75,7 @@ func (g *Guard) askAll(ctx context.Context, t *table, shard uint64, read cluster
 
 // ask answers one query that is refused by the node's table, or whose answer has to be looked
 // through.
-func (g *Guard) ask(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (g *Guard) ask(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	for {
 		var by *user
 		t, refusal := g.decide(ctx, func(t *table) (refusal *logv1.Refusal) {
@@ -111,6 +111,6 @@ func (g *Guard) ask(ctx context.Context, shard uint64, read cluster.ReadOptions,
 		}
 		// Nothing on this page is visible, and q asks for the next one now. This node has what the
 		// first page was read from.
-		read = cluster.ReadOptions{Serializable: true}
+		read = api.ReadOptions{Serializable: true}
 	}
 }

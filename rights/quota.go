@@ -5,12 +5,13 @@ import (
 	"slices"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // CreateNamespace creates a namespace.
-func (g *Guard) CreateNamespace(ctx context.Context, name string, opts cluster.NamespaceOptions) (created *logv1.Namespace, err error) {
+func (g *Guard) CreateNamespace(ctx context.Context, name string, opts api.NamespaceOptions) (created *logv1.Namespace, err error) {
 	err = g.administer(ctx, "create namespace "+name, func(ctx context.Context) error {
 		created, err = g.cluster.CreateNamespace(ctx, name, opts)
 		return err
@@ -31,7 +32,7 @@ func (g *Guard) SetQuota(ctx context.Context, name string, maxBytes, maxWrites *
 func (g *Guard) NamespaceSizes(ctx context.Context, namespaces []*logv1.Namespace) map[uint32]int64 {
 	t := g.table.Load()
 	u, refusal := t.allow(ctx, 0, func(func(entry.Need)) {})
-	if refusal != nil || t.behind(g.cluster.Floor(cluster.SystemShard)) {
+	if refusal != nil || t.behind(g.cluster.Floor(api.SystemShard)) {
 		return nil
 	}
 	return g.cluster.NamespaceSizes(ctx, slices.DeleteFunc(slices.Clone(namespaces), func(ns *logv1.Namespace) bool { return !u.seesSize(ns.GetId()) }))

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -34,7 +34,7 @@ func isRelease(cmd *logv1.Command) bool {
 // admitRelease decides on a release for which its user has no permission. It returns nil if the command
 // may be proposed, and otherwise its result. So only a command that ends something reaches the log.
 func (p *proposal) admitRelease(ctx context.Context, cmd *logv1.Command, denial *logv1.Refusal) (*logv1.Result, error) {
-	answer, err := p.guard.cluster.Query(ctx, p.shard, cluster.ReadOptions{}, &queryv1.Query{
+	answer, err := p.guard.cluster.Query(ctx, p.shard, api.ReadOptions{}, &queryv1.Query{
 		NamespaceId: cmd.GetNamespaceId(), Body: &queryv1.Query_CheckRelease{CheckRelease: &queryv1.CheckRelease{Command: cmd}},
 	})
 	if err != nil {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
@@ -17,7 +17,7 @@ func (p *proposal) checkRun(ctx context.Context, by *user, cmd *logv1.Command) (
 	if run == nil || by.root {
 		return nil, nil
 	}
-	answer, err := p.guard.cluster.Query(ctx, p.shard, cluster.ReadOptions{}, &queryv1.Query{
+	answer, err := p.guard.cluster.Query(ctx, p.shard, api.ReadOptions{}, &queryv1.Query{
 		NamespaceId: cmd.GetNamespaceId(), Body: &queryv1.Query_GetSchedule{GetSchedule: &queryv1.GetSchedule{Name: run.GetName()}},
 	})
 	if err != nil || answer.GetRefusal().GetReason() == logv1.Reason_REASON_SCHEDULE_NOT_FOUND {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -16,7 +16,7 @@ import (
 
 // EtcdNamespace returns the namespace that the caller is mapped to. If mapped is false, the node's
 // own setting applies. It fails if the namespace was deleted.
-func (g *Guard) EtcdNamespace(ctx context.Context) (where cluster.Namespace, mapped bool, err error) {
+func (g *Guard) EtcdNamespace(ctx context.Context) (where api.Namespace, mapped bool, err error) {
 	c := callerOf(ctx)
 	if g == nil || c == nil {
 		return where, false, nil
@@ -63,7 +63,7 @@ func (g *Guard) currentMapping(ctx context.Context, c *caller) uint32 {
 	t := g.table.Load()
 	id, known := t.mappingOf(ctx)
 	// The user may have been added or mapped through another node a moment ago.
-	outdated := !known && (c.login != nil || c.cert != nil) || t.behind(g.cluster.Floor(cluster.SystemShard))
+	outdated := !known && (c.login != nil || c.cert != nil) || t.behind(g.cluster.Floor(api.SystemShard))
 	if outdated && !g.leaderless() {
 		if now, err := g.latest(ctx); err == nil && now != t {
 			id, _ = now.mappingOf(ctx)
@@ -85,13 +85,13 @@ func (t *table) mappingOf(ctx context.Context) (id uint32, known bool) {
 }
 
 // namespaceByID looks an ID that this node does not know up linearizably before it is rejected.
-func (g *Guard) namespaceByID(ctx context.Context, id uint32) (cluster.Namespace, error) {
+func (g *Guard) namespaceByID(ctx context.Context, id uint32) (api.Namespace, error) {
 	if where, found := g.cluster.LocalNamespaceByID(id); found {
 		return where, nil
 	}
 	all, err := g.cluster.ListNamespaces(ctx)
 	if err != nil {
-		return cluster.Namespace{}, err
+		return api.Namespace{}, err
 	}
 	for _, ns := range all {
 		if ns.GetId() == id && ns.GetState() == logv1.Namespace_STATE_ACTIVE {
@@ -99,7 +99,7 @@ func (g *Guard) namespaceByID(ctx context.Context, id uint32) (cluster.Namespace
 			return g.cluster.Namespace(ctx, fmt.Sprintf("%s@%d", ns.GetName(), id))
 		}
 	}
-	return cluster.Namespace{}, &cluster.RefusedError{Refusal: &logv1.Refusal{
+	return api.Namespace{}, &api.RefusedError{Refusal: &logv1.Refusal{
 		Reason: logv1.Reason_REASON_NAMESPACE_NOT_FOUND,
 		Detail: "the namespace of this user was deleted; an administrator can assign another with `conclave user set`",
 	}}
@@ -124,7 +124,7 @@ func (g *Guard) Remapped(ctx context.Context) error {
 		if t.GetEnabled() {
 			if u, refusal := t.who(ctx); refusal == nil {
 				if refusal = u.checkMapping(ctx); refusal != nil {
-					return &cluster.RefusedError{Refusal: refusal}
+					return &api.RefusedError{Refusal: refusal}
 				}
 			}
 		}
@@ -138,9 +138,9 @@ func (g *Guard) Remapped(ctx context.Context) error {
 
 // NamespaceForMapping finds a namespace for a cluster administrator. Other callers do not learn
 // whether it exists.
-func (g *Guard) NamespaceForMapping(ctx context.Context, name string) (cluster.Namespace, error) {
+func (g *Guard) NamespaceForMapping(ctx context.Context, name string) (api.Namespace, error) {
 	if _, err := g.administrators(ctx); err != nil {
-		return cluster.Namespace{}, err
+		return api.Namespace{}, err
 	}
 	return g.cluster.Namespace(ctx, name)
 }
@@ -155,7 +155,7 @@ func (g *Guard) AllNamespaces(ctx context.Context) ([]*logv1.Namespace, error) {
 }
 
 // SetEtcdNamespace maps a user to a namespace. The zero Namespace removes the mapping.
-func (g *Guard) SetEtcdNamespace(ctx context.Context, name string, where cluster.Namespace) error {
+func (g *Guard) SetEtcdNamespace(ctx context.Context, name string, where api.Namespace) error {
 	what := "clear the etcd namespace of " + name
 	if where.ID != 0 {
 		what = "set the etcd namespace of " + name + " to " + where.Name

@@ -5,7 +5,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -18,7 +18,7 @@ func TestCallKeepsTheMappingThatChoseItsNamespace(t *testing.T) {
 	c := inprocess.Alone(t)
 	enable(t, c)
 	g := NewGuard(c, Config{Log: zerolog.Nop()})
-	blue, err := c.CreateNamespace(t.Context(), "blue", cluster.NamespaceOptions{})
+	blue, err := c.CreateNamespace(t.Context(), "blue", api.NamespaceOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestCallKeepsTheMappingThatChoseItsNamespace(t *testing.T) {
 		if result.GetRefusal().GetReason() != logv1.Reason_REASON_PERMISSION_DENIED {
 			t.Errorf("a write: %v, %v", result, err)
 		}
-		answer, err := g.Query(call, where.Shard, cluster.ReadOptions{}, &queryv1.Query{NamespaceId: where.ID, Body: &queryv1.Query_Range{Range: &logv1.Range{Key: []byte("k")}}})
+		answer, err := g.Query(call, where.Shard, api.ReadOptions{}, &queryv1.Query{NamespaceId: where.ID, Body: &queryv1.Query_Range{Range: &logv1.Range{Key: []byte("k")}}})
 		if answer.GetRefusal().GetReason() != logv1.Reason_REASON_PERMISSION_DENIED {
 			t.Errorf("a read: %v, %v", answer, err)
 		}

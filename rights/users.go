@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -106,11 +106,11 @@ func (g *Guard) administrators(ctx context.Context) (*table, error) {
 
 // AddUser adds a user; an empty password is none.
 func (g *Guard) AddUser(ctx context.Context, name, password string, roles []string) error {
-	return g.AddMappedUser(ctx, name, password, roles, cluster.Namespace{})
+	return g.AddMappedUser(ctx, name, password, roles, api.Namespace{})
 }
 
 // AddMappedUser adds a user who gets a namespace through etcd's APIs, unless that is zero.
-func (g *Guard) AddMappedUser(ctx context.Context, name, password string, roles []string, where cluster.Namespace) error {
+func (g *Guard) AddMappedUser(ctx context.Context, name, password string, roles []string, where api.Namespace) error {
 	if _, err := g.administrators(ctx); err != nil {
 		return err // before a hash is computed for it
 	}
@@ -180,11 +180,11 @@ func (g *Guard) Change(ctx context.Context, what string, cmd *logv1.Command) err
 	if err != nil {
 		return err
 	}
-	if err := g.load(ctx, cluster.ReadOptions{Serializable: true}); err != nil {
+	if err := g.load(ctx, api.ReadOptions{Serializable: true}); err != nil {
 		return err
 	}
 	if g.settle(ctx) != nil {
-		return cluster.ErrUnfinished
+		return api.ErrUnfinished
 	}
 	return nil
 }

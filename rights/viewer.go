@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
@@ -39,14 +40,14 @@ func (g *Guard) Viewer(ctx context.Context) (Viewer, error) {
 		t, refusal = g.decide(ctx, identify)
 	}
 	if refusal != nil {
-		return Viewer{}, &cluster.RefusedError{Refusal: refusal}
+		return Viewer{}, &api.RefusedError{Refusal: refusal}
 	}
 	return Viewer{user: by, enabled: t.GetEnabled(), revision: t.GetRevision()}, nil
 }
 
 // leaderless reports whether this node knows no leader of the shard that has the permissions.
 func (g *Guard) leaderless() bool {
-	return slices.ContainsFunc(g.cluster.Status().Shards, func(s cluster.ShardStatus) bool { return s.Shard == cluster.SystemShard && s.Leader == "" })
+	return slices.ContainsFunc(g.cluster.Status().Shards, func(s api.ShardStatus) bool { return s.Shard == api.SystemShard && s.Leader == "" })
 }
 
 // ID returns the viewer's ID, which changes with any user, role or permission.

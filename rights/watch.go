@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -70,7 +70,7 @@ func (g *Guard) follow(ctx context.Context, shard uint64, namespace uint32, need
 	}
 	t, refusal := g.decide(ctx, decision)
 	if refusal != nil {
-		return nil, &cluster.RefusedError{Refusal: refusal}
+		return nil, &api.RefusedError{Refusal: refusal}
 	}
 	by := callerOf(ctx)
 	var decided atomic.Pointer[table]
@@ -87,12 +87,12 @@ func (g *Guard) follow(ctx context.Context, shard uint64, namespace uint32, need
 			var err error
 			if now, err = g.latest(waiting); err != nil {
 				// The client may continue at another node. The timeout is not the caller's, so it is not wrapped.
-				return fmt.Errorf("%w: cannot read the latest permissions: %v", cluster.ErrUnavailable, err)
+				return fmt.Errorf("%w: cannot read the latest permissions: %v", api.ErrUnavailable, err)
 			}
 		}
 		if refusal := decision(now); refusal != nil {
 			g.refused(ctx, now, refusal)
-			return &cluster.RefusedError{Refusal: refusal}
+			return &api.RefusedError{Refusal: refusal}
 		}
 		decided.Store(now)
 		return nil

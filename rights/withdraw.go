@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
@@ -32,7 +32,7 @@ func (g *Guard) Withdraw(ctx context.Context, shard uint64, cmd *logv1.Command, 
 		return err
 	}
 	// Canceling does not remove a party whose round has begun.
-	answer, err := g.cluster.Query(ctx, shard, cluster.ReadOptions{}, &queryv1.Query{
+	answer, err := g.cluster.Query(ctx, shard, api.ReadOptions{}, &queryv1.Query{
 		NamespaceId: cmd.GetNamespaceId(), Body: &queryv1.Query_GetTicket{GetTicket: &queryv1.GetTicket{Ticket: ticket}},
 	})
 	if end := answer.GetGetTicket(); err == nil && end.GetOutcome() == logv1.TicketOutcome_TICKET_OUTCOME_GRANTED {

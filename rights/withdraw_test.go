@@ -7,7 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/test/rig/inprocess"
@@ -48,7 +48,7 @@ func TestWithdraw(t *testing.T) {
 	}
 	owns := func(lease int64) []string {
 		t.Helper()
-		answer, err := c.Query(t.Context(), where.Shard, cluster.ReadOptions{}, &queryv1.Query{
+		answer, err := c.Query(t.Context(), where.Shard, api.ReadOptions{}, &queryv1.Query{
 			NamespaceId: where.ID, Body: &queryv1.Query_GetLease{GetLease: &queryv1.GetLease{LeaseId: lease}},
 		})
 		if err != nil {

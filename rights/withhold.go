@@ -3,7 +3,7 @@ package rights
 import (
 	"fmt"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
@@ -11,7 +11,7 @@ import (
 // withhold removes the holder from a refusal unless the caller may read the resource. The write
 // permission suffices to be rejected because of another holder. The refusal keeps its revision, which
 // may equal the current token: a token is not a credential.
-func (p *proposal) withhold(o *cluster.Outcome) {
+func (p *proposal) withhold(o *api.Outcome) {
 	refusal := o.Result.GetRefusal()
 	if refusal.GetHolder() == nil {
 		return
@@ -41,7 +41,7 @@ func (p *proposal) withhold(o *cluster.Outcome) {
 
 // withholdCycle removes from a deadlock error the mutexes that the caller may not read, and
 // their holders. The first entry of the cycle is the caller's own request.
-func (p *proposal) withholdCycle(o *cluster.Outcome) {
+func (p *proposal) withholdCycle(o *api.Outcome) {
 	if len(o.Result.GetRefusal().GetCircle()) == 0 {
 		return
 	}

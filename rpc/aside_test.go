@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/rpc"
@@ -38,7 +38,7 @@ func TestNodeStepsAsideAndReturns(t *testing.T) {
 	well, fitness := newSite(t), new(testkit.Fitness)
 	s := serveConfig(t, well.node, rpc.Config{Condition: fitness.Condition, Probes: rpc.Probes{
 		Responsive: func() error { return nil },
-		Read: func(context.Context, cluster.ReadOptions) error {
+		Read: func(context.Context, api.ReadOptions) error {
 			if fitness.Condition().Aside() {
 				return context.DeadlineExceeded // the disk hangs
 			}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -292,7 +292,7 @@ func (h authHandler) change(ctx context.Context, what string, look func(*check),
 
 // rightsChanged returns the error of a change of rights.
 func rightsChanged(ctx context.Context, err error) error {
-	if errors.Is(err, cluster.ErrUnfinished) {
+	if errors.Is(err, api.ErrUnfinished) {
 		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN, "%s", err)
 	}
 	if err != nil {

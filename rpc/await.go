@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -18,7 +18,7 @@ import (
 //
 // The place outlives the call (promise R4): only the wait's bound, the end of the
 // session, the Cancel calls and the loss of the permission end it.
-func (s *core) await(ctx context.Context, where cluster.Namespace, cmd *logv1.Command, ticket int64, index uint64) (*queryv1.TicketEvent, error) {
+func (s *core) await(ctx context.Context, where api.Namespace, cmd *logv1.Command, ticket int64, index uint64) (*queryv1.TicketEvent, error) {
 	grant, err := s.awaitEnd(ctx, where, cmd, ticket, index)
 	if err == nil || apierror.From(err).Info.GetReason() != conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED {
 		return grant, err
@@ -33,7 +33,7 @@ func (s *core) await(ctx context.Context, where cluster.Namespace, cmd *logv1.Co
 }
 
 // awaitEnd waits for the end of a ticket, and returns the grant.
-func (s *core) awaitEnd(ctx context.Context, where cluster.Namespace, cmd *logv1.Command, ticket int64, index uint64) (*queryv1.TicketEvent, error) {
+func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Command, ticket int64, index uint64) (*queryv1.TicketEvent, error) {
 	ctx, done := s.edge.Waiting(rights.Waiting(ctx, cmd))
 	defer done()
 	ctx, released := s.whileLed(ctx, where.Shard)
@@ -47,7 +47,7 @@ func (s *core) awaitEnd(ctx context.Context, where cluster.Namespace, cmd *logv1
 	}
 	defer sub.Close()
 
-	read := cluster.ReadOptions{Serializable: true, MinIndex: index}
+	read := api.ReadOptions{Serializable: true, MinIndex: index}
 	for {
 		answer, err := s.ask(ctx, where, read, &queryv1.Query{
 			Body: &queryv1.Query_GetTicket{GetTicket: &queryv1.GetTicket{Ticket: ticket}},
@@ -115,7 +115,7 @@ func stillInLine(ctx context.Context, err error) error {
 		return cause
 	}
 	// These errors would tell the caller that its request had no effect.
-	unreachable := errors.Is(err, cluster.ErrNoLeader) || errors.Is(err, cluster.ErrUnavailable) || refusedWith(err, logv1.Reason_REASON_STALE_RIGHTS)
+	unreachable := errors.Is(err, api.ErrNoLeader) || errors.Is(err, api.ErrUnavailable) || refusedWith(err, logv1.Reason_REASON_STALE_RIGHTS)
 	if ctx.Err() == nil && !unreachable {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -25,7 +25,7 @@ func (u unreachable) Subscribe(ctx context.Context, _ uint64, _ feed.Filter) (*f
 	case <-u.giveUp:
 	case <-ctx.Done():
 	}
-	return nil, cluster.ErrUnavailable
+	return nil, api.ErrUnavailable
 }
 
 // Promise R4: the caller has a place in line, so it must not be told that its request had no effect.
@@ -56,7 +56,7 @@ type refusing struct {
 }
 
 func (r refusing) Subscribe(context.Context, uint64, feed.Filter) (*feed.Subscription, error) {
-	return nil, &cluster.RefusedError{Refusal: r.refusal}
+	return nil, &api.RefusedError{Refusal: r.refusal}
 }
 
 // Promise R4: after a denial that the node cannot confirm, the caller still has its position in the wait queue.
@@ -73,7 +73,7 @@ func TestAwaitWithUnconfirmedDenial(t *testing.T) {
 			}
 
 			l.core.cluster = l.fake
-			l.query = func(context.Context, cluster.ReadOptions, *queryv1.Query) (*queryv1.Answer, error) {
+			l.query = func(context.Context, api.ReadOptions, *queryv1.Query) (*queryv1.Answer, error) {
 				return &queryv1.Answer{Refusal: refusal}, nil
 			}
 			if got := reasonOf((<-l.acquire(t.Context())).err); got != want {

@@ -9,7 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/format/backup"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -58,7 +58,7 @@ func (h clusterHandler) BackupNamespace(ctx context.Context, req *conclavev1.Bac
 	if err := checkFileVersion(req.GetFileVersion()); err != nil {
 		return err
 	}
-	name := cmp.Or(req.GetNamespace(), cluster.DefaultNamespace)
+	name := cmp.Or(req.GetNamespace(), api.DefaultNamespace)
 	if req.GetRescue() && req.GetFromRevision() != 0 {
 		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "rescue and from_revision cannot both be set")
 	}
@@ -150,7 +150,7 @@ func restoreFailed(ctx context.Context, err error) error {
 			return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "%s; nothing was restored", err)
 		}
 	}
-	if large, ok := errors.AsType[*cluster.FitError](err); ok {
+	if large, ok := errors.AsType[*api.FitError](err); ok {
 		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_NO_SPACE, "nothing was restored, because %s", large)
 	}
 	return apierror.Undecided(ctx, err)

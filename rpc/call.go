@@ -7,7 +7,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -21,10 +21,10 @@ import (
 )
 
 // linearizable is the default for reads.
-var linearizable = cluster.ReadOptions{}
+var linearizable = api.ReadOptions{}
 
 // local reads the state of this node without asking the leader.
-var local = cluster.ReadOptions{Serializable: true}
+var local = api.ReadOptions{Serializable: true}
 
 // core is shared by all handlers.
 type core struct {
@@ -88,7 +88,7 @@ func asked(req interface{ GetNamespace() string }, look func(c *check)) error {
 
 // propose proposes a command in the request's namespace. It returns an error if the
 // command is refused.
-func (s *core) propose(ctx context.Context, req mutation, cmd *logv1.Command) (*logv1.Result, cluster.Namespace, error) {
+func (s *core) propose(ctx context.Context, req mutation, cmd *logv1.Command) (*logv1.Result, api.Namespace, error) {
 	where, err := s.cluster.Namespace(ctx, req.GetNamespace())
 	if err != nil {
 		return nil, where, apierror.Unanswered(ctx, err)
@@ -113,7 +113,7 @@ func (s *core) nameLeader(ctx context.Context, shard uint64) {
 }
 
 // query queries the request's namespace. It returns an error if the query is refused.
-func (s *core) query(ctx context.Context, namespace string, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (s *core) query(ctx context.Context, namespace string, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	where, err := s.cluster.Namespace(ctx, namespace)
 	if err != nil {
 		return nil, apierror.Unanswered(ctx, err)
@@ -122,7 +122,7 @@ func (s *core) query(ctx context.Context, namespace string, read cluster.ReadOpt
 }
 
 // ask is query for a namespace that has been resolved.
-func (s *core) ask(ctx context.Context, where cluster.Namespace, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (s *core) ask(ctx context.Context, where api.Namespace, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	q.NamespaceId = where.ID
 	answer, err := s.cluster.Query(ctx, where.Shard, read, q)
 	return apierror.Answered(ctx, answer, err)

@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -53,7 +53,7 @@ func mutate[Req, Res procedures.Message](ctx context.Context, s *core, req Req, 
 	}
 	if c.followUp != nil {
 		q := c.followUp(result)
-		answer, err := s.ask(ctx, where, cluster.ReadOptions{Serializable: true, MinIndex: result.GetIndex()}, q.query)
+		answer, err := s.ask(ctx, where, api.ReadOptions{Serializable: true, MinIndex: result.GetIndex()}, q.query)
 		if err != nil {
 			return none, err
 		}
@@ -140,7 +140,7 @@ func (q question[Res]) untyped() question[procedures.Message] {
 
 func (c anyChange) Namespace() string { return c.of.GetNamespace() }
 
-func (c anyChange) Proposal(where cluster.Namespace) *logv1.Command {
+func (c anyChange) Proposal(where api.Namespace) *logv1.Command {
 	c.command.NamespaceId = where.ID
 	c.command.RequestId = translate.RequestID(c.of.GetRequestId())
 	return c.command
@@ -177,7 +177,7 @@ func (c anyChange) Ungranted(err error) proto.Message {
 
 func (q anyQuestion) Namespace() string { return q.namespace }
 
-func (q anyQuestion) Query(where cluster.Namespace) *queryv1.Query {
+func (q anyQuestion) Query(where api.Namespace) *queryv1.Query {
 	q.query.NamespaceId = where.ID
 	return q.query
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -35,7 +36,7 @@ func (h clusterHandler) ListMembers(ctx context.Context, req *conclavev1.ListMem
 	return out, nil
 }
 
-func member(m cluster.Member, leader string, placement cluster.Placement) *conclavev1.Member {
+func member(m cluster.Member, leader string, placement api.Placement) *conclavev1.Member {
 	out := &conclavev1.Member{
 		Name:       m.Node.GetName(),
 		PeerUrl:    m.Node.GetPeerUrl(),
@@ -85,7 +86,7 @@ func (h clusterHandler) ReplaceMember(ctx context.Context, req *conclavev1.Repla
 // unfinished returns the error of a change of members. The cluster goes on with one that only
 // lacks a majority.
 func unfinished(ctx context.Context, err error, what string) error {
-	if !errors.Is(err, cluster.ErrUnavailable) && !errors.Is(err, cluster.ErrOutcomeUnknown) {
+	if !errors.Is(err, api.ErrUnavailable) && !errors.Is(err, api.ErrOutcomeUnknown) {
 		return apierror.Undecided(ctx, err)
 	}
 	f := apierror.New(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN,

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
@@ -48,7 +49,7 @@ func TestCompareHashes(t *testing.T) {
 func TestCompareHashesAfterASlowShard(t *testing.T) {
 	f, c, _ := newFake()
 	status := ledBy("a")
-	status.Shards = append(status.Shards, cluster.ShardStatus{Shard: 4})
+	status.Shards = append(status.Shards, api.ShardStatus{Shard: 4})
 	f.set(status)
 	c.cluster = administered{fake: f, hashes: []cluster.NodeHash{{Node: "a", Hash: "x"}}}
 	ctx, cancel := context.WithTimeout(t.Context(), 0)
@@ -77,7 +78,7 @@ func TestStatusTellsProblems(t *testing.T) {
 func TestMoveLeaderFails(t *testing.T) {
 	f, c, _ := newFake()
 	f.set(ledBy("a"))
-	c.cluster = administered{fake: f, transfer: cluster.ErrUnavailable}
+	c.cluster = administered{fake: f, transfer: api.ErrUnavailable}
 	_, err := clusterHandler{core: c}.MoveLeader(t.Context(), &conclavev1.MoveLeaderRequest{To: "b"})
 	if err == nil || err.Error() != "the leadership transfer to b timed out; check that the node is running and has caught up" {
 		t.Errorf("%v", err)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -44,8 +44,8 @@ func TestPanicIsInternal(t *testing.T) {
 // The log is quiet about what clients do wrong, and about refusals.
 func TestLogIsQuiet(t *testing.T) {
 	for _, err := range []error{
-		&cluster.RefusedError{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_GUARD_FAILED}},
-		cluster.ErrNoLeader, cluster.ErrOverloaded, context.Canceled,
+		&api.RefusedError{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_GUARD_FAILED}},
+		api.ErrNoLeader, api.ErrOverloaded, context.Canceled,
 	} {
 		f, _, _ := newFake()
 		f.propose = func(context.Context, *logv1.Command) (*logv1.Result, error) { return nil, err }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -81,7 +81,7 @@ func (h electionHandler) observe(ctx context.Context, req *conclavev1.ObserveEle
 }
 
 // tellLeader sends the current leader and returns the revision that was read.
-func (h electionHandler) tellLeader(ctx context.Context, where cluster.Namespace, name string, read cluster.ReadOptions, send func(*conclavev1.ObserveElectionResponse) error) (int64, error) {
+func (h electionHandler) tellLeader(ctx context.Context, where api.Namespace, name string, read api.ReadOptions, send func(*conclavev1.ObserveElectionResponse) error) (int64, error) {
 	answer, err := h.ask(ctx, where, read, electionQuery(name, 0))
 	if err != nil {
 		return 0, apierror.Unanswered(ctx, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -29,7 +30,7 @@ type fake struct {
 	leaderURLs []string
 
 	propose func(context.Context, *logv1.Command) (*logv1.Result, error)
-	query   func(context.Context, cluster.ReadOptions, *queryv1.Query) (*queryv1.Answer, error)
+	query   func(context.Context, api.ReadOptions, *queryv1.Query) (*queryv1.Answer, error)
 
 	mu       sync.Mutex
 	revision int64
@@ -50,21 +51,21 @@ func newFake() (f *fake, c *core, drain context.CancelFunc) {
 	}, drain
 }
 
-func (f *fake) Namespace(_ context.Context, name string) (cluster.Namespace, error) {
+func (f *fake) Namespace(_ context.Context, name string) (api.Namespace, error) {
 	if name != "" && name != "default" {
-		return cluster.Namespace{}, &cluster.RefusedError{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_NAMESPACE_NOT_FOUND}}
+		return api.Namespace{}, &api.RefusedError{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_NAMESPACE_NOT_FOUND}}
 	}
-	return cluster.Namespace{Name: "default", ID: 1, Shard: 2}, nil
+	return api.Namespace{Name: "default", ID: 1, Shard: 2}, nil
 }
 
 func (f *fake) Propose(ctx context.Context, _ uint64, cmd *logv1.Command) (*logv1.Result, error) {
 	return f.propose(ctx, cmd)
 }
 
-func (f *fake) ProposeAll(ctx context.Context, _ uint64, cmds []*logv1.Command, decided func([]cluster.Outcome)) {
+func (f *fake) ProposeAll(ctx context.Context, _ uint64, cmds []*logv1.Command, decided func([]api.Outcome)) {
 	for i, cmd := range cmds {
 		result, err := f.propose(ctx, cmd)
-		decided([]cluster.Outcome{{Index: i, Result: result, Err: err}})
+		decided([]api.Outcome{{Index: i, Result: result, Err: err}})
 	}
 }
 
@@ -74,13 +75,13 @@ func (f *fake) Stale(uint64) bool { return false }
 
 func (f *fake) HistoryID(uint32) uint64 { return 0 }
 
-func (f *fake) Placement() cluster.Placement { return cluster.Placement{} }
+func (f *fake) Placement() api.Placement { return api.Placement{} }
 
 func (f *fake) Current() bool { return true }
 
 func (f *fake) LeaderURLs(uint64) []string { return f.leaderURLs }
 
-func (f *fake) QueryAll(ctx context.Context, shard uint64, read cluster.ReadOptions, queries []*queryv1.Query,
+func (f *fake) QueryAll(ctx context.Context, shard uint64, read api.ReadOptions, queries []*queryv1.Query,
 	answered func(int, *queryv1.Answer)) error {
 	for i, q := range queries {
 		answer, err := f.Query(ctx, shard, read, q)
@@ -92,7 +93,7 @@ func (f *fake) QueryAll(ctx context.Context, shard uint64, read cluster.ReadOpti
 	return nil
 }
 
-func (f *fake) Query(ctx context.Context, _ uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (f *fake) Query(ctx context.Context, _ uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	if f.query == nil {
 		f.mu.Lock()
 		defer f.mu.Unlock()

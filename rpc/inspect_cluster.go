@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -147,7 +148,7 @@ func available(m cluster.Member) (memory, disk *int64) {
 }
 
 // spareVoters returns how many more voters of a shard may fail without it losing its quorum.
-func spareVoters(shard cluster.PlacedShard, aside map[string]bool) int32 {
+func spareVoters(shard api.PlacedShard, aside map[string]bool) int32 {
 	var voters, reached int32
 	for _, r := range shard.Replicas {
 		if r.Role != "voting" {

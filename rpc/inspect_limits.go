@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/overview"
 	"github.com/conclavehq/conclave/rpc/sentence"
@@ -55,7 +56,7 @@ func (h *inspectHandler) reachedLimits(ctx context.Context, s *overview.Scan) (l
 	for _, shard := range h.cluster.Placement().Shards {
 		if status.Placed && shard.ID == s.Reader.Namespace().Shard {
 			elsewhere := func(node string) bool {
-				return !slices.ContainsFunc(shard.Replicas, func(r cluster.PlacedReplica) bool { return r.Node == node })
+				return !slices.ContainsFunc(shard.Replicas, func(r api.PlacedReplica) bool { return r.Node == node })
 			}
 			status.NoSpace, status.NoMemory = slices.DeleteFunc(status.NoSpace, elsewhere), slices.DeleteFunc(status.NoMemory, elsewhere)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/internal/text/names"
@@ -49,7 +50,7 @@ func (w *warnings) add(message string, subject any) {
 }
 
 // clusterWarnings returns what needs attention although the cluster still serves.
-func clusterWarnings(members []cluster.Member, placement cluster.Placement, alarms []cluster.QuotaAlarm, memoryAdvice func(cluster.Member) string) (lines []string) {
+func clusterWarnings(members []cluster.Member, placement api.Placement, alarms []cluster.QuotaAlarm, memoryAdvice func(cluster.Member) string) (lines []string) {
 	w := warnings{subjects: make(map[string][]string)}
 	var versions []string
 	for _, m := range members {

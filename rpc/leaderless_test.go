@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/leaders"
 )
 
 func ledBy(leader string) cluster.Status {
-	return cluster.Status{Name: "a", Shards: []cluster.ShardStatus{{Shard: 2, Leader: leader, IsLeader: leader == "a"}}}
+	return cluster.Status{Name: "a", Shards: []api.ShardStatus{{Shard: 2, Leader: leader, IsLeader: leader == "a"}}}
 }
 
 // A node that is cut off sends its waits and streams away, and takes them again

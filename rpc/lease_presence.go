@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -83,7 +83,7 @@ func (w *leaseWatch) servePresence(ctx context.Context, p *conclavev1.Presence) 
 	}}}
 	result, err := w.cluster.Propose(ctx, w.where.Shard, attach) // it sets attach.User
 	result, err = apierror.Decided(ctx, result, err)
-	switch _, rejected := errors.AsType[*cluster.RefusedError](err); {
+	switch _, rejected := errors.AsType[*api.RefusedError](err); {
 	case refusedWith(err, logv1.Reason_REASON_UNKNOWN_COMMAND): // the upgrade is not finalized
 		return w.serveLosses(ctx)
 	case rejected:
@@ -99,7 +99,7 @@ func (w *leaseWatch) servePresence(ctx context.Context, p *conclavev1.Presence) 
 	}
 	w.presence.Await(w.presence.Report(w.where, &logv1.DetachStream{LeaseId: w.leaseID, Stream: stream, User: attach.GetUser()}))
 	// A client that has closed only one direction still reads this. Another reason would tell it that nothing was reported.
-	return apierror.From(cluster.ErrOutcomeUnknown).EndedBy(ctx)
+	return apierror.From(api.ErrOutcomeUnknown).EndedBy(ctx)
 }
 
 func (w *leaseWatch) confirm() error {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -16,7 +16,7 @@ import (
 // leaseWatch is one call of WatchLease.
 type leaseWatch struct {
 	*core
-	where   cluster.Namespace
+	where   api.Namespace
 	leaseID int64
 	events  *feed.Subscription
 	write   func(*conclavev1.WatchLeaseResponse) error
@@ -116,7 +116,7 @@ func (w *leaseWatch) send(res *conclavev1.WatchLeaseResponse) error {
 }
 
 // leaseRevision returns the revision at which a lease exists, or LEASE_NOT_FOUND.
-func (s *core) leaseRevision(ctx context.Context, where cluster.Namespace, id int64, read cluster.ReadOptions) (int64, error) {
+func (s *core) leaseRevision(ctx context.Context, where api.Namespace, id int64, read api.ReadOptions) (int64, error) {
 	answer, err := s.ask(ctx, where, read, &queryv1.Query{
 		Body: &queryv1.Query_GetLease{GetLease: &queryv1.GetLease{LeaseId: id}},
 	})
@@ -125,7 +125,7 @@ func (s *core) leaseRevision(ctx context.Context, where cluster.Namespace, id in
 
 // missedLosses ends a stream from which events were dropped. Only the caller can compare
 // what the session holds with what it believes to hold.
-func (s *core) missedLosses(ctx context.Context, where cluster.Namespace, id int64, send func(*conclavev1.WatchLeaseResponse) error) error {
+func (s *core) missedLosses(ctx context.Context, where api.Namespace, id int64, send func(*conclavev1.WatchLeaseResponse) error) error {
 	revision, err := s.leaseRevision(ctx, where, id, local)
 	if refusedWith(err, logv1.Reason_REASON_LEASE_NOT_FOUND) {
 		// The leader attaches a presence stream, so this replica may not have applied the grant yet.

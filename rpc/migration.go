@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -79,7 +79,7 @@ func (h migrationHandler) ImportAuth(ctx context.Context, req *conclavev1.Import
 		return nil, apierror.Unanswered(ctx, err)
 	}
 	if plan.Enables {
-		others, err := inventory.OthersInUse(ctx, h.cluster, where, cluster.ReadOptions{})
+		others, err := inventory.OthersInUse(ctx, h.cluster, where, api.ReadOptions{})
 		if err != nil {
 			return nil, apierror.Unanswered(ctx, err)
 		}

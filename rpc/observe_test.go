@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -28,7 +28,7 @@ type elected struct {
 func newElected() *elected {
 	f, core, _ := newFake()
 	e := &elected{fake: f, core: core}
-	f.query = func(context.Context, cluster.ReadOptions, *queryv1.Query) (*queryv1.Answer, error) {
+	f.query = func(context.Context, api.ReadOptions, *queryv1.Query) (*queryv1.Answer, error) {
 		return &queryv1.Answer{Revision: e.at(), Body: &queryv1.Answer_GetElection{GetElection: &queryv1.GetElectionResult{
 			Election: &queryv1.ElectionInfo{Name: "e", Leader: e.leader.Load()},
 		}}}, nil
@@ -86,7 +86,7 @@ func TestObserveDropsWhatWasShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newElected()
 		query := e.query
-		e.query = func(ctx context.Context, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+		e.query = func(ctx context.Context, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 			e.lead("one") // between the subscription and the answer
 			return query(ctx, read, q)
 		}
@@ -169,7 +169,7 @@ func TestWatchInstances(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := newFake()
 		f.publish(changed("1", false))
-		f.query = func(_ context.Context, _ cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+		f.query = func(_ context.Context, _ api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 			list := &queryv1.ListInstancesResult{Instances: []*logv1.Instance{{Service: "web", Id: "1"}}, More: true}
 			if q.GetListInstances().GetAfterId() == "1" { // the second page
 				list = &queryv1.ListInstancesResult{Instances: []*logv1.Instance{{Service: "web", Id: "2"}}}
@@ -212,7 +212,7 @@ func TestWatchLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := newFake()
 		exists, lagging := true, false
-		f.query = func(_ context.Context, read cluster.ReadOptions, _ *queryv1.Query) (*queryv1.Answer, error) {
+		f.query = func(_ context.Context, read api.ReadOptions, _ *queryv1.Query) (*queryv1.Answer, error) {
 			if !exists || lagging && read != linearizable {
 				return &queryv1.Answer{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_LEASE_NOT_FOUND}}, nil
 			}

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -44,7 +44,7 @@ func (h placementHandler) change(ctx context.Context, c *check, do func() error)
 		return err
 	}
 	err := do()
-	if errors.Is(err, cluster.ErrUnavailable) {
+	if errors.Is(err, api.ErrUnavailable) {
 		f := apierror.New(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN, "the change timed out; list the shards to see its state")
 		f.Cause = err
 		return f
@@ -71,17 +71,17 @@ func (h placementHandler) GetPlacement(ctx context.Context, _ *conclavev1.GetPla
 	return out, nil
 }
 
-func placedNode(n cluster.PlacedNode) *conclavev1.PlacedNode {
+func placedNode(n api.PlacedNode) *conclavev1.PlacedNode {
 	return &conclavev1.PlacedNode{
 		Name: n.Name, Zone: n.Zone, Reachable: n.Reachable, Draining: n.Draining, Replicas: int32(n.Replicas), Leaders: int32(n.Leaders),
 		ZoneCriticalShards: int32(n.ZoneCriticalShards),
 	}
 }
 
-func placedShard(s cluster.PlacedShard) *conclavev1.PlacedShard {
+func placedShard(s api.PlacedShard) *conclavev1.PlacedShard {
 	out := &conclavev1.PlacedShard{
 		ShardId: s.ID, State: "active", Reserved: s.Reserved, SizeBytes: s.Bytes, Leader: s.Leader,
-		Namespaces: translate.Each(s.Namespaces, func(ns cluster.Namespace) string { return ns.Name }),
+		Namespaces: translate.Each(s.Namespaces, func(ns api.Namespace) string { return ns.Name }),
 		Replicas:   translate.Each(s.Replicas, placedReplica), UnderReplicated: s.UnderReplicated, Blocked: s.Blocked, ZoneAtRisk: s.ZoneAtRisk,
 	}
 	if s.Creating {
@@ -90,7 +90,7 @@ func placedShard(s cluster.PlacedShard) *conclavev1.PlacedShard {
 	return out
 }
 
-func placedReplica(r cluster.PlacedReplica) *conclavev1.PlacedReplica {
+func placedReplica(r api.PlacedReplica) *conclavev1.PlacedReplica {
 	out := &conclavev1.PlacedReplica{Node: r.Node, Role: r.Role, Reachable: r.Reachable, Replaces: r.Replaces, Reason: r.Reason}
 	if !r.Since.IsZero() {
 		out.Since = timestamppb.New(r.Since)
@@ -104,9 +104,9 @@ func (h placementHandler) SetPlacement(ctx context.Context, req *conclavev1.SetP
 		c.invalid("replicas", "must be 3, 5 or 7")
 	}
 	c.duration("repair_after", req.GetRepairAfter(), minRepairAfter, maxRepairAfter)
-	var effect cluster.PlacementEffect
+	var effect api.PlacementEffect
 	err := h.change(ctx, &c, func() (err error) {
-		effect, err = h.rights.SetPlacement(ctx, cluster.PlacementChange{
+		effect, err = h.rights.SetPlacement(ctx, api.PlacementChange{
 			Replicas: int(req.GetReplicas()), RepairAfter: req.GetRepairAfter().AsDuration(), Balance: req.Balance, DryRun: req.GetDryRun(),
 		})
 		return err
@@ -158,7 +158,7 @@ func (h placementHandler) DropShard(ctx context.Context, req *conclavev1.DropSha
 	c.dataShard(req.GetShardId())
 	out := &conclavev1.DropShardResponse{}
 	err := h.change(ctx, &c, func() (err error) {
-		out.Namespaces, err = h.rights.DropShard(ctx, req.GetShardId(), cluster.DropOptions{
+		out.Namespaces, err = h.rights.DropShard(ctx, req.GetShardId(), api.DropOptions{
 			Lost: req.GetLost(), Quarantined: req.GetLost() && req.GetDiscardQuarantined(),
 		})
 		return err

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/rpc"
 )
 
@@ -43,17 +44,17 @@ func TestPlacementService(t *testing.T) {
 // placedAs is a node that reports placement, with some state of data shard 2.
 type placedAs struct {
 	rpc.Cluster
-	shard cluster.ShardStatus
+	shard api.ShardStatus
 	// voter is the node that the table names as the shard's voter.
 	voter string
 }
 
 func (p placedAs) Status() cluster.Status {
-	return cluster.Status{Name: "a", Placed: true, Shards: []cluster.ShardStatus{{Shard: cluster.SystemShard, Leader: "a"}, p.shard}}
+	return cluster.Status{Name: "a", Placed: true, Shards: []api.ShardStatus{{Shard: api.SystemShard, Leader: "a"}, p.shard}}
 }
 
-func (p placedAs) Placement() cluster.Placement {
-	return cluster.Placement{Replicas: 3, Shards: []cluster.PlacedShard{{ID: 2, Replicas: []cluster.PlacedReplica{{Node: p.voter, Role: "voting"}}}}}
+func (p placedAs) Placement() api.Placement {
+	return api.Placement{Replicas: 3, Shards: []api.PlacedShard{{ID: 2, Replicas: []api.PlacedReplica{{Node: p.voter, Role: "voting"}}}}}
 }
 
 func TestReadinessWithPlacement(t *testing.T) {
@@ -72,10 +73,10 @@ func TestReadinessWithPlacement(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := serveConfig(t, node, rpc.Config{
-				Cluster: placedAs{newGuard(t, node), cluster.ShardStatus{Shard: 2, Leader: c.leader, Remote: c.remote}, c.voter},
+				Cluster: placedAs{newGuard(t, node), api.ShardStatus{Shard: 2, Leader: c.leader, Remote: c.remote}, c.voter},
 				Probes: rpc.Probes{
 					ReadSystem: func(context.Context) error { return nil },
-					Read: func(_ context.Context, how cluster.ReadOptions) error {
+					Read: func(_ context.Context, how api.ReadOptions) error {
 						if c.behind && !how.Serializable {
 							return errors.New("timed out")
 						}

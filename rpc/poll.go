@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -67,7 +67,7 @@ func (p poll) ask(ctx context.Context, s *core) (*queryv1.Answer, error) {
 	if err != nil {
 		return nil, apierror.Unanswered(ctx, err)
 	}
-	return s.ask(ctx, where, cluster.ReadOptions{Serializable: true, MinIndex: index}, p.query())
+	return s.ask(ctx, where, api.ReadOptions{Serializable: true, MinIndex: index}, p.query())
 }
 
 // nextChange waits for an event after a revision, for at most wait, and returns the log index up to which

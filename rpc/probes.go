@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 )
 
 // Probes has what /livez and /readyz check beyond the status of the cluster. A check without its
 // function passes.
 type Probes struct {
 	// Read reads from all of this node's replicas.
-	Read func(ctx context.Context, read cluster.ReadOptions) error
+	Read func(ctx context.Context, read api.ReadOptions) error
 	// ReadSystem reads linearizably from the system shard only. With placement, it replaces the
 	// linearizable Read except for /readyz?shards.
 	ReadSystem func(ctx context.Context) error
@@ -89,7 +90,7 @@ func (s *Server) checkLocalRead(ctx context.Context, _ cluster.Status) []string 
 	if responsive := s.config.Probes.Responsive; responsive != nil && s.nodes.edge.Aside() != nil {
 		return readFailure(responsive())
 	}
-	if problems := s.read(ctx, cluster.ReadOptions{Serializable: true}); !s.nodes.edge.Draining() {
+	if problems := s.read(ctx, api.ReadOptions{Serializable: true}); !s.nodes.edge.Draining() {
 		return problems
 	}
 	return nil
@@ -106,7 +107,7 @@ func (s *Server) checkQuorumRead(ctx context.Context, status cluster.Status) []s
 		if read := s.config.Probes.ReadSystem; status.Placed && read != nil {
 			done <- readFailure(read(ctx))
 		} else {
-			done <- s.read(ctx, cluster.ReadOptions{})
+			done <- s.read(ctx, api.ReadOptions{})
 		}
 	}()
 	ticker := time.NewTicker(leaderCheckInterval)
@@ -133,7 +134,7 @@ func (s *Server) checkReplicas(ctx context.Context, status cluster.Status) (prob
 	}
 	votes := map[uint64]bool{}
 	for _, shard := range s.core.cluster.Placement().Shards {
-		votes[shard.ID] = slices.ContainsFunc(shard.Replicas, func(r cluster.PlacedReplica) bool { return r.Node == status.Name && r.Role == "voting" })
+		votes[shard.ID] = slices.ContainsFunc(shard.Replicas, func(r api.PlacedReplica) bool { return r.Node == status.Name && r.Role == "voting" })
 	}
 	for _, shard := range status.Shards {
 		switch {
@@ -147,10 +148,10 @@ func (s *Server) checkReplicas(ctx context.Context, status cluster.Status) (prob
 	if len(problems) > 0 {
 		return problems
 	}
-	return s.read(ctx, cluster.ReadOptions{})
+	return s.read(ctx, api.ReadOptions{})
 }
 
-func (s *Server) read(ctx context.Context, how cluster.ReadOptions) []string {
+func (s *Server) read(ctx context.Context, how api.ReadOptions) []string {
 	if read := s.config.Probes.Read; read != nil {
 		return readFailure(read(ctx, how))
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -54,7 +54,7 @@ func (h queueHandler) WaitJob(ctx context.Context, req *conclavev1.WaitJobReques
 	return h.awaitJob(ctx, where, req)
 }
 
-func (h queueHandler) awaitJob(ctx context.Context, where cluster.Namespace, req *conclavev1.WaitJobRequest) (*conclavev1.WaitJobResponse, error) {
+func (h queueHandler) awaitJob(ctx context.Context, where api.Namespace, req *conclavev1.WaitJobRequest) (*conclavev1.WaitJobResponse, error) {
 	ctx, done := h.edge.Waiting(ctx)
 	defer done()
 	ctx, released := h.whileLed(ctx, where.Shard)
@@ -86,13 +86,13 @@ func (h queueHandler) awaitJob(ctx context.Context, where cluster.Namespace, req
 }
 
 // afterEnds returns the outcome of a pending job after a batch of events.
-func (h queueHandler) afterEnds(ctx context.Context, where cluster.Namespace, req *conclavev1.WaitJobRequest, pending *conclavev1.WaitJobResponse, batch feed.Batch) (*conclavev1.WaitJobResponse, error) {
+func (h queueHandler) afterEnds(ctx context.Context, where api.Namespace, req *conclavev1.WaitJobRequest, pending *conclavev1.WaitJobResponse, batch feed.Batch) (*conclavev1.WaitJobResponse, error) {
 	for _, event := range slices.Backward(batch.Events) {
 		end := event.GetJobEnd()
 		if event.GetRevision() <= pending.GetRevision() || pending.GetJobId() != 0 && end.GetJobId() != pending.GetJobId() {
 			continue
 		}
-		res, err := h.jobOutcome(ctx, where, cluster.ReadOptions{Serializable: true, MinIndex: batch.Index}, req, end.GetJobId())
+		res, err := h.jobOutcome(ctx, where, api.ReadOptions{Serializable: true, MinIndex: batch.Index}, req, end.GetJobId())
 		// The event has the whole error, and the outcome even if the queue has been deleted.
 		if outcome := conclavev1.JobOutcome(end.GetOutcome()); res.GetOutcome() == outcome || res.GetOutcome() == conclavev1.JobOutcome_JOB_OUTCOME_UNKNOWN {
 			res.Outcome, res.Error = outcome, end.GetError()
@@ -103,7 +103,7 @@ func (h queueHandler) afterEnds(ctx context.Context, where cluster.Namespace, re
 }
 
 // jobOutcome reads the outcome of the job with an ID or, with 0, of the one that the request selects.
-func (h queueHandler) jobOutcome(ctx context.Context, where cluster.Namespace, read cluster.ReadOptions, req *conclavev1.WaitJobRequest, id uint64) (*conclavev1.WaitJobResponse, error) {
+func (h queueHandler) jobOutcome(ctx context.Context, where api.Namespace, read api.ReadOptions, req *conclavev1.WaitJobRequest, id uint64) (*conclavev1.WaitJobResponse, error) {
 	query := &queryv1.GetJobOutcome{Queue: req.GetQueue(), JobId: id}
 	if id == 0 {
 		query.JobId, query.DedupId = req.GetJobId(), req.GetDedupId()

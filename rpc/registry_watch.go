@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -78,7 +78,7 @@ func (h registryHandler) watchInstances(ctx context.Context, req *conclavev1.Wat
 
 // tellInstances sends a snapshot and returns its revision. A snapshot of many pages may
 // include later changes, which are then sent again.
-func (h registryHandler) tellInstances(ctx context.Context, where cluster.Namespace, service string, read cluster.ReadOptions, send func(*conclavev1.WatchInstancesResponse) error) (int64, error) {
+func (h registryHandler) tellInstances(ctx context.Context, where api.Namespace, service string, read api.ReadOptions, send func(*conclavev1.WatchInstancesResponse) error) (int64, error) {
 	snapshot := &conclavev1.WatchInstancesResponse{Snapshot: true}
 	page := &queryv1.ListInstances{Service: service, Limit: snapshotPage}
 	for {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -21,12 +22,12 @@ type Cluster interface {
 type Store interface {
 	// Namespace finds a namespace by its name, which may be empty for "default", or by
 	// its address "name@id".
-	Namespace(ctx context.Context, name string) (cluster.Namespace, error)
+	Namespace(ctx context.Context, name string) (api.Namespace, error)
 	// Propose proposes a command and returns its result.
 	Propose(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error)
 	// ProposeAll proposes commands and calls decided with their outcomes as they are
 	// known. It returns once all are.
-	ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]cluster.Outcome))
+	ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]api.Outcome))
 	// Current reports whether linearizable reads need not wait.
 	Current() bool
 	// LeaderURLs returns the client URLs of a shard's leader, if that is another node.
@@ -39,9 +40,9 @@ type Store interface {
 	// Standing returns this node's view of a shard.
 	Standing(shard uint64) cluster.Standing
 	// Query queries a shard, on this node or another.
-	Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
+	Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
 	// QueryAll runs queries in order. An error is that of all queries without an answer.
-	QueryAll(ctx context.Context, shard uint64, read cluster.ReadOptions, queries []*queryv1.Query,
+	QueryAll(ctx context.Context, shard uint64, read api.ReadOptions, queries []*queryv1.Query,
 		answered func(i int, answer *queryv1.Answer)) error
 	// Subscribe subscribes to the events of a shard.
 	Subscribe(ctx context.Context, shard uint64, filter feed.Filter) (*feed.Subscription, error)
@@ -52,7 +53,7 @@ type Store interface {
 // Admin has the operations for operators.
 type Admin interface {
 	// CreateNamespace and DeleteNamespace return once the work is done.
-	CreateNamespace(ctx context.Context, name string, opts cluster.NamespaceOptions) (*logv1.Namespace, error)
+	CreateNamespace(ctx context.Context, name string, opts api.NamespaceOptions) (*logv1.Namespace, error)
 	DeleteNamespace(ctx context.Context, name string) error
 	ListNamespaces(ctx context.Context) ([]*logv1.Namespace, error)
 	ProtectNamespace(ctx context.Context, name string, protected bool) (*logv1.Namespace, error)
@@ -60,7 +61,7 @@ type Admin interface {
 	SetQuota(ctx context.Context, name string, maxBytes, maxWrites *int64) (*logv1.Namespace, error)
 	NamespaceSizes(ctx context.Context, namespaces []*logv1.Namespace) map[uint32]int64
 	// Placement returns this node's view of the replicas, whatever the caller may see.
-	Placement() cluster.Placement
+	Placement() api.Placement
 	// Status returns this node's view of the cluster.
 	Status() cluster.Status
 	// Members returns the nodes of the cluster.

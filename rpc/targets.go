@@ -10,7 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -81,14 +81,14 @@ func (h targetsHandler) serve(w http.ResponseWriter, r *http.Request) error {
 	case h.lists <- struct{}{}:
 		defer func() { <-h.lists }()
 	case <-ctx.Done():
-		return cluster.ErrOverloaded
+		return api.ErrOverloaded
 	}
 	list, err := h.read(ctx, where, req)
 	if err != nil {
 		return err
 	}
 	if stale && list.Empty() {
-		return cluster.ErrNoLeader // the replica may be incomplete, and [] would remove all targets
+		return api.ErrNoLeader // the replica may be incomplete, and [] would remove all targets
 	}
 	// A client that does not read must not keep its slot.
 	if err := http.NewResponseController(w).SetWriteDeadline(time.Now().Add(targetsTimeout)); err != nil {
@@ -122,13 +122,13 @@ func parseTargetsRequest(query string) (targetsRequest, error) {
 
 // admit checks the caller's permission, and waits until the local replica is current. If the shard has no
 // leader, it reports the replica as stale instead.
-func (h targetsHandler) admit(ctx context.Context, req targetsRequest) (where cluster.Namespace, stale bool, err error) {
+func (h targetsHandler) admit(ctx context.Context, req targetsRequest) (where api.Namespace, stale bool, err error) {
 	lookup, cancel := context.WithTimeout(ctx, targetsQuorumTimeout)
 	defer cancel()
 	if where, err = h.cluster.Namespace(lookup, req.namespace); err != nil {
 		return where, false, apierror.Unanswered(lookup, err)
 	}
-	try := func(read cluster.ReadOptions) error {
+	try := func(read api.ReadOptions) error {
 		ctx, cancel := context.WithTimeout(ctx, targetsQuorumTimeout)
 		defer cancel()
 		_, err := h.ask(ctx, where, read, instancesAfter(req.service, nil, 1))
@@ -137,18 +137,18 @@ func (h targetsHandler) admit(ctx context.Context, req targetsRequest) (where cl
 	leaderless := func() bool { return h.cluster.Standing(where.Shard).LeaderID == 0 }
 	if !leaderless() {
 		err := try(linearizable)
-		if _, rejected := errors.AsType[*cluster.RefusedError](err); err == nil || rejected || !leaderless() {
+		if _, rejected := errors.AsType[*api.RefusedError](err); err == nil || rejected || !leaderless() {
 			return where, false, err
 		}
 	}
 	if time.Since(h.started) < targetsStartupDelay {
-		return where, true, cluster.ErrNoLeader
+		return where, true, api.ErrNoLeader
 	}
 	return where, true, try(local)
 }
 
 // read lists the targets from the local replica.
-func (h targetsHandler) read(ctx context.Context, where cluster.Namespace, req targetsRequest) (*targets.List, error) {
+func (h targetsHandler) read(ctx context.Context, where api.Namespace, req targetsRequest) (*targets.List, error) {
 	list := targets.NewList(where.Name, req.all)
 	var last *logv1.Instance
 	for more := true; more; {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -30,9 +30,9 @@ func (c *check) etcdNamespace(name string) {
 }
 
 // etcdNamespace returns the namespace for a user's mapping, which is zero for an empty name.
-func (h authHandler) etcdNamespace(ctx context.Context, name string) (cluster.Namespace, error) {
+func (h authHandler) etcdNamespace(ctx context.Context, name string) (api.Namespace, error) {
 	if name == "" {
-		return cluster.Namespace{}, nil
+		return api.Namespace{}, nil
 	}
 	where, err := h.rights.NamespaceForMapping(ctx, name)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -32,7 +33,7 @@ func (h upgradeHandler) GetUpgrade(ctx context.Context, _ *conclavev1.GetUpgrade
 
 func (h upgradeHandler) FinalizeUpgrade(ctx context.Context, _ *conclavev1.FinalizeUpgradeRequest) (*conclavev1.FinalizeUpgradeResponse, error) {
 	state, err := h.rights.FinalizeUpgrade(ctx)
-	if errors.Is(err, cluster.ErrUnavailable) {
+	if errors.Is(err, api.ErrUnavailable) {
 		f := apierror.New(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN, "the request timed out; run `conclave upgrade status` to see whether it took effect")
 		f.Cause = err
 		return nil, f

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -57,7 +57,7 @@ func TestWatchFromNowIsLinearizable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := newFake()
 		f.publish(put("a", "1"))
-		f.query = func(_ context.Context, read cluster.ReadOptions, _ *queryv1.Query) (*queryv1.Answer, error) {
+		f.query = func(_ context.Context, read api.ReadOptions, _ *queryv1.Query) (*queryv1.Answer, error) {
 			if read.Serializable {
 				t.Error("now was read from this node's state alone")
 			}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/translate"
@@ -80,7 +81,7 @@ func Connect(err error) *connect.Error {
 // and its text is not sent to the client.
 func From(err error) *Error {
 	var known *Error
-	var refused *cluster.RefusedError
+	var refused *api.RefusedError
 	var compacted *feed.CompactedError
 	var over *cluster.QuotaError
 	var wire *connect.Error
@@ -98,7 +99,7 @@ func From(err error) *Error {
 		return New(conclavev1.ErrorReason_ERROR_REASON_SHUTTING_DOWN, "%s; resume the watch, preferably at another node", err)
 	case errors.As(err, &aside):
 		return New(conclavev1.ErrorReason_ERROR_REASON_SHUTTING_DOWN, "%s; send the request to another node", aside)
-	case errors.Is(err, ErrDraining), errors.Is(err, cluster.ErrStopped), errors.Is(err, feed.ErrClosed):
+	case errors.Is(err, ErrDraining), errors.Is(err, api.ErrStopped), errors.Is(err, feed.ErrClosed):
 		return New(conclavev1.ErrorReason_ERROR_REASON_SHUTTING_DOWN,
 			"this node is shutting down; send the request to another node")
 	case errors.Is(err, ErrLoginExpired):
@@ -106,28 +107,28 @@ func From(err error) *Error {
 	case errors.Is(err, ErrLeaderless):
 		return New(conclavev1.ErrorReason_ERROR_REASON_NO_QUORUM,
 			"this node has lost quorum and cannot see changes; use another node")
-	case errors.Is(err, cluster.ErrOutcomeUnknown):
+	case errors.Is(err, api.ErrOutcomeUnknown):
 		return New(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN,
 			"the request may have taken effect; resend it with the same request_id, or read the state first")
-	case errors.Is(err, cluster.ErrNoLeader), errors.Is(err, cluster.ErrUnavailable):
+	case errors.Is(err, api.ErrNoLeader), errors.Is(err, api.ErrUnavailable):
 		return New(conclavev1.ErrorReason_ERROR_REASON_NO_QUORUM,
 			"the request had no effect, because there is no quorum; try again, or use another node")
 	case errors.As(err, &over):
 		return explainQuota(over)
-	case errors.Is(err, cluster.ErrOverloaded):
+	case errors.Is(err, api.ErrOverloaded):
 		f := New(conclavev1.ErrorReason_ERROR_REASON_OVERLOADED,
 			"the request had no effect, because too many requests are waiting; try again in %v", overloadPause)
 		f.Info.RetryAfter = durationpb.New(overloadPause)
 		return f
-	case errors.Is(err, cluster.ErrNoSpace):
+	case errors.Is(err, api.ErrNoSpace):
 		cause := "a node is low on disk space or over its quota; compact, delete in batches (deleted data uses space until it is compacted), purge retained jobs with `conclave queue purge QUEUE --state done,dead`, or free disk space: `conclave endpoint status` names the node, and `conclave namespace list` the largest namespaces"
-		if full, ok := errors.AsType[*cluster.MemoryError](err); ok {
+		if full, ok := errors.AsType[*api.MemoryError](err); ok {
 			cause = full.Error()
 		}
 		f := New(conclavev1.ErrorReason_ERROR_REASON_NO_SPACE, "the request had no effect, because %s", cause)
 		f.Info.RetryAfter = durationpb.New(noSpacePause)
 		return f
-	case errors.Is(err, cluster.ErrTooLarge):
+	case errors.Is(err, api.ErrTooLarge):
 		return New(conclavev1.ErrorReason_ERROR_REASON_TOO_LARGE,
 			"the request is too large to be committed; split it")
 	case errors.Is(err, context.DeadlineExceeded):

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/testing/protocmp"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/translate"
@@ -48,7 +48,7 @@ func detailOf(t *testing.T, err *connect.Error) *conclavev1.ErrorInfo {
 }
 
 func TestRefusalsCarryWhatToActOn(t *testing.T) {
-	err := Connect(&cluster.RefusedError{Refusal: &logv1.Refusal{
+	err := Connect(&api.RefusedError{Refusal: &logv1.Refusal{
 		Reason:       logv1.Reason_REASON_HELD,
 		Detail:       "somebody else holds the mutex",
 		Token:        12,
@@ -75,19 +75,19 @@ func TestErrors(t *testing.T) {
 		code   connect.Code
 		reason string
 	}{
-		{cluster.ErrNoLeader, connect.CodeUnavailable, "NO_QUORUM"},
-		{cluster.ErrUnavailable, connect.CodeUnavailable, "NO_QUORUM"},
-		{cluster.ErrStopped, connect.CodeUnavailable, "SHUTTING_DOWN"},
-		{cluster.ErrOverloaded, connect.CodeResourceExhausted, "OVERLOADED"},
-		{cluster.ErrTooLarge, connect.CodeInvalidArgument, "TOO_LARGE"},
-		{fmt.Errorf("shard 2: %w", cluster.ErrOutcomeUnknown), connect.CodeUnknown, "OUTCOME_UNKNOWN"},
+		{api.ErrNoLeader, connect.CodeUnavailable, "NO_QUORUM"},
+		{api.ErrUnavailable, connect.CodeUnavailable, "NO_QUORUM"},
+		{api.ErrStopped, connect.CodeUnavailable, "SHUTTING_DOWN"},
+		{api.ErrOverloaded, connect.CodeResourceExhausted, "OVERLOADED"},
+		{api.ErrTooLarge, connect.CodeInvalidArgument, "TOO_LARGE"},
+		{fmt.Errorf("shard 2: %w", api.ErrOutcomeUnknown), connect.CodeUnknown, "OUTCOME_UNKNOWN"},
 		{ErrDraining, connect.CodeUnavailable, "SHUTTING_DOWN"},
 		{feed.ErrClosed, connect.CodeUnavailable, "SHUTTING_DOWN"},
 		{feed.ErrNamespaceDropped, connect.CodeNotFound, "NAMESPACE_NOT_FOUND"},
 		{&feed.CompactedError{Revision: 5}, connect.CodeOutOfRange, "COMPACTED"},
 		{context.DeadlineExceeded, connect.CodeDeadlineExceeded, "UNSPECIFIED"},
 		{context.Canceled, connect.CodeCanceled, "UNSPECIFIED"},
-		{&cluster.RefusedError{Refusal: &logv1.Refusal{Reason: 99}}, connect.CodeInternal, "INTERNAL"},
+		{&api.RefusedError{Refusal: &logv1.Refusal{Reason: 99}}, connect.CodeInternal, "INTERNAL"},
 		{errBroken, connect.CodeInternal, "INTERNAL"},
 	} {
 		got := Connect(test.err)
@@ -104,7 +104,7 @@ func TestErrors(t *testing.T) {
 func TestInternalErrorsDoNotLeak(t *testing.T) {
 	for _, err := range []error{
 		errBroken,
-		&cluster.RefusedError{Refusal: &logv1.Refusal{Reason: 99, Detail: errBroken.Error()}},
+		&api.RefusedError{Refusal: &logv1.Refusal{Reason: 99, Detail: errBroken.Error()}},
 		Recovered("index out of range in /src/rpc/kv.go", nil),
 	} {
 		out := Connect(err)
@@ -126,12 +126,12 @@ func TestUndecided(t *testing.T) {
 		code   connect.Code
 		reason string
 	}{
-		{late, cluster.ErrOutcomeUnknown, connect.CodeDeadlineExceeded, "OUTCOME_UNKNOWN"},
-		{gone, cluster.ErrOutcomeUnknown, connect.CodeCanceled, "OUTCOME_UNKNOWN"},
-		{context.Background(), cluster.ErrOutcomeUnknown, connect.CodeUnknown, "OUTCOME_UNKNOWN"},
+		{late, api.ErrOutcomeUnknown, connect.CodeDeadlineExceeded, "OUTCOME_UNKNOWN"},
+		{gone, api.ErrOutcomeUnknown, connect.CodeCanceled, "OUTCOME_UNKNOWN"},
+		{context.Background(), api.ErrOutcomeUnknown, connect.CodeUnknown, "OUTCOME_UNKNOWN"},
 		{late, context.DeadlineExceeded, connect.CodeDeadlineExceeded, "OUTCOME_UNKNOWN"},
-		{late, cluster.ErrNoLeader, connect.CodeUnavailable, "NO_QUORUM"},
-		{late, cluster.ErrUnavailable, connect.CodeUnavailable, "NO_QUORUM"},
+		{late, api.ErrNoLeader, connect.CodeUnavailable, "NO_QUORUM"},
+		{late, api.ErrUnavailable, connect.CodeUnavailable, "NO_QUORUM"},
 	} {
 		err := Undecided(test.ctx, test.err)
 		if got := Connect(err); got.Code() != test.code || reasonOf(err) != test.reason {

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"runtime/debug"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -36,7 +36,7 @@ func Decided(ctx context.Context, result *logv1.Result, err error) (*logv1.Resul
 		return nil, Undecided(ctx, err)
 	}
 	if refusal := result.GetRefusal(); refusal != nil {
-		return nil, &cluster.RefusedError{Refusal: refusal}
+		return nil, &api.RefusedError{Refusal: refusal}
 	}
 	return result, nil
 }
@@ -47,7 +47,7 @@ func Answered(ctx context.Context, answer *queryv1.Answer, err error) (*queryv1.
 		return nil, Unanswered(ctx, err)
 	}
 	if refusal := answer.GetRefusal(); refusal != nil {
-		return nil, &cluster.RefusedError{Refusal: refusal}
+		return nil, &api.RefusedError{Refusal: refusal}
 	}
 	return answer, nil
 }
@@ -67,7 +67,7 @@ func Unanswered(ctx context.Context, err error) error {
 	if cause := SentAway(ctx); cause != nil {
 		return cause
 	}
-	if errors.Is(err, cluster.ErrNoLeader) || errors.Is(err, cluster.ErrUnavailable) || ctx.Err() == nil {
+	if errors.Is(err, api.ErrNoLeader) || errors.Is(err, api.ErrUnavailable) || ctx.Err() == nil {
 		return err
 	}
 	return ctx.Err()
@@ -76,12 +76,12 @@ func Unanswered(ctx context.Context, err error) error {
 // Undecided returns the error of a command without a result. If the command may have
 // been applied, the error's code says how ctx ended.
 func Undecided(ctx context.Context, err error) error {
-	lost := errors.Is(err, cluster.ErrOutcomeUnknown) ||
+	lost := errors.Is(err, api.ErrOutcomeUnknown) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 	if !lost {
 		return err
 	}
-	return From(cluster.ErrOutcomeUnknown).EndedBy(ctx)
+	return From(api.ErrOutcomeUnknown).EndedBy(ctx)
 }
 
 // Recovered turns a recovered panic into an error, or returns err if there was none. It

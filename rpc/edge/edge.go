@@ -13,7 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/net/wire"
@@ -91,7 +91,7 @@ func (e *Edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		}
 		claim, ok := e.budgetOf(procedure, message).ReserveFor(proto.Size(message), func() string { return namespaceOf(message) })
 		if !ok {
-			return nil, cluster.ErrOverloaded
+			return nil, api.ErrOverloaded
 		}
 		defer claim.Release()
 		ctx, done := inTime(ctx)

@@ -18,7 +18,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc/connectivity"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -36,7 +36,7 @@ func (u unwell) Stale(shard uint64) bool { return u.Fitness.Stale(shard) }
 
 func (u unwell) Propose(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error) {
 	if u.Stale(shard) {
-		return nil, cluster.ErrUnavailable
+		return nil, api.ErrUnavailable
 	}
 	return u.Cluster.Propose(ctx, shard, cmd)
 }

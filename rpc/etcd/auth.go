@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rights"
@@ -232,7 +232,7 @@ func (a authServer) RoleGet(ctx context.Context, req *pb.AuthRoleGetRequest) (*p
 }
 
 // keyPermissions returns the permissions of a role for the keys of a namespace.
-func keyPermissions(role *queryv1.Role, where cluster.Namespace) []*authpb.Permission {
+func keyPermissions(role *queryv1.Role, where api.Namespace) []*authpb.Permission {
 	var shown []*authpb.Permission
 	for _, p := range role.GetPermissions() {
 		here := p.GetNamespaceId() == 0 || p.GetNamespaceId() == where.ID

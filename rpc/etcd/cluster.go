@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -12,14 +13,14 @@ import (
 // Cluster has the methods of cluster.Cluster that etcd's API needs.
 type Cluster interface {
 	// Namespace finds a namespace.
-	Namespace(ctx context.Context, name string) (cluster.Namespace, error)
+	Namespace(ctx context.Context, name string) (api.Namespace, error)
 	// Propose proposes a command and returns its result.
 	Propose(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error)
 	// ProposeAll proposes commands and calls decided, in this goroutine, with their
 	// outcomes as they are known. It returns once all are.
-	ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]cluster.Outcome))
+	ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]api.Outcome))
 	// Query queries this node's replica.
-	Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
+	Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
 	// Watch begins a watch of keys on this node's replica.
 	Watch(ctx context.Context, shard uint64, req feed.WatchRequest) (*feed.Watcher, error)
 	// Standing returns this node's view of a shard. It is cheap.

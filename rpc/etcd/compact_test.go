@@ -6,7 +6,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -34,7 +34,7 @@ func TestPhysicalCompaction(t *testing.T) {
 	if _, err := kv.Compact(within(t), &pb.CompactionRequest{Revision: revision, Physical: true}); err != nil {
 		t.Fatal(err)
 	}
-	head, err := s.Query(within(t), ns.Shard, cluster.ReadOptions{Serializable: true},
+	head, err := s.Query(within(t), ns.Shard, api.ReadOptions{Serializable: true},
 		&queryv1.Query{NamespaceId: ns.ID, Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
 	if err != nil || head.GetGetHead().GetCompacting() {
 		t.Errorf("head %v, error %v", head, err)

@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"google.golang.org/grpc"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -33,7 +33,7 @@ func (s electionServer) Observe(req *v3electionpb.LeaderRequest, stream grpc.Ser
 // observer follows the first key of a line.
 type observer struct {
 	*Server
-	where  cluster.Namespace
+	where  api.Namespace
 	prefix string
 	send   func(*v3electionpb.LeaderResponse) error
 	// told is the mod revision of the last response.
@@ -42,7 +42,7 @@ type observer struct {
 
 // run observes until ctx is done or an error occurs.
 func (o *observer) run(ctx context.Context) error {
-	read := cluster.ReadOptions{}
+	read := api.ReadOptions{}
 	for {
 		answer, err := o.cluster.Query(ctx, o.where.Shard, read, &queryv1.Query{
 			NamespaceId: o.where.ID, Body: &queryv1.Query_Range{Range: firstInLine(o.prefix)},

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -106,7 +106,7 @@ func (s *Server) decided(ctx context.Context, result *logv1.Result, err error) e
 
 // explain translates an error to etcd's. The text of an unknown error is only logged.
 func (s *Server) explain(ctx context.Context, err error) error {
-	var known *cluster.RefusedError
+	var known *api.RefusedError
 	if errors.As(err, &known) {
 		return refused(known.Refusal)
 	}
@@ -119,7 +119,7 @@ func (s *Server) explain(ctx context.Context, err error) error {
 		}
 	}
 	switch {
-	case errors.Is(context.Cause(ctx), errDraining), errors.Is(err, cluster.ErrStopped), errors.Is(err, feed.ErrClosed):
+	case errors.Is(context.Cause(ctx), errDraining), errors.Is(err, api.ErrStopped), errors.Is(err, feed.ErrClosed):
 		return rpctypes.ErrGRPCStopped
 	case errors.Is(err, feed.ErrNamespaceDropped):
 		return refusals[logv1.Reason_REASON_NAMESPACE_NOT_FOUND]
@@ -127,18 +127,18 @@ func (s *Server) explain(ctx context.Context, err error) error {
 		return status.Error(codes.Canceled, context.Canceled.Error())
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return status.Error(codes.DeadlineExceeded, context.DeadlineExceeded.Error())
-	case errors.Is(err, cluster.ErrNoLeader):
+	case errors.Is(err, api.ErrNoLeader):
 		return rpctypes.ErrGRPCNoLeader
-	case errors.Is(err, cluster.ErrOutcomeUnknown):
+	case errors.Is(err, api.ErrOutcomeUnknown):
 		return rpctypes.ErrGRPCTimeoutDueToLeaderFail
-	case errors.Is(err, cluster.ErrUnavailable):
+	case errors.Is(err, api.ErrUnavailable):
 		return rpctypes.ErrGRPCTimeout
-	case errors.Is(err, cluster.ErrOverloaded):
+	case errors.Is(err, api.ErrOverloaded):
 		return rpctypes.ErrGRPCRequestTooManyRequests
-	case errors.Is(err, cluster.ErrNoSpace):
+	case errors.Is(err, api.ErrNoSpace):
 		// Clients match the exact text, also at the memory limit. The endpoint status has the cause.
 		return rpctypes.ErrGRPCNoSpace
-	case errors.Is(err, cluster.ErrTooLarge):
+	case errors.Is(err, api.ErrTooLarge):
 		return rpctypes.ErrGRPCRequestTooLarge
 	}
 	s.config.Log.Error().Err(err).Msg("an etcd API call failed with an unexpected error")

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -33,8 +34,8 @@ func newFake(buffer int) *fake {
 	return &fake{feed: feed.New(buffer), leader: 1, revision: 1}
 }
 
-func (f *fake) Namespace(context.Context, string) (cluster.Namespace, error) {
-	return cluster.Namespace{Name: "default", ID: 1, Shard: 2}, nil
+func (f *fake) Namespace(context.Context, string) (api.Namespace, error) {
+	return api.Namespace{Name: "default", ID: 1, Shard: 2}, nil
 }
 
 func (f *fake) Standing(uint64) cluster.Standing {
@@ -49,7 +50,7 @@ func (f *fake) lead(leader uint64) {
 	f.leader = leader
 }
 
-func (f *fake) Query(context.Context, uint64, cluster.ReadOptions, *queryv1.Query) (*queryv1.Answer, error) {
+func (f *fake) Query(context.Context, uint64, api.ReadOptions, *queryv1.Query) (*queryv1.Answer, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return &queryv1.Answer{Revision: f.revision}, nil

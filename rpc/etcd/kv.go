@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -137,13 +137,13 @@ func (s kvServer) Compact(ctx context.Context, req *pb.CompactionRequest) (*pb.C
 const minWriteTimeout = 3 * time.Millisecond
 
 // propose proposes a command. Errors are etcd's.
-func (s *Server) propose(ctx context.Context, req proto.Message, cmd *logv1.Command) (cluster.Namespace, *logv1.Result, error) {
+func (s *Server) propose(ctx context.Context, req proto.Message, cmd *logv1.Command) (api.Namespace, *logv1.Result, error) {
 	if proto.Size(req) > s.config.Tuning.MaxRequestBytes {
-		return cluster.Namespace{}, nil, rpctypes.ErrGRPCRequestTooLarge
+		return api.Namespace{}, nil, rpctypes.ErrGRPCRequestTooLarge
 	}
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < minWriteTimeout {
 		<-ctx.Done()
-		return cluster.Namespace{}, nil, s.explain(ctx, ctx.Err())
+		return api.Namespace{}, nil, s.explain(ctx, ctx.Err())
 	}
 	where, err := s.where(ctx)
 	if err != nil {
@@ -155,12 +155,12 @@ func (s *Server) propose(ctx context.Context, req proto.Message, cmd *logv1.Comm
 }
 
 // ask runs a query. Errors are etcd's.
-func (s *Server) ask(ctx context.Context, serializable bool, q *queryv1.Query) (cluster.Namespace, *queryv1.Answer, error) {
+func (s *Server) ask(ctx context.Context, serializable bool, q *queryv1.Query) (api.Namespace, *queryv1.Answer, error) {
 	where, err := s.where(ctx)
 	if err != nil {
 		return where, nil, s.explain(ctx, err)
 	}
 	q.NamespaceId = where.ID
-	answer, err := s.cluster.Query(ctx, where.Shard, cluster.ReadOptions{Serializable: serializable}, q)
+	answer, err := s.cluster.Query(ctx, where.Shard, api.ReadOptions{Serializable: serializable}, q)
 	return where, answer, s.answered(ctx, answer, err)
 }

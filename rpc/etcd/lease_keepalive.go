@@ -7,7 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -97,7 +97,7 @@ func nextRenewals(ctx context.Context, asked <-chan *pb.LeaseKeepAliveRequest, l
 
 // renew renews leases together. The result of a missing lease is a refusal; other refusals
 // are errors.
-func (s leaseServer) renew(ctx context.Context, where cluster.Namespace, leases []int64) ([]*logv1.Result, error) {
+func (s leaseServer) renew(ctx context.Context, where api.Namespace, leases []int64) ([]*logv1.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
 	results := make([]*logv1.Result, len(leases))
@@ -114,17 +114,17 @@ func (s leaseServer) renew(ctx context.Context, where cluster.Namespace, leases 
 			}}
 		}
 		var again []int
-		s.cluster.ProposeAll(ctx, where.Shard, commands, func(decided []cluster.Outcome) {
+		s.cluster.ProposeAll(ctx, where.Shard, commands, func(decided []api.Outcome) {
 			for _, o := range decided {
 				at := open[o.Index]
 				reason := o.Result.GetRefusal().GetReason()
 				switch {
-				case errors.Is(o.Err, cluster.ErrOutcomeUnknown) && ctx.Err() == nil:
+				case errors.Is(o.Err, api.ErrOutcomeUnknown) && ctx.Err() == nil:
 					again = append(again, at) // renewing twice is renewing
 				case o.Err != nil:
 					failed = o.Err
 				case o.Result.GetRefusal() != nil && reason != logv1.Reason_REASON_LEASE_NOT_FOUND:
-					failed = &cluster.RefusedError{Refusal: o.Result.GetRefusal()}
+					failed = &api.RefusedError{Refusal: o.Result.GetRefusal()}
 				default:
 					results[at] = o.Result
 				}

@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rights"
@@ -40,7 +41,7 @@ const (
 // place is a key in a line.
 type place struct {
 	*Server
-	where cluster.Namespace
+	where api.Namespace
 	// prefix is the prefix of the line's keys, key the place's own key.
 	prefix, key string
 	lease       int64
@@ -109,7 +110,7 @@ func (p *place) take(ctx context.Context, put *logv1.Put) error {
 	)
 	for range joinAttempts {
 		// If the outcome is unknown, the next attempt finds the key.
-		if result, err = p.cluster.Propose(ctx, p.where.Shard, p.taking); !errors.Is(err, cluster.ErrOutcomeUnknown) {
+		if result, err = p.cluster.Propose(ctx, p.where.Shard, p.taking); !errors.Is(err, api.ErrOutcomeUnknown) {
 			break
 		}
 	}
@@ -165,7 +166,7 @@ func (p *place) reclaim(ctx context.Context) (revision int64, err error) {
 		if limited && over.RetryAfter > 0 {
 			wait = over.RetryAfter
 		}
-		if !limited && !errors.Is(err, cluster.ErrNoSpace) || !pause.For(ctx, wait) {
+		if !limited && !errors.Is(err, api.ErrNoSpace) || !pause.For(ctx, wait) {
 			break
 		}
 		// A rejection does not show whether the key still exists.
@@ -223,7 +224,7 @@ func (p *place) tryWithdraw(ctx context.Context, command *logv1.Command) bool {
 	if err != nil {
 		p.config.Log.Debug().Err(err).Msg("cannot delete the key of an abandoned Lock or Campaign call yet")
 	}
-	return err == nil || last || errors.Is(err, cluster.ErrStopped)
+	return err == nil || last || errors.Is(err, api.ErrStopped)
 }
 
 // linePrefix returns the prefix of a line's keys.

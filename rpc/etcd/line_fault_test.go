@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -54,7 +54,7 @@ func TestWithdrawGoesOn(t *testing.T) {
 	conn := serveOver(t, &faulty{site: s, fault: func(cmd *logv1.Command) (bool, error) {
 		if withdraws(cmd) {
 			if attempts++; attempts <= 3 {
-				return false, cluster.ErrOverloaded
+				return false, api.ErrOverloaded
 			}
 		}
 		return false, nil
@@ -77,7 +77,7 @@ func TestJoinIsCertain(t *testing.T) {
 	conn := serveOver(t, &faulty{site: s, fault: func(cmd *logv1.Command) (bool, error) {
 		if joins(cmd) {
 			if attempts++; attempts%2 == 1 {
-				return true, cluster.ErrOutcomeUnknown
+				return true, api.ErrOutcomeUnknown
 			}
 		}
 		return false, nil
@@ -101,7 +101,7 @@ func TestJoinFails(t *testing.T) {
 	s := newSite(t)
 	conn := serveOver(t, &faulty{site: s, fault: func(cmd *logv1.Command) (bool, error) {
 		if joins(cmd) {
-			return false, cluster.ErrTooLarge
+			return false, api.ErrTooLarge
 		}
 		return false, nil
 	}})

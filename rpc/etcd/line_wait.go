@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -58,7 +58,7 @@ func (p *place) wait(ctx context.Context) (revision int64, err error) {
 
 // untilFirst waits until each key before this one is deleted.
 func (p *place) untilFirst(ctx context.Context) error {
-	read := cluster.ReadOptions{Serializable: true, MinIndex: p.index}
+	read := api.ReadOptions{Serializable: true, MinIndex: p.index}
 	for {
 		answer, err := p.read(ctx, read, &logv1.Range{
 			Key: []byte(p.prefix), RangeEnd: lineEnd(p.prefix), Limit: 1, Uncounted: true, KeysOnly: true,
@@ -87,7 +87,7 @@ func (p *place) untilDeleted(ctx context.Context, key string, created, at int64)
 			return err
 		}
 		// The changes after that revision are compacted.
-		answer, err := p.read(ctx, cluster.ReadOptions{Serializable: true, MinIndex: p.index}, &logv1.Range{Key: []byte(key), KeysOnly: true})
+		answer, err := p.read(ctx, api.ReadOptions{Serializable: true, MinIndex: p.index}, &logv1.Range{Key: []byte(key), KeysOnly: true})
 		if err != nil {
 			return err
 		}
@@ -152,7 +152,7 @@ func (p *place) stillThere(ctx context.Context) (revision int64, err error) {
 
 // readKey reads the place's key linearizably, or returns errPlaceLost.
 func (p *place) readKey(ctx context.Context) (*queryv1.Answer, error) {
-	answer, err := p.read(ctx, cluster.ReadOptions{}, &logv1.Range{Key: []byte(p.key), KeysOnly: true})
+	answer, err := p.read(ctx, api.ReadOptions{}, &logv1.Range{Key: []byte(p.key), KeysOnly: true})
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +163,7 @@ func (p *place) readKey(ctx context.Context) (*queryv1.Answer, error) {
 }
 
 // read reads keys of the line's namespace.
-func (p *place) read(ctx context.Context, options cluster.ReadOptions, q *logv1.Range) (*queryv1.Answer, error) {
+func (p *place) read(ctx context.Context, options api.ReadOptions, q *logv1.Range) (*queryv1.Answer, error) {
 	answer, err := p.cluster.Query(ctx, p.where.Shard, options, &queryv1.Query{
 		NamespaceId: p.where.ID, Body: &queryv1.Query_Range{Range: q},
 	})

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -70,7 +71,7 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	}
 	now := m.config.Rights.StatusFor(ctx, m.cluster.Status())
 	for _, node := range now.NoMemory {
-		res.Errors = append(res.Errors, (&cluster.MemoryError{Node: node, Most: now.MostMemory[node]}).Error())
+		res.Errors = append(res.Errors, (&api.MemoryError{Node: node, Most: now.MostMemory[node]}).Error())
 	}
 	return res, nil
 }
@@ -115,7 +116,7 @@ func selected(req *pb.AlarmRequest, alarms []*pb.AlarmMember) []*pb.AlarmMember 
 }
 
 // disarm tries to end the selected alarms, and returns those that have ended.
-func (m maintenanceServer) disarm(ctx context.Context, where cluster.Namespace, req *pb.AlarmRequest) ([]*pb.AlarmMember, error) {
+func (m maintenanceServer) disarm(ctx context.Context, where api.Namespace, req *pb.AlarmRequest) ([]*pb.AlarmMember, error) {
 	before := selected(req, m.alarms(where.Shard))
 	if len(before) == 0 || m.config.Rights == nil {
 		return nil, nil
@@ -130,7 +131,7 @@ func (m maintenanceServer) disarm(ctx context.Context, where cluster.Namespace, 
 }
 
 // allAlarms returns the alarms of a namespace. As in etcd, CORRUPT has member 0 if the damaged one is unknown.
-func (m maintenanceServer) allAlarms(where cluster.Namespace, u usage) []*pb.AlarmMember {
+func (m maintenanceServer) allAlarms(where api.Namespace, u usage) []*pb.AlarmMember {
 	now, alarms := m.cluster.Status(), m.withQuotaAlarm(m.alarms(where.Shard), where, u)
 	listed := make(map[string]bool)
 	for _, d := range now.Damage {
@@ -168,7 +169,7 @@ func (s *Server) holds(node string, shard uint64) bool {
 	}
 	for _, placed := range s.config.Placement().Shards {
 		if placed.ID == shard {
-			return slices.ContainsFunc(placed.Replicas, func(r cluster.PlacedReplica) bool { return r.Node == node })
+			return slices.ContainsFunc(placed.Replicas, func(r api.PlacedReplica) bool { return r.Node == node })
 		}
 	}
 	return true
@@ -241,7 +242,7 @@ func (m maintenanceServer) MoveLeader(ctx context.Context, req *pb.MoveLeaderReq
 		switch {
 		case err == nil:
 			return &pb.MoveLeaderResponse{}, nil
-		case errors.Is(err, cluster.ErrUnavailable) && !errors.Is(err, cluster.ErrStopped):
+		case errors.Is(err, api.ErrUnavailable) && !errors.Is(err, api.ErrStopped):
 			return nil, errTransferSlow
 		}
 		return nil, m.explain(ctx, err)

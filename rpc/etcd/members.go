@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
@@ -133,7 +134,7 @@ func (c clusterServer) MemberPromote(ctx context.Context, req *pb.MemberPromoteR
 // unchanged returns etcd's error for a change of members that failed. unsafe is the one for a
 // change that the members do not allow as they are; the log says why.
 func (c clusterServer) unchanged(ctx context.Context, err, unsafe error) error {
-	if refused, ok := errors.AsType[*cluster.RefusedError](err); ok {
+	if refused, ok := errors.AsType[*api.RefusedError](err); ok {
 		switch refused.Refusal.GetReason() {
 		case logv1.Reason_REASON_WRONG_STATE:
 			c.config.Log.Info().Err(err).Msg("a membership change was rejected")
@@ -166,7 +167,7 @@ func (s *Server) idOf(node *logv1.Node) uint64 {
 
 // nodes returns the nodes as this node's replica has them.
 func (s *Server) nodes(ctx context.Context, linearizable bool) ([]*logv1.Node, error) {
-	answer, err := s.cluster.Query(ctx, systemShard, cluster.ReadOptions{Serializable: !linearizable},
+	answer, err := s.cluster.Query(ctx, systemShard, api.ReadOptions{Serializable: !linearizable},
 		&queryv1.Query{Body: &queryv1.Query_ListNodes{ListNodes: &queryv1.ListNodes{}}})
 	return cluster.WithUnstarted(answer.GetListNodes().GetNodes(), s.cluster.Status().Unstarted), s.answered(ctx, answer, err)
 }

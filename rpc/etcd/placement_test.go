@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/rpc/etcd"
 )
 
@@ -26,15 +27,15 @@ func TestAlarmsConcernOnlyTheShardsOfTheFullNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	for holder, want := range map[string]bool{s.Status().Name: true, "other": false} {
-		api, err := etcd.New(etcd.Config{Cluster: fullDisk{s}, Placement: func() cluster.Placement {
-			return cluster.Placement{Shards: []cluster.PlacedShard{{ID: where.Shard, Replicas: []cluster.PlacedReplica{{Node: holder}}}}}
+		server, err := etcd.New(etcd.Config{Cluster: fullDisk{s}, Placement: func() api.Placement {
+			return api.Placement{Shards: []api.PlacedShard{{ID: where.Shard, Replicas: []api.PlacedReplica{{Node: holder}}}}}
 		}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer api.Close()
+		defer server.Close()
 		mux := http.NewServeMux()
-		api.Mount(mux)
+		server.Mount(mux)
 		for path, method := range map[string]string{"/health": http.MethodGet, "/v3/maintenance/alarm": http.MethodPost} {
 			response := httptest.NewRecorder()
 			mux.ServeHTTP(response, httptest.NewRequest(method, path, strings.NewReader("{}")))

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -111,7 +111,7 @@ func (p *rangeParts) next(ctx context.Context) (out *pb.RangeResponse, last bool
 	return out, true, nil
 }
 
-func (p *rangeParts) ask(ctx context.Context, part *pb.RangeRequest) (cluster.Namespace, *queryv1.Answer, error) {
+func (p *rangeParts) ask(ctx context.Context, part *pb.RangeRequest) (api.Namespace, *queryv1.Answer, error) {
 	read := rangeQuery(part)
 	read.Uncounted = true
 	return p.server.ask(ctx, part.GetSerializable(), &queryv1.Query{Body: &queryv1.Query_Range{Range: read}})

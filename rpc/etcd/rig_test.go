@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -231,7 +232,7 @@ func (s *site) await(result *logv1.Result) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	_, err = s.Query(within(s.t), where.Shard, cluster.ReadOptions{Serializable: true, MinIndex: result.GetIndex()},
+	_, err = s.Query(within(s.t), where.Shard, api.ReadOptions{Serializable: true, MinIndex: result.GetIndex()},
 		&queryv1.Query{Body: &queryv1.Query_GetStatus{GetStatus: &queryv1.GetStatus{}}})
 	if err != nil {
 		s.t.Fatal(err)

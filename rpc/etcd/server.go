@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rights"
@@ -45,9 +45,9 @@ type Config struct {
 	Size func() (total, deleted int64)
 	// Usage returns the size of a namespace and its quota, 0 for none. Tenants and the clients of a
 	// namespace with a quota see these instead of Size and Quota. It may be nil.
-	Usage func(ctx context.Context, where cluster.Namespace) (used, quota int64, err error)
+	Usage func(ctx context.Context, where api.Namespace) (used, quota int64, err error)
 	// Placement tells which nodes' alarms concern a shard. If it is nil, all do.
-	Placement func() cluster.Placement
+	Placement func() api.Placement
 	// Scratch makes a directory for a snapshot of a state of so many bytes, which the caller
 	// removes. It fails if there is no room. Default: one for temporary files.
 	Scratch func(bytes int64) (dir string, err error)
@@ -137,12 +137,12 @@ func (s *Server) Close() {
 }
 
 // where finds the caller's namespace: the one that its user is mapped to, or else the node's.
-func (s *Server) where(ctx context.Context) (cluster.Namespace, error) {
+func (s *Server) where(ctx context.Context) (api.Namespace, error) {
 	where, mapped, err := s.config.Rights.EtcdNamespace(ctx)
 	if !mapped {
 		return s.cluster.Namespace(ctx, s.config.Namespace)
 	}
-	if gone, ok := errors.AsType[*cluster.RefusedError](err); ok && gone.Refusal.GetReason() == logv1.Reason_REASON_NAMESPACE_NOT_FOUND {
+	if gone, ok := errors.AsType[*api.RefusedError](err); ok && gone.Refusal.GetReason() == logv1.Reason_REASON_NAMESPACE_NOT_FOUND {
 		err = status.Error(codes.FailedPrecondition, "conclave: "+gone.Refusal.GetDetail())
 	}
 	return where, err

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
 	"github.com/conclavehq/conclave/internal/format/archive"
@@ -76,7 +76,7 @@ func (m maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStr
 }
 
 // snapshotScope returns the users and roles for the caller's snapshot, and what it leaves out.
-func (s *Server) snapshotScope(ctx context.Context, where cluster.Namespace) (auth etcdauth.State, omitted []string, err error) {
+func (s *Server) snapshotScope(ctx context.Context, where api.Namespace) (auth etcdauth.State, omitted []string, err error) {
 	var export rights.Export
 	if s.config.Rights != nil {
 		if export, err = s.config.Rights.ExportAuth(ctx, where, true); err != nil {
@@ -127,14 +127,14 @@ type snapshotSource struct {
 var _ archive.Source = (*snapshotSource)(nil)
 
 // open chooses the revision and estimates the size.
-func (s *snapshotSource) open(ctx context.Context) (cluster.Namespace, int64, error) {
+func (s *snapshotSource) open(ctx context.Context) (api.Namespace, int64, error) {
 	_, state, err := s.server.ask(ctx, true, &queryv1.Query{Body: &queryv1.Query_GetStatus{GetStatus: &queryv1.GetStatus{}}})
 	if err != nil {
-		return cluster.Namespace{}, 0, err
+		return api.Namespace{}, 0, err
 	}
 	where, answer, err := s.server.ask(ctx, true, leasePageAfter(0))
 	if err != nil {
-		return cluster.Namespace{}, 0, err
+		return api.Namespace{}, 0, err
 	}
 	s.revision, s.first = answer.GetRevision(), answer.GetListLeases()
 	return where, state.GetGetStatus().GetDiskBytes(), nil

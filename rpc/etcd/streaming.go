@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/rpc/leaders"
 )
 
@@ -16,7 +16,7 @@ import (
 // Its cause then makes clients use another node, except that those that require a leader get
 // etcd's error if there is none. It is also done when the user is mapped to another namespace.
 // The caller must call done.
-func (s *Server) streaming(ctx context.Context) (_ context.Context, _ cluster.Namespace, done func(), _ error) {
+func (s *Server) streaming(ctx context.Context) (_ context.Context, _ api.Namespace, done func(), _ error) {
 	where, err := s.where(ctx)
 	if err != nil {
 		return nil, where, nil, s.explain(ctx, err)

@@ -6,7 +6,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 )
 
 // usage is the size and the size quota of the caller's namespace.
@@ -17,7 +17,7 @@ type usage struct {
 }
 
 // usageOf returns the usage of the caller's namespace. The caller must be authorized already.
-func (s *Server) usageOf(ctx context.Context, where cluster.Namespace) (u usage, err error) {
+func (s *Server) usageOf(ctx context.Context, where api.Namespace) (u usage, err error) {
 	if s.config.Usage == nil {
 		return u, nil
 	}
@@ -30,7 +30,7 @@ func (s *Server) usageOf(ctx context.Context, where cluster.Namespace) (u usage,
 }
 
 // withQuotaAlarm adds an alarm of this member to those of the nodes if the namespace is full.
-func (s *Server) withQuotaAlarm(alarms []*pb.AlarmMember, where cluster.Namespace, u usage) []*pb.AlarmMember {
+func (s *Server) withQuotaAlarm(alarms []*pb.AlarmMember, where api.Namespace, u usage) []*pb.AlarmMember {
 	self := s.cluster.Standing(where.Shard).MemberID
 	if u.quota == 0 || u.used <= u.quota || slices.ContainsFunc(alarms, func(a *pb.AlarmMember) bool { return a.GetMemberID() == self }) {
 		return alarms

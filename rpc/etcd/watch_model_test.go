@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -271,7 +271,7 @@ func TestWatchStreamEndsWithTheFeed(t *testing.T) {
 // An error of the stream is not taken for one of the server.
 func TestBrokenStream(t *testing.T) {
 	gone := errors.New("gone")
-	w := newWatchStream(context.Background(), &Server{cluster: newFake(0)}, cluster.Namespace{ID: 1, Shard: 2}, func(*pb.WatchResponse) error { return gone })
+	w := newWatchStream(context.Background(), &Server{cluster: newFake(0)}, api.Namespace{ID: 1, Shard: 2}, func(*pb.WatchResponse) error { return gone })
 	defer w.close()
 	var broken brokenStream
 	if err := w.create(t.Context(), &pb.WatchCreateRequest{}); !errors.As(err, &broken) || broken.error != gone {
@@ -396,7 +396,7 @@ func TestUnconfirmedDenialEndsTheWatchStream(t *testing.T) {
 	create := func(reason logv1.Reason) ([]*pb.WatchResponse, error) {
 		d := newDesk(t, 1)
 		d.watchStream.open = func(feed.WatchRequest) (*feed.Watcher, error) {
-			return nil, &cluster.RefusedError{Refusal: &logv1.Refusal{Reason: reason}}
+			return nil, &api.RefusedError{Refusal: &logv1.Refusal{Reason: reason}}
 		}
 		err := d.create(t.Context(), &pb.WatchCreateRequest{Key: []byte("a")})
 		return d.sent, err

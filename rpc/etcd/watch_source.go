@@ -7,7 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
@@ -112,7 +112,7 @@ func (w *watchStream) join(src *source) {
 // fail ends a source. Its watches end with it if the caller may not read on. If its next changes are compacted, so are its watches, except for
 // those that do not need them: these begin again.
 func (w *watchStream) fail(src *source, err error) error {
-	if denied, ok := errors.AsType[*cluster.RefusedError](err); ok {
+	if denied, ok := errors.AsType[*api.RefusedError](err); ok {
 		return w.end(src, refused(denied.Refusal).Error())
 	}
 	compacted, ok := errors.AsType[*feed.CompactedError](err)

@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -42,7 +42,7 @@ var (
 // then on disk.
 type watchStream struct {
 	*Server
-	where cluster.Namespace
+	where api.Namespace
 	// open begins to watch keys for the caller of the stream.
 	open   func(feed.WatchRequest) (*feed.Watcher, error)
 	send   func(*pb.WatchResponse) error
@@ -75,7 +75,7 @@ type watch struct {
 	notify, quiet bool
 }
 
-func newWatchStream(ctx context.Context, s *Server, where cluster.Namespace, send func(*pb.WatchResponse) error) *watchStream {
+func newWatchStream(ctx context.Context, s *Server, where api.Namespace, send func(*pb.WatchResponse) error) *watchStream {
 	return &watchStream{
 		Server: s,
 		where:  where,
@@ -123,7 +123,7 @@ func (w *watchStream) create(ctx context.Context, req *pb.WatchCreateRequest) er
 	// more than was asked for, and never less. A read from the cluster would be
 	// exact, and would make a watch wait for the others.
 	src, err := w.begin(kind, req.GetStartRevision())
-	if denied, ok := errors.AsType[*cluster.RefusedError](err); ok {
+	if denied, ok := errors.AsType[*api.RefusedError](err); ok {
 		if denied.Refusal.GetReason() == logv1.Reason_REASON_STALE_RIGHTS { // clients reopen a stream, but not a canceled watch
 			return refused(denied.Refusal)
 		}

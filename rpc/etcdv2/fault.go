@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -98,7 +99,7 @@ var unauthorized = []logv1.Reason{
 
 // isUnauthorized reports whether the rights refused a call.
 func isUnauthorized(err error) bool {
-	refused, ok := errors.AsType[*cluster.RefusedError](err)
+	refused, ok := errors.AsType[*api.RefusedError](err)
 	return ok && slices.Contains(unauthorized, refused.Refusal.GetReason())
 }
 
@@ -106,7 +107,7 @@ func isUnauthorized(err error) bool {
 // log only.
 func (s *Server) explain(ctx context.Context, err error) *fault {
 	var told *fault
-	var refused *cluster.RefusedError
+	var refused *api.RefusedError
 	switch {
 	case errors.As(err, &told):
 		return told
@@ -116,20 +117,20 @@ func (s *Server) explain(ctx context.Context, err error) *fault {
 		return fail(codeRaftInternal, "conclave: "+apierror.Reword(refused.Error()), 0)
 	case errors.Is(err, feed.ErrNamespaceDropped):
 		return fail(codeRaftInternal, "conclave: the namespace was deleted", 0)
-	case errors.Is(err, cluster.ErrStopped), errors.Is(err, feed.ErrClosed), s.draining.Err() != nil && ctx.Err() != nil:
+	case errors.Is(err, api.ErrStopped), errors.Is(err, feed.ErrClosed), s.draining.Err() != nil && ctx.Err() != nil:
 		return fail(codeRaftInternal, "etcdserver: server stopped", 0)
-	case errors.Is(err, cluster.ErrOverloaded):
+	case errors.Is(err, api.ErrOverloaded):
 		return exhausted("etcdserver: too many requests", err)
-	case errors.Is(err, cluster.ErrNoSpace):
+	case errors.Is(err, api.ErrNoSpace):
 		cause := "etcdserver: mvcc: database space exceeded"
-		if full, ok := errors.AsType[*cluster.MemoryError](err); ok {
+		if full, ok := errors.AsType[*api.MemoryError](err); ok {
 			cause += ": " + full.Error()
 		}
 		return exhausted(cause, err)
-	case errors.Is(err, cluster.ErrTooLarge):
+	case errors.Is(err, api.ErrTooLarge):
 		return fail(codeRaftInternal, "etcdserver: request is too large", 0)
-	case errors.Is(err, cluster.ErrOutcomeUnknown), errors.Is(err, cluster.ErrNoLeader),
-		errors.Is(err, cluster.ErrUnavailable), ctx.Err() != nil:
+	case errors.Is(err, api.ErrOutcomeUnknown), errors.Is(err, api.ErrNoLeader),
+		errors.Is(err, api.ErrUnavailable), ctx.Err() != nil:
 		return fail(codeRaftInternal, "etcdserver: request timed out", 0)
 	}
 	s.config.Log.Error().Err(err).Msg("an etcd v2 API call failed with an unexpected error")

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rpc/etcdv2"
@@ -19,7 +20,7 @@ import (
 type interceptor struct {
 	etcdv2.Cluster
 	propose func(*logv1.Command) (*logv1.Result, error)
-	query   func(cluster.ReadOptions, *queryv1.Query) *queryv1.Answer
+	query   func(api.ReadOptions, *queryv1.Query) *queryv1.Answer
 }
 
 func (i interceptor) Propose(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error) {
@@ -29,7 +30,7 @@ func (i interceptor) Propose(ctx context.Context, shard uint64, cmd *logv1.Comma
 	return i.Cluster.Propose(ctx, shard, cmd)
 }
 
-func (i interceptor) Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (i interceptor) Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	if i.query != nil {
 		if answer := i.query(read, q); answer != nil {
 			return answer, nil
@@ -41,12 +42,12 @@ func (i interceptor) Query(ctx context.Context, shard uint64, read cluster.ReadO
 // callThrough is call with an interceptor.
 func (s *site) callThrough(i interceptor, method, target, form string) reply {
 	i.Cluster = s.node
-	api := etcdv2.New(etcdv2.Config{Cluster: i})
-	defer api.Drain()
+	server := etcdv2.New(etcdv2.Config{Cluster: i})
+	defer server.Drain()
 	req := httptest.NewRequestWithContext(s.t.Context(), method, "/v2/keys"+target, strings.NewReader(form))
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	res := httptest.NewRecorder()
-	api.ServeHTTP(res, req)
+	server.ServeHTTP(res, req)
 	return reply{res.Code, res.Header(), res.Body.String()}
 }
 
@@ -93,7 +94,7 @@ func TestRejectedPutLeavesNoLeaseOnLaggingFollower(t *testing.T) {
 			}
 			return nil, nil
 		},
-		query: func(read cluster.ReadOptions, q *queryv1.Query) *queryv1.Answer {
+		query: func(read api.ReadOptions, q *queryv1.Query) *queryv1.Answer {
 			if q.GetGetLease() != nil && read.Serializable && read.MinIndex < granted.Load() {
 				return &queryv1.Answer{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_LEASE_NOT_FOUND}}
 			}
@@ -134,7 +135,7 @@ func TestRefreshOverQuotaLosesItsLease(t *testing.T) {
 				interfere(cmd.GetRenewLease() != nil)
 				return nil, nil
 			},
-			query: func(_ cluster.ReadOptions, q *queryv1.Query) *queryv1.Answer {
+			query: func(_ api.ReadOptions, q *queryv1.Query) *queryv1.Answer {
 				interfere(c.atLookup && q.GetGetLease() != nil)
 				return nil
 			},
@@ -150,7 +151,7 @@ func TestRefreshDuringAlarm(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.call("PUT", "/lock", "value=1&ttl=600")
-	for _, alarm := range []error{cluster.ErrNoSpace, &cluster.MemoryError{}} {
+	for _, alarm := range []error{api.ErrNoSpace, &api.MemoryError{}} {
 		full := interceptor{propose: func(cmd *logv1.Command) (*logv1.Result, error) {
 			if grows(cmd) || cmd.GetTxn() != nil {
 				return nil, alarm

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -82,7 +82,7 @@ func (s *space) lease(ctx context.Context, id int64, keys bool) (*queryv1.LeaseI
 	return s.readLease(ctx, s.seen(), id, keys)
 }
 
-func (s *space) readLease(ctx context.Context, how cluster.ReadOptions, id int64, keys bool) (*queryv1.LeaseInfo, error) {
+func (s *space) readLease(ctx context.Context, how api.ReadOptions, id int64, keys bool) (*queryv1.LeaseInfo, error) {
 	answer, err := s.ask(ctx, how, &queryv1.Query{Body: &queryv1.Query_GetLease{
 		GetLease: &queryv1.GetLease{LeaseId: id, Keys: keys},
 	}})
@@ -170,6 +170,6 @@ func (s *space) retireOne(ctx context.Context, id int64) {
 
 // refusedFor says whether an error is a refusal for a reason.
 func refusedFor(err error, reason logv1.Reason) bool {
-	var refused *cluster.RefusedError
+	var refused *api.RefusedError
 	return errors.As(err, &refused) && refused.Refusal.GetReason() == reason
 }

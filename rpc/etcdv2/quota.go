@@ -7,13 +7,14 @@ import (
 	"net/http"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // overQuota reports whether a command was rejected, without effect, because it adds data.
 func overQuota(err error) bool {
 	_, limited := errors.AsType[*cluster.QuotaError](err)
-	return limited || errors.Is(err, cluster.ErrNoSpace)
+	return limited || errors.Is(err, api.ErrNoSpace)
 }
 
 // withoutPuts repeats a request that was rejected over a quota. Deletes and refreshes must work

@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -160,7 +161,7 @@ func (s *site) query(q *queryv1.Query) *queryv1.Answer {
 		s.t.Fatal(err)
 	}
 	q.NamespaceId = where.ID
-	answer, err := s.node.Query(ctx, where.Shard, cluster.ReadOptions{}, q)
+	answer, err := s.node.Query(ctx, where.Shard, api.ReadOptions{}, q)
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -181,11 +182,11 @@ func allowed(w http.ResponseWriter, r *http.Request, methods ...string) bool {
 // Cluster is what the API needs of the cluster that this node belongs to.
 type Cluster interface {
 	// Namespace finds where a namespace lives.
-	Namespace(ctx context.Context, name string) (cluster.Namespace, error)
+	Namespace(ctx context.Context, name string) (api.Namespace, error)
 	// Propose has a command applied and returns what it gave.
 	Propose(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error)
 	// Query answers a question from this node's replica.
-	Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
+	Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
 	// Watch begins a watch of keys on this node's replica.
 	Watch(ctx context.Context, shard uint64, req feed.WatchRequest) (*feed.Watcher, error)
 	// Standing is how this node stands in a shard; it is cheap.

@@ -3,23 +3,23 @@ package etcdv2
 import (
 	"context"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
 // linearizable is how everything is read that an answer rests on, unless the
 // caller asks for this node's state.
-var linearizable = cluster.ReadOptions{}
+var linearizable = api.ReadOptions{}
 
 // local reads what this node has applied.
-var local = cluster.ReadOptions{Serializable: true}
+var local = api.ReadOptions{Serializable: true}
 
 // space is the namespace as one request works with it. One goroutine uses it,
 // but for retire.
 type space struct {
 	cluster Cluster
-	where   cluster.Namespace
+	where   api.Namespace
 	// index is the log index of what the request has done so far; it reads its
 	// own writes.
 	index uint64
@@ -28,7 +28,7 @@ type space struct {
 }
 
 // where finds the caller's namespace: the one that its user is mapped to, or else the node's.
-func (s *Server) where(ctx context.Context) (cluster.Namespace, error) {
+func (s *Server) where(ctx context.Context) (api.Namespace, error) {
 	if where, mapped, err := s.config.Rights.EtcdNamespace(ctx); mapped {
 		return where, err
 	}
@@ -45,8 +45,8 @@ func (s *Server) space(ctx context.Context) (*space, error) {
 }
 
 // seen reads this node's state once it has what the request has done.
-func (s *space) seen() cluster.ReadOptions {
-	return cluster.ReadOptions{Serializable: true, MinIndex: s.index}
+func (s *space) seen() api.ReadOptions {
+	return api.ReadOptions{Serializable: true, MinIndex: s.index}
 }
 
 // propose has a command applied. A refusal is an error.
@@ -54,23 +54,23 @@ func (s *space) propose(ctx context.Context, cmd *logv1.Command) (*logv1.Result,
 	cmd.NamespaceId = s.where.ID
 	result, err := s.cluster.Propose(ctx, s.where.Shard, cmd)
 	if err == nil && result.GetRefusal() != nil {
-		err = &cluster.RefusedError{Refusal: result.GetRefusal()}
+		err = &api.RefusedError{Refusal: result.GetRefusal()}
 	}
 	return result, err
 }
 
 // ask asks a question. A refusal is an error.
-func (s *space) ask(ctx context.Context, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (s *space) ask(ctx context.Context, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	q.NamespaceId = s.where.ID
 	answer, err := s.cluster.Query(ctx, s.where.Shard, read, q)
 	if err == nil && answer.GetRefusal() != nil {
-		err = &cluster.RefusedError{Refusal: answer.GetRefusal()}
+		err = &api.RefusedError{Refusal: answer.GetRefusal()}
 	}
 	return answer, err
 }
 
 // read reads several ranges at one moment, which it returns, too.
-func (s *space) read(ctx context.Context, how cluster.ReadOptions, ranges []*logv1.Range) ([][]*logv1.KeyValue, int64, error) {
+func (s *space) read(ctx context.Context, how api.ReadOptions, ranges []*logv1.Range) ([][]*logv1.KeyValue, int64, error) {
 	txn := &logv1.Txn{}
 	for _, r := range ranges {
 		txn.Success = append(txn.Success, &logv1.TxnOp{Op: &logv1.TxnOp_Range{Range: r}})

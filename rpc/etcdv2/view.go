@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -28,7 +28,7 @@ type place struct {
 }
 
 // look reads what is at a path. also are further ranges to look for a key in.
-func (s *space) look(ctx context.Context, how cluster.ReadOptions, p string, also ...*logv1.Range) (*view, error) {
+func (s *space) look(ctx context.Context, how api.ReadOptions, p string, also ...*logv1.Range) (*view, error) {
 	dirs := ancestors(p)
 	var ranges []*logv1.Range
 	for _, dir := range dirs {

@@ -8,7 +8,7 @@ import (
 	"math"
 	"net/http"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
@@ -22,7 +22,7 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request, req *request) {
 	defer cancel()
 	defer context.AfterFunc(s.serving.Period(), cancel)()
 	if s.draining.Err() != nil {
-		s.explain(ctx, cluster.ErrStopped).write(w)
+		s.explain(ctx, api.ErrStopped).write(w)
 		return
 	}
 	in, index, watcher, err := s.watch(ctx, req)

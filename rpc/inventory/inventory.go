@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rights"
@@ -29,7 +29,7 @@ var Formats = map[string]Format{"conclave": Conclave, "keys": Keys, "etcd": Etcd
 
 // Cluster answers queries.
 type Cluster interface {
-	Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
+	Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
 }
 
 // kind is a resource type other than keys and leases.
@@ -68,7 +68,7 @@ func kinds() []kind {
 
 // Omitted describes what exists and is not in a snapshot of a namespace. It names resource types
 // even if the caller may not read them, and other namespaces only to an administrator.
-func Omitted(ctx context.Context, c Cluster, where cluster.Namespace, format Format, users rights.Export) ([]string, error) {
+func Omitted(ctx context.Context, c Cluster, where api.Namespace, format Format, users rights.Export) ([]string, error) {
 	omitted, err := beyond(ctx, c, where.Shard, where.ID, format)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func Omitted(ctx context.Context, c Cluster, where cluster.Namespace, format For
 	}
 	var others []string
 	if !users.Tenant { // a tenant's snapshot must not depend on the shards of others
-		others, err = othersInUse(ctx, c, where, cluster.ReadOptions{Serializable: true}, usedOrUnavailable())
+		others, err = othersInUse(ctx, c, where, api.ReadOptions{Serializable: true}, usedOrUnavailable())
 	}
 	switch {
 	case err != nil:
@@ -101,7 +101,7 @@ func beyond(ctx context.Context, c Cluster, shard uint64, namespace uint32, form
 			continue
 		}
 		k.first.NamespaceId = namespace
-		answer, err := ask(ctx, c, shard, cluster.ReadOptions{Serializable: true}, k.first)
+		answer, err := ask(ctx, c, shard, api.ReadOptions{Serializable: true}, k.first)
 		if err != nil {
 			return nil, err
 		}
@@ -113,15 +113,15 @@ func beyond(ctx context.Context, c Cluster, shard uint64, namespace uint32, form
 }
 
 // OthersInUse returns the names of the other namespaces that have been written to.
-func OthersInUse(ctx context.Context, c Cluster, where cluster.Namespace, read cluster.ReadOptions) (names []string, err error) {
+func OthersInUse(ctx context.Context, c Cluster, where api.Namespace, read api.ReadOptions) (names []string, err error) {
 	return othersInUse(ctx, c, where, read, used)
 }
 
 // useCheck reports whether a namespace has been written to.
-type useCheck func(ctx context.Context, c Cluster, ns *logv1.Namespace, read cluster.ReadOptions) (bool, error)
+type useCheck func(ctx context.Context, c Cluster, ns *logv1.Namespace, read api.ReadOptions) (bool, error)
 
-func othersInUse(ctx context.Context, c Cluster, where cluster.Namespace, read cluster.ReadOptions, check useCheck) (names []string, err error) {
-	all, err := ask(ctx, c, cluster.SystemShard, read, &queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
+func othersInUse(ctx context.Context, c Cluster, where api.Namespace, read api.ReadOptions, check useCheck) (names []string, err error) {
+	all, err := ask(ctx, c, api.SystemShard, read, &queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func othersInUse(ctx context.Context, c Cluster, where cluster.Namespace, read c
 	return names, nil
 }
 
-func used(ctx context.Context, c Cluster, ns *logv1.Namespace, read cluster.ReadOptions) (bool, error) {
+func used(ctx context.Context, c Cluster, ns *logv1.Namespace, read api.ReadOptions) (bool, error) {
 	head, err := c.Query(rights.Node(ctx), ns.GetShardId(), read, &queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
 	if err != nil {
 		return false, err
@@ -160,7 +160,7 @@ const otherTimeout = time.Second
 // so that the snapshot of another one does not fail.
 func usedOrUnavailable() useCheck {
 	unavailable := make(map[uint64]bool)
-	return func(ctx context.Context, c Cluster, ns *logv1.Namespace, read cluster.ReadOptions) (bool, error) {
+	return func(ctx context.Context, c Cluster, ns *logv1.Namespace, read api.ReadOptions) (bool, error) {
 		if unavailable[ns.GetShardId()] {
 			return true, nil
 		}
@@ -183,10 +183,10 @@ func Names(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
 }
 
-func ask(ctx context.Context, c Cluster, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func ask(ctx context.Context, c Cluster, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	answer, err := c.Query(rights.Node(ctx), shard, read, q)
 	if err == nil && answer.GetRefusal() != nil {
-		err = &cluster.RefusedError{Refusal: answer.GetRefusal()}
+		err = &api.RefusedError{Refusal: answer.GetRefusal()}
 	}
 	return answer, err
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rights"
@@ -31,7 +31,7 @@ func GuardedBy(g *rights.Guard) Access {
 
 // authorize returns errNoName if the user may not read a resource, by permissions that are as
 // new as a shard requires.
-func (s *source) authorize(ctx context.Context, ns cluster.Namespace, shard uint64, thing logv1.Thing, name string) error {
+func (s *source) authorize(ctx context.Context, ns api.Namespace, shard uint64, thing logv1.Thing, name string) error {
 	viewer, err := s.access(ctx, s.cfg.User, shard)
 	if err == nil && !viewer.Reads(ns.ID, thing, name) {
 		return errNoName
@@ -46,7 +46,7 @@ func (s *source) watchUser(ctx context.Context) {
 		if _, confirmed := s.freshness.age(); !confirmed && s.cluster.Healthy() == nil {
 			continue // the node is catching up
 		}
-		viewer, err := s.access(ctx, s.cfg.User, cluster.SystemShard)
+		viewer, err := s.access(ctx, s.cfg.User, api.SystemShard)
 		if err != nil {
 			continue // queries report it
 		}

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
@@ -110,7 +110,7 @@ const (
 )
 
 // get returns a service. Concurrent calls share one read.
-func (c *cache) get(ctx context.Context, ns cluster.Namespace, name string, remote bool) (*service, error) {
+func (c *cache) get(ctx context.Context, ns api.Namespace, name string, remote bool) (*service, error) {
 	e, next, err := c.entry(ctx, ns, name)
 	if next == retry {
 		<-e.done
@@ -127,7 +127,7 @@ func (c *cache) get(ctx context.Context, ns cluster.Namespace, name string, remo
 }
 
 // peek returns a cached service that is not known to have changed, nil if there is none.
-func (c *cache) peek(ns cluster.Namespace, name string) *service {
+func (c *cache) peek(ns api.Namespace, name string) *service {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cached := c.namespaces[ns.ID]
@@ -143,9 +143,9 @@ func (c *cache) peek(ns cluster.Namespace, name string) *service {
 
 // subscribeLocked returns the cache of a namespace. It unlocks while it subscribes, because that may
 // wait for another node.
-func (c *cache) subscribeLocked(ctx context.Context, ns cluster.Namespace) (*cachedNamespace, error) {
+func (c *cache) subscribeLocked(ctx context.Context, ns api.Namespace) (*cachedNamespace, error) {
 	if c.closed {
-		return nil, cluster.ErrStopped
+		return nil, api.ErrStopped
 	}
 	if cached := c.namespaces[ns.ID]; cached != nil {
 		return cached, nil
@@ -162,7 +162,7 @@ func (c *cache) subscribeLocked(ctx context.Context, ns cluster.Namespace) (*cac
 		return nil, err
 	case c.closed:
 		changes.Close()
-		return nil, cluster.ErrStopped
+		return nil, api.ErrStopped
 	case c.namespaces[ns.ID] != nil:
 		changes.Close()
 	default:
@@ -172,7 +172,7 @@ func (c *cache) subscribeLocked(ctx context.Context, ns cluster.Namespace) (*cac
 }
 
 // entry returns the current entry of a service, which it may add.
-func (c *cache) entry(ctx context.Context, ns cluster.Namespace, name string) (*entry, step, error) {
+func (c *cache) entry(ctx context.Context, ns api.Namespace, name string) (*entry, step, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cached, err := c.subscribeLocked(ctx, ns)
@@ -199,7 +199,7 @@ func (c *cache) entry(ctx context.Context, ns cluster.Namespace, name string) (*
 }
 
 // fill reads the service of a new entry.
-func (c *cache) fill(ctx context.Context, e *entry, ns cluster.Namespace, name string, remote bool) {
+func (c *cache) fill(ctx context.Context, e *entry, ns api.Namespace, name string, remote bool) {
 	var svc *service
 	err, slots := errReadAborted, c.reads
 	if remote {

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -82,12 +83,12 @@ func (f *fakeCluster) fill(service string, n int) {
 	}
 }
 
-func (f *fakeCluster) LocalNamespace(name string) (cluster.Namespace, bool) {
+func (f *fakeCluster) LocalNamespace(name string) (api.Namespace, bool) {
 	id := uint32(slices.Index([]string{"default", "eu"}, name) + 1)
-	return cluster.Namespace{Name: name, ID: id, Shard: 2}, id > 0
+	return api.Namespace{Name: name, ID: id, Shard: 2}, id > 0
 }
 
-func (f *fakeCluster) Query(ctx context.Context, _ uint64, _ cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (f *fakeCluster) Query(ctx context.Context, _ uint64, _ api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	answer := new(queryv1.Answer)
 	var afterRead func(context.Context, *queryv1.Query)
 	f.change(func() {
@@ -116,7 +117,7 @@ func (f *fakeCluster) Subscribe(_ context.Context, _ uint64, filter feed.Filter)
 	return f.feed.Subscribe(filter), nil
 }
 
-func (f *fakeCluster) ReadShards(context.Context, cluster.ReadOptions) (err error) {
+func (f *fakeCluster) ReadShards(context.Context, api.ReadOptions) (err error) {
 	f.change(func() {
 		if err = f.quorum; f.catchUp != nil {
 			f.catchUp()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -113,7 +113,7 @@ func (f *freshness) check() (complete bool, err error) {
 	if f.cluster.Condition().Aside() {
 		return false, errAside
 	}
-	return f.judge(f.confirmed.Load(), func() bool { return errors.Is(f.cluster.Healthy(), cluster.ErrNoLeader) })
+	return f.judge(f.confirmed.Load(), func() bool { return errors.Is(f.cluster.Healthy(), api.ErrNoLeader) })
 }
 
 // judge is check for a state that was last confirmed at a time, which is nil if it never was.

@@ -3,7 +3,7 @@ package nameserver
 import (
 	"context"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/usable"
 	"github.com/conclavehq/conclave/internal/net/dnsname"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -34,11 +34,11 @@ type service struct {
 
 // readService reads a service from the local replica, or linearizably from a remote shard: another
 // node's replica could be older than the subscription that invalidates the result.
-func readService(ctx context.Context, c Cluster, ns cluster.Namespace, remote bool, name, domain string) (*service, error) {
+func readService(ctx context.Context, c Cluster, ns api.Namespace, remote bool, name, domain string) (*service, error) {
 	svc := &service{byTag: make(map[string]*records), bytes: serviceBytes}
 	members := make(map[string][]*endpoint)
 	for after, more := "", true; more; {
-		answer, err := query(ctx, c, ns, cluster.ReadOptions{Serializable: !remote}, &queryv1.Query{
+		answer, err := query(ctx, c, ns, api.ReadOptions{Serializable: !remote}, &queryv1.Query{
 			Body: &queryv1.Query_ListInstances{ListInstances: &queryv1.ListInstances{Service: name, AfterId: after, Limit: pageSize}},
 		})
 		if err != nil {

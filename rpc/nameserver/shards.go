@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -70,12 +70,12 @@ func (f *freshness) confirmShards(ctx context.Context) {
 	defer f.updating.Unlock()
 	status, now := f.cluster.Status(), time.Now()
 	before := f.shards.Load()
-	if before == nil && !status.Placed && !slices.ContainsFunc(status.Shards, func(s cluster.ShardStatus) bool { return s.Remote }) {
+	if before == nil && !status.Placed && !slices.ContainsFunc(status.Shards, func(s api.ShardStatus) bool { return s.Remote }) {
 		return
 	}
 	views := make(map[uint64]shardView, len(status.Shards))
 	for _, s := range status.Shards {
-		if s.Shard == cluster.SystemShard {
+		if s.Shard == api.SystemShard {
 			continue
 		}
 		view := shardView{remote: s.Remote, led: s.Leader != "", confirmation: new(confirmation)}
@@ -108,13 +108,13 @@ func (f *freshness) confirmReplica(ctx context.Context, shard uint64, c *confirm
 // catchUp waits until the system shard is current, and without placement all shards.
 func (f *freshness) catchUp(ctx context.Context) error {
 	if f.shards.Load() == nil {
-		return f.cluster.ReadShards(ctx, cluster.ReadOptions{})
+		return f.cluster.ReadShards(ctx, api.ReadOptions{})
 	}
-	return f.readShard(ctx, cluster.SystemShard)
+	return f.readShard(ctx, api.SystemShard)
 }
 
 func (f *freshness) readShard(ctx context.Context, shard uint64) error {
-	_, err := f.cluster.Query(ctx, shard, cluster.ReadOptions{}, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
+	_, err := f.cluster.Query(ctx, shard, api.ReadOptions{}, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
 	return err
 }
 
@@ -124,7 +124,7 @@ const remoteTimeout = time.Second
 var errNoShardLeader = errors.New("the namespace's shard has no leader")
 
 // serviceOf returns a service as far as its shard's state allows. complete is as for check.
-func (s *source) serviceOf(ctx context.Context, ns cluster.Namespace, name string) (svc *service, complete bool, err error) {
+func (s *source) serviceOf(ctx context.Context, ns api.Namespace, name string) (svc *service, complete bool, err error) {
 	view, known := s.freshness.shard(ns.Shard)
 	if !known {
 		return nil, false, errNotLoaded

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -23,24 +24,24 @@ type placedCluster struct {
 	heard atomic.Bool
 }
 
-func (p *placedCluster) LocalNamespace(name string) (cluster.Namespace, bool) {
+func (p *placedCluster) LocalNamespace(name string) (api.Namespace, bool) {
 	ns, ok := p.fakeCluster.LocalNamespace(name)
 	ns.Shard = 2 * uint64(ns.ID)
 	return ns, ok
 }
 
 func (p *placedCluster) Status() cluster.Status {
-	eu := cluster.ShardStatus{Shard: 4, Leader: "b", Remote: p.remote}
+	eu := api.ShardStatus{Shard: 4, Leader: "b", Remote: p.remote}
 	if p.leaderless.Load() {
 		eu.Leader = ""
 	}
-	return cluster.Status{Placed: true, Shards: []cluster.ShardStatus{{Shard: 1, Leader: "a"}, {Shard: 2, Leader: "a"}, eu}}
+	return cluster.Status{Placed: true, Shards: []api.ShardStatus{{Shard: 1, Leader: "a"}, {Shard: 2, Leader: "a"}, eu}}
 }
 
-func (p *placedCluster) Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (p *placedCluster) Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	if shard == 4 && p.down.Load() && (p.remote || !read.Serializable) {
 		<-ctx.Done()
-		return nil, cluster.ErrUnavailable
+		return nil, api.ErrUnavailable
 	}
 	if shard == 4 {
 		p.heard.Store(true)
@@ -51,7 +52,7 @@ func (p *placedCluster) Query(ctx context.Context, shard uint64, read cluster.Re
 func (p *placedCluster) Subscribe(ctx context.Context, shard uint64, filter feed.Filter) (*feed.Subscription, error) {
 	if shard == 4 && p.remote && p.down.Load() {
 		<-ctx.Done()
-		return nil, cluster.ErrUnavailable
+		return nil, api.ErrUnavailable
 	}
 	return p.fakeCluster.Subscribe(ctx, shard, filter)
 }
@@ -102,7 +103,7 @@ func TestQueriesDuringLeadershipTransfer(t *testing.T) {
 	for _, remote := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			f, p := attachPlaced(t, remote)
-			f.change(func() { f.leaders["db"], f.leader = "10.0.0.9:80", cluster.ErrNoLeader })
+			f.change(func() { f.leaders["db"], f.leader = "10.0.0.9:80", api.ErrNoLeader })
 			p.leaderless.Store(true)
 			<-time.After(confirmInterval + time.Millisecond)
 			f.want(euWebA, "NOERROR, 10.0.0.2")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/api/usable"
 	"github.com/conclavehq/conclave/internal/net/dnsname"
@@ -28,10 +29,10 @@ var (
 
 // Cluster has the methods of cluster.Cluster that the server needs.
 type Cluster interface {
-	LocalNamespace(name string) (cluster.Namespace, bool)
-	Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
+	LocalNamespace(name string) (api.Namespace, bool)
+	Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
 	Subscribe(ctx context.Context, shard uint64, filter feed.Filter) (*feed.Subscription, error)
-	ReadShards(ctx context.Context, read cluster.ReadOptions) error
+	ReadShards(ctx context.Context, read api.ReadOptions) error
 	Healthy() error
 	Condition() condition.Condition
 	Status() cluster.Status
@@ -64,7 +65,7 @@ func (s *source) service(ctx context.Context, n name) (*records, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.permitted(ctx, logv1.Thing_THING_SERVICE, n, func(ns cluster.Namespace) (*records, error) {
+	found, err := s.permitted(ctx, logv1.Thing_THING_SERVICE, n, func(ns api.Namespace) (*records, error) {
 		svc, shardComplete, err := s.serviceOf(ctx, ns, n.resource)
 		if complete = complete && shardComplete; err != nil {
 			return nil, err
@@ -96,11 +97,11 @@ func (s *source) leader(ctx context.Context, n name) (*records, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
-	readLeader := func(ns cluster.Namespace) (*records, error) {
+	readLeader := func(ns api.Namespace) (*records, error) {
 		if view, known := s.freshness.shard(ns.Shard); known && view.down() {
 			return nil, errNoShardLeader
 		}
-		answer, err := query(ctx, s.cluster, ns, cluster.ReadOptions{}, &queryv1.Query{
+		answer, err := query(ctx, s.cluster, ns, api.ReadOptions{}, &queryv1.Query{
 			Body: &queryv1.Query_GetElection{GetElection: &queryv1.GetElection{Name: n.resource}},
 		})
 		if err != nil {
@@ -125,13 +126,13 @@ func (s *source) leader(ctx context.Context, n name) (*records, error) {
 
 // permitted returns the result of read if the user may see it. What is forbidden, and nil records,
 // give errNoName.
-func (s *source) permitted(ctx context.Context, thing logv1.Thing, n name, read func(cluster.Namespace) (*records, error)) (*records, error) {
+func (s *source) permitted(ctx context.Context, thing logv1.Thing, n name, read func(api.Namespace) (*records, error)) (*records, error) {
 	ns, ok := s.cluster.LocalNamespace(n.namespace)
 	if !ok {
 		return nil, errNoName
 	}
 	// The permission floor of a remote shard is unknown until its data has been read.
-	if err := s.authorize(ctx, ns, cluster.SystemShard, thing, n.resource); err != nil {
+	if err := s.authorize(ctx, ns, api.SystemShard, thing, n.resource); err != nil {
 		return nil, err
 	}
 	found, err := read(ns)
@@ -149,7 +150,7 @@ func (s *source) permitted(ctx context.Context, thing logv1.Thing, n name, read 
 }
 
 // query runs a query in a namespace, and returns a rejection as an error.
-func query(ctx context.Context, c Cluster, ns cluster.Namespace, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func query(ctx context.Context, c Cluster, ns api.Namespace, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	q.NamespaceId = ns.ID
 	answer, err := c.Query(ctx, ns.Shard, read, q)
 	switch refusal := answer.GetRefusal(); {
@@ -158,7 +159,7 @@ func query(ctx context.Context, c Cluster, ns cluster.Namespace, read cluster.Re
 	case refusal.GetReason() == logv1.Reason_REASON_NAMESPACE_NOT_FOUND:
 		return nil, errNoName
 	case refusal != nil:
-		return nil, &cluster.RefusedError{Refusal: refusal}
+		return nil, &api.RefusedError{Refusal: refusal}
 	}
 	return answer, nil
 }

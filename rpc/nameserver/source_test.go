@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -201,21 +201,21 @@ func TestStaleness(t *testing.T) {
 			f.put(1, web("10.0.0.1"))
 			f.want(webA, "SERVFAIL")
 
-			set(cluster.ErrNoLeader, cluster.ErrUnavailable, 0) // a restart without a quorum
+			set(api.ErrNoLeader, api.ErrUnavailable, 0) // a restart without a quorum
 			f.attach()
 			f.want(webA, "SERVFAIL")
 			<-time.After(startupDelay)
 			f.want(webA, unlessLimited)
 			f.want(missing, "SERVFAIL")
 
-			set(nil, cluster.ErrUnavailable, time.Hour) // catching up with a leader
+			set(nil, api.ErrUnavailable, time.Hour) // catching up with a leader
 			f.want(webA, "SERVFAIL")
 
 			set(nil, nil, time.Second)
 			f.want(webA, found)
 			f.want(missing, "NXDOMAIN")
 
-			set(cluster.ErrNoLeader, cluster.ErrUnavailable, 59*time.Second)
+			set(api.ErrNoLeader, api.ErrUnavailable, 59*time.Second)
 			f.want(webA, found)
 			f.want(missing, "NXDOMAIN")
 			f.want("db.election.conclave A", "SERVFAIL")

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/inspect"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -24,7 +24,7 @@ type namespace struct {
 	sample    inspect.Sample
 }
 
-func (n *namespace) Query(_ context.Context, _ uint64, _ cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (n *namespace) Query(_ context.Context, _ uint64, _ api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	a := &queryv1.Answer{}
 	switch q.GetBody().(type) {
 	case *queryv1.Query_ListElections:
@@ -84,7 +84,7 @@ func TestFindings(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		scan := Scan{Reader: inspect.NewReader(t.Context(), &c.namespace, cluster.Namespace{}, MaxScanned), Viewer: viewer, Now: now, Sample: &c.sample}
+		scan := Scan{Reader: inspect.NewReader(t.Context(), &c.namespace, api.Namespace{}, MaxScanned), Viewer: viewer, Now: now, Sample: &c.sample}
 		var got []string
 		for _, f := range scan.Overview().GetFindings() {
 			got = append(got, fmt.Sprint(strings.TrimPrefix(f.GetKind().String(), "KIND_"), map[bool]string{true: "!"}[f.GetCritical()], " ", f.GetResource().GetName()))
@@ -98,7 +98,7 @@ func TestFindings(t *testing.T) {
 // endless has ever more drained queues, and one with a dead job after them.
 type endless struct{ namespace }
 
-func (n *endless) Query(ctx context.Context, shard uint64, read cluster.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
+func (n *endless) Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	if q.GetListQueues() == nil {
 		return n.namespace.Query(ctx, shard, read, q)
 	}
@@ -123,7 +123,7 @@ func TestTruncatedOverview(t *testing.T) {
 		"queues":   {&endless{}, 1, "some of more than 100,000 queue names"},
 		"locks":    {&namespace{graph: &queryv1.GetWaitGraphResult{Truncated: true}}, 0, "some contended locks or outboxes, because there are too many"},
 	} {
-		scan := Scan{Reader: inspect.NewReader(t.Context(), c.from, cluster.Namespace{}, 10), Viewer: viewer, Sample: &inspect.Sample{}}
+		scan := Scan{Reader: inspect.NewReader(t.Context(), c.from, api.Namespace{}, 10), Viewer: viewer, Sample: &inspect.Sample{}}
 		if got := scan.Overview(); got.GetTotalFindings() != c.findings || strings.Join(got.GetUnexamined(), "; ") != c.want {
 			t.Errorf("%s: %d findings, and %q was not examined", name, got.GetTotalFindings(), got.GetUnexamined())
 		}

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -22,7 +22,7 @@ type openCall struct {
 	procedure *Procedure
 	size      int
 	timeout   time.Duration
-	where     cluster.Namespace
+	where     api.Namespace
 	change    Change   // one of these two
 	question  Question // is there
 }
@@ -95,7 +95,7 @@ func (p *pipe) plan(call *openCall, request []byte) (err error) {
 	defer func() { err = apierror.Recovered(recover(), err) }()
 	if call.procedure.Waits {
 		if p.standing.Load() > maxWaits || !p.Waits.MayFit(call.size) {
-			return cluster.ErrOverloaded
+			return api.ErrOverloaded
 		}
 		request = bytes.Clone(request) // it may be there for long, and the message is not to be
 	}
@@ -108,7 +108,7 @@ func (p *pipe) plan(call *openCall, request []byte) (err error) {
 		return err
 	}
 	if call.procedure.Waits && !p.Waits.FitsFor(call.size, call.share) {
-		return cluster.ErrOverloaded
+		return api.ErrOverloaded
 	}
 	if where, err := p.Cluster.Namespace(past, call.namespace()); err == nil {
 		call.where = where
@@ -195,7 +195,7 @@ func (g *group) bounded(ctx context.Context) (context.Context, context.CancelFun
 
 // propose proposes the changes of a group.
 func (p *pipe) propose(ctx context.Context, began time.Time, g *group) {
-	p.Cluster.ProposeAll(ctx, g.key.shard, g.commands, func(outcomes []cluster.Outcome) {
+	p.Cluster.ProposeAll(ctx, g.key.shard, g.commands, func(outcomes []api.Outcome) {
 		answers := p.answers(began, len(outcomes))
 		answers.leader = p.Cluster.LeaderURLs(g.key.shard)
 		var reads []*group
@@ -252,7 +252,7 @@ func (p *pipe) ask(ctx context.Context, began time.Time, g *group) {
 		}
 	}
 	next := 0
-	err := p.Cluster.QueryAll(ctx, g.key.shard, cluster.ReadOptions{Serializable: g.key.local, MinIndex: g.minIndex}, g.queries, func(i int, answer *queryv1.Answer) {
+	err := p.Cluster.QueryAll(ctx, g.key.shard, api.ReadOptions{Serializable: g.key.local, MinIndex: g.minIndex}, g.queries, func(i int, answer *queryv1.Answer) {
 		next = i + 1
 		settle(i, answer, nil)
 	})

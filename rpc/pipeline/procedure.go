@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -44,7 +44,7 @@ type Procedure struct {
 type Change interface {
 	Namespace() string
 	// Proposal returns the command for the namespace.
-	Proposal(where cluster.Namespace) *logv1.Command
+	Proposal(where api.Namespace) *logv1.Command
 	// Place returns the ticket in a result, or 0 if the call does not wait in line.
 	Place(result *logv1.Result) int64
 	// Response returns the response to a result, Granted that after a wait.
@@ -75,7 +75,7 @@ func followUp(change Change, result *logv1.Result) Question {
 // Question is a read with a valid request.
 type Question interface {
 	Namespace() string
-	Query(where cluster.Namespace) *queryv1.Query
+	Query(where api.Namespace) *queryv1.Query
 	// Local reports whether this node's own state may answer.
 	Local() bool
 	// Response returns an error if the answer is older than the caller allows.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 )
@@ -82,7 +82,7 @@ func (p *pipe) receive() ([]*conclavev1.Call, error) {
 			return nil, nil
 		}
 		if len(rejected) > 0 {
-			p.refuse(rejected, cluster.ErrOverloaded)
+			p.refuse(rejected, api.ErrOverloaded)
 		}
 		if len(calls) == 0 {
 			continue

@@ -11,7 +11,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -48,11 +48,11 @@ func (a *asked) Send(response *conclavev1.PipelineResponse) error {
 
 func (a *asked) Current() bool { return a.current }
 
-func (a *asked) Namespace(context.Context, string) (cluster.Namespace, error) {
-	return cluster.Namespace{Shard: 2}, nil
+func (a *asked) Namespace(context.Context, string) (api.Namespace, error) {
+	return api.Namespace{Shard: 2}, nil
 }
 
-func (a *asked) QueryAll(_ context.Context, _ uint64, _ cluster.ReadOptions, queries []*queryv1.Query, answered func(int, *queryv1.Answer)) error {
+func (a *asked) QueryAll(_ context.Context, _ uint64, _ api.ReadOptions, queries []*queryv1.Query, answered func(int, *queryv1.Answer)) error {
 	<-time.After(time.Millisecond) // until all others wait
 	a.readMeanwhile.Store(a.receives.Load())
 	for i := range queries {
@@ -64,9 +64,9 @@ func (a *asked) QueryAll(_ context.Context, _ uint64, _ cluster.ReadOptions, que
 // question is a read of a key.
 type question struct{}
 
-func (question) Namespace() string                      { return "default" }
-func (question) Query(cluster.Namespace) *queryv1.Query { return &queryv1.Query{} }
-func (question) Local() bool                            { return false }
+func (question) Namespace() string                  { return "default" }
+func (question) Query(api.Namespace) *queryv1.Query { return &queryv1.Query{} }
+func (question) Local() bool                        { return false }
 func (question) Response(*queryv1.Answer) (proto.Message, error) {
 	return &conclavev1.GetResponse{}, nil
 }

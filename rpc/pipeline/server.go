@@ -8,7 +8,7 @@ package pipeline
 import (
 	"context"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -22,7 +22,7 @@ type Config struct {
 	Cluster Cluster
 	// Await waits until the place in line that a command got is granted. The log entry at
 	// index created it.
-	Await func(ctx context.Context, where cluster.Namespace, cmd *logv1.Command, ticket int64, index uint64) (*queryv1.TicketEvent, error)
+	Await func(ctx context.Context, where api.Namespace, cmd *logv1.Command, ticket int64, index uint64) (*queryv1.TicketEvent, error)
 	// ReadHint returns the leader's client URLs if this node has no replica of a shard. It may be nil.
 	ReadHint func(shard uint64) []string
 	// Procedures are the calls that can be made.
@@ -39,12 +39,12 @@ type Config struct {
 // Cluster carries out the calls.
 type Cluster interface {
 	// Namespace finds a namespace.
-	Namespace(ctx context.Context, name string) (cluster.Namespace, error)
+	Namespace(ctx context.Context, name string) (api.Namespace, error)
 	// ProposeAll proposes commands and calls decided with their outcomes as they are
 	// known. It returns once all are.
-	ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]cluster.Outcome))
+	ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]api.Outcome))
 	// QueryAll runs queries together.
-	QueryAll(ctx context.Context, shard uint64, read cluster.ReadOptions, queries []*queryv1.Query,
+	QueryAll(ctx context.Context, shard uint64, read api.ReadOptions, queries []*queryv1.Query,
 		answered func(i int, answer *queryv1.Answer)) error
 	// Current reports whether linearizable reads need not wait.
 	Current() bool

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -50,7 +50,7 @@ func (p *pipe) alone(began time.Time, call openCall, request []byte) {
 		}
 		if !fits {
 			p.standing.Add(-1)
-			p.answer(began, call, nil, cluster.ErrOverloaded)
+			p.answer(began, call, nil, api.ErrOverloaded)
 			return
 		}
 		request = bytes.Clone(request)

@@ -3,7 +3,7 @@ package watch
 import (
 	"time"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -73,7 +73,7 @@ func (p *pipe) take(calls []*conclavev1.WatchCall) error {
 func (p *pipe) beginLocked(call *conclavev1.WatchCall, alike map[beginning]*cohort) {
 	err := p.Check(call.GetWatch())
 	if err == nil && len(p.watches) >= maxWatches {
-		err = cluster.ErrOverloaded
+		err = api.ErrOverloaded
 	}
 	if err != nil {
 		p.out.add(p.failed([]uint64{call.GetWatchId()}, err))

@@ -6,7 +6,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -43,7 +43,7 @@ func (f *fake) server() *Server {
 
 func (f *fake) follow(ctx context.Context, req *conclavev1.WatchRequest, start int64, read Reader) error {
 	if req.GetNamespace() != "" {
-		return &cluster.RefusedError{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_NAMESPACE_NOT_FOUND}}
+		return &api.RefusedError{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_NAMESPACE_NOT_FOUND}}
 	}
 	key, end := translate.KeyRange(req.GetSpan())
 	watcher, err := f.feed.Watch(f, feed.WatchRequest{Namespace: 1, Key: key, RangeEnd: end, StartRevision: start})

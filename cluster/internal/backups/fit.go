@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/recovery"
 	"github.com/conclavehq/conclave/internal/format/backup"
 	"github.com/conclavehq/conclave/internal/format/keys"

@@ -3,7 +3,7 @@ package datadir
 import (
 	"slices"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 )
 
 // Replica is the record of one of this node's replicas.

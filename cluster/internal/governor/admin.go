@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/planner"
@@ -112,16 +112,8 @@ func (g *Governor) Move(ctx context.Context, shard uint64, from, to string) erro
 	return err
 }
 
-// DropOptions say what a drop may delete.
-type DropOptions struct {
-	// Lost allows the namespaces of a shard without a quorum.
-	Lost bool
-	// Quarantined allows the replicas of such a shard that a rescue cannot read.
-	Quarantined bool
-}
-
 // Drop deletes a shard, and returns the names of the deleted namespaces.
-func (g *Governor) Drop(ctx context.Context, shard uint64, opts DropOptions) ([]string, error) {
+func (g *Governor) Drop(ctx context.Context, shard uint64, opts api.DropOptions) ([]string, error) {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
 	_, row, err := g.latestRow(ctx, shard)
@@ -146,7 +138,7 @@ func (g *Governor) Drop(ctx context.Context, shard uint64, opts DropOptions) ([]
 
 // checkLost rejects a shard of which a quorum responds, even if it is between two leaders, or whose latest writes
 // a starting node or a quarantined replica may have.
-func (g *Governor) checkLost(ctx context.Context, row *logv1.Shard, opts DropOptions) error {
+func (g *Governor) checkLost(ctx context.Context, row *logv1.Shard, opts api.DropOptions) error {
 	var running atomic.Int64
 	var resuming, quarantined atomic.Pointer[logv1.Replica]
 	var asking sync.WaitGroup

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/planner"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )

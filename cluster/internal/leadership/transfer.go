@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/locator"
 	"github.com/conclavehq/conclave/cluster/internal/peers"

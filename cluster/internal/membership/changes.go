@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )

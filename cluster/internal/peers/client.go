@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"

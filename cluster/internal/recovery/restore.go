@@ -10,8 +10,8 @@ import (
 
 	dbsm "github.com/lni/dragonboat/v4/statemachine"
 
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/founders"
-	"github.com/conclavehq/conclave/cluster/internal/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/seed"
 	"github.com/conclavehq/conclave/internal/format/backup"

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/transport"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"

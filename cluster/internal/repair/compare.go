@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"

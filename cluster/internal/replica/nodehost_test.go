@@ -9,7 +9,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 
-	"github.com/conclavehq/conclave/cluster/internal/api"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/pipelining"
 	"github.com/conclavehq/conclave/internal/pause"
 )

@@ -106,7 +106,7 @@ var bans = []ban{
 		why: "the leader of a shard writes to a log; which nodes there are, and where files lie, is the business of cluster",
 	},
 	{
-		in:  []string{"cluster/founders", "cluster/logfile", "cluster/seed", "cluster/transport"},
+		in:  []string{"cluster/api", "cluster/founders", "cluster/logfile", "cluster/seed", "cluster/transport"},
 		not: own("cluster", "cluster/internal/..."),
 		why: "these packages are below the components of cluster; importing one would bypass the order in cluster_test.go",
 	},

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rights"
@@ -31,7 +31,7 @@ const (
 
 // Proposer commits commands.
 type Proposer interface {
-	ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]cluster.Outcome))
+	ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]api.Outcome))
 }
 
 // Reporter has one batch of reports in flight for each shard. It is safe for concurrent use.
@@ -70,7 +70,7 @@ func (r *Reporter) Close() {
 
 // Report queues the report of a closed stream. The channel is closed when it leaves the queue, unless the
 // Reporter is closed first.
-func (r *Reporter) Report(where cluster.Namespace, closed *logv1.DetachStream) (taken <-chan struct{}) {
+func (r *Reporter) Report(where api.Namespace, closed *logv1.DetachStream) (taken <-chan struct{}) {
 	command := &logv1.Command{NamespaceId: where.ID, Body: &logv1.Command_DetachStream{DetachStream: closed}}
 	next := report{command, time.Now(), make(chan struct{})}
 	if full := r.enqueue(where.Shard, next); full {
@@ -145,7 +145,7 @@ func (r *Reporter) propose(shard uint64, batch []report) (failed []report, err e
 	for i := range batch {
 		commands[i] = batch[i].command
 	}
-	r.cluster.ProposeAll(r.ctx, shard, commands, func(outcomes []cluster.Outcome) {
+	r.cluster.ProposeAll(r.ctx, shard, commands, func(outcomes []api.Outcome) {
 		for _, o := range outcomes {
 			if failure := retryable(o); failure != nil {
 				failed, err = append(failed, batch[o.Index]), failure
@@ -156,10 +156,10 @@ func (r *Reporter) propose(shard uint64, batch []report) (failed []report, err e
 }
 
 // retryable returns nil if a report is committed or its session is gone.
-func retryable(o cluster.Outcome) error {
+func retryable(o api.Outcome) error {
 	refusal := o.Result.GetRefusal()
 	if reason := refusal.GetReason(); refusal == nil || reason == logv1.Reason_REASON_LEASE_NOT_FOUND || reason == logv1.Reason_REASON_NAMESPACE_NOT_FOUND {
 		return o.Err
 	}
-	return &cluster.RefusedError{Refusal: refusal}
+	return &api.RefusedError{Refusal: refusal}
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -22,17 +22,17 @@ type shards struct {
 	committed, failed atomic.Int64
 }
 
-func (s *shards) ProposeAll(_ context.Context, shard uint64, cmds []*logv1.Command, decided func([]cluster.Outcome)) {
+func (s *shards) ProposeAll(_ context.Context, shard uint64, cmds []*logv1.Command, decided func([]api.Outcome)) {
 	if <-time.After(commitTime); len(cmds) > batchSize {
 		s.t.Errorf("a batch of %d reports", len(cmds))
 	}
 	for i := range cmds {
 		if shard == s.down.Load() {
 			s.failed.Add(1)
-			decided([]cluster.Outcome{{Index: i, Err: cluster.ErrOutcomeUnknown}})
+			decided([]api.Outcome{{Index: i, Err: api.ErrOutcomeUnknown}})
 		} else {
 			s.committed.Add(1)
-			decided([]cluster.Outcome{{Index: i, Result: &logv1.Result{}}})
+			decided([]api.Outcome{{Index: i, Result: &logv1.Result{}}})
 		}
 	}
 }
@@ -44,7 +44,7 @@ func TestReporter(t *testing.T) {
 		defer r.Close()
 		report := func(shard uint64, n int) {
 			for range n {
-				r.Report(cluster.Namespace{Shard: shard}, &logv1.DetachStream{})
+				r.Report(api.Namespace{Shard: shard}, &logv1.DetachStream{})
 			}
 		}
 		commits := func(what string, within time.Duration, least, most int64) {
@@ -68,7 +68,7 @@ func TestReporter(t *testing.T) {
 
 		report(2, 5*batchSize)
 		began := time.Now()
-		if r.Await(r.Report(cluster.Namespace{Shard: 2}, nil)); time.Since(began) < 9*commitTime || time.Since(began) > 11*commitTime {
+		if r.Await(r.Report(api.Namespace{Shard: 2}, nil)); time.Since(began) < 9*commitTime || time.Since(began) > 11*commitTime {
 			t.Errorf("a handler behind five batches waited %v", time.Since(began))
 		}
 		commits("with a waiting handler", time.Second, 5*batchSize+1, 5*batchSize+1)

@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testport"
@@ -18,7 +19,7 @@ import (
 )
 
 func (s *site) tokenKey() []byte {
-	all, err := s.node.Cluster().Rights(s.t.Context(), cluster.ReadOptions{}, &queryv1.GetRights{})
+	all, err := s.node.Cluster().Tables().Rights(s.t.Context(), api.ReadOptions{}, &queryv1.GetRights{})
 	if err != nil || len(all.GetTokenKey()) < 32 {
 		s.t.Fatalf("the cluster has no token key: %v", err)
 	}

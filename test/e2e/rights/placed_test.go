@@ -15,6 +15,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
@@ -26,7 +27,7 @@ import (
 // holds reports whether the node has a replica of a namespace.
 func (s *site) holds(namespace string) bool {
 	where, _ := s.node.Cluster().LocalNamespace(namespace)
-	return slices.ContainsFunc(s.node.Cluster().Status().Shards, func(shard cluster.ShardStatus) bool { return shard.Shard == where.Shard && !shard.Remote })
+	return slices.ContainsFunc(s.node.Cluster().Status().Shards, func(shard api.ShardStatus) bool { return shard.Shard == where.Shard && !shard.Remote })
 }
 
 // resolves returns the response code and the number of addresses of the service web.
@@ -64,7 +65,7 @@ func newPlaced(t *testing.T) (near, far []*site, blue string) {
 		s.root = root
 	}
 	testkit.Until(t, patience, "placement", func() bool {
-		_, err := s.node.Cluster().SetPlacement(t.Context(), cluster.PlacementChange{Replicas: 3})
+		_, err := s.node.Cluster().SetPlacement(t.Context(), api.PlacementChange{Replicas: 3})
 		return err == nil
 	})
 	blue = s.tenant("blue")
@@ -82,7 +83,7 @@ func newPlaced(t *testing.T) (near, far []*site, blue string) {
 				far = append(far, s)
 			}
 		}
-		return len(near) == 3 && len(far) == 2 && green == 3 && !slices.ContainsFunc(s.node.Cluster().Placement().Shards, func(p cluster.PlacedShard) bool { return len(p.Replicas) != 3 })
+		return len(near) == 3 && len(far) == 2 && green == 3 && !slices.ContainsFunc(s.node.Cluster().Placement().Shards, func(p api.PlacedShard) bool { return len(p.Replicas) != 3 })
 	})
 	return near, far, blue
 }
@@ -133,9 +134,9 @@ func TestPlacedTenants(t *testing.T) {
 	brief, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
 	revoke := &logv1.Command{Body: &logv1.Command_RevokeRole{RevokeRole: &logv1.RevokeRole{User: "user-blue", Role: "role-blue"}}}
-	status, err := s.node.Cluster().Rights(brief, cluster.ReadOptions{}, &queryv1.GetRights{Brief: true})
+	status, err := s.node.Cluster().Tables().Rights(brief, api.ReadOptions{}, &queryv1.GetRights{Brief: true})
 	testkit.Must(t, err)
-	if err := s.node.Cluster().ChangeRights(cluster.Stamped(brief, status.GetRevision()), revoke); !errors.Is(err, cluster.ErrUnfinished) {
+	if err := s.node.Cluster().Tables().ChangeRights(cluster.Stamped(brief, status.GetRevision()), revoke); !errors.Is(err, api.ErrUnfinished) {
 		t.Fatalf("the revocation: %v", err)
 	}
 	shows(t, <-ended, "permission_denied")

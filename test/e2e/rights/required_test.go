@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/security/authority"
@@ -92,7 +93,7 @@ func TestClosedUntilEnabled(t *testing.T) {
 	for token, want := range map[string]logv1.Reason{"": logv1.Reason_REASON_NOT_LOGGED_IN, basicRoot: logv1.Reason_REASON_STALE_RIGHTS} {
 		ctx := g.Caller(ctx, token, nil, "")
 		result, failed := g.Propose(ctx, where.Shard, &logv1.Command{NamespaceId: where.ID, Body: &logv1.Command_Put{Put: &logv1.Put{Key: []byte("k")}}})
-		answer, err := g.Query(ctx, where.Shard, cluster.ReadOptions{Serializable: true},
+		answer, err := g.Query(ctx, where.Shard, api.ReadOptions{Serializable: true},
 			&queryv1.Query{NamespaceId: where.ID, Body: &queryv1.Query_Range{Range: &logv1.Range{Key: []byte("k")}}})
 		if testkit.Must(t, errors.Join(failed, err)); result.GetRefusal().GetReason() != want || answer.GetRefusal().GetReason() != want {
 			t.Errorf("got %v and %v, want %v", result, answer, want)

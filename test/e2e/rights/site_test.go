@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/node"
@@ -188,9 +189,9 @@ func (s *site) state() []proto.Message {
 	var all []proto.Message
 	c := s.node.Cluster()
 	look := func(shard uint64, q *queryv1.Query) {
-		answer, err := c.Query(s.t.Context(), shard, cluster.ReadOptions{}, q)
+		answer, err := c.Query(s.t.Context(), shard, api.ReadOptions{}, q)
 		for began := time.Now(); err != nil && time.Since(began) < patience; { // the leader may change just now
-			answer, err = c.Query(s.t.Context(), shard, cluster.ReadOptions{}, q)
+			answer, err = c.Query(s.t.Context(), shard, api.ReadOptions{}, q)
 		}
 		if err != nil || answer.GetRefusal() != nil {
 			s.t.Fatalf("%v: %v %v", q, err, answer.GetRefusal())
@@ -210,8 +211,8 @@ func (s *site) state() []proto.Message {
 		look(in.Shard, &queryv1.Query{NamespaceId: in.ID, Body: &queryv1.Query_ListQueues{ListQueues: &queryv1.ListQueues{}}})
 		look(in.Shard, &queryv1.Query{NamespaceId: in.ID, Body: &queryv1.Query_ListInstances{ListInstances: &queryv1.ListInstances{}}})
 	}
-	look(cluster.SystemShard, &queryv1.Query{Body: &queryv1.Query_GetRights{GetRights: &queryv1.GetRights{}}})
-	look(cluster.SystemShard, &queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
+	look(api.SystemShard, &queryv1.Query{Body: &queryv1.Query_GetRights{GetRights: &queryv1.GetRights{}}})
+	look(api.SystemShard, &queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
 	return all
 }
 

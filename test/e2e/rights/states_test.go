@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/dev/testport"
 )
@@ -159,7 +160,7 @@ func TestLeaderChanges(t *testing.T) {
 		for i := 0; ctx.Err() == nil; i++ {
 			for shard := range uint64(2) {
 				c := sites[i%3].node.Cluster()
-				if c.TransferLeader(ctx, cluster.SystemShard+shard, sites[(i+1)%3].settings.Name) == nil {
+				if c.TransferLeader(ctx, api.SystemShard+shard, sites[(i+1)%3].settings.Name) == nil {
 					changes++
 				}
 			}

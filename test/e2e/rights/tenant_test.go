@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/security/authority"
 )
@@ -241,7 +242,7 @@ func TestTenantSizeAndAlarm(t *testing.T) {
 	const quota = 1 << 20
 	s := newGuarded(t)
 	green := s.tenant("green")
-	_, err := s.node.Cluster().CreateNamespaceWith(t.Context(), "blue", cluster.NamespaceOptions{MaxBytes: quota})
+	_, err := s.node.Cluster().CreateNamespaceWith(t.Context(), "blue", api.NamespaceOptions{MaxBytes: quota})
 	testkit.Must(t, err)
 	blue := s.tenantOf("blue")
 	kv, upkeep := pb.NewKVClient(s.etcd), pb.NewMaintenanceClient(s.etcd)

@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/statemachine"
 )
@@ -18,11 +19,11 @@ import (
 // It returns when all are ready. They stop when the test ends.
 func Start(t testing.TB, clientURLs ...string) []*cluster.Cluster {
 	t.Helper()
-	var peers []cluster.Peer
+	var peers []api.Peer
 	var listeners []net.Listener
 	for i := range clientURLs {
 		listeners = append(listeners, Listen(t))
-		peers = append(peers, cluster.Peer{Name: string(rune('a' + i)), URL: "http://" + listeners[i].Addr().String()})
+		peers = append(peers, api.Peer{Name: string(rune('a' + i)), URL: "http://" + listeners[i].Addr().String()})
 	}
 	ctx := testkit.Within(t, time.Minute)
 	var nodes []*cluster.Cluster

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/conclavehq/conclave/cluster"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/conversion"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/profiles"
@@ -130,10 +131,10 @@ func run(ctx context.Context, opts node.Options, started func(*node.Node)) error
 // withExitCode sets the exit code of an error after which the node must not be restarted. In etcd mode,
 // a removed member exits with 0, as in etcd, so that Restart=on-failure does not restart it.
 func withExitCode(settings *config.Server, err error) error {
-	if _, ok := errors.AsType[*cluster.ForceRejectedError](err); ok {
+	if _, ok := errors.AsType[*api.ForceRejectedError](err); ok {
 		return cli.AsUsage(err)
 	}
-	if removed, ok := errors.AsType[*cluster.RemovedError](err); ok {
+	if removed, ok := errors.AsType[*api.RemovedError](err); ok {
 		if settings.AsEtcd {
 			return cli.Exit(cli.ExitOK, removed.Error())
 		}

@@ -104,3 +104,11 @@ func NamesIn(namespaces []*logv1.Namespace, shards ...uint64) string {
 	}
 	return names.List(found)
 }
+
+// DropOptions say what the drop of a shard may delete.
+type DropOptions struct {
+	// Lost allows the namespaces of a shard without a quorum.
+	Lost bool
+	// Quarantined allows the replicas of such a shard that a rescue cannot read.
+	Quarantined bool
+}
