@@ -65,7 +65,7 @@ func newPlaced(t *testing.T) (near, far []*site, blue string) {
 		s.root = root
 	}
 	testkit.Until(t, patience, "placement", func() bool {
-		_, err := s.node.Cluster().SetPlacement(t.Context(), api.PlacementChange{Replicas: 3})
+		_, err := s.node.Cluster().Governor().SetPlacement(t.Context(), api.PlacementChange{Replicas: 3})
 		return err == nil
 	})
 	blue = s.tenant("blue")
