@@ -18,6 +18,9 @@ const withdrawTimeout = 5 * time.Second
 // such a grant, because it is no longer a wait. The permission is not checked again: the call fails
 // even if the user has regained it.
 func (g *Guard) Withdraw(ctx context.Context, shard uint64, cmd *logv1.Command, ticket int64) error {
+	if g == nil {
+		return nil // there are no users
+	}
 	wait := waitOf(cmd)
 	if wait == nil {
 		return nil
