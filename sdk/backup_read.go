@@ -2,7 +2,6 @@ package conclave
 
 import (
 	"context"
-	"errors"
 	"io"
 	"time"
 
@@ -105,8 +104,7 @@ type StoredBackup struct {
 	Period time.Duration
 }
 
-// ConfirmBackup makes a backup count as a success in the cluster's metrics. It returns ErrNotUpgraded
-// if the nodes predate confirmations, and so have already counted it.
+// ConfirmBackup makes a backup count as a success in the cluster's metrics.
 func (c *Client) ConfirmBackup(ctx context.Context, stored StoredBackup) error {
 	req := &conclavev1.ConfirmBackupRequest{ClusterId: stored.ClusterID, All: stored.All}
 	if !stored.Made.IsZero() {
@@ -116,10 +114,6 @@ func (c *Client) ConfirmBackup(ctx context.Context, stored StoredBackup) error {
 		req.Period = durationpb.New(stored.Period)
 	}
 	// A repetition has no effect.
-	_, err := retry(ctx, &attempts{client: c, effect: reads, optional: true}, procedures.ConfirmBackup, req)
-	if errors.Is(err, ErrNotUpgraded) && stored.Period > 0 { // nodes before 0.6.0 reject the field
-		stored.Period = 0
-		return c.ConfirmBackup(ctx, stored)
-	}
+	_, err := call(ctx, c, reads, procedures.ConfirmBackup, req)
 	return withOp(err, "confirm the backup")
 }

@@ -104,13 +104,6 @@ func fromCode(failure *connect.Error) *Error {
 			notConclave: true, unknownCall: true,
 		}
 	}
-	if !connect.IsWireError(failure) && strings.HasPrefix(strings.TrimPrefix(failure.Message(), "HTTP status "), "415 ") {
-		return &Error{
-			Reason:      reasonUnavailable,
-			Message:     "the endpoint is a port that accepts only gRPC streams, such as the etcd port of an older node; upgrade the node, or use its client port",
-			notConclave: true, unknownCall: true,
-		}
-	}
 	if !connect.IsWireError(failure) && strings.HasPrefix(strings.TrimPrefix(failure.Message(), "HTTP status "), "421 ") {
 		return &Error{Reason: reasonUnavailable, Message: misdirectedText, notConclave: true}
 	}

@@ -71,7 +71,7 @@ func TestRejectedHostNameIsExplained(t *testing.T) {
 	})
 }
 
-// A node of an earlier release does not have every call.
+// During an upgrade, a node does not have every call.
 func TestCallOfALaterRelease(t *testing.T) {
 	old := answering(http.StatusNotFound, "application/json",
 		`{"code":"not_found","message":"there is nothing at \"/conclave.v1.AuthService/AddUser\"; API calls are POSTs to paths like /conclave.v1.KVService/Put"}`)

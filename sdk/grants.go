@@ -272,17 +272,13 @@ type Grant struct {
 }
 
 // Grants returns what the session holds according to the service, for example after
-// AttachSession. It needs no permission, and takes one call for each 10,000 grants. It fails
-// with ErrNotUpgraded if the node's version cannot list grants.
+// AttachSession. It needs no permission, and takes one call for each 10,000 grants.
 func (s *Session) Grants(ctx context.Context) ([]Grant, error) {
 	var all []Grant
 	for from := []byte(nil); ; {
 		res, err := read(ctx, s.client, procedures.GetLease, &conclavev1.GetLeaseRequest{
 			Namespace: s.client.namespaceAddress(), LeaseId: int64(s.id), Grants: true, GrantsFrom: from,
 		})
-		if err == nil && res.GetChecked() == nil {
-			err = &Error{Reason: reasonUnimplemented, Message: "the node cannot list grants; upgrade it", unknownCall: true}
-		}
 		if err != nil {
 			return nil, withOp(err, "list the grants of session %d", s.id)
 		}

@@ -21,7 +21,6 @@ func TestNamespaceIsAskedForOnce(t *testing.T) {
 		{"default", "default", 1, 0},
 		{"billing@3", "billing@3", 7, 0},
 		{"billing", "billing@7", 7, 1},
-		{"billing", "billing", 0, 1}, // the node is older and tells no id
 	} {
 		var asked atomic.Int32
 		node := &fakeNode{

@@ -2,7 +2,6 @@ package conclave
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -124,9 +123,6 @@ func (c *Client) OverviewOf(ctx context.Context, namespace string) (*Overview, e
 func overviewFrom(res *conclavev1.GetOverviewResponse, err error) (*Overview, error) {
 	if err != nil {
 		return nil, withOp(err, "get the overview")
-	}
-	if len(res.Unexamined) == 0 && (res.Restricted || slices.ContainsFunc(res.Counts, (*conclavev1.ResourceCount).GetTruncated)) { // from 0.5.0
-		res.Unexamined = []string{"resources that this user lacks the permission to read, or beyond the first 100,000 of a kind"}
 	}
 	return &Overview{
 		ReadAt: res.GetReadAt().AsTime(), Findings: each(res.GetFindings(), findingFrom), TotalFindings: res.GetTotalFindings(),

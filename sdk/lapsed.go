@@ -100,19 +100,14 @@ func (c *Client) keptLapsed(ctx context.Context) (kept []int64, ended bool) {
 
 // replaceLapsed repeats a registration that was rejected with exists, in case a lapsed session owns the instance.
 func (c *Client) replaceLapsed(ctx context.Context, req *conclavev1.RegisterInstanceRequest, exists error) (*conclavev1.RegisterInstanceResponse, error) {
-	kept, free := c.keptLapsed(ctx)
+	kept, ended := c.keptLapsed(ctx)
 	for req.FormerLeaseIds = range slices.Chunk(kept, maxFormerSessions) {
 		res, err := mutate(ctx, c, procedures.RegisterInstance, req, &req.RequestId)
-		if !isReason(err, "INSTANCE_EXISTS", "NOT_UPGRADED", "INVALID_ARGUMENT") {
+		if !isReason(err, "INSTANCE_EXISTS") {
 			return res, err
 		}
 	}
-	// A cluster before 0.4.0 cannot move an instance. It rejects the removal of another session's.
-	for _, session := range kept {
-		err := c.deregisterInstance(ctx, req.GetInstance().GetService(), req.GetInstance().GetId(), LeaseID(session))
-		free = free || err == nil || isReason(err, "INSTANCE_NOT_FOUND")
-	}
-	if !free {
+	if !ended {
 		return nil, exists
 	}
 	req.FormerLeaseIds = nil

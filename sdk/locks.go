@@ -121,7 +121,7 @@ func (h Holds) Guards() []Guard { return each(h, (*Hold).Guard) }
 // Unlock releases all holds in one commit. See Hold.Unlock.
 func (h Holds) Unlock(ctx context.Context) (err error) {
 	if len(h) == 1 {
-		return h[0].Unlock(ctx) // also works while nodes of an older release remain
+		return h[0].Unlock(ctx)
 	}
 	ctx, stop := outliving(ctx)
 	defer stop()

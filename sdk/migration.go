@@ -26,7 +26,7 @@ type SnapshotScope struct {
 }
 
 // PrepareSnapshot returns the scope of a snapshot of the client's namespace in the format
-// "conclave", "keys" or "etcd". It fails with ErrNotUpgraded if the nodes are too old for it.
+// "conclave", "keys" or "etcd".
 func (c *Client) PrepareSnapshot(ctx context.Context, format string) (SnapshotScope, error) {
 	res, err := retry(ctx, &attempts{client: c, effect: reads, optional: true}, procedures.PrepareSnapshot, &conclavev1.PrepareSnapshotRequest{Namespace: c.namespaceAddress(), Format: format})
 	auth := res.GetAuth()

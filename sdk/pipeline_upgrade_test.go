@@ -90,7 +90,7 @@ func TestUpgradeIsRefused(t *testing.T) {
 		}
 	}
 	for name, upgrade := range map[string]func(http.ResponseWriter, *http.Request){
-		"an older node":     nil,
+		"no upgrade":        nil,
 		"not found":         status(http.StatusNotFound),
 		"a proxy's error":   status(http.StatusBadGateway),
 		"success":           status(http.StatusOK),

@@ -123,7 +123,7 @@ func (p *presence) fallBack() {
 	s.listening.Store(false)
 	s.client.presences.warnUnsupported.Do(func() {
 		s.client.warnings.Warn("conclave: release_on_disconnect has no effect, and sessions end by their TTL, " +
-			"until all nodes run 0.5.0 or later and the upgrade is finalized")
+			"because the cluster does not attach presence streams; run: conclave upgrade finalize")
 	})
 	if !p.opening {
 		s.listenForLosses()

@@ -16,7 +16,7 @@ const maxJobsPerCall = 1000
 //
 // Such an operation takes one commit for each 1000 jobs, and does not affect jobs that are
 // enqueued after it began. After an error, its result counts the steps known to have succeeded,
-// and it is safe to repeat. It fails with ErrNotUpgraded until all nodes support it.
+// and it is safe to repeat.
 type BulkOption interface {
 	applyBulk(*bulkConfig)
 }

@@ -103,17 +103,13 @@ func FreeDedupOnDeath(free bool) PolicyOption {
 
 // Set changes the given limits and keeps the others. It creates the queue if necessary, and ends no
 // claim and no pause. Like Pause and Resume, it requires the
-// queue's admin permission, and fails with ErrNotUpgraded until all nodes support it.
+// queue's admin permission.
 func (q *Queue) Set(ctx context.Context, opts ...PolicyOption) error {
 	req := &conclavev1.SetQueuePolicyRequest{Namespace: q.client.namespaceAddress(), Queue: q.name}
 	for _, opt := range opts {
 		opt.applyPolicy(req)
 	}
-	res, err := mutate(ctx, q.client, procedures.SetQueuePolicy, req, &req.RequestId)
-	if got := policyFrom(res.GetPolicy()); err == nil && (req.GetFreeDedupOnDeath() && !got.FreeDedupOnDeath ||
-		req.GetRetainDone().AsDuration() > 0 && got.RetainDone == 0 || req.GetExpireDead().AsDuration() > 0 && got.ExpireDead == 0) {
-		err = &Error{Reason: reasonNotUpgraded, Message: "the node has applied the limits, but is too old for the retention settings; upgrade all nodes"}
-	}
+	_, err := mutate(ctx, q.client, procedures.SetQueuePolicy, req, &req.RequestId)
 	return withOp(err, "set the policy of %q", q.name)
 }
 

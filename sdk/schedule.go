@@ -73,7 +73,7 @@ type ScheduleInfo struct {
 	MissedTimes int64
 	LastMissed  time.Time
 	// BlockedBy lists the unfinished jobs that prevent the next job of a NoOverlap
-	// schedule. Only Info sets it, and nodes of earlier versions do not report it.
+	// schedule. Only Info sets it.
 	BlockedBy []ScheduledJob
 	// Job has the options of its jobs.
 	Job JobSettings

@@ -120,11 +120,10 @@ func (s *Session) confirmPart(ctx context.Context, part []belief) error {
 		s.keeper.endIfGone(err)
 		return err
 	}
-	lost := res.GetChecked().GetLost()
 	if res.GetChecked() == nil {
-		lost, err = s.checkLegacy(ctx, part, res.GetLease())
+		return &Error{Reason: reasonInternal, Message: "the response has no result of the grant check"}
 	}
-	return cmp.Or(err, s.endLost(part, lost))
+	return s.endLost(part, res.GetChecked().GetLost())
 }
 
 // endLost ends the grants that a check has found lost. It fails if the result for one of them

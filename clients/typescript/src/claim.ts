@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
-import { createError, hasReason, messageOf, released } from "./errors.js";
+import { createError, messageOf, released } from "./errors.js";
 import { type AckJobRequestSchema, type ClaimedJob, QueueService } from "./gen/conclave/v1/queue_pb.js";
 import { isGone } from "./lease/acquire.js";
 import { Block } from "./lease/block.js";
@@ -150,14 +150,9 @@ export class Claim {
       await lease.call(method.nackJob, { ...request, delay, notFailed: true }, options);
       return;
     }
-    const send = (stack: string): Promise<unknown> =>
-      outcome.type === "buried"
-        ? lease.call(method.buryJob, { ...request, stack }, options)
-        : lease.call(method.nackJob, { ...request, stack }, options);
-    await send(clip(outcome.stack ?? "", maxStackBytes)).catch((error) => {
-      if (!outcome.stack || !hasReason(error, "INVALID_ARGUMENT")) throw error;
-      return send(""); // nodes before 0.4.0 may reject a stack
-    });
+    const failure = { ...request, stack: clip(outcome.stack ?? "", maxStackBytes) };
+    if (outcome.type === "buried") await lease.call(method.buryJob, failure, options);
+    else await lease.call(method.nackJob, failure, options);
   }
 
   /** Ends the job when the server ends its attempt, even if that news is slow. */

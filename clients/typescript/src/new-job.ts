@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Codec } from "./codecs.js";
-import type { EnqueueRequest, EnqueueRequestSchema } from "./gen/conclave/v1/queue_pb.js";
+import type { EnqueueRequestSchema } from "./gen/conclave/v1/queue_pb.js";
 import { fitHeaders } from "./job-limits.js";
 import { knownOptions, type OptionChecker } from "./options.js";
 import { checkFunction, defined, optionalDuration } from "./util/arguments.js";
@@ -8,8 +8,8 @@ import { toValue } from "./values.js";
 
 export type JobRequest = MessageInitShape<typeof EnqueueRequestSchema>;
 
-/** A job that has not been enqueued yet, for a transaction or a schedule. A message of 0.3.0 has no lane. */
-export type NewJob = JobRequest | Omit<EnqueueRequest, "lane">;
+/** A job that has not been enqueued yet, for a transaction or a schedule. */
+export type NewJob = JobRequest;
 
 /** Returns a job as plain fields, so that the missing ones get their defaults. */
 export function toRequest({ $typeName: _, ...fields }: NewJob): JobRequest {

@@ -276,21 +276,7 @@ export class Registration implements AsyncDisposable {
 
   /** Registers the instance, even if a lost session still owns it, and returns the revision. That session is left to expire. */
   async #takeOver(lease: Lease, instance: InstanceInit, options: CallOptions): Promise<bigint> {
-    const register = async (formerLeaseIds: bigint[]) =>
-      (await lease.call(method.registerInstance, { instance, formerLeaseIds }, options)).revision;
-    try {
-      return await register(this.#former);
-    } catch (error) {
-      // A cluster before 0.4.0 cannot move an instance.
-      if (!this.#former.length || !hasReason(error, "INSTANCE_EXISTS", "NOT_UPGRADED", "INVALID_ARGUMENT")) throw error;
-    }
-    for (const leaseId of this.#former) {
-      const request = { service: this.service, id: this.id, leaseId };
-      await this.#leases.rpc.call(method.deregisterInstance, request, options).catch((error) => {
-        if (!hasReason(error, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS", "LEASE_NOT_FOUND", "NOT_OWNER")) throw error;
-      });
-    }
-    return register([]);
+    return (await lease.call(method.registerInstance, { instance, formerLeaseIds: this.#former }, options)).revision;
   }
 
   async #restore(): Promise<void> {

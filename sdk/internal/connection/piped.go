@@ -148,8 +148,6 @@ func (c *pipedCall) outcome(res wire.Message) error {
 			return connect.NewError(connect.CodeInternal, err)
 		}
 		return nil
-	case connect.Code(c.reply.GetError().GetCode()) == connect.CodeUnimplemented:
-		return errAlone // an older node; ask it directly
 	}
 	return refusal(c.reply.GetError())
 }

@@ -30,7 +30,7 @@ type carrier interface {
 }
 
 // errNotUpgraded means that the server does not let a pipeline have the
-// connection: it may be a proxy, or an older node.
+// connection: it may be a proxy.
 var errNotUpgraded = errors.New("the connection is not upgraded")
 
 // errSilent means that a server accepts connections but does not respond.

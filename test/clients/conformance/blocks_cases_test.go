@@ -113,7 +113,6 @@ var codeCases = map[string]func(*rig){
 		r.require(!check.ok().Held, "the first check after the time limit has passed")
 	},
 
-	// Nodes before 0.5.0 reject such a note.
 	"ProgressNoteIsAdjusted": func(r *rig) {
 		id, worker := r.enqueue(), r.work(1)
 		worker.event("job")

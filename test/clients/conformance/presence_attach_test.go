@@ -80,7 +80,7 @@ var attachCases = map[string]func(*rig){
 		c.Rewrite(request)
 		c.Pass()
 	}),
-	"Presence/OldNode": fallsBack(rejectWith(connect.CodeInvalidArgument, conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT)),
+	"Presence/InvalidArgument": fallsBack(rejectWith(connect.CodeInvalidArgument, conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT)),
 
 	"Presence/LeaseNotFound":     losesSession(rejectWith(connect.CodeNotFound, conclavev1.ErrorReason_ERROR_REASON_LEASE_NOT_FOUND)),
 	"Presence/NamespaceNotFound": losesSession(rejectWith(connect.CodeNotFound, conclavev1.ErrorReason_ERROR_REASON_NAMESPACE_NOT_FOUND)),

@@ -255,22 +255,6 @@ var queueCases = map[string]func(*rig){
 		r.require(r.jobIn(id, conclave.JobDone).Attempt == 1, "the job ran again")
 	},
 
-	// A node of 0.3.0 rejects the field in JSON.
-	"FailureWithoutItsStack": func(r *rig) {
-		r.Handle("NackJob", func(c *proxy.Call) {
-			if c.Request.(*conclavev1.NackJobRequest).GetStack() != "" {
-				c.Reject(connect.CodeInvalidArgument, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT})
-				return
-			}
-			c.Pass()
-		})
-		id, worker := r.enqueue(conclave.WithMaxAttempts(1)), r.work(1)
-		worker.event("job")
-		r.do("finish", fields{"of": worker, "job": id, "value": "bad input"})
-		last := r.jobIn(id, conclave.JobDead).History[0]
-		r.require(last.Outcome == "nacked", "the attempt is %+v", last)
-	},
-
 	"ShutdownReturnsTheJobOfAnAck": func(r *rig) {
 		first, next := r.enqueue(), r.enqueue()
 		arrived, deliver := r.delay("Txn")

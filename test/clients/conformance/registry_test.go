@@ -130,20 +130,6 @@ func (r *rig) registerAgain() (before, after conclave.Instance) {
 	return before, after
 }
 
-// registerAgainInOldCluster requires a new registration although a takeover is rejected.
-func registerAgainInOldCluster(code connect.Code, reason conclavev1.ErrorReason) func(*rig) {
-	return func(r *rig) {
-		r.Handle("RegisterInstance", func(c *proxy.Call) {
-			if len(c.Request.(*conclavev1.RegisterInstanceRequest).GetFormerLeaseIds()) > 0 {
-				c.Reject(code, &conclavev1.ErrorInfo{Reason: reason})
-				return
-			}
-			c.Pass()
-		})
-		r.registerAgain()
-	}
-}
-
 var registryCases = map[string]func(*rig){
 	// Promise G10.
 	"RegistrationTakesOverItsInstance": func(r *rig) {
@@ -166,10 +152,6 @@ var registryCases = map[string]func(*rig){
 		before, after := r.registerAgain()
 		r.require(after.Created == before.Created, "the instance was removed in between")
 	},
-
-	"RegistrationWithoutTakeoverNotFinalized": registerAgainInOldCluster(connect.CodeFailedPrecondition, conclavev1.ErrorReason_ERROR_REASON_NOT_UPGRADED),
-	"RegistrationWithoutTakeoverUnknownField": registerAgainInOldCluster(connect.CodeInvalidArgument, conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT),
-	"RegistrationWithoutTakeoverIgnoredField": registerAgainInOldCluster(connect.CodeAlreadyExists, conclavev1.ErrorReason_ERROR_REASON_INSTANCE_EXISTS),
 
 	// Promise G7.
 	"CheckSetsTheStatus": func(r *rig) {

@@ -114,7 +114,7 @@ var streamCases = map[string]func(*rig){
 	"WatchInAnotherCluster": func(r *rig) {
 		watch := r.start("watch", fields{"key": "k/"})
 		r.streaming("Watch")
-		// A node of an earlier release reports no history.
+		// An ID of 0 identifies no history.
 		reconnect(r, "Watch", func() { r.put("k/1") }, func(m *conclavev1.WatchResponse) { m.HistoryId = 0 })
 		watch.sees("k/1")
 		// This also detects IDs that were rounded to 53 bits.

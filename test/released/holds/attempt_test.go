@@ -1,11 +1,7 @@
 package holds
 
 import (
-	"context"
 	"errors"
-	"io"
-	"net/http"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,47 +31,5 @@ func TestCloseReturnsAClaimInTransit(t *testing.T) {
 	testkit.Must(r.t, err)
 	if job.State != conclave.JobReady || job.Attempt != 0 {
 		t.Errorf("%+v", job)
-	}
-}
-
-// cancelingBody cancels a context when it is closed.
-type cancelingBody struct {
-	io.ReadCloser
-	cancel context.CancelFunc
-}
-
-func (b cancelingBody) Close() error {
-	defer b.cancel()
-	return b.ReadCloser.Close()
-}
-
-// Nodes before format 7 kick delayed jobs if none is dead, and do not know the bulk operations.
-func TestBulkOperationsHarmNoJobOnOldNodes(t *testing.T) {
-	r := newRig(t, true)
-	q := r.Root.Queue(r.name)
-	_, err := q.Enqueue(r.ctx, nil, conclave.WithDelay(time.Hour))
-	testkit.Must(r.t, err)
-	if kicked, err := q.Kick(r.ctx, 10); err != nil || kicked != 0 {
-		t.Errorf("kicked %d: %v", kicked, err)
-	}
-	// The client retries until its context is done. A deadline could interrupt an attempt, whose outcome
-	// would be unknown, so the context ends after the fourth response.
-	ctx, cancel := context.WithCancel(r.ctx)
-	defer cancel()
-	var responses atomic.Int32
-	admin := r.streamless(profile.AdminQueues, func(method string, pass send) (*http.Response, error) {
-		res, err := pass()
-		if err == nil && method == "PurgeQueue" && responses.Add(1) > 3 {
-			res.Body = cancelingBody{res.Body, cancel}
-		}
-		return res, err
-	})
-	if _, err := admin.Queue(r.name).CancelByState(ctx, conclave.JobDead, ""); !errors.Is(err, conclave.ErrNotUpgraded) {
-		t.Errorf("CancelByState returned %v", err)
-	}
-	stats, err := q.Stats(r.ctx)
-	testkit.Must(r.t, err)
-	if stats.Delayed != 1 {
-		t.Errorf("%+v", stats)
 	}
 }

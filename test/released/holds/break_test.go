@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -156,24 +154,5 @@ func TestDisconnectedWaiterDoesNotJoinTheNextHolder(t *testing.T) {
 	response.outcome <- io.ErrUnexpectedEOF
 	if err := await(r, "Lock", locked); !errors.Is(err, conclave.ErrBroken) || !next.Held() {
 		t.Errorf("the waiter's Lock returned %v; the next holder's Held is %t", err, next.Held())
-	}
-}
-
-// Promise R7: renewals that confirm nothing do not extend a hold.
-func TestUnconfirmedHoldIsLost(t *testing.T) {
-	r := newRig(t, true)
-	var blocked atomic.Bool
-	s := r.session(r.streamless(profile.Lock, func(method string, pass send) (*http.Response, error) {
-		if blocked.Load() && method != "RenewLease" && method != "Login" {
-			return nil, io.ErrUnexpectedEOF
-		}
-		return pass()
-	}), ttl)
-	hold, err := s.Mutex(r.name).Lock(r.ctx)
-	testkit.Must(r.t, err)
-	blocked.Store(true)
-	await(r, "the TTL", time.After(ttl))
-	if hold.Held() {
-		t.Error("the hold outlasts a TTL without a confirmation")
 	}
 }

@@ -18,12 +18,6 @@ func TestSessionReadsItsGrants(t *testing.T) {
 		_, err := k.take(r, s)
 		testkit.Must(r.t, err)
 		grants, err := s.Grants(r.ctx)
-		if r.legacy {
-			if !errors.Is(err, conclave.ErrNotUpgraded) {
-				r.t.Errorf("got %v, %v", grants, err)
-			}
-			return
-		}
 		listed := func(g conclave.Grant) bool { return g.Name == r.name && g.Token > 0 && g.Kind != "" }
 		if err != nil || !slices.ContainsFunc(grants, listed) {
 			r.t.Errorf("got %v, %v", grants, err)

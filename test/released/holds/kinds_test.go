@@ -102,11 +102,11 @@ func joinGroup(r *rig, s *conclave.Session) (context.Context, error) {
 	}
 }
 
-// eachKind runs a test for every kind of grant, against current and legacy nodes.
+// eachKind runs a test for every kind of grant, against current nodes and those of the previous release.
 func eachKind(t *testing.T, test func(r *rig, k kind)) {
-	for _, legacy := range []bool{false, true} {
+	for _, previous := range []bool{false, true} {
 		for _, k := range kinds {
-			t.Run(fmt.Sprintf("%s/legacy=%t", k.name, legacy), func(t *testing.T) { test(newRig(t, legacy), k) })
+			t.Run(fmt.Sprintf("%s/previous=%t", k.name, previous), func(t *testing.T) { test(newRig(t, previous), k) })
 		}
 	}
 }

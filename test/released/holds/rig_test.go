@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// legacyRelease ignores the grants in a renewal.
-	legacyRelease = "f6274449"
+	// previousRelease is the commit of 0.6.0.
+	previousRelease = "27a87827"
 	// ttl is for sessions that must be renewed during a test.
 	ttl = 4500 * time.Millisecond
 )
@@ -46,24 +46,23 @@ func TestMain(m *testing.M) {
 // rig is one test's view of a shared cluster.
 type rig struct {
 	*profile.Cluster
-	t      *testing.T
-	ctx    context.Context
-	legacy bool
-	port   profile.Port
-	name   string // of the test's resources
+	t    *testing.T
+	ctx  context.Context
+	port profile.Port
+	name string // of the test's resources
 }
 
 var rigs atomic.Int32
 
 // newRig makes the test parallel. Tests alternate between the client ports.
-func newRig(t *testing.T, legacy bool) *rig {
+func newRig(t *testing.T, previous bool) *rig {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	r := &rig{t: t, legacy: legacy, port: profile.Ports()[rigs.Add(1)%2], name: rand.Text()}
+	r := &rig{t: t, port: profile.Ports()[rigs.Add(1)%2], name: rand.Text()}
 	var cfg profile.Config
-	if legacy {
-		cfg.Binary = launch.Release(t, legacyRelease)
+	if previous {
+		cfg.Binary = launch.Release(t, previousRelease)
 	}
 	start, _ := clusters.LoadOrStore(cfg.Binary, sync.OnceValues(func() (*profile.Cluster, error) { return profile.Start(cfg) }))
 	var err error
@@ -79,11 +78,7 @@ func newRig(t *testing.T, legacy bool) *rig {
 // client returns a client with the smallest role for a task.
 func (r *rig) client(task profile.Task, opts ...conclave.Option) *conclave.Client {
 	r.t.Helper()
-	tasks := []profile.Task{task}
-	if r.legacy && task == profile.JoinPartitions {
-		tasks = append(tasks, profile.ReadPartitions) // those nodes need it to join
-	}
-	user, err := r.User(r.ctx, tasks...)
+	user, err := r.User(r.ctx, task)
 	testkit.Must(r.t, err)
 	c, err := r.Dial(r.ctx, r.port, user, opts...)
 	testkit.Must(r.t, err)

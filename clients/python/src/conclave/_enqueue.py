@@ -60,15 +60,13 @@ def job_request(
         "delay": to_duration(delay, "delay"),
         "priority": priority,
         "group": group,
+        "lane": lane,
         "dedupId": dedup_id,
         "maxAttempts": check_count("max_attempts", max_attempts),
         "backoff": {"initial": to_duration(first, "backoff"), "max": to_duration(longest or first)},
         "retain": to_duration(retain, "retain"),
         "headers": dict(headers or {}),
     }
-    # Nodes before 0.4.0 reject these fields.
-    if lane:
-        request["lane"] = lane
     if check_seconds("job_timeout", job_timeout):
         request["timeout"] = to_duration(job_timeout)
     return request

@@ -299,17 +299,9 @@ class Run:
             if self._grant.acked:
                 return
             if ack is None or not ack(request):
-                self._send_outcome(method, request)
+                with interrupted_by(self._lease.ended):
+                    call(self._lease.core, method, request, math.inf)
         except Error as error:
             log.warning("cannot record the outcome of %s, so it may run again: %s", key, error)
         finally:
             self._settled.fire()
-
-    def _send_outcome(self, method: Unary[Any, Any], request: dict[str, object]) -> None:
-        try:
-            with interrupted_by(self._lease.ended):
-                call(self._lease.core, method, request, math.inf)
-        except InvalidArgument:
-            if request.pop("stack", None) is None:
-                raise
-            self._send_outcome(method, request)  # nodes before 0.4.0 reject a stack

@@ -21,7 +21,7 @@ from ._running import Supervisor
 from ._signal import interrupted_by, isolated, pause, raise_if_fired, wait_any
 from ._stream import Feed
 from ._values import from_duration, number, to_duration
-from .errors import Closed, Error, Lost, NotFound, NotUpgraded, OutcomeUnknown, SessionLost, Unavailable
+from .errors import Closed, Error, Lost, NotFound, OutcomeUnknown, SessionLost, Unavailable
 
 _BLOCK_PATIENCE = 2.0
 _SHARED_THREAD = (
@@ -194,7 +194,7 @@ class Lease(Expiring):
                 self.end_if_gone(error)
                 raise
             if "checked" not in response:
-                raise NotUpgraded("the node cannot confirm what a session holds; upgrade it")
+                raise Error("the response has no result of the grant check", "INTERNAL")
             self.apply_check(part, response["checked"])
 
     def apply_check(self, grants: list[Grant], checked: api.GrantCheck) -> None:

@@ -278,8 +278,8 @@ class Presence:
         """Attaches no more streams. Those that are attached, and their breaks, still count."""
         self._supported = False
         self._core.warn_once(
-            "release_on_disconnect has no effect, so sessions end by their TTL; upgrade all nodes to 0.5.0, "
-            "and run `conclave upgrade finalize`: %s",
+            "release_on_disconnect has no effect, so sessions end by their TTL; "
+            "run `conclave upgrade finalize`: %s",
             why,
         )
         self._lease.listen()

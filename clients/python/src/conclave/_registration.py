@@ -3,7 +3,6 @@
 import os
 import signal
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from types import FrameType
 from typing import cast
 
@@ -28,8 +27,6 @@ _DRAIN_TIMEOUT = 3.0
 _REJECTED_PAUSE = 30.0
 # How many sessions of failed attempts are remembered as possible owners of the instance.
 _MAX_FAILED = 8
-# How a cluster before 0.4.0 rejects a takeover.
-_NO_TAKEOVER = ("INSTANCE_EXISTS", "NOT_UPGRADED", "INVALID_ARGUMENT")
 
 
 class Registration(Block):
@@ -188,7 +185,8 @@ class Registration(Block):
         if not instance.get("weight"):
             instance["status"] = "INSTANCE_STATUS_STARTING"  # a registration would turn the weight 0 into 1
         try:
-            registered = self._take_over(instance)
+            request = api.RegisterInstanceRequest(instance=instance, formerLeaseIds=list(self._former))
+            registered = self._caller(api.REGISTER_INSTANCE, request)
             if not instance.get("weight"):
                 restore = api.UpdateInstanceRequest(service=instance["service"], id=instance["id"])
                 restore |= {"leaseId": lease.id, "weight": 0, "status": self._instance["status"]}
@@ -207,20 +205,6 @@ class Registration(Block):
         self._instance = registered["instance"]
         self._former = [lease.id]
         return lease
-
-    def _take_over(self, instance: api.Instance) -> api.RegisterInstanceResponse:
-        """Registers the instance, even if a former session still owns it."""
-        request = api.RegisterInstanceRequest(instance=instance)
-        if self._former:
-            try:
-                return self._caller(api.REGISTER_INSTANCE, request | {"formerLeaseIds": list(self._former)})
-            except Error as error:
-                if error.reason not in _NO_TAKEOVER:
-                    raise
-        for lease_id in self._former:
-            with suppress(NotFound, AlreadyExists, Lost):  # that session does not own it
-                self._caller(api.DEREGISTER_INSTANCE, self._address(lease_id))
-        return self._caller(api.REGISTER_INSTANCE, request)
 
     def _keep(self) -> None:
         ended, closing, backoff = self._life.ended, self._caller.core.closing, Backoff()

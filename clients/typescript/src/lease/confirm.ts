@@ -31,7 +31,7 @@ export async function confirm(lease: Confirmable, grants: Grant[], options: Limi
   for (let start = 0; start < grants.length; start += maxChecked) {
     const check = grants.slice(start, start + maxChecked).map((grant) => grant.key);
     const { checked } = await lease.call(LeaseService.method.getLease, { leaseId: lease.id, check }, options);
-    if (!checked) throw createError("UNIMPLEMENTED", "the node cannot confirm grants; upgrade it to 0.3.0 or later");
+    if (!checked) throw createError("INTERNAL", "the response has no result of the grant check");
     await endLost(lease, checked.lost);
   }
 }

@@ -292,7 +292,7 @@ export class Presence {
   #fallBack(): void {
     this.supported = false;
     this.#lease.rpc.log.warnOnce(
-      "releaseOnDisconnectMs has no effect, and sessions end by their TTL; upgrade all nodes to 0.5.0, and run: conclave upgrade finalize",
+      "releaseOnDisconnectMs has no effect, and sessions end by their TTL; run: conclave upgrade finalize",
     );
     if (this.#lease.grants.size > 0) this.#lease.watch();
   }

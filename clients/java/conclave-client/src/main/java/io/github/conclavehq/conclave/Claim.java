@@ -4,7 +4,6 @@ import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.time.Duration;
 import java.util.concurrent.Future;
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Keeps a job claimed until its outcome is reported. */
@@ -184,25 +183,18 @@ final class Claim {
             return;
         }
         lease.rpc.log.warn(holding.key + " failed in attempt " + job.attempt + ": " + reason, error);
-        Function<String, Request<?>> request = stack -> error instanceof Bury
-                ? new Wire.BuryJobRequest()
-                        .queue(holding.key.name())
-                        .jobId(job.jobId)
-                        .receipt(job.receipt)
-                        .reason(reason)
-                        .stack(stack)
-                : giveBack(holding.key).notFailed(false).reason(reason).stack(stack);
         StringWriter trace = new StringWriter();
         error.printStackTrace(new PrintWriter(trace));
-        try {
-            send(request.apply(Values.clip(trace.toString(), MAX_STACK_BYTES)));
-        } catch (ConclaveException e) {
-            if (e.is(Reason.INVALID_ARGUMENT)) {
-                report(request.apply("")); // nodes before 0.4.0 reject a stack
-            } else {
-                notRecorded(e);
-            }
-        }
+        String stack = Values.clip(trace.toString(), MAX_STACK_BYTES);
+        report(
+                error instanceof Bury
+                        ? new Wire.BuryJobRequest()
+                                .queue(holding.key.name())
+                                .jobId(job.jobId)
+                                .receipt(job.receipt)
+                                .reason(reason)
+                                .stack(stack)
+                        : giveBack(holding.key).notFailed(false).reason(reason).stack(stack));
     }
 
     private void send(Request<?> outcome) {

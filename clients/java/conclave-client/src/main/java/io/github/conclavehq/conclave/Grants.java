@@ -68,7 +68,7 @@ final class Grants {
                     new Wire.GetLeaseRequest().leaseId(lease.id).check(toWire(part));
             Wire.GrantCheck checked = lease.call(request, signal, timeoutMs).checked;
             if (checked == null) {
-                throw Errors.of(Reason.UNIMPLEMENTED, "the node cannot confirm grants; upgrade it to 0.3.0 or later");
+                throw Errors.of(Reason.INTERNAL, "the response has no result of the grant check");
             }
             endMissing(checked);
         }

@@ -214,7 +214,7 @@ final class Presence {
         slot.misses += avoided ? 1 : 0;
         if (!supported) {
             rpc.log.warnOnce("releaseOnDisconnect has no effect, and sessions end by their TTL;"
-                    + " upgrade all nodes to 0.5.0, and run: conclave upgrade finalize");
+                    + " run: conclave upgrade finalize");
             lease.grants.watch();
         }
         endAttempt(slot, pauseMs);

@@ -212,35 +212,9 @@ public final class Registration extends Loop {
 
     /** Registers the instance, even if a lost session still owns it. That session is left to expire. */
     private void takeOver(Lease lease, double timeoutMs, Wire.Instance wanted) {
-        try {
-            lease.call(
-                    new Wire.RegisterInstanceRequest().instance(wanted).formerLeaseIds(List.copyOf(former)),
-                    stop,
-                    timeoutMs);
-            return;
-        } catch (ConclaveException e) {
-            // A cluster before 0.4.0 cannot move an instance.
-            if (former.isEmpty() || !e.is(Reason.INSTANCE_EXISTS, Reason.NOT_UPGRADED, Reason.INVALID_ARGUMENT)) {
-                throw e;
-            }
-        }
-        for (long leaseId : former) {
-            try {
-                new Call<>(
-                                rpc,
-                                new Wire.DeregisterInstanceRequest()
-                                        .service(wanted.service)
-                                        .id(wanted.id)
-                                        .leaseId(leaseId))
-                        .until(stop)
-                        .run();
-            } catch (ConclaveException e) {
-                if (!e.is(
-                        Reason.INSTANCE_NOT_FOUND, Reason.INSTANCE_EXISTS, Reason.LEASE_NOT_FOUND, Reason.NOT_OWNER)) {
-                    throw e;
-                }
-            }
-        }
-        lease.call(new Wire.RegisterInstanceRequest().instance(wanted), stop, timeoutMs);
+        lease.call(
+                new Wire.RegisterInstanceRequest().instance(wanted).formerLeaseIds(List.copyOf(former)),
+                stop,
+                timeoutMs);
     }
 }
