@@ -51,8 +51,6 @@ the command is interrupted.`,
 
 // warnOfZones warns if shards lose their tolerance of a zone failure when their replicas leave a node.
 func warnOfZones(ctx context.Context, a *cli.App, c *conclave.Client, name string) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second) // an old node lacks the call
-	defer cancel()
 	p, err := c.Placement(ctx)
 	if err != nil {
 		return // the change itself reports what is wrong

@@ -81,7 +81,7 @@ func newNamespaceSetCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				var n conclave.NamespaceInfo
-				if setsProtection { // first, because it is rejected during an upgrade
+				if setsProtection {
 					n, err = c.ProtectNamespace(ctx, name, protect)
 				}
 				if setsQuota && err == nil {

@@ -86,15 +86,6 @@ func (p policy) options() []conclave.PolicyOption {
 	return []conclave.PolicyOption{
 		conclave.MaxRunning(int(p.MaxRunning)), conclave.MaxRunningPerLane(int(p.MaxRunningPerLane)),
 		conclave.MaxRate(p.Rate.options(p.Burst)...), conclave.JobTimeout(time.Duration(p.JobTimeout)),
-	}
-}
-
-// retention returns the options that differ from old. They are rejected until an upgrade is finalized.
-func (p policy) retention(old policy) []conclave.PolicyOption {
-	if p.RetainDone == old.RetainDone && p.ExpireDead == old.ExpireDead && p.FreeDedupOnDeath == old.FreeDedupOnDeath {
-		return nil
-	}
-	return []conclave.PolicyOption{
 		conclave.RetainDone(time.Duration(p.RetainDone)), conclave.ExpireDead(time.Duration(p.ExpireDead)), conclave.FreeDedupOnDeath(p.FreeDedupOnDeath),
 	}
 }

@@ -91,7 +91,7 @@ func (p *planner) namespace(n name, want namespace) {
 func (p *planner) queues(in name, want, live map[name]policy) {
 	set := func(n name, to policy) action {
 		return func(ctx context.Context, c *conclave.Client) error {
-			return c.Queue(string(n)).Set(ctx, append(to.options(), to.retention(live[n])...)...)
+			return c.Queue(string(n)).Set(ctx, to.options()...)
 		}
 	}
 	for n, to := range sorted(want) {

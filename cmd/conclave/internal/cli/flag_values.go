@@ -25,7 +25,7 @@ func WrapFlags(cmd *cobra.Command) {
 	for _, set := range []*pflag.FlagSet{cmd.PersistentFlags(), cmd.Flags()} {
 		set.VisitAll(func(f *pflag.Flag) {
 			kind := f.Value.Type()
-			_, repeatable := f.Value.(*config.Repeatable) // a node must start with the flags of older releases
+			_, repeatable := f.Value.(*config.Repeatable) // a node only logs a repeated flag
 			if !repeatable && (kind == "string" && singleFlags.MatchString(f.Name) || kind == "duration" || isInteger(kind)) {
 				f.Value = flagValue{f.Value, f}
 			}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Valid tables that resemble invalid ones give the same jobs as in earlier releases.
+// Valid tables that resemble invalid ones are accepted.
 func TestValidLookalikes(t *testing.T) {
 	checkFiles(t, map[string]example{
 		"years":              {"a.csv", "2024,2025\n2010,7\n", `{"2024":"2010","2025":"7"}`},

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -13,17 +12,9 @@ import (
 
 const guardRule = "must be mutex:NAME:TOKEN (or TOKEN/SLOT), election:NAME:TERM, claim:QUEUE:JOB:RECEIPT or partition:GROUP:NUMBER:TOKEN"
 
-// defineGuards adds --guard, and --hold as its hidden alias for scripts written
-// before the rename.
+// defineGuards adds --guard.
 func defineGuards(cmd *cobra.Command, given *[]string) {
-	flags := cmd.Flags()
-	flags.StringArrayVar(given, "guard", nil, "fencing check: mutex:NAME:TOKEN, election:NAME:TERM, claim:QUEUE:JOB:RECEIPT or partition:GROUP:NUMBER:TOKEN")
-	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if name == "hold" {
-			name = "guard"
-		}
-		return pflag.NormalizedName(name)
-	})
+	cmd.Flags().StringArrayVar(given, "guard", nil, "fencing check: mutex:NAME:TOKEN, election:NAME:TERM, claim:QUEUE:JOB:RECEIPT or partition:GROUP:NUMBER:TOKEN")
 }
 
 func parseGuards(given []string) ([]conclave.Guard, error) {

@@ -155,7 +155,7 @@ func revertFailed(ctx context.Context, a *cli.App, report *revertReport, o concl
 	case rejection != nil && errors.Is(err, conclave.ErrCompacted):
 		cause, _, _ := strings.Cut(message, ";") // the server's advice is for watchers
 		if o.To == 0 || o.Until == 0 && !o.UntilTime.IsZero() {
-			cause += "; a revision may still select it, as times are recorded only from the namespace's first write with version 0.4.0 or later"
+			cause += "; a revision may still select it, as the oldest history can lack times"
 		}
 		message = fmt.Sprintf("%s; the oldest state is --rev %d, and earlier ones can only come from a backup", cause, rejection.Revision)
 	case errors.Is(err, conclave.ErrNoSpace), errors.Is(err, conclave.ErrQuotaExceeded):

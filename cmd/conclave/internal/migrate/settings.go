@@ -3,7 +3,6 @@ package migrate
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/conclavehq/conclave/internal/format/archive"
 	"github.com/conclavehq/conclave/internal/format/restored"
@@ -12,9 +11,6 @@ import (
 
 // Settings implements archive.Settled.
 func (m *Moment) Settings(ctx context.Context, visit func(archive.Settings) error) error {
-	if known, err := m.knowsSettings(ctx); !known {
-		return err
-	}
 	for r, err := range m.client.Rates(ctx, "", conclave.OnlySet()) {
 		if err != nil {
 			return err
@@ -36,18 +32,6 @@ func (m *Moment) Settings(ctx context.Context, visit func(archive.Settings) erro
 	return nil
 }
 
-// knowsSettings reports whether there can be settings: a cluster that is too old for them has none.
-// It asks for something small, with a bound.
-func (m *Moment) knowsSettings(ctx context.Context) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	_, err := m.client.Rate("any").Info(ctx)
-	if errors.Is(err, conclave.ErrNotUpgraded) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
 // restoreSettings sets what an archive has, in a namespace that continues at a revision. It can be repeated.
 func restoreSettings(ctx context.Context, client *conclave.Client, s archive.Settings, revision int64) error {
 	for _, c := range s.Counters {
@@ -56,10 +40,7 @@ func restoreSettings(ctx context.Context, client *conclave.Client, s archive.Set
 			options = append(options, conclave.GivenElsewhere())
 			c.Value = max(c.Value, restored.LastID(revision))
 		}
-		_, err := client.Counter(c.Name).Set(ctx, max(c.Value, 0), options...)
-		if err == nil && c.Value < 0 { // before command format 15, a set rejects it
-			_, err = client.Counter(c.Name).Add(ctx, c.Value)
-		}
+		_, err := client.Counter(c.Name).Set(ctx, c.Value, options...)
 		if err != nil && !errors.Is(err, conclave.ErrOutOfBounds) { // IDs above were given here before
 			return err
 		}

@@ -161,7 +161,7 @@ func acquire(ctx context.Context, a *cli.App, s *conclave.Session, names []strin
 	return holds, err
 }
 
-// lockAll acquires the mutexes atomically. A single one uses the call that older servers support.
+// lockAll acquires the mutexes atomically.
 func lockAll(ctx context.Context, s *conclave.Session, mutexes []*conclave.Mutex, try bool) (conclave.Holds, error) {
 	if len(mutexes) > 1 {
 		if all := s.All(mutexes...); try {

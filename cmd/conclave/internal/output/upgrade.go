@@ -26,19 +26,12 @@ func NewUpgrade(u conclave.Upgrade) *Upgrade {
 	return out
 }
 
-// automaticFormat is the command format of 0.3.0. An upgrade from an older release activates it without a finalization.
-const automaticFormat = 13
-
 // Summary says which format is active, and whether a rollback is possible.
 func (u *Upgrade) Summary() string {
 	if u.Finalized {
 		return fmt.Sprintf("finalized, format %d is active; a rollback is not possible", u.ActiveFormat)
 	}
-	summary := fmt.Sprintf("not finalized, format %d is active; a rollback is possible", u.ActiveFormat)
-	if u.ActiveFormat == automaticFormat {
-		return summary + ", but not to a version before 0.3.0"
-	}
-	return summary
+	return fmt.Sprintf("not finalized, format %d is active; a rollback is possible", u.ActiveFormat)
 }
 
 // Next says how the upgrade will be finalized. It is empty if it is.

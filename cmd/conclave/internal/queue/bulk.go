@@ -70,7 +70,7 @@ func newQueueKickCommand(a *cli.App) *cobra.Command {
 					kicked, skipped, err := b.queue.KickJobs(ctx, ids, b.timeout)
 					return b.listed(kicked, skipped, "not found, or neither dead nor delayed", err)
 				case len(states) == 0:
-					return b.finish(b.kickDead(ctx, limit))
+					states = []conclave.JobState{conclave.JobDead}
 				}
 				return b.finish(b.kick(ctx, states, limit))
 			})
@@ -95,25 +95,6 @@ func kickClaimed(cmd *cobra.Command, a *cli.App, args []string) error {
 		kicked, skipped, err := b.queue.KickClaimedJobs(ctx, ids, b.timeout)
 		return b.listed(kicked, skipped, "not found, or not claimed", err)
 	})
-}
-
-// kickDead kicks dead jobs. Where possible, it uses the call that older servers support.
-func (b *bulk) kickDead(ctx context.Context, limit int) error {
-	const oneCall = 1000
-	brief, cancel := b.app.WithTimeout(ctx)
-	defer cancel()
-	stats, err := b.queue.Stats(brief)
-	if err != nil {
-		return err
-	}
-	if limit == 0 && stats.Dead <= oneCall {
-		limit = oneCall
-	}
-	if limit == 0 || limit > oneCall {
-		return b.kick(ctx, []conclave.JobState{conclave.JobDead}, limit)
-	}
-	b.done, err = b.queue.Kick(brief, limit)
-	return err
 }
 
 func (b *bulk) kick(ctx context.Context, states []conclave.JobState, limit int) error {

@@ -36,10 +36,8 @@ func newScheduleCommand(a *cli.App) *cobra.Command {
 	return group
 }
 
-const missedAlias = "one"
-
-// missedPolicies has the values of --missed. Output never uses the alias.
-var missedPolicies = map[string]conclave.Missed{"once": conclave.MissedOnce, missedAlias: conclave.MissedOnce, "all": conclave.MissedAll, "none": conclave.MissedNone}
+// missedPolicies has the values of --missed.
+var missedPolicies = map[string]conclave.Missed{"once": conclave.MissedOnce, "all": conclave.MissedAll, "none": conclave.MissedNone}
 
 func newScheduleCreateCommand(a *cli.App) *cobra.Command {
 	var (
@@ -229,7 +227,7 @@ func scheduleView(s *conclave.ScheduleInfo) scheduleJSON {
 		view.BlockedBy = append(view.BlockedBy, scheduledJobJSON(job))
 	}
 	for name, policy := range missedPolicies {
-		if policy == s.Missed && name != missedAlias {
+		if policy == s.Missed {
 			view.Missed = name
 		}
 	}

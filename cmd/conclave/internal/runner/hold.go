@@ -57,8 +57,6 @@ func (t Hold) Keep(ctx context.Context, a *cli.App) error {
 	switch err := t.Release(ctx); {
 	case errors.Is(err, conclave.ErrLost), errors.Is(err, conclave.ErrNoLeader):
 		return lost(t.Description, err) // the report of the loss has not arrived
-	case errors.Is(err, conclave.ErrPermissionDenied): // by a node before 0.5.0
-		a.Logf("%s; it will be released with its session, within %s", output.OneLine(cli.Message(err)), output.FormatDuration(t.Session.TTL()))
 	case err != nil:
 		a.Logf("%s; it will be released at most %s after the cluster recovers", output.OneLine(cli.Message(err)), output.FormatDuration(t.Session.TTL()))
 		t.Session.Detach() // closing it would fail as well

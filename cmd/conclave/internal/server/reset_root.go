@@ -53,7 +53,7 @@ func ResetRootCommand(a *cli.App) *cobra.Command {
 			defer cancel()
 			err = rootreset.Request(ctx, dir, password)
 			if errors.Is(err, rootreset.ErrNotApplied) {
-				return fmt.Errorf("%w: check that node %s is running and upgraded, that the cluster has a quorum and that the user root exists; the node's log has the cause", err, name)
+				return fmt.Errorf("%w: check that node %s is running, that the cluster has a quorum and that the user root exists; the node's log has the cause", err, name)
 			}
 			if err != nil {
 				return fmt.Errorf("cannot reset the password of root: %w", err)

@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -104,13 +103,9 @@ func (s savedBackup) result(path string) output.Result {
 
 // confirm makes a stored backup count as a success.
 func (s savedBackup) confirm(ctx context.Context, a *cli.App, period time.Duration) error {
-	err := a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
+	return a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
 		return c.ConfirmBackup(ctx, conclave.StoredBackup{All: s.header.Namespace == nil, ClusterID: s.header.Cluster, Made: s.header.Made, Period: period})
 	})
-	if errors.Is(err, conclave.ErrNotUpgraded) {
-		return nil // older nodes count what they have sent
-	}
-	return err
 }
 
 // countingReader counts the bytes read and reports the total to each, if that is set.

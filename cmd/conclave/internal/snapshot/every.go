@@ -104,7 +104,7 @@ func seriesOf(ctx context.Context, a *cli.App, client *conclave.Client, s *savin
 	}
 	if s.format != formatAll { // the content of these formats depends on the user's permissions
 		who, err := client.Auth(ctx)
-		if err != nil && !errors.Is(err, conclave.ErrNotUpgraded) {
+		if err != nil {
 			return "", err
 		}
 		identity = append(identity, who.User)

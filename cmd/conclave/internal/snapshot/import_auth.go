@@ -65,8 +65,6 @@ func (i *authImport) run(ctx context.Context, source etcdauth.State) (*conclave.
 	plan, err := i.client.PlanAuthImport(brief, auth)
 	cancel()
 	switch {
-	case errors.Is(err, conclave.ErrNotUpgraded):
-		return i.client, i.without(ctx, source, "the nodes must be upgraded first")
 	case errors.Is(err, conclave.ErrPermissionDenied):
 		return i.client, i.without(ctx, source, "that requires the permission admin cluster")
 	case hasReason(err, "AUTH_DISABLED"), hasReason(err, "ROOT_NOT_FOUND"):
@@ -115,7 +113,7 @@ func requireAuth(ctx context.Context, a *cli.App, client *conclave.Client, why s
 	ctx, cancel := a.WithTimeout(ctx)
 	defer cancel()
 	here, err := client.Auth(ctx)
-	if err != nil && !errors.Is(err, conclave.ErrNotUpgraded) {
+	if err != nil {
 		return err
 	}
 	if !here.Enabled {

@@ -32,7 +32,7 @@ func (r *reserve) refresh(ctx context.Context, client *conclave.Client) {
 	defer cancel()
 	if view, err := client.ClusterView(ctx); err == nil {
 		r.bytes = view.DiskReserves
-	} else if !errors.Is(err, conclave.ErrNotUpgraded) {
+	} else {
 		r.app.Warnf("cannot check whether a node needs space on this disk: %s", cli.Message(err))
 	}
 }

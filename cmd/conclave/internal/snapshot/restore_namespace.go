@@ -77,8 +77,7 @@ func (r *restoring) restoreNamespace(ctx context.Context, a *cli.App, in *input,
 		[]string{"NAMESPACE", "REVISION"}, a.NamespaceName(), fmt.Sprint(revision))
 }
 
-// restoreQuotas sets the saved limits that the destination lacks, because it already existed or an
-// older node created it.
+// restoreQuotas sets the saved limits that the destination lacks, because it already existed.
 func restoreQuotas(ctx context.Context, a *cli.App, client *conclave.Client, saved backup.Namespace) error {
 	if saved.MaxBytes == 0 && saved.MaxWrites == 0 {
 		return nil

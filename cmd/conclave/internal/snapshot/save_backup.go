@@ -79,9 +79,6 @@ func fetchFromAnyNode(ctx context.Context, a *cli.App, client *conclave.Client, 
 			return saved, ctx.Err()
 		}
 	}
-	if isOlder(ctx, client) {
-		reported = errors.New("the nodes' version does not support full backups; upgrade them, or save only the keys with --format keys")
-	}
 	return savedBackup{}, reported
 }
 
@@ -129,13 +126,4 @@ func (s *saving) copyVerified(out io.Writer, in io.Reader) (saved savedBackup, e
 		return err
 	})
 	return saved, cmp.Or(tracked.err, err) // a full disk is not a damaged backup
-}
-
-// isOlder reports whether the cluster's version predates backups. A failed stream does not reveal
-// that, so it probes a call that was added together with namespace backups.
-func isOlder(ctx context.Context, client *conclave.Client) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	_, err := client.Rate("any").Info(ctx)
-	return errors.Is(err, conclave.ErrNotUpgraded)
 }

@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
@@ -25,11 +24,6 @@ func scopeOf(ctx context.Context, a *cli.App, client *conclave.Client, format st
 	prepared, err := client.PrepareSnapshot(ctx, format)
 	scope := snapshotScope{omitted: prepared.Omitted}
 	switch {
-	case errors.Is(err, conclave.ErrNotUpgraded):
-		scope.omitted = []string{"any users, roles and other namespaces (the nodes are too old to list or export them)"}
-		if format != formatAll {
-			scope.omitted = append(scope.omitted, "any jobs, schedules and other resources that the format lacks")
-		}
 	case err != nil:
 		return scope, err
 	case format == formatEtcd:
@@ -39,9 +33,6 @@ func scopeOf(ctx context.Context, a *cli.App, client *conclave.Client, format st
 	state, err := client.Auth(ctx)
 	if state.Enabled {
 		scope.auth = etcdauth.Withheld()
-	}
-	if errors.Is(err, conclave.ErrNotUpgraded) {
-		return scope, nil // nodes without authentication
 	}
 	return scope, err
 }

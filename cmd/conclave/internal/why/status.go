@@ -3,7 +3,6 @@ package why
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -50,12 +49,11 @@ exits with code 3. A login with --user needs a quorum.`,
 					c, view = askEach(ctx, a, c, view)
 				}
 				s := newStatus(view, a.NamespaceName())
-				switch upgrade, err := c.Upgrade(ctx); {
-				case err == nil:
-					s.Upgrade = output.NewUpgrade(upgrade)
-				case !errors.Is(err, conclave.ErrNotUpgraded):
+				upgrade, err := c.Upgrade(ctx)
+				if err != nil {
 					return err
 				}
+				s.Upgrade = output.NewUpgrade(upgrade)
 				if a.Namespace() == "" && !isAside(view) && (view.HasQuorum || slices.ContainsFunc(s.Members, func(m member) bool { return m.IsLeader })) {
 					s.All = examineAll(ctx, a, c) // this needs only the system shard
 				}
