@@ -104,6 +104,13 @@ func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partit
 	}
 }
 
+// Confirm returns an error that matches ErrNotHeld if the session is not a member. A function of Do that
+// is slow to return after a change can use it to learn of a break.
+func (g *Group) Confirm(ctx context.Context) error {
+	_, err := g.session.shareOf(ctx, g.name)
+	return withOp(err, "confirm the membership of %q", g.name)
+}
+
 // work runs fn until it returns or the share changes.
 func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenure, patience *time.Duration, fn func(context.Context, Partitions) error) (changed bool, err error) {
 	s := g.session

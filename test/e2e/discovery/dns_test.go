@@ -84,7 +84,7 @@ func TestDNSWithoutQuorum(t *testing.T) {
 	user, err := c.User(t.Context(), profile.Register)
 	testkit.Must(t, err)
 	// cat runs until its input is closed.
-	cmd := c.command(user, "service", "register", "kept", "10.0.0.4:80", "--ttl", "3s", "--check-command", "true", "--reregister", "--", "cat")
+	cmd := c.command(user, "service", "register", "kept", "10.0.0.4:80", "--ttl", "3s", "--check-command", "true", "--", "cat")
 	input, err := cmd.StdinPipe()
 	testkit.Must(t, err)
 	kept, err := launch.Start(cmd)
@@ -123,7 +123,7 @@ func TestDNSWithoutQuorum(t *testing.T) {
 	c.await("web.service", "10.0.0.1", 0, 1)
 	c.await("missing.service", "NXDOMAIN", 0, 1)
 
-	// With --reregister, a program survives an outage that exceeds its TTL.
+	// A program survives an outage that exceeds its TTL.
 	awaitText(t, "the new registration", "true", func() string { return fmt.Sprint(strings.Contains(kept.Output()[lost:], "registered again")) })
 	c.await("kept.service", "10.0.0.4", 0)
 	testkit.Must(t, input.Close())

@@ -193,7 +193,7 @@ func printProgress(a *cli.App, revision conclave.Revision) error {
 }
 
 func runForEvent(ctx context.Context, a *cli.App, name string, event conclave.Event, argv []string) error {
-	command := runner.Command{Args: argv, Env: append(a.Environment(), eventEnvironment(name, event)...), Stdin: io.Reader(strings.NewReader(event.KV.String()))}
+	command := runner.Command{Args: argv, LeavesProcesses: true, Env: append(a.Environment(), eventEnvironment(name, event)...), Stdin: io.Reader(strings.NewReader(event.KV.String()))}
 	code, err := command.Run(context.WithoutCancel(ctx), a)
 	switch {
 	case err != nil:

@@ -17,8 +17,8 @@ import (
 
 const lockHelp = `Acquire a mutex. If it is held, wait in a FIFO queue.
 
-With a command, the mutex is held while the command runs, and the exit code is the
-command's. The command receives
+With a command, the mutex is held until the command and all its processes have ended, and
+the exit code is the command's. The command receives
   CONCLAVE_LOCK    the name of the mutex; one per line if there are several
   CONCLAVE_TOKEN   the fencing token, which is higher for later grants
   CONCLAVE_SLOT    with --shared or --slots, a number unique among the first name's holders
@@ -35,8 +35,8 @@ Sharing: --shared takes a read lock, which excludes exclusive holders.
 atomically, in any order. A nested lock that would deadlock with the outer one fails
 immediately, with the same exit code as a --wait timeout.
 
-Signals: the command can use the terminal and job control as usual. Stop signals are
-forwarded to it, and the mutex is held until it exits.
+Signals: the command can use the terminal and job control as usual. Stop signals,
+SIGUSR1 and SIGUSR2 are forwarded to it, and the mutex is held until it exits.
 
 Lock loss: the lock is lost three quarters of the TTL after its last successful
 renewal, or later with a long TTL or --lock-delay. The command's process tree then
@@ -46,9 +46,9 @@ a --lock-delay of the TTL plus 5 s extends it to the full 5 s. If an administrat
 the lock, the grace period is 5 s, but ends before a --lock-delay does. Only a delay of at
 least the TTL also covers a holder that cannot be reached. In all cases the exit code is 4.
 
-If conclave is killed with SIGKILL, Linux also kills the command, but not its child
-processes or programs that change user: write "sudo conclave lock", not "lock NAME --
-sudo". Other systems kill nothing. Guarded writes are rejected once the TTL has passed.
+If conclave is killed with SIGKILL, Linux also kills the command's processes, except those
+of another user: write "sudo conclave lock", not "lock NAME -- sudo". Other systems kill
+nothing. Guarded writes are rejected once the TTL has passed.
 
 A mutex prevents concurrent runs, not repeated runs: two hosts with different clocks can
 both run a short job with --wait 0. To run a job once a day, store the date of the last

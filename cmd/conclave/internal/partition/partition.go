@@ -34,8 +34,8 @@ as well as the connection settings, so it can fence its writes with
 "conclave put --guard partition:$CONCLAVE_GROUP:40:23".
 
 On a rebalance, the command receives SIGTERM and is restarted with its new partitions.
-The old ones are reassigned only after its process tree has exited; the grace period is a
-fifth of the TTL, at most 5 s. The command does not run while it has no partitions.
+The old ones are reassigned only after its process tree has exited, however long that
+takes. The command does not run while it has no partitions.
 
 If the command exits by itself, its partitions are reassigned and the exit code is the
 command's. If the membership is lost, the exit code is 4. See "conclave lock --help" for
@@ -103,7 +103,9 @@ func joinGroup(ctx context.Context, a *cli.App, name string, command []string, f
 	idle := context.AfterFunc(ctx, leave)
 	child := &runner.Command{}
 	membership := fmt.Sprintf("the membership of %q", name)
-	err = s.Partitions(name, of, conclave.Weight(weight)).Do(member, func(held context.Context, mine conclave.Partitions) error {
+	group := s.Partitions(name, of, conclave.Weight(weight))
+	var lost error // while the command was running
+	err = group.Do(member, func(held context.Context, mine conclave.Partitions) error {
 		if command == nil {
 			defer func() { <-held.Done() }()
 			return a.PrintOne(map[string]any{"name": name, "partitions": mine.String(), "tokens": tokensOf(mine)}, mine.String(),
@@ -112,10 +114,12 @@ func joinGroup(ctx context.Context, a *cli.App, name string, command []string, f
 		if !idle() {
 			return nil
 		}
-		child = &runner.Command{Args: command, Grant: membership, Stdin: a.Stdin(), Grace: grace.In(s), Env: append(a.Environment(),
+		tenure := newTenure(held, s, group)
+		defer tenure.end(nil)
+		child = &runner.Command{Args: command, Grant: membership, Yield: tenure.rebalance, Stdin: a.Stdin(), Grace: grace.In(s), Env: append(a.Environment(),
 			"CONCLAVE_GROUP="+name, "CONCLAVE_PARTITIONS="+mine.String(), "CONCLAVE_PARTITION_TOKENS="+tokensOf(mine))}
-		code, err := child.Run(held, a)
-		if child.Interrupted(ctx) {
+		code, err := child.Run(tenure, a)
+		if lost = context.Cause(tenure); child.Interrupted(ctx) || lost != nil {
 			leave()
 		}
 		idle = context.AfterFunc(ctx, leave)
@@ -125,6 +129,8 @@ func joinGroup(ctx context.Context, a *cli.App, name string, command []string, f
 		return err
 	})
 	switch {
+	case lost != nil:
+		return child.Lost(membership, lost)
 	case errors.Is(err, conclave.ErrLost) && command == nil:
 		return cli.Lost(membership+" was lost", err)
 	case errors.Is(err, conclave.ErrLost), child.Abandoned():

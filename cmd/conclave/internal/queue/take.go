@@ -36,7 +36,8 @@ receives the body on standard input, and
                      omitted if two headers get the same name
   TRACEPARENT        the job's W3C trace context, if it has one, with TRACESTATE
 
-Exit code 0 acks the job. Any other code nacks it, and it is retried after its backoff.
+When all processes of the command have ended, its exit code 0 acks the job. Any other code
+nacks it, and it is retried after its backoff.
 The claim is extended while the command runs. If the claim is lost or the job reaches its
 --job-timeout, the command is terminated as by "conclave lock". With --once, the exit code is
 the command's, or 4 if the claim was lost. A command may finish its job with the receipt,

@@ -58,8 +58,10 @@ func (r *registrant) register(ctx context.Context, status conclave.InstanceStatu
 }
 
 // keepRegistered registers the instance whenever it has no registration, until stop. It ignores
-// the end of ctx, which a forwarded SIGHUP also causes.
-func (r *registrant) keepRegistered(ctx context.Context) {
+// the end of ctx, which a forwarded SIGHUP also causes. The returned context ends if another client
+// deregisters the instance, unless the flags say to undo that.
+func (r *registrant) keepRegistered(ctx context.Context) context.Context {
+	wanted, deregistered := context.WithCancelCause(context.WithoutCancel(ctx))
 	ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	r.running.Go(func() {
 		if r.registration == nil {
@@ -71,11 +73,34 @@ func (r *registrant) keepRegistered(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			case <-lost.Done():
+				if !r.flags.reregister && !r.flags.background && r.sessionExists(ctx) {
+					deregistered(context.Cause(lost))
+					return
+				}
 				r.app.Notef("the registration was lost: %s; registering again", output.OneLine(cli.Message(context.Cause(lost))))
 				r.reregister(ctx)
 			}
 		}
 	})
+	return wanted
+}
+
+// sessionExists reports whether the cluster confirms the session. An instance that has vanished
+// together with its session, as in a restore, was not deregistered.
+func (r *registrant) sessionExists(ctx context.Context) bool {
+	for r.session.Context().Err() == nil {
+		err := r.app.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
+			_, err := c.RenewLease(ctx, r.session.ID())
+			return err
+		})
+		if err == nil {
+			return r.session.Context().Err() == nil
+		}
+		if !pause.For(ctx, reregisterPause) { // the session's own renewal will end it
+			break
+		}
+	}
+	return false
 }
 
 // reregister replaces a lost registration.
@@ -130,6 +155,16 @@ func (r *registrant) drain(ctx context.Context) error {
 		return errors.New("the instance is not registered yet")
 	}
 	return r.registration.Drain(ctx)
+}
+
+// deregister removes the instance. It never fails, because close also removes it, and reports a failure.
+func (r *registrant) deregister(ctx context.Context) error {
+	if r.stop(); r.registration != nil && r.session.Context().Err() == nil {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		_ = r.registration.Deregister(ctx)
+	}
+	return nil
 }
 
 // close closes the session, which removes the instance.

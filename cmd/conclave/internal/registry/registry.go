@@ -50,7 +50,7 @@ type registerFlags struct {
 	status   string
 	weight   int
 	metadata []string
-	// reregister keeps the command running when the registration is lost.
+	// reregister undoes a deregistration by another client.
 	reregister bool
 	// background starts the command before the first registration. It implies reregister.
 	background bool
@@ -68,11 +68,13 @@ func newServiceRegisterCommand(a *cli.App) *cobra.Command {
 The command receives CONCLAVE_SERVICE and CONCLAVE_INSTANCE, and the exit code is the
 command's.
 
-If the instance is deregistered, or its session is lost, the command receives SIGTERM,
-and SIGKILL 5 s later. The exit code is then 4. An outage of more than half the TTL can
-cause that. With --reregister, the command keeps running instead, and the instance is
-registered again as soon as possible. --background also starts the command without waiting
-for the first registration, so that it starts while the cluster is down.
+The command keeps running through an outage, and the instance is registered again as soon
+as possible. --background also starts the command without waiting for the first
+registration, so that it starts while the cluster is down.
+
+After "conclave service deregister", the command receives SIGTERM, and SIGKILL 5 s later.
+The exit code is then 4. With --reregister or --background, the instance is registered
+again instead.
 
 With --check or --check-command, the instance has the status starting until its health
 checks pass, and down after two consecutive failures of one. Without a check, it is
@@ -123,7 +125,7 @@ this waits up to --wait for that session to expire.`,
 	set.StringVar(&flags.status, "status", "serving", statusNames)
 	cli.CompleteFlag(cmd, "status", strings.Split(statusNames, ", ")...)
 	set.IntVar(&flags.weight, "weight", 1, "relative share of the traffic")
-	set.BoolVar(&flags.reregister, "reregister", false, "if the registration is lost, keep the command running and register again")
+	set.BoolVar(&flags.reregister, "reregister", false, "register again even after another client has deregistered the instance")
 	set.BoolVar(&flags.background, "background", false, "start the command at once, and register when possible; implies --reregister")
 	set.StringArrayVar(&flags.metadata, "meta", nil, "metadata as NAME=VALUE; can be repeated")
 	return cmd
@@ -167,11 +169,8 @@ func register(ctx context.Context, a *cli.App, instance conclave.Instance, check
 		if err := cli.CheckTTL("--ttl", flags.session.TTL()); err != nil {
 			return err
 		}
-	} else {
-		if err := r.register(ctx, instance.Status, wait); err != nil {
-			return err
-		}
-		hold.Session, hold.Context, hold.Release = r.session, r.registration.Context(), r.registration.Deregister
+	} else if err := r.register(ctx, instance.Status, wait); err != nil {
+		return err
 	}
 	if command == nil && !flags.background {
 		view := instanceView(r.registration.Instance())
@@ -180,11 +179,7 @@ func register(ctx context.Context, a *cli.App, instance conclave.Instance, check
 			return err
 		}
 	}
-	if flags.reregister || flags.background {
-		// The hold is never lost, and closing the current session releases it.
-		hold.Context, hold.Release = context.WithoutCancel(ctx), func(context.Context) error { return nil }
-		r.keepRegistered(ctx)
-	}
+	hold.Context, hold.Release = r.keepRegistered(ctx), r.deregister
 	if command != nil {
 		stopping, done := drainBeforeStop(a, r, flags.traffic.drain)
 		defer done()

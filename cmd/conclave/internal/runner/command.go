@@ -40,7 +40,14 @@ type Command struct {
 	Grant string
 	// Stopping, if set, is closed when this program receives a stop signal that the caller holds back.
 	Stopping <-chan struct{}
+	// Yield, if set, is closed when the command should stop although its grant is still held. All its processes
+	// then receive SIGTERM, and may take their time.
+	Yield <-chan struct{}
+	// LeavesProcesses allows processes to outlive a command that exits by itself. It is for commands without a grant.
+	LeavesProcesses bool
 
+	// yielded reports that Yield has been obeyed.
+	yielded bool
 	// stopped reports, after Run, whether this program got a signal to stop.
 	stopped bool
 	// fate says, after Run, how a command that was started has ended. It completes the sentence "the command ...".
@@ -56,12 +63,11 @@ type Command struct {
 // errAbandoned means that a command, or one of its processes, is still running and cannot be killed.
 var errAbandoned = errors.New("a process of the command is still running, and cannot be killed")
 
-// Run runs the command until it exits, and terminates it if ctx is done. It starts nothing if ctx is
+// Run runs the command until all its processes have ended, and terminates it if ctx is done. It starts nothing if ctx is
 // done already. As in a shell, the exit code is 128 + n if signal n killed the command.
 //
 // Stop signals are forwarded, and the command decides how to handle them. If it is terminated, its
-// whole process tree is terminated before Run returns. If it exits by itself, its background
-// processes keep running.
+// whole process tree is terminated before Run returns.
 //
 // If a process cannot be killed, Run waits for it until ctx is done. It then detaches the session, so that
 // nothing is handed over before it expires, and fails with errAbandoned.
@@ -83,31 +89,38 @@ func (c *Command) Run(ctx context.Context, a *cli.App) (code int, err error) {
 	if ctx.Err() != nil {
 		return cli.ExitLost, cli.Lost("the command was not started", context.Cause(ctx))
 	}
-	wait, err := startChild(cmd, commandChild)
+	wait, err := all.start(!c.LeavesProcesses)
 	if err != nil {
 		return 0, &startError{err}
 	}
-	ended := make(chan error, 1)
+	ended := make(chan exit, 1)
 	go func() { ended <- wait() }()
 	defer c.Grace.whenOverlapping(ctx, func() { a.Logf("error: %s was lost, and the command is still running", c.Grant) })()
 
-	if err = c.supervise(ctx, overdue, a, all, ended); errors.Is(err, errAbandoned) {
+	end := c.supervise(ctx, overdue, a, all, ended)
+	if errors.Is(end.err, errAbandoned) {
 		return c.abandon()
 	}
-	code, err = exitCode(cmd, err)
+	code, err, status := end.code(), end.err, end.status
 	c.fate = fmt.Sprintf("%s exited with code %d", cmp.Or(c.fate, "had already"), code)
-	status, _ := cmd.ProcessState.Sys().(syscall.WaitStatus)
 	remain := all.hasRemaining()
 	if !c.stopped && (status.Signaled() || remain && ctx.Err() == nil) {
 		c.stopped = c.stopFollows(a)
 	}
-	if remain && c.stopped && code == cli.ExitOK {
+	var cutShortBy syscall.Signal
+	if remain && !c.LeavesProcesses && !c.stopped && (c.yielded || !status.Signaled()) {
+		cutShortBy = c.awaitRemaining(ctx, a, all)
+		remain = all.hasRemaining()
+	} else if remain && c.stopped && code == cli.ExitOK {
 		patience, cancel := context.WithTimeout(ctx, helperTimeout) // a loss ends it at once
 		defer cancel()
 		remain = !all.await(patience)
 	}
 	if remain && (c.stopped || status.Signaled() || ctx.Err() != nil) {
 		c.truncated = true
+		if code == cli.ExitOK && cutShortBy != 0 {
+			code = 128 + int(cutShortBy)
+		}
 		// The hold may be lost during this wait, which then ends with the grace period.
 		kill, cancel := context.WithTimeout(overdue, grace)
 		defer cancel()
@@ -129,15 +142,15 @@ func (c *Command) abandon() (int, error) {
 
 // supervise forwards signals until the command exits, terminates it when ctx is done, and kills it
 // when overdue is. It must never block on output.
-func (c *Command) supervise(ctx, overdue context.Context, a *cli.App, all *processTree, ended <-chan error) error {
+func (c *Command) supervise(ctx, overdue context.Context, a *cli.App, all *processTree, ended <-chan exit) exit {
 	defer context.AfterFunc(overdue, all.killGroup)() // this goroutine may be listing processes
 	lost, late := ctx.Done(), overdue.Done()
-	var survived <-chan time.Time
+	var survived, slow <-chan time.Time
 	for {
 		select {
-		case err := <-ended:
+		case end := <-ended:
 			c.stopped = c.stopped || c.stopPending(a)
-			return err
+			return end
 		case <-lost:
 			lost, c.terminated, c.fate = nil, true, "was told to stop, and"
 			all.send(syscall.SIGTERM)
@@ -145,26 +158,72 @@ func (c *Command) supervise(ctx, overdue context.Context, a *cli.App, all *proce
 			late, survived = nil, time.After(killTimeout+grace) // Wait may take the grace period
 			all.send(syscall.SIGKILL)
 		case <-survived:
-			return errAbandoned
+			return exit{err: errAbandoned}
+		case <-c.Yield:
+			c.yield(all)
+			slow = time.After(grace)
+		case <-slow:
+			go a.Logf("the command has received SIGTERM; keeping %s until it ends", c.Grant)
 		case s := <-a.Signals():
 			c.stopped = true
 			if !all.sentByTerminal(s) {
 				all.pass(s.(syscall.Signal))
 			}
+		case s := <-all.userSignals:
+			all.passUserSignal(s)
 		case <-all.suspends:
-			// Err reads the clock; Done may not be closed yet after a stop.
-			mustKill := func() bool {
-				if ctx.Err() == nil || !errors.Is(context.Cause(ctx), conclave.ErrLost) {
-					return false
-				}
+			if suspend(ctx, a, all) {
 				lost, c.terminated, c.fate = nil, true, "was killed while it was suspended, and"
-				return true
-			}
-			if !all.suspend(mustKill) {
-				go a.Logf("not suspending, because a process of the command cannot be stopped")
 			}
 		}
 	}
+}
+
+// awaitRemaining waits for the processes of a command that has exited, until ctx is done or this program
+// receives a stop signal, which it returns.
+func (c *Command) awaitRemaining(ctx context.Context, a *cli.App, all *processTree) (stop syscall.Signal) {
+	waiting, cancel := context.WithCancel(ctx)
+	over := make(chan struct{})
+	go func() {
+		defer close(over)
+		all.await(waiting)
+	}()
+	defer func() { cancel(); <-over }()
+	for slow := time.After(helperTimeout); ; {
+		select {
+		case <-over:
+			return 0
+		case <-slow:
+			go a.Logf("the command has exited; keeping %s until its other processes end", c.Grant)
+		case <-c.Yield:
+			c.yield(all)
+		case s := <-a.Signals():
+			c.stopped = true
+			return s.(syscall.Signal)
+		case s := <-all.userSignals:
+			all.passUserSignal(s)
+		case <-all.suspends:
+			suspend(ctx, a, all)
+		}
+	}
+}
+
+func (c *Command) yield(all *processTree) {
+	c.Yield, c.yielded, c.fate = nil, true, cmp.Or(c.fate, "was told to stop, and")
+	all.send(syscall.SIGTERM)
+}
+
+// suspend stops the command's processes and this program. It reports whether it has killed them afterwards,
+// because the grant of ctx was lost meanwhile.
+func suspend(ctx context.Context, a *cli.App, all *processTree) (killed bool) {
+	mustKill := func() bool { // Err reads the clock; Done may not be closed yet after a stop
+		killed = ctx.Err() != nil && errors.Is(context.Cause(ctx), conclave.ErrLost)
+		return killed
+	}
+	if !all.suspend(mustKill) {
+		go a.Logf("not suspending, because a process of the command cannot be stopped")
+	}
+	return killed
 }
 
 // Lost returns the error for the loss of a grant, which says whether the command ran. The caller may
@@ -212,17 +271,6 @@ func (c *Command) Interrupted(ctx context.Context) bool {
 		<-ctx.Done()
 	}
 	return ctx.Err() != nil
-}
-
-func exitCode(cmd *exec.Cmd, err error) (int, error) {
-	var ended *exec.ExitError
-	if err != nil && !errors.As(err, &ended) && !errors.Is(err, exec.ErrWaitDelay) {
-		return 0, fmt.Errorf("cannot wait for the command: %w", err)
-	}
-	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return 128 + int(status.Signal()), nil
-	}
-	return cmd.ProcessState.ExitCode(), nil
 }
 
 // startError means that a command could not be started.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner/process"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -55,13 +56,13 @@ func TestTerminalSignalEndsTheTree(t *testing.T) {
 // A service manager signals all processes at once, so the command may exit before this program gets its signal.
 func TestSignalAfterTheExitEndsTheTree(t *testing.T) {
 	signals := make(chan os.Signal, 1)
-	defer func() { listProcesses = processes }()
+	defer func() { listProcesses = process.List }()
 	listings := 0
-	listProcesses = func() []process { // with a child, the first listing precedes the command, and the second follows it
+	listProcesses = func() []process.Info { // with a child, the first listing precedes the command, and the second follows it
 		if listings++; listings == 2 {
 			signals <- syscall.SIGTERM
 		}
-		return processes()
+		return process.List()
 	}
 	earlier := shellCommand(t.Context(), "sleep 100")
 	wait, err := startChild(earlier, probeChild)
@@ -71,7 +72,7 @@ func TestSignalAfterTheExitEndsTheTree(t *testing.T) {
 	defer func() { _, _ = earlier.Cancel(), wait() }()
 	var out strings.Builder
 	// Only a listing finds a worker outside the command's group.
-	c := Command{Args: []string{"sh", "-c", "setsid sh -c 'sleep 100 >/dev/null 2>&1 & echo $!'; exit"}}
+	c := Command{Args: []string{"sh", "-c", "setsid sh -c 'sleep 100 >/dev/null 2>&1 & echo $!'; exit"}, LeavesProcesses: true}
 	if code, err := c.Run(t.Context(), cli.New(nil, &out, io.Discard, signals)); code != 0 || err != nil || !c.stopped {
 		t.Errorf("got %d, %v, stopped %t", code, err, c.stopped)
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner/process"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -135,11 +136,11 @@ func TestKillDoesNotWaitForTheProcessList(t *testing.T) {
 	}
 	lost, lose := context.WithCancel(t.Context())
 	lose()
-	for name, kill := range map[string]func(context.Context, *processTree, <-chan error){
-		"while the command runs": func(overdue context.Context, all *processTree, ended <-chan error) {
+	for name, kill := range map[string]func(context.Context, *processTree, <-chan exit){
+		"while the command runs": func(overdue context.Context, all *processTree, ended <-chan exit) {
 			_ = new(Command).supervise(lost, overdue, cli.New(nil, io.Discard, io.Discard, nil), all, ended) // ended has no error
 		},
-		"after it has exited": func(overdue context.Context, all *processTree, _ <-chan error) { all.end(lost, overdue, func() {}) },
+		"after it has exited": func(overdue context.Context, all *processTree, _ <-chan exit) { all.end(lost, overdue, func() {}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			cmd := exec.Command("sh", "-c", "sleep 20; echo survived")
@@ -150,17 +151,17 @@ func TestKillDoesNotWaitForTheProcessList(t *testing.T) {
 			}
 			overdue, end := context.WithCancel(t.Context())
 			defer end()
-			defer func() { listProcesses = processes }()
-			ended := make(chan error, 2)
-			listProcesses = func() []process {
+			defer func() { listProcesses = process.List }()
+			ended := make(chan exit, 2)
+			listProcesses = func() []process.Info {
 				end()
 				if text, err := io.ReadAll(out); err != nil || len(text) > 0 {
 					t.Errorf("the command printed %q, %v", text, err)
 				}
-				ended <- nil
+				ended <- exit{}
 				return nil
 			}
-			kill(overdue, &processTree{cmd: cmd}, ended)
+			kill(overdue, &processTree{process: cmd.Process, id: cmd.Process.Pid}, ended)
 			if cmd.Wait() == nil {
 				t.Error("the command was not killed")
 			}

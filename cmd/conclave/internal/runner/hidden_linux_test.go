@@ -58,7 +58,7 @@ func TestRespawningScriptIsKilled(t *testing.T) {
 	reaping(t, func(t *testing.T) {
 		for _, earlier := range []string{"true", "sleep 100 >/dev/null 2>&1 & echo $!"} {
 			var out strings.Builder
-			if _, err := (&Command{Args: []string{"sh", "-c", earlier}}).Run(t.Context(), cli.New(nil, &out, io.Discard, nil)); err != nil {
+			if _, err := (&Command{Args: []string{"sh", "-c", earlier}, LeavesProcesses: true}).Run(t.Context(), cli.New(nil, &out, io.Discard, nil)); err != nil {
 				t.Fatal(err)
 			}
 			for _, launcher := range []string{"", "setsid"} {

@@ -13,8 +13,8 @@ import (
 // Hold is an acquired mutex, leadership, barrier round or registration, and the command to run
 // under it.
 type Hold struct {
-	Session     *conclave.Session
-	Description string // e.g. `mutex "invoice"`
+	Session     *conclave.Session // nil if the hold outlives sessions; Release must then succeed
+	Description string            // e.g. `mutex "invoice"`
 	Context     context.Context
 	Release     func(context.Context) error
 	Env         []string
@@ -47,8 +47,8 @@ func (t Hold) Keep(ctx context.Context, a *cli.App) error {
 	}
 	if t.Context.Err() != nil {
 		cause := context.Cause(t.Context)
-		if detailed := context.Cause(t.Session.Context()); errors.Is(detailed, conclave.ErrLost) {
-			cause = detailed
+		if t.Session != nil && errors.Is(context.Cause(t.Session.Context()), conclave.ErrLost) {
+			cause = context.Cause(t.Session.Context()) // it has more details
 		}
 		return lost(t.Description, cause)
 	}

@@ -1,56 +1,117 @@
 package runner
 
 import (
-	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
-// TestKilledWithItsCommand runs itself as the program, with a command under it, and kills
-// the program.
+// TestKilledWithItsCommand runs itself as the program, with a command under it, and kills the program, its
+// process group or the command's parent.
 func TestKilledWithItsCommand(t *testing.T) {
 	if os.Getenv("ORPHAN_TEST") != "" {
-		c := Command{Args: []string{"sh", "-c", "echo $$; exec sleep 60"}, Stdin: strings.NewReader("")}
+		c := Command{Args: []string{"sh", "-c", os.Getenv("ORPHAN_TEST")}}
 		_, _ = c.Run(t.Context(), cli.New(nil, os.Stdout, os.Stderr, nil))
 		return
 	}
-	parent := exec.Command(os.Args[0], "-test.run", "^TestKilledWithItsCommand$")
-	parent.Env = append(os.Environ(), "ORPHAN_TEST=1")
-	out, err := parent.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := parent.Start(); err != nil {
-		t.Fatal(err)
-	}
-	line, err := bufio.NewReader(out).ReadString('\n')
-	if err != nil {
-		t.Fatal(err)
-	}
-	pid, err := strconv.Atoi(strings.TrimSpace(line))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := parent.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	_ = parent.Wait()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(waitTimeout); time.Now().Before(end); <-tick.C {
-		if gone(pid) {
-			return
+	const worker = `sh -c "echo \$\$ $PPID; exec sleep 60"`
+	for name, line := range map[string]string{
+		"command":           "echo $$ $PPID; exec sleep 60",
+		"grandchild":        worker + "; exit",
+		"daemon":            "(env -i setsid " + worker + " &); exec sleep 60",
+		"after the command": "setsid " + worker + " &",
+	} {
+		for _, target := range []string{"program", "group", "keeper"} {
+			if target == "keeper" && name == "after the command" {
+				continue // the program adopts the process, and waits for it
+			}
+			t.Run(name+"/"+target, func(t *testing.T) {
+				program := exec.Command(os.Args[0], "-test.run", "^TestKilledWithItsCommand$")
+				program.Env, program.SysProcAttr = append(os.Environ(), "ORPHAN_TEST="+line), &syscall.SysProcAttr{Setsid: true}
+				out, err := program.StdoutPipe()
+				testkit.Must(t, errors.Join(err, program.Start()))
+				var id, keeper int
+				_, err = fmt.Fscan(out, &id, &keeper)
+				testkit.Must(t, err)
+				testkit.Until(t, waitTimeout, "the keeper has its own session", func() bool {
+					session, _ := unix.Getsid(keeper)
+					return session == keeper
+				})
+				ids := map[string]int{"program": program.Process.Pid, "group": -program.Process.Pid, "keeper": keeper}
+				testkit.Must(t, syscall.Kill(ids[target], syscall.SIGKILL))
+				_ = program.Wait()
+				testkit.Until(t, waitTimeout, "the processes have ended", func() bool { return gone(id) && gone(keeper) })
+			})
 		}
 	}
-	_ = syscall.Kill(pid, syscall.SIGKILL)
-	t.Error("the command outlived the program that ran it")
+}
+
+func TestRunWaitsForAllProcesses(t *testing.T) {
+	for _, launcher := range []string{"", "setsid"} {
+		file := filepath.Join(t.TempDir(), "done")
+		c := Command{Args: []string{"sh", "-c", launcher + ` sh -c 'sleep 0.3; touch "$0"' "$0" >/dev/null 2>&1 & exit 3`, file}}
+		code, err := c.Run(t.Context(), cli.New(nil, io.Discard, io.Discard, nil))
+		if _, missing := os.Stat(file); code != 3 || err != nil || missing != nil || c.Truncated() {
+			t.Errorf("with %q: got %d, %v; the process's file: %v", launcher, code, err, missing)
+		}
+	}
+}
+
+// The wait for a command's processes is logged, and ends with a stop signal or a loss.
+func TestWaitForProcessesEnds(t *testing.T) {
+	for _, signaled := range []bool{true, false} {
+		hold, lose := context.WithCancel(t.Context())
+		signals, end, want := make(chan os.Signal, 1), func() { lose() }, 0
+		if signaled {
+			end, want = func() { signals <- syscall.SIGINT }, 130
+		}
+		c := Command{Args: []string{"sh", "-c", "setsid sleep 100 &"}}
+		if code, err := c.Run(hold, cli.New(nil, io.Discard, onOutput(end), signals)); code != want || err != nil || !c.Truncated() {
+			t.Errorf("signaled %t: got %d, %v, and the process was terminated: %t", signaled, code, err, c.Truncated())
+		}
+		lose()
+	}
+}
+
+// User signals reach the command, and not its helpers.
+func TestUserSignalsAreForwarded(t *testing.T) {
+	for name, s := range map[string]syscall.Signal{"USR1": syscall.SIGUSR1, "USR2": syscall.SIGUSR2} {
+		c := Command{Args: []string{"sh", "-c", "sleep 0.5 & trap 'wait $! && exit 7' " + name + "; echo running; wait"}}
+		send := onOutput(func() { _ = syscall.Kill(os.Getpid(), s) })
+		if code, err := c.Run(t.Context(), cli.New(nil, send, io.Discard, nil)); code != 7 || err != nil || c.stopped {
+			t.Errorf("%s: got %d, %v, stopped %t", name, code, err, c.stopped)
+		}
+	}
+}
+
+// The keeper passes on arguments and descriptors unchanged, and adds no descriptor.
+func TestKeeperIsTransparent(t *testing.T) {
+	fd, err := syscall.Open(os.DevNull, syscall.O_RDONLY, 0) // inheritable
+	testkit.Must(t, err)
+	defer syscall.Close(fd)
+	run := func(direct bool) string {
+		var out strings.Builder
+		c := Command{Args: []string{"sh", "-c", `printf '[%s]' "$@"; exec ls /proc/self/fd`, "sh", "", "a b\n\"c\\", "\xff"}, LeavesProcesses: direct}
+		_, err := c.Run(t.Context(), cli.New(nil, &out, io.Discard, nil))
+		testkit.Must(t, err)
+		return out.String()
+	}
+	if kept, direct := run(false), run(true); kept != direct || !strings.Contains(kept, "\xff") {
+		t.Errorf("the command printed %q, and %q without a keeper", kept, direct)
+	}
 }
 
 // gone reports whether a process has ended. It may be a zombie.

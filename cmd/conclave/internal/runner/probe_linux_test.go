@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner/process"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/pause"
 )
@@ -52,7 +53,7 @@ func TestProbeBesideReaper(t *testing.T) {
 func awaitExit(t *testing.T, id int) {
 	t.Helper()
 	testkit.Until(t, 30*time.Second, fmt.Sprint("the exit of process ", id), func() bool {
-		return !slices.ContainsFunc(processes(), func(p process) bool { return p.id == id && !p.ended })
+		return !slices.ContainsFunc(process.List(), func(p process.Info) bool { return p.ID == id && !p.Ended })
 	})
 }
 
@@ -88,7 +89,7 @@ func TestProbeIsNotPartOfCommand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if slices.ContainsFunc(new(processTree).descendants(), func(p process) bool { return p.id == cmd.Process.Pid }) {
+	if slices.ContainsFunc(new(processTree).descendants(), func(p process.Info) bool { return p.ID == cmd.Process.Pid }) {
 		t.Error("the probe counts as a process of the command")
 	}
 	cancel()

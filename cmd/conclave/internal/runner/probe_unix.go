@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner/process"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -27,7 +28,7 @@ func sessionCommand(ctx context.Context, program string, args ...string) *exec.C
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error {
 		for _, p := range sessionOf(cmd) {
-			signalTo(p.id, syscall.SIGKILL)
+			signalTo(p.ID, syscall.SIGKILL)
 		}
 		signalTo(-cmd.Process.Pid, syscall.SIGKILL) // the system may not list processes
 		return cmd.Process.Kill()
@@ -36,17 +37,17 @@ func sessionCommand(ctx context.Context, program string, args ...string) *exec.C
 }
 
 // sessionOf returns the processes of a sessionCommand's session, and their descendants.
-func sessionOf(cmd *exec.Cmd) (members []process) {
-	outside := map[int][]process{} // by parent
-	for _, p := range processes() {
-		if session, err := unix.Getsid(p.id); err == nil && session == cmd.Process.Pid {
+func sessionOf(cmd *exec.Cmd) (members []process.Info) {
+	outside := map[int][]process.Info{} // by parent
+	for _, p := range process.List() {
+		if session, err := unix.Getsid(p.ID); err == nil && session == cmd.Process.Pid {
 			members = append(members, p)
 		} else {
-			outside[p.parent] = append(outside[p.parent], p)
+			outside[p.Parent] = append(outside[p.Parent], p)
 		}
 	}
 	for i := 0; i < len(members); i++ {
-		members = append(members, outside[members[i].id]...)
+		members = append(members, outside[members[i].ID]...)
 	}
 	return members
 }
@@ -60,9 +61,9 @@ func endLeftovers(cmd *exec.Cmd) {
 		members := sessionOf(cmd)
 		signalTo(-cmd.Process.Pid, syscall.SIGKILL) // a listing misses a process that keeps replacing itself
 		for _, p := range members {
-			if !p.ended {
+			if !p.Ended {
 				running = true
-				signalTo(p.id, syscall.SIGKILL)
+				signalTo(p.ID, syscall.SIGKILL)
 			}
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner/process"
 )
 
 // A stopped program renews nothing, so it must not stop while its command runs. This file handles
@@ -94,18 +96,20 @@ func (t *processTree) suspend(lost func() bool) bool {
 	}
 	t.signalGroup(syscall.SIGCONT)
 	for _, p := range t.descendants() {
-		signalTo(p.id, syscall.SIGCONT)
+		signalTo(p.ID, syscall.SIGCONT)
 	}
 	return frozen
 }
 
 func (t *processTree) running() bool {
-	return slices.ContainsFunc(t.descendants(), func(p process) bool { return !p.stopped })
+	return slices.ContainsFunc(t.descendants(), func(p process.Info) bool { return !p.Stopped })
 }
 
 // freeze sends SIGSTOP until no new process appears, and reports whether all processes received it.
 func (t *processTree) freeze() bool {
-	_ = syscall.Kill(-t.cmd.Process.Pid, syscall.SIGSTOP) // with a terminal, there may be no such group
+	if !t.groupEnded.Load() {
+		_ = syscall.Kill(-t.id, syscall.SIGSTOP) // with a terminal, there may be no such group
+	}
 	seen := map[int]bool{}
 	for known := -1; known < len(seen); {
 		known = len(seen)
@@ -115,10 +119,10 @@ func (t *processTree) freeze() bool {
 			}
 		}
 		for _, p := range t.descendants() {
-			if err := syscall.Kill(p.id, syscall.SIGSTOP); err != nil && err != syscall.ESRCH && !p.stopped {
+			if err := syscall.Kill(p.ID, syscall.SIGSTOP); err != nil && err != syscall.ESRCH && !p.Stopped {
 				return false
 			}
-			seen[p.id] = true
+			seen[p.ID] = true
 		}
 	}
 	return len(seen) > 0 // otherwise the system may not list processes

@@ -4,6 +4,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -15,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/conclavehq/conclave/cmd/conclave/internal/runner/process"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -27,6 +29,13 @@ import (
 type processTree struct {
 	cmd      *exec.Cmd
 	terminal *os.File // nil if there is none
+	// process is the command, once it has started, and id is its ID.
+	process *os.Process
+	id      int
+	// keeper is the command's parent, or nil if this program is.
+	keeper *keeperProcess
+	// userSignals receives SIGUSR1 and SIGUSR2.
+	userSignals chan os.Signal
 	// others are processes that earlier commands left in the background.
 	others map[int]bool
 	// alone reports whether this program had no children before the command.
@@ -40,16 +49,28 @@ type processTree struct {
 	terminated, reachedAll bool
 }
 
+// keeperProcess is a process that runs package keeper.
+type keeperProcess struct {
+	process *os.Process
+	// entry is its name in /proc.
+	entry string
+	// socket makes the keeper kill the command's processes when it is closed.
+	socket *os.File
+	ended  chan struct{}
+	// killed reports, once ended is closed, that the keeper has left its processes to this program.
+	killed bool
+}
+
 // newProcessTree prepares a command that is about to start. The caller must call done when
 // the command has ended.
 func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	released := tie(cmd)
-	t = &processTree{cmd: cmd, suspends: make(chan os.Signal, 1), others: map[int]bool{}}
+	t = &processTree{cmd: cmd, suspends: make(chan os.Signal, 1), userSignals: make(chan os.Signal, 4), others: map[int]bool{}}
 	reap()
 	t.alone = !hasChildren()
 	for _, p := range t.descendants() {
-		t.others[p.id] = true
+		t.others[p.ID] = true
 	}
 	terminal, err := os.OpenFile("/dev/tty", os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err == nil {
@@ -59,14 +80,44 @@ func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
 	// A message to a closed pipe must not kill this program, which would leave the processes running.
 	broken := make(chan os.Signal, 1)
 	signal.Notify(broken, syscall.SIGPIPE)
+	signal.Notify(t.userSignals, syscall.SIGUSR1, syscall.SIGUSR2)
 	routeSuspends(t.suspends)
 	return t, func() {
+		if t.keeper != nil {
+			_ = t.keeper.socket.Close()
+			_ = t.process.Release()
+		}
+		signal.Stop(t.userSignals)
 		routeSuspends(nil)
 		signal.Stop(broken)
 		reap() // this program may exit before its reaper runs
 		released()
 		if t.terminal != nil {
 			_ = t.terminal.Close()
+		}
+	}
+}
+
+// start starts the command. With keep, its processes do not outlive this program, where the system allows that.
+func (t *processTree) start(keep bool) (wait func() exit, err error) {
+	if keep && canKeep() {
+		return t.startKept()
+	}
+	if wait, err = startCommand(t.cmd); err == nil {
+		t.process, t.id = t.cmd.Process, t.cmd.Process.Pid
+	}
+	return wait, err
+}
+
+// isKeeper reports whether a process is the command's keeper.
+func (t *processTree) isKeeper(id int) bool { return t.keeper != nil && id == t.keeper.process.Pid }
+
+// passUserSignal forwards a signal to the command alone, because it would kill helpers that do not expect it.
+// If the command has exited, the processes that it has left take its place.
+func (t *processTree) passUserSignal(s os.Signal) {
+	if errors.Is(t.process.Signal(s), os.ErrProcessDone) {
+		for _, id := range t.adopted() {
+			_ = syscall.Kill(id, s.(syscall.Signal))
 		}
 	}
 }
@@ -82,12 +133,13 @@ func (t *processTree) sentByTerminal(s os.Signal) bool {
 
 // pass forwards a signal to the command's own process group or, if it has none, to the command.
 func (t *processTree) pass(s syscall.Signal) {
-	id := t.cmd.Process.Pid
 	if t.terminal == nil {
-		id = -id
 		t.terminated = s == syscall.SIGTERM
+		t.signalGroup(s)
+		return
 	}
-	signalTo(id, s)
+	_ = t.process.Signal(s) // it may have exited
+	_ = t.process.Signal(syscall.SIGCONT)
 }
 
 // send sends a signal to all processes. The signal to the command's group also reaches those that a
@@ -117,15 +169,15 @@ func (t *processTree) terminateOthers() {
 // command has created it. Any goroutine may call signalGroup.
 func (t *processTree) signalGroup(s syscall.Signal) {
 	if !t.groupEnded.Load() {
-		signalTo(-t.cmd.Process.Pid, s)
+		signalTo(-t.id, s)
 	}
 }
 
 // signalOutsideGroup sends a signal to the processes that signalGroup does not reach.
-func (t *processTree) signalOutsideGroup(members []process, s syscall.Signal) {
+func (t *processTree) signalOutsideGroup(members []process.Info, s syscall.Signal) {
 	for _, p := range members {
-		if group, err := syscall.Getpgid(p.id); err != nil || group != t.cmd.Process.Pid {
-			signalTo(p.id, s)
+		if group, err := syscall.Getpgid(p.ID); err != nil || group != t.id {
+			signalTo(p.ID, s)
 		}
 	}
 }
@@ -137,7 +189,10 @@ func (t *processTree) killGroup() {
 		return // the remaining processes could no longer be found
 	}
 	t.signalGroup(syscall.SIGKILL)
-	_ = t.cmd.Process.Kill() // it may have exited
+	_ = t.process.Kill() // it may have exited
+	if t.keeper != nil {
+		_ = t.keeper.process.Signal(syscall.SIGCONT) // a stopped keeper would not report the end
+	}
 }
 
 // signalTo sends a signal to a process or a group, even if it is paused. It fails only
@@ -152,9 +207,19 @@ const poll = grace / 250
 
 // await waits until the processes that outlive the command have ended, and returns false if ctx is done first.
 func (t *processTree) await(ctx context.Context) bool {
+	var keeperEnded <-chan struct{}
+	if t.keeper != nil {
+		keeperEnded = t.keeper.ended
+	}
+	tick := time.NewTicker(poll)
+	defer tick.Stop()
 	for t.hasRemaining() {
-		if !pause.For(ctx, poll) {
+		select {
+		case <-ctx.Done():
 			return false
+		case <-keeperEnded:
+			keeperEnded = nil
+		case <-tick.C:
 		}
 	}
 	return true
@@ -181,7 +246,7 @@ func (t *processTree) end(hold, kill context.Context, waits func()) bool {
 			return true
 		}
 		for _, p := range t.descendants() {
-			killProcess(p.id)
+			killProcess(p.ID)
 		}
 		time.Sleep(delay)
 		if time.Since(began) < killTimeout {
@@ -198,10 +263,14 @@ func (t *processTree) end(hold, kill context.Context, waits func()) bool {
 // killProcess is a variable so that a test can imitate a process of another user.
 var killProcess = func(id int) { signalTo(id, syscall.SIGKILL) }
 
-// adopted returns the children of this program that belong to the command. Unlike descendants, it is fast
-// enough to find a process that keeps replacing itself.
+// adopted returns the children of this program or the keeper that belong to the command. Unlike descendants, it
+// is fast enough to find a process that keeps replacing itself.
 func (t *processTree) adopted() []int {
-	return slices.DeleteFunc(childIDs(), func(id int) bool { return t.others[id] || isProbe(id) })
+	ids := process.Children("self")
+	if t.keeper != nil && slices.Contains(ids, t.keeper.process.Pid) {
+		ids = append(ids, process.Children(t.keeper.entry)...)
+	}
+	return slices.DeleteFunc(ids, func(id int) bool { return t.others[id] || isProbe(id) || t.isKeeper(id) })
 }
 
 // hasRemaining reports whether any process of a command that has exited may be running. Where this
@@ -210,10 +279,20 @@ func (t *processTree) hasRemaining() bool {
 	children.Lock() // no child is started or reaped meanwhile
 	defer children.Unlock()
 	reapLocked()
-	if !t.groupEnded.Load() && syscall.Kill(-t.cmd.Process.Pid, 0) != syscall.ESRCH {
+	if !t.groupEnded.Load() && syscall.Kill(-t.id, 0) != syscall.ESRCH {
 		return true
 	}
 	t.groupEnded.Store(true)
+	if t.keeper != nil {
+		select {
+		case <-t.keeper.ended:
+			if !t.keeper.killed {
+				return false
+			}
+		default:
+			return true
+		}
+	}
 	if !hasChildren() {
 		return false
 	}
@@ -223,36 +302,29 @@ func (t *processTree) hasRemaining() bool {
 	// A listing misses a process whose parent forks and exits meanwhile, but it has that parent's
 	// ancestor among this program's children, at least as a zombie.
 	self := os.Getpid()
-	return slices.ContainsFunc(listProcesses(), func(p process) bool {
-		return p.parent == self && !t.others[p.id] && children.kinds[p.id] != probeChild
+	return slices.ContainsFunc(listProcesses(), func(p process.Info) bool {
+		return p.Parent == self && !t.others[p.ID] && children.kinds[p.ID] != probeChild
 	})
 }
 
-// process is a row of the system's list of processes.
-type process struct {
-	id, parent int
-	ended      bool // and is a zombie
-	stopped    bool
-}
-
 // listProcesses is a variable so that a test can slow it down.
-var listProcesses = processes
+var listProcesses = process.List
 
-// descendants returns the running processes that descend from this program, except the others and
-// the probes.
-func (t *processTree) descendants() []process {
+// descendants returns the running processes that descend from this program, except the others, the probes
+// and the keeper.
+func (t *processTree) descendants() []process.Info {
 	if !hasChildren() {
 		return nil
 	}
-	byParent := map[int][]process{}
+	byParent := map[int][]process.Info{}
 	for _, p := range listProcesses() {
-		byParent[p.parent] = append(byParent[p.parent], p)
+		byParent[p.Parent] = append(byParent[p.Parent], p)
 	}
-	var found []process
+	var found []process.Info
 	for next := byParent[os.Getpid()]; len(next) > 0; next = next[1:] {
-		if p := next[0]; !t.others[p.id] && !isProbe(p.id) {
-			next = append(next, byParent[p.id]...)
-			if !p.ended {
+		if p := next[0]; !t.others[p.ID] && !isProbe(p.ID) {
+			next = append(next, byParent[p.ID]...)
+			if !p.Ended && !t.isKeeper(p.ID) {
 				found = append(found, p)
 			}
 		}

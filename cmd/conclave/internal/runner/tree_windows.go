@@ -10,13 +10,17 @@ import (
 // processTree is a command. Without SIGTERM, it is killed at once, and the processes it
 // started keep running.
 type processTree struct {
-	cmd      *exec.Cmd
-	suspends chan os.Signal
+	cmd                   *exec.Cmd
+	suspends, userSignals chan os.Signal
 }
 
 func newProcessTree(cmd *exec.Cmd) (t *processTree, done func()) {
 	return &processTree{cmd: cmd}, func() {}
 }
+
+func (t *processTree) start(bool) (wait func() exit, err error) { return startCommand(t.cmd) }
+
+func (*processTree) passUserSignal(os.Signal) {}
 
 // sentByTerminal reports whether the console sent a signal to the command as well.
 func (t *processTree) sentByTerminal(s os.Signal) bool { return s == os.Interrupt }

@@ -1,4 +1,4 @@
-package runner
+package process
 
 import (
 	"os"
@@ -10,15 +10,15 @@ import (
 // threadsField is the index of num_threads among the fields of /proc/ID/stat that follow the name.
 const threadsField = 17
 
-// processes returns all processes that this user can see.
-func processes() []process {
+// List returns all processes that this user can see.
+func List() []Info {
 	link, _ := os.Readlink("/proc/self")
 	self, err := strconv.Atoi(link)
 	if err != nil {
 		return nil // the system does not list this program's processes
 	}
 	entries, _ := os.ReadDir("/proc") // the same
-	var all []process
+	var all []Info
 	for _, entry := range entries {
 		id, err := strconv.Atoi(entry.Name())
 		if err != nil {
@@ -35,8 +35,8 @@ func processes() []process {
 		}
 		// The state is that of the main thread, which may exit before the others.
 		threads, _ := strconv.Atoi(rest[threadsField])
-		p := process{id: id, ended: (rest[0] == "Z" || rest[0] == "X") && threads <= 1, stopped: rest[0] == "T"}
-		p.parent, _ = strconv.Atoi(rest[1])
+		p := Info{ID: id, Ended: (rest[0] == "Z" || rest[0] == "X") && threads <= 1, Stopped: rest[0] == "T"}
+		p.Parent, _ = strconv.Atoi(rest[1])
 		all = append(all, p)
 	}
 	if self != os.Getpid() {
@@ -45,14 +45,14 @@ func processes() []process {
 	return all
 }
 
-// childIDs returns the children of this program, including zombies. It is much faster than processes, but
+// Children returns the children of an entry of /proc, including zombies. It is much faster than List, but
 // may miss some, and returns none if the kernel does not list them.
-func childIDs() (ids []int) {
+func Children(entry string) (ids []int) {
 	depth := len(namespaceIDs("self")) - 1
-	threads, _ := os.ReadDir("/proc/self/task")
+	threads, _ := os.ReadDir("/proc/" + entry + "/task")
 	// The main thread, which adopts the orphans, usually comes first. Its list should be the most recent.
 	for _, thread := range slices.Backward(threads) {
-		list, _ := os.ReadFile("/proc/self/task/" + thread.Name() + "/children")
+		list, _ := os.ReadFile("/proc/" + entry + "/task/" + thread.Name() + "/children")
 		for field := range strings.FieldsSeq(string(list)) {
 			if depth > 0 {
 				if inner := namespaceIDs(field); len(inner) > depth {
@@ -68,22 +68,22 @@ func childIDs() (ids []int) {
 
 // inOwnNamespace returns this program and its descendants with their IDs in its PID namespace. They are
 // listed by the /proc of an outer namespace, as after `unshare --pid`, where this program's ID is self.
-func inOwnNamespace(listed []process, self int) []process {
+func inOwnNamespace(listed []Info, self int) []Info {
 	depth := len(namespaceIDs("self")) - 1
 	if depth < 1 {
 		return nil
 	}
-	byParent := map[int][]process{}
+	byParent := map[int][]Info{}
 	for _, p := range listed {
-		byParent[p.parent] = append(byParent[p.parent], p)
+		byParent[p.Parent] = append(byParent[p.Parent], p)
 	}
-	own, inner := []process{{id: os.Getpid()}}, map[int]int{self: os.Getpid()}
+	own, inner := []Info{{ID: os.Getpid()}}, map[int]int{self: os.Getpid()}
 	for next := byParent[self]; len(next) > 0; next = next[1:] {
 		p := next[0]
-		next = append(next, byParent[p.id]...)
-		if ids := namespaceIDs(strconv.Itoa(p.id)); len(ids) > depth { // otherwise it has exited
-			inner[p.id] = ids[depth]
-			p.id, p.parent = ids[depth], inner[p.parent]
+		next = append(next, byParent[p.ID]...)
+		if ids := namespaceIDs(strconv.Itoa(p.ID)); len(ids) > depth { // otherwise it has exited
+			inner[p.ID] = ids[depth]
+			p.ID, p.Parent = ids[depth], inner[p.Parent]
 			own = append(own, p)
 		}
 	}
