@@ -3,6 +3,7 @@ package outbox
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"database/sql"
 	"database/sql/driver"
 	"errors"
@@ -42,21 +43,17 @@ var (
 
 // foreign matches the parameters that configure only an application's pool or driver. None requires encryption.
 var foreign = regexp.MustCompile(`&(pool\w*|pgbouncer|connection_?[lL]imit|(socket|checkout|idle)_timeout|reaping_frequency|max_\w*connection_lifetime|conn_max_age|conn_health_checks|` +
-	`keepalives\w*|prepared_statement\w*|prepareThreshold|statement_cache_size|advisory_locks|charset|encoding|parseTime|serverVersion|uselibpqcompat|fallback_application_name|supa)=[^&]*`)
+	`keepalives\w*|prepared_statement\w*|prepareThreshold|statement_cache_size|advisory_locks|charset|encoding|parseTime|serverVersion|fallback_application_name|supa)=[^&]*`)
 
-// synonyms translates the parameters of other drivers. The last sslmode applies.
+// synonyms translates the parameters of other drivers, except those for TLS.
 var synonyms = map[sqlfence.Dialect][][2]string{
 	sqlfence.Postgres: {
 		{`&schema=public(&|$)`, "$1"}, // the default, and PgBouncer rejects search_path
 		{`&schema=([^&]*)`, "&search_path=%22$1%22"},
 		{`&(currentSchema|schema_search_path)=`, "&search_path="},
-		{`&ssl(mode)?=no-verify`, "&sslmode=require"},
-		{`&ssl=false`, "&sslmode=disable"},
-		{`&ssl=(disable|allow|prefer|require|verify-)`, "&sslmode=$1"},
-		{`&sslaccept=strict(.*)`, "$1&sslmode=verify-full"},
-		{`&sslaccept=accept_invalid_certs|&gssencmode=(disable|prefer)`, ""},
+		{`&gssencmode=(disable|prefer)`, ""},
 	},
-	sqlfence.MySQL: {{`&sslaccept=strict`, "&tls=true"}, {`&(unix_socket|socketPath)=`, "&socket="}},
+	sqlfence.MySQL: {{`&(unix_socket|socketPath)=`, "&socket="}},
 }
 
 // database has the flags for connecting to a database. It is a driver.Connector that reads their files for
@@ -68,6 +65,8 @@ type database struct {
 	// parse sets these.
 	url     url.URL
 	dialect sqlfence.Dialect
+	// assumesVerification reports that the URL asks only some drivers to verify the certificate.
+	assumesVerification bool
 }
 
 func (d *database) define(cmd *cobra.Command) {
@@ -98,6 +97,11 @@ func (d *database) parse() error {
 	for _, synonym := range synonyms[d.dialect] {
 		query = regexp.MustCompile(synonym[0]).ReplaceAllString(query, synonym[1])
 	}
+	if d.dialect == sqlfence.MySQL {
+		query = d.translateMySQLTLS(query)
+	} else {
+		query = d.translatePostgresTLS(query, strings.HasPrefix(source, "jdbc:") || strings.Contains(u.Scheme, "+") || u.Scheme == "postgis")
+	}
 	d.url.Scheme, d.url.RawQuery = string(d.dialect), strings.TrimPrefix(query, "&")
 	return nil
 }
@@ -117,6 +121,9 @@ func (d *database) open(ctx context.Context) (*sql.DB, error) {
 	if err := db.PingContext(ctx); err != nil {
 		if rejected, ok := errors.AsType[*pgconn.PgError](err); ok && rejected.Code == "42704" {
 			err = fmt.Errorf("%s; remove it from the database's URL", rejected.Message)
+		}
+		if _, rejected := errors.AsType[*tls.CertificateVerificationError](err); rejected && d.assumesVerification && d.tls.CA == "" {
+			err = fmt.Errorf("%w; set --database-cacert, or sslmode=no-verify to accept any certificate", err)
 		}
 		// Not wrapped, because the CLI would attribute a timeout to the cluster.
 		return nil, errors.Join(fmt.Errorf("cannot connect to the database: %v", err), db.Close())

@@ -16,7 +16,7 @@ import (
 func (d *database) mysqlConnector() (_ driver.Connector, err error) {
 	config, query := mysql.NewConfig(), d.url.Query()
 	for name := range query {
-		if name != "tls" && name != "socket" {
+		if name != "socket" && (name != "tls" || len(query[name]) > 1) {
 			return nil, fmt.Errorf("the database's URL has the unknown parameter %.40q; use tls=true, socket=PATH or --database-cacert", name)
 		}
 	}
