@@ -91,12 +91,13 @@ func (m *Monitor) checkDisk(ctx context.Context) error {
 
 // reserve adds the free space below which a node reclaims space. It begins to remove done jobs a little below that.
 func reserve(reserves map[string]int64, dir string, least, pending int64) {
-	if id := fileutil.DiskID(dir); id != "" {
+	ids, _ := fileutil.DiskIDs(dir)
+	for _, id := range ids {
 		reserves[id] = max(reserves[id], 2*least+pending)
 	}
 }
 
-// Reserves returns how many bytes others must leave free on this node's disks, by fileutil.DiskID.
+// Reserves returns how many bytes others must leave free on this node's disks, by fileutil.DiskIDs.
 // The map must not be changed.
 func (m *Monitor) Reserves() map[string]int64 {
 	if reserves := m.reserves.Load(); reserves != nil {

@@ -27,7 +27,8 @@ func TestBackupsLeaveTheReserveFree(t *testing.T) {
 	files := func() []string { return testkit.Value(filepath.Glob(dir + "/*"))(t) }
 	reserveWith := func(spare int64) {
 		t.Helper()
-		reserve := testkit.Value(client.ClusterView(t.Context()))(t).DiskReserves[fileutil.DiskID(dir)]
+		ids, _ := fileutil.DiskIDs(dir)
+		reserve := testkit.Value(client.ClusterView(t.Context()))(t).DiskReserves[ids[0]]
 		if reserve < least {
 			t.Fatalf("the node reports a reserve of %d bytes, below --min-free-space", reserve)
 		}

@@ -20,7 +20,7 @@ const checkEvery = 1 << 20
 // reserve keeps a save out of the disk space that the nodes need. It does not limit other disks.
 type reserve struct {
 	app *cli.App
-	// bytes has the space that must stay free, by fileutil.DiskID.
+	// bytes has the space that must stay free, by the IDs of fileutil.DiskIDs.
 	bytes map[string]int64
 	// expendable are the files that may be deleted to free space, oldest first.
 	expendable []string
@@ -40,7 +40,11 @@ func (r *reserve) refresh(ctx context.Context, client *conclave.Client) {
 // ensure returns nil if size bytes can be added to the disk of path. It deletes expendable files if
 // necessary, but none unless that is enough.
 func (r *reserve) ensure(path string, size int64) error {
-	reserved := r.bytes[fileutil.DiskID(path)]
+	var reserved int64
+	_, sharing := fileutil.DiskIDs(path)
+	for _, id := range sharing {
+		reserved = max(reserved, r.bytes[id])
+	}
 	if reserved == 0 {
 		return nil
 	}

@@ -1141,7 +1141,7 @@ type StatusResponse struct {
 	// When the first of the node's certificates, and the first of its CAs, expire. 0 without TLS.
 	CertificateExpiresMs int64 `protobuf:"varint,20,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"`
 	CaExpiresMs          int64 `protobuf:"varint,21,opt,name=ca_expires_ms,json=caExpiresMs,proto3" json:"ca_expires_ms,omitempty"`
-	// How many bytes backups must leave free on the node's disks, by fileutil.DiskID.
+	// How many bytes backups must leave free on the node's disks, by fileutil.DiskIDs.
 	DiskReserves map[string]int64 `protobuf:"bytes,27,rep,name=disk_reserves,json=diskReserves,proto3" json:"disk_reserves,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The client certificates that the node has seen recently.
 	ClientCertificates []*ClientCertificate `protobuf:"bytes,28,rep,name=client_certificates,json=clientCertificates,proto3" json:"client_certificates,omitempty"`
