@@ -30,11 +30,13 @@ func main() {
 // arguments returns the arguments without the program name. If that name is etcd, they select the
 // etcd command.
 func arguments(args []string) []string {
-	if name := strings.TrimSuffix(filepath.Base(args[0]), ".exe"); name == "etcd" {
+	if programName(args[0]) == "etcd" {
 		return append([]string{"etcd"}, args[1:]...)
 	}
 	return args[1:]
 }
+
+func programName(path string) string { return strings.TrimSuffix(filepath.Base(path), ".exe") }
 
 // stopSignals returns the signals that stop the command in args.
 func stopSignals(args []string) []os.Signal {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"runtime"
 	"slices"
 
@@ -42,7 +43,7 @@ any of the nodes in --endpoints (or CONCLAVE_ENDPOINTS).
 
 Exit codes:
   0    success
-  1    the operation failed or was rejected
+  1    the operation failed, was rejected or is incomplete
   2    invalid command line or input
   3    the cluster is unreachable, has no quorum, is overloaded, or is at a disk limit, memory
        limit or size quota
@@ -56,6 +57,7 @@ printed as one line on standard error.`
 // run runs the program and returns its exit code.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := cli.New(stdin, stdout, stderr, listen(args))
+	a.AsEtcdctl = programName(os.Args[0]) == "etcdctl"
 	defer a.FlushMessages()
 	root := newRootCommand(a)
 	root.SetArgs(server.NormalizeArgs(root, args))
@@ -65,7 +67,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	err := root.ExecuteContext(ctx)
 	a.Close()
 	if err == nil {
-		return cli.ExitOK
+		return a.SuccessCode()
 	}
 	text, code := a.Explain(ctx, err)
 	if text != "" {

@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
-	testscript.Main(m, map[string]func(){"conclave": scriptMain})
+	testscript.Main(m, map[string]func(){"conclave": scriptMain, "etcdctl": scriptMain})
 }
 
 const scriptDir = "testdata/script"

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -30,9 +31,12 @@ const (
 	snapshotLeases = 10_000
 )
 
+var errOmitsJobs = status.Error(codes.FailedPrecondition, "a snapshot in etcd's format would omit jobs or schedules; "+
+	"save everything with `conclave snapshot save --all`, or only the keys with `conclave snapshot save --format etcd`")
+
 // Snapshot streams the namespace's keys and leases and the users and roles, as this node has
 // them, as a database file of etcd for etcdutl and `conclave snapshot restore`. Its SHA-256
-// follows. The protocol has no warnings, so what the file lacks is logged.
+// follows. It is rejected if there are jobs or schedules; anything else that the file lacks is logged.
 func (m maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStreamingServer[pb.SnapshotResponse]) error {
 	ctx, done := m.untilDrained(stream.Context())
 	defer done()
@@ -44,6 +48,9 @@ func (m maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStr
 	// After the revision is chosen: the file must not have keys that were written under
 	// authentication, and the state from before it was enabled.
 	auth, omitted, err := m.snapshotScope(ctx, where)
+	if errors.Is(err, errOmitsJobs) {
+		return err
+	}
 	if err != nil {
 		return m.explain(ctx, err)
 	}
@@ -82,6 +89,9 @@ func (s *Server) snapshotScope(ctx context.Context, where api.Namespace) (auth e
 		if export, err = s.config.Rights.ExportAuth(ctx, where, true); err != nil {
 			return auth, nil, err
 		}
+	}
+	if omits, err := inventory.OmitsJobs(ctx, s.cluster, where, export); omits || err != nil {
+		return auth, nil, cmp.Or(err, errOmitsJobs)
 	}
 	omitted, err = inventory.Omitted(ctx, s.cluster, where, inventory.Etcd, export)
 	return export.Auth, omitted, err

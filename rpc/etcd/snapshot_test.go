@@ -19,12 +19,17 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 	"github.com/conclavehq/conclave/internal/format/archive"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/rpc/etcd"
 )
 
 // save does what `etcdctl snapshot save` does.
@@ -193,4 +198,20 @@ func TestSnapshotOfABusyNode(t *testing.T) {
 	}
 	_, _, err = save(t, conn)
 	wantError(t, "a compaction meanwhile", rpctypes.ErrGRPCCompacted, err)
+}
+
+// A cron job with etcdctl stops being a backup once there are jobs, so it must fail.
+func TestSnapshotIsRejectedWithJobs(t *testing.T) {
+	s := newSite(t)
+	where := testkit.Value(s.Namespace(within(t), etcd.DefaultNamespace))(t)
+	change := func(command *logv1.Command, want codes.Code) *logv1.Result {
+		command.NamespaceId = where.ID
+		result := testkit.Value(s.Propose(within(t), where.Shard, command))(t)
+		if _, _, err := save(t, s.native); status.Code(err) != want || result.GetRefusal() != nil {
+			t.Errorf("after %v, the snapshot returns %v", result, err)
+		}
+		return result
+	}
+	job := change(&logv1.Command{Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: "q", MaxAttempts: 1}}}, codes.FailedPrecondition)
+	change(&logv1.Command{Body: &logv1.Command_CancelJob{CancelJob: &logv1.CancelJob{Queue: "q", JobId: job.GetEnqueue().GetJobId()}}}, codes.OK)
 }

@@ -78,7 +78,7 @@ func Omitted(ctx context.Context, c Cluster, where api.Namespace, format Format,
 	}
 	var others []string
 	if !users.Tenant { // a tenant's snapshot must not depend on the shards of others
-		others, err = othersInUse(ctx, c, where, api.ReadOptions{Serializable: true}, usedOrUnavailable())
+		others, err = othersInUse(ctx, c, where, api.ReadOptions{Serializable: true}, orIfUnavailable(used, true))
 	}
 	switch {
 	case err != nil:
@@ -92,6 +92,37 @@ func Omitted(ctx context.Context, c Cluster, where api.Namespace, format Format,
 		omitted = append(omitted, "users and roles")
 	}
 	return append(omitted, users.Omitted...), nil
+}
+
+// OmitsJobs reports whether a snapshot in the format etcd would omit jobs or schedules. A tenant's snapshot
+// concerns only its own namespace.
+func OmitsJobs(ctx context.Context, c Cluster, where api.Namespace, users rights.Export) (bool, error) {
+	read := api.ReadOptions{Serializable: true}
+	if found, err := hasJobs(ctx, c, &logv1.Namespace{Id: where.ID, ShardId: where.Shard}, read); found || err != nil || users.Tenant {
+		return found, err
+	}
+	others, err := othersInUse(ctx, c, where, read, orIfUnavailable(hasJobs, false))
+	return len(others) > 0, err
+}
+
+// hasJobs reports whether a namespace has a schedule, or a job in any state.
+func hasJobs(ctx context.Context, c Cluster, ns *logv1.Namespace, read api.ReadOptions) (bool, error) {
+	answer, err := ask(ctx, c, ns.GetShardId(), read, &queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_ListSchedules{ListSchedules: &queryv1.ListSchedules{Limit: 1}}})
+	if err != nil || len(answer.GetListSchedules().GetSchedules()) > 0 {
+		return err == nil, err
+	}
+	for after, more := "", true; more; more = answer.GetListQueues().GetMore() {
+		page := &queryv1.ListQueues{After: after, Limit: 1000}
+		if answer, err = ask(ctx, c, ns.GetShardId(), read, &queryv1.Query{NamespaceId: ns.GetId(), Body: &queryv1.Query_ListQueues{ListQueues: page}}); err != nil {
+			return false, err
+		}
+		for _, q := range answer.GetListQueues().GetQueues() {
+			if after = q.GetQueue(); q.GetReady()+q.GetDelayed()+q.GetClaimed()+q.GetDead()+q.GetDone()+q.GetBlocked() > 0 {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
 }
 
 // beyond returns the resource types of a namespace that a format lacks.
@@ -156,19 +187,21 @@ func used(ctx context.Context, c Cluster, ns *logv1.Namespace, read api.ReadOpti
 // otherTimeout is how long a snapshot waits for the shard of another namespace.
 const otherTimeout = time.Second
 
-// usedOrUnavailable returns a check that assumes the namespaces of an unavailable shard to be in use,
-// so that the snapshot of another one does not fail.
-func usedOrUnavailable() useCheck {
+// orIfUnavailable returns a check that assumes a result for the namespaces of an unavailable shard, so that
+// the snapshot of another one does not fail.
+func orIfUnavailable(check useCheck, assumed bool) useCheck {
 	unavailable := make(map[uint64]bool)
 	return func(ctx context.Context, c Cluster, ns *logv1.Namespace, read api.ReadOptions) (bool, error) {
 		if unavailable[ns.GetShardId()] {
-			return true, nil
+			return assumed, nil
 		}
 		brief, cancel := context.WithTimeout(ctx, otherTimeout)
 		defer cancel()
-		inUse, err := used(brief, c, ns, read)
-		unavailable[ns.GetShardId()] = err != nil
-		return inUse || err != nil, ctx.Err()
+		found, err := check(brief, c, ns, read)
+		if err != nil {
+			unavailable[ns.GetShardId()], found = true, assumed
+		}
+		return found, ctx.Err()
 	}
 }
 

@@ -36,7 +36,7 @@ func (s *deployment) undoWrongPrefix() {
 	n1, steps := s.Nodes[0], s.undoSteps("A wrong prefix", 2)
 	n1.Run("conclave del -n billing --prefix config/; conclave put -n billing config/b newer")
 	s.everywhere("systemctl restart conclave")
-	s.want(steps[0], "config/b (changed)")
+	s.want(strings.TrimSpace(steps[0])+" || [ $? = 1 ]", "config/b (changed)")
 	s.want("conclave get -n billing --prefix config/ --print-value-only", "one\nnewer\n")
 
 	n1.Run("conclave del -n billing --prefix config")

@@ -81,7 +81,7 @@ func original(
 // save saves a snapshot and returns its revision. When that was compacted before it
 // was read, the command says so.
 func (s *Scene) save(ctx context.Context, file string) (conclave.Revision, error) {
-	out, err := s.conclave(ctx, "snapshot", "save", file, "-w", "json")
+	out, err := s.conclave(ctx, "snapshot", "save", file, "--namespace", "default", "-w", "json")
 	if err != nil && strings.Contains(out, "run the command again") {
 		return 0, conclave.ErrCompacted
 	}

@@ -34,6 +34,10 @@ type App struct {
 	login       login
 	// inspects is set by Inspect.
 	inspects bool
+	// incomplete is set by Incomplete.
+	incomplete bool
+	// AsEtcdctl is set if the program runs under the name etcdctl, and so must have its exit codes.
+	AsEtcdctl bool
 
 	client *conclave.Client
 }

@@ -38,6 +38,30 @@ func Exit(code int, message string) error { return &exitError{code, message} }
 
 func (e *exitError) Error() string { return e.message }
 
+// Incomplete reports a part of the request that the command has not done. The command continues, but
+// cannot exit with 0.
+func (a *App) Incomplete(format string, args ...any) {
+	a.incomplete = true
+	a.Logf(format, args...)
+}
+
+// SuccessCode returns the exit code of a command that has returned no error.
+func (a *App) SuccessCode() int {
+	if a.incomplete {
+		return ExitFailed
+	}
+	return ExitOK
+}
+
+// StreamInterrupted returns the result of a command that was interrupted while it printed a stream. That
+// is its normal end, unless it had to print count items.
+func StreamInterrupted(count int) error {
+	if count > 0 {
+		return Exit(ExitFailed, "interrupted before --count was reached")
+	}
+	return nil
+}
+
 // Lost returns the error for a lock, leadership or other hold that was lost. It exits with
 // ExitLost.
 func Lost(what string, cause error) error {

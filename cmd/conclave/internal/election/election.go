@@ -69,7 +69,7 @@ func observe(ctx context.Context, a *cli.App, name string, count int) error {
 	for leader, err := range c.Election(name).Observe(ctx) {
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return nil
+			return cli.StreamInterrupted(count)
 		case err != nil:
 			return err
 		case a.Format() == output.JSON:

@@ -16,7 +16,7 @@ const delHelp = `Delete a key, all keys with a prefix, or the range [KEY, RANGE-
 many were deleted. Deleting a missing key is not an error. conclave revert undoes a delete
 until the history is compacted, but skips keys with leases by default.
 
---guard works as in conclave put.`
+An empty prefix is rejected; --from-key '' selects all keys. --guard works as in conclave put.`
 
 const delExample = `  conclave del greeting
   conclave del --prefix --prev-kv config/
@@ -37,6 +37,9 @@ func newDelCommand(a *cli.App) *cobra.Command {
 		Args:    cli.Args("KEY", "[RANGE-END]"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key, span, err := flags.options(args)
+			if err == nil && !a.AsEtcdctl {
+				err = flags.checkDelete(key)
+			}
 			if err != nil {
 				return err
 			}

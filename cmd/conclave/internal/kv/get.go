@@ -17,7 +17,7 @@ const getHelp = `Read a key, all keys with a prefix, or the range [KEY, RANGE-EN
 
 Each key and each value is printed on its own line. With --print-value-only, the value
 of a single KEY is written to a file or pipe without a trailing newline. If the key does
-not exist, nothing is printed and the exit code is 0.`
+not exist, nothing is printed, and the exit code is 1 with --print-value-only and 0 without.`
 
 const getExample = `  conclave get greeting
   conclave get --prefix config/ --keys-only
@@ -134,6 +134,9 @@ func newGetCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if flags.valueOnly && !flags.countOnly && len(span) == 0 && len(res.KVs) == 0 && !a.AsEtcdctl {
+					a.Incomplete("key %q does not exist", key)
+				}
 				return printRange(a, res, flags, len(span) == 0)
 			})
 		},
@@ -163,7 +166,7 @@ func readRange(ctx context.Context, c *conclave.Client, key string, options []co
 // printRange prints keys; single means that only one was requested.
 func printRange(a *cli.App, res *conclave.RangeResult, flags getFlags, single bool) error {
 	if res.More && flags.limit == 0 {
-		a.Notef("the result was truncated; read it in key order, or set --limit")
+		a.Incomplete("the result was truncated; read it in key order, or set --limit")
 	}
 	data := map[string]any{"revision": res.Revision, "count": res.Count, "more": res.More, "kvs": kvViews(res.KVs)}
 	x := output.Result{Data: data, Header: kvHead, Rows: kvRows(res.KVs)}

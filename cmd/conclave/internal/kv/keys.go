@@ -21,7 +21,7 @@ type spanFlags struct {
 
 func (f *spanFlags) define(cmd *cobra.Command) {
 	set := cmd.Flags()
-	set.BoolVar(&f.prefix, "prefix", false, "select keys with the prefix KEY, or all keys if KEY is empty")
+	set.BoolVar(&f.prefix, "prefix", false, "select keys with the prefix KEY")
 	set.BoolVar(&f.fromKey, "from-key", false, "select keys greater than or equal to KEY")
 	set.StringVar(&f.rangeEnd, "range-end", "", "select keys from KEY up to, but excluding, this key")
 }
@@ -51,9 +51,17 @@ func (f *spanFlags) options(args []string) (key string, options []conclave.SpanO
 		return "", nil, cli.UsageErrorf("only one of --prefix, --from-key and a range end can be set")
 	}
 	if len(options) == 0 && key == "" {
-		return "", nil, cli.UsageErrorf("KEY is empty: add --prefix to select all keys")
+		return "", nil, cli.UsageErrorf("KEY is empty: add --from-key to select all keys")
 	}
 	return key, options, nil
+}
+
+// checkDelete rejects an empty prefix, which is usually an unset shell variable.
+func (f *spanFlags) checkDelete(key string) error {
+	if f.prefix && key == "" {
+		return cli.UsageErrorf("the prefix is empty: to delete all keys, use --from-key ''")
+	}
+	return nil
 }
 
 // kvJSON is one version of a key.

@@ -16,7 +16,7 @@ import (
 const revertHelp = `Write the keys with a prefix back as they were at a revision or time. An empty PREFIX
 selects all keys. The history must not have been compacted since.
 
-Each key that differs is listed. These are skipped:
+Each key that differs is listed. These are skipped, and the exit code is then 1:
 
   changed   it changed again after the mistake; see --overwrite
   new       it did not exist then; see --delete-new
@@ -26,6 +26,7 @@ Each key that differs is listed. These are skipped:
 
 The mistake ends at --until or --until-rev. Without them, each key's first change and first
 deletion both count as the mistake, even if they were deliberate. Check that with --dry-run.
+With them, keeping later changes is not a failure, unless no key is reverted.
 
 TIME is 14:05:30, '2026-03-01 14:05', RFC 3339, or an age such as 10m. It selects a state
 that is at most 100 ms older, by the cluster time.

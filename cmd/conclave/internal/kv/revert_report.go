@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
@@ -85,14 +86,27 @@ func (r *revertReport) print() error {
 	if err := r.app.Print(result); err != nil || !r.Complete {
 		return err
 	}
+	var skipped []string
 	for _, reason := range slices.Sorted(maps.Keys(r.skips)) {
-		r.app.Notef("skipping %s %s", output.Count(r.skips[reason], "key"), skipAdvice[reason])
+		skipped = append(skipped, output.Count(r.skips[reason], "key")+" "+skipAdvice[reason])
+	}
+	report := r.app.Incomplete
+	if r.DryRun || r.keepsOnlyLaterChanges() {
+		report = r.app.Notef
+	}
+	if len(skipped) > 0 {
+		report("skipping %s", strings.Join(skipped, ". Skipping "))
 	}
 	if r.Restored+r.Deleted+r.Skipped == 0 {
 		r.app.Notef("nothing to revert; if keys are missing, check the namespace and the prefix, or select an earlier state; " +
 			"use --rev if the cluster's clocks were wrong")
 	}
 	return nil
+}
+
+// keepsOnlyLaterChanges reports whether a revert has undone a mistake, and skipped only what --until asks it to keep.
+func (r *revertReport) keepsOnlyLaterChanges() bool {
+	return r.Until != 0 && r.Restored+r.Deleted > 0 && r.Skipped == r.skips[conclave.RevertChanged]
 }
 
 func (r *revertReport) summary() string {

@@ -32,7 +32,7 @@ cannot have its own --guard or --consistency s.
 Quote arguments that contain spaces. "Double quotes" allow Go's escape sequences and
 'single quotes' do not. A quoted argument can span several lines.
 
-The output is SUCCESS if the conditions hold, and FAILURE otherwise. Both exit with 0.`
+The output is SUCCESS if the conditions hold. Otherwise it is FAILURE, with exit code 1.`
 
 const txnExample = `  conclave txn <<'END'
   version("config") = "0"
@@ -79,6 +79,9 @@ func newTxnCommand(a *cli.App) *cobra.Command {
 				res, err := txn.Commit(ctx)
 				if err != nil {
 					return err
+				}
+				if !res.Succeeded && !a.AsEtcdctl {
+					a.Incomplete("the conditions do not hold")
 				}
 				return printTxn(a, res)
 			})

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -200,7 +201,7 @@ func txnDel(op *conclave.Op) *cobra.Command {
 			options = append(options, conclave.WithPrevious())
 		}
 		*op = conclave.OpDelete(key, options...)
-		return err
+		return cmp.Or(err, flags.checkDelete(key))
 	}
 	return cmd
 }

@@ -130,7 +130,7 @@ func watch(ctx context.Context, a *cli.App, key string, options []conclave.Watch
 	for event, err := range c.Watch(ctx, key, append(options, conclave.FromRevision(from))...) {
 		if err != nil {
 			if ctx.Err() != nil {
-				return nil // interrupted
+				return cli.StreamInterrupted(flags.count)
 			}
 			return err
 		}

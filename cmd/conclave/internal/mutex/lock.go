@@ -61,7 +61,7 @@ const lockExample = `  conclave lock invoice/42 -- ./send-invoice 42
   conclave lock accounts/1 accounts/2 -- ./transfer
   conclave lock cleanup --ttl 30s --purpose "old uploads" -- ./cleanup
   conclave lock maintenance                     # hold it until interrupted
-  DAY=$(date +%F) conclave lock nightly -- sh -c 'last=$(conclave get --print-value-only ran/nightly) || exit; [ "$last" = $DAY ] || { ./report && conclave put ran/nightly $DAY; }'`
+  DAY=$(date +%F) conclave lock nightly -- sh -c 'last=$(conclave get ran/nightly) || exit; case $last in *$DAY) ;; *) ./report && conclave put ran/nightly $DAY; esac'`
 
 // mutexCommands are the subcommands of "conclave mutex". They are also valid names of locks.
 var mutexCommands = []string{"list", "show", "break", "limit"}

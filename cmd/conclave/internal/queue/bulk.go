@@ -257,7 +257,7 @@ batch.`,
 					return b.finish(err)
 				}
 				if result.NewJobs > 0 || result.WaitingWorkers > 0 {
-					a.Notef("the queue was recreated, with %s and %s; stop its producers and workers, and delete it again",
+					a.Incomplete("the queue was recreated, with %s and %s; stop its producers and workers, and delete it again",
 						output.Count(result.NewJobs, "new job"), output.Count(result.WaitingWorkers, "waiting worker"))
 				}
 				data := map[string]any{"queue": args[0], "removed": b.done, "new_jobs": result.NewJobs, "waiting_workers": result.WaitingWorkers}

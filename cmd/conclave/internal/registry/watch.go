@@ -48,7 +48,7 @@ func watchService(ctx context.Context, a *cli.App, service string, count int) er
 	for update, err := range c.WatchInstances(ctx, service) {
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return nil
+			return cli.StreamInterrupted(count)
 		case err != nil:
 			return err
 		}

@@ -34,7 +34,11 @@ func saveEvery(ctx context.Context, a *cli.App, client *conclave.Client, s *savi
 	tick := time.NewTicker(s.every)
 	defer tick.Stop()
 	for {
-		if err := saveNext(ctx, a, client, s, dir); err != nil && ctx.Err() == nil {
+		err := saveNext(ctx, a, client, s, dir)
+		if _, permanent := errors.AsType[scopeError](err); permanent {
+			return err
+		}
+		if err != nil && ctx.Err() == nil {
 			fmt.Fprintf(a.Stderr(), "conclave: %v; the next attempt is in %s\n", err, output.FormatDuration(s.every))
 		}
 		select {

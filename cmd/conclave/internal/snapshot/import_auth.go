@@ -103,7 +103,11 @@ func (i *authImport) without(ctx context.Context, source etcdauth.State, why str
 			return err
 		}
 	}
-	i.app.Warnf("users and roles are not imported: %s", why)
+	report := i.app.Incomplete
+	if source.IsWithheld() { // the file has none
+		report = i.app.Warnf
+	}
+	report("users and roles are not imported: %s", why)
 	return nil
 }
 

@@ -255,7 +255,7 @@ func (l *liveAuthImport) catchUp(ctx context.Context) error {
 	if l.last.Revision == l.first.Revision && l.last.Enabled == l.first.Enabled {
 		return nil
 	}
-	l.app.Warnf("etcd's users or roles changed during the import: new ones are added; repeat other changes and deletions with conclave user and conclave role")
+	l.app.Incomplete("etcd's users or roles changed during the import: new ones are added; repeat other changes and deletions with conclave user and conclave role")
 	_, err := l.run(ctx, l.last)
 	return err
 }

@@ -123,7 +123,7 @@ func openEtcdDirectory(ctx context.Context, a *cli.App, dir string, options etcd
 			len(data.Members), data.Term, data.Index)
 	}
 	if data.V2Keys {
-		a.Warnf("keys of etcd's v2 API are not imported")
+		a.Incomplete("keys of etcd's v2 API are not imported")
 	}
 	return &snapshotFile{path: dir, etcd: data.File, auth: data.File.Auth}, nil
 }

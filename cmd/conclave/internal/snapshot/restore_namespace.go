@@ -70,7 +70,7 @@ func (r *restoring) restoreNamespace(ctx context.Context, a *cli.App, in *input,
 		return err
 	}
 	if err := restoreQuotas(ctx, a, client, ns.Namespace); err != nil {
-		a.Warnf("the quotas (%s) may be missing: %v; set them with `conclave namespace set`", formatQuotas(ns.MaxBytes, ns.MaxWrites), err)
+		a.Incomplete("the quotas (%s) may be missing: %v; set them with `conclave namespace set`", formatQuotas(ns.MaxBytes, ns.MaxWrites), err)
 	}
 	return a.PrintOne(map[string]any{"namespace": a.NamespaceName(), "revision": revision},
 		fmt.Sprintf("restored namespace %s, which is at revision %d now; all holds were released", a.NamespaceName(), revision),

@@ -26,13 +26,14 @@ import (
 )
 
 const snapshotSaveHelp = `Save all state of a namespace: keys with their history, leases, locks, elections, jobs and
-services. --all saves every namespace, as well as users and roles.
+services. --all saves every namespace, as well as users and roles. It or --namespace is
+required once the cluster has users or uses another namespace.
 
 --from-revision omits the key history before a revision. --format keys saves only the
 current keys, leases, counters and rate limits, and requires read permission on those.
 --format etcd saves keys and leases for etcdutl, plus users and roles if you are a cluster
 administrator. It requires read permission on the keys and leases.
-A warning lists what the file omits.
+With these formats, a warning lists what the file omits.
 
 FILE is replaced only when the snapshot is complete and verified. If a node fails, a save in the
 default format starts over at the next endpoint. Use - for standard output, which cannot start over.
@@ -72,8 +73,10 @@ const (
 type saving struct {
 	format string
 	all    bool
-	from   int64
-	every  time.Duration
+	// hasScope reports that the user has chosen what to save.
+	hasScope bool
+	from     int64
+	every    time.Duration
 	// period is the time between two snapshots, also if another program starts them.
 	period time.Duration
 	// command runs for each finished file.
@@ -107,6 +110,7 @@ func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.command = args[1:]
+			s.hasScope = s.all || s.rescue || namesNamespace(cmd, a) || a.NamespaceName() != "default"
 			if err := s.check(cmd, args[0]); err != nil {
 				return err
 			}

@@ -26,6 +26,11 @@ const (
 
 // saveBackup saves a namespace or the whole cluster, and confirms the backup once it is stored.
 func saveBackup(ctx context.Context, a *cli.App, client *conclave.Client, s *saving, path string) (output.Result, error) {
+	if !s.hasScope {
+		if err := requireComplete(ctx, a, client); err != nil {
+			return output.Result{}, err
+		}
+	}
 	saved, err := fetchFromAnyNode(ctx, a, client, s, path)
 	if err == nil {
 		err = s.runCommand(ctx, a, path)
@@ -40,17 +45,8 @@ func saveBackup(ctx context.Context, a *cli.App, client *conclave.Client, s *sav
 	} else if err := saved.confirm(ctx, a, cmp.Or(s.period, s.every)); err != nil {
 		a.Warnf("the backup is stored, but does not count for monitoring: %v", err)
 	}
-	switch ns := saved.header.Namespace; {
-	case ns == nil:
-	case ns.RescuedFrom != "":
+	if ns := saved.header.Namespace; ns != nil && ns.RescuedFrom != "" {
 		a.Warnf("the snapshot comes from the replica on node %s, and lacks any writes that only unreachable nodes have", ns.RescuedFrom)
-	default:
-		// The file is complete, and worth keeping without this.
-		scope, failed := scopeOf(ctx, a, client, formatAll)
-		if failed != nil {
-			scope.omitted = []string{"any users, roles and other namespaces"}
-		}
-		warnOmitted(a, s, scope.omitted)
 	}
 	return saved.result(path), nil
 }

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
@@ -37,7 +38,28 @@ func scopeOf(ctx context.Context, a *cli.App, client *conclave.Client, format st
 	return scope, err
 }
 
-// warnOmitted names what a snapshot lacks. A series repeats the warning only when it changes.
+// scopeError means that a snapshot of the default namespace would not be a backup of the cluster.
+type scopeError struct{ error }
+
+func (e scopeError) Unwrap() error { return e.error }
+
+// requireComplete fails unless a snapshot of the client's namespace has all data of the cluster.
+func requireComplete(ctx context.Context, a *cli.App, client *conclave.Client) error {
+	ctx, cancel := a.WithTimeout(ctx)
+	defer cancel()
+	scope, err := client.PrepareSnapshot(ctx, formatAll)
+	if errors.Is(err, conclave.ErrPermissionDenied) {
+		scope.Omitted, err = []string{"users, roles and any other namespaces"}, nil
+	}
+	if err == nil && len(scope.Omitted) > 0 {
+		return scopeError{cli.UsageErrorf("the snapshot would omit %s: add --all to save everything, or --namespace default to save only that namespace",
+			strings.Join(scope.Omitted, "; "))}
+	}
+	return err
+}
+
+// warnOmitted names what a snapshot in the format keys or etcd lacks.
+// A series repeats the warning only when it changes.
 func warnOmitted(a *cli.App, s *saving, omitted []string) {
 	text := strings.Join(omitted, "; ")
 	if text != "" && text != s.warned {

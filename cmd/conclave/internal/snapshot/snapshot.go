@@ -18,11 +18,12 @@ A snapshot is a point-in-time copy of all state: keys with their history, leases
 elections, jobs and services.
 
 "status" and "restore" also read snapshots of any etcd 3. "save --format etcd" writes a
-snapshot that etcdutl can restore into etcd, as does etcdctl against a Conclave endpoint.`
+snapshot that etcdutl can restore into etcd. So does etcdctl against a Conclave endpoint,
+unless there are jobs or schedules.`
 
-const snapshotExample = `  conclave snapshot save backup.db
+const snapshotExample = `  conclave snapshot save --all backup.db
   conclave snapshot status backup.db -w table
-  conclave snapshot restore backup.db -n restored`
+  conclave snapshot restore backup.db --from-namespace default -n restored`
 
 func newSnapshotCommand(a *cli.App) *cobra.Command {
 	group := cli.NewGroup("snapshot", "Back up and restore a namespace or the cluster", snapshotHelp,
