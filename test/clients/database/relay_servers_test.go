@@ -90,7 +90,7 @@ func relayWithCredentials(p *postbox, files string) {
 	otherCA[slices.Index(once, files+"/ca.pem")] = files + "/other.pem"
 	p.says(1, "unknown authority", otherCA...)
 	p.says(1, "x509", append(once, strings.Replace(source, "127.0.0.1", "localhost", 1))...)
-	for _, query := range pick(p.db.server, []string{"ssl=true", "sslmode=require"}, []string{"ssl-mode=VERIFY_IDENTITY", "useSsl=true"}) {
+	for _, query := range pick(p.db.server, []string{"ssl=true", "ssl=1&sslmode=require"}, []string{"ssl-mode=VERIFY_IDENTITY", "useSsl=true"}) {
 		p.says(1, "unknown authority", "outbox", "relay", "--once", source+"?"+query)
 	}
 	defer p.startRelay(flags...).Kill()

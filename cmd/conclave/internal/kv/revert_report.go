@@ -95,7 +95,7 @@ func (r *revertReport) print() error {
 		report = r.app.Notef
 	}
 	if len(skipped) > 0 {
-		report("skipping %s", strings.Join(skipped, ". Skipping "))
+		report("skipping %s", strings.Join(skipped, "; also skipping "))
 	}
 	if r.Restored+r.Deleted+r.Skipped == 0 {
 		r.app.Notef("nothing to revert; if keys are missing, check the namespace and the prefix, or select an earlier state; " +

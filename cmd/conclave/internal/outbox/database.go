@@ -3,7 +3,6 @@ package outbox
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"database/sql"
 	"database/sql/driver"
 	"errors"
@@ -65,8 +64,6 @@ type database struct {
 	// parse sets these.
 	url     url.URL
 	dialect sqlfence.Dialect
-	// assumesVerification reports that the URL asks only some drivers to verify the certificate.
-	assumesVerification bool
 }
 
 func (d *database) define(cmd *cobra.Command) {
@@ -100,7 +97,7 @@ func (d *database) parse() error {
 	if d.dialect == sqlfence.MySQL {
 		query = d.translateMySQLTLS(query)
 	} else {
-		query = d.translatePostgresTLS(query, strings.HasPrefix(source, "jdbc:") || strings.Contains(u.Scheme, "+") || u.Scheme == "postgis")
+		query = translatePostgresTLS(query, strings.HasPrefix(source, "jdbc:") || strings.Contains(u.Scheme, "+") || u.Scheme == "postgis")
 	}
 	d.url.Scheme, d.url.RawQuery = string(d.dialect), strings.TrimPrefix(query, "&")
 	return nil
@@ -121,9 +118,6 @@ func (d *database) open(ctx context.Context) (*sql.DB, error) {
 	if err := db.PingContext(ctx); err != nil {
 		if rejected, ok := errors.AsType[*pgconn.PgError](err); ok && rejected.Code == "42704" {
 			err = fmt.Errorf("%s; remove it from the database's URL", rejected.Message)
-		}
-		if _, rejected := errors.AsType[*tls.CertificateVerificationError](err); rejected && d.assumesVerification && d.tls.CA == "" {
-			err = fmt.Errorf("%w; set --database-cacert, or sslmode=no-verify to accept any certificate", err)
 		}
 		// Not wrapped, because the CLI would attribute a timeout to the cluster.
 		return nil, errors.Join(fmt.Errorf("cannot connect to the database: %v", err), db.Close())

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// This file translates the TLS parameters of other drivers. A certificate is verified if any driver that
-// accepts the URL would verify it. A parameter that is unknown here stays, and is rejected later.
+// This file translates the TLS parameters of other drivers. A certificate is verified if the driver for which
+// the URL was written would verify it. A parameter that is unknown here stays, and is rejected later.
 
 // removeParameters returns a query without the parameters for which take returns true. Each parameter
 // starts with &. The others keep their encoding.
@@ -27,10 +27,11 @@ func removeParameters(query string, take func(name, value string) bool) (rest st
 }
 
 // translatePostgresTLS expresses a query's TLS parameters as sslmode. likeLibpq says that the rest of the URL
-// rules out node-postgres, which verifies the certificate in more modes than libpq and JDBC do.
-func (d *database) translatePostgresTLS(query string, likeLibpq bool) string {
+// rules out node-postgres, which verifies the certificate in more modes than libpq and JDBC do. Without a sign
+// of either, sslmode has the meaning that libpq defines.
+func translatePostgresTLS(query string, likeLibpq bool) string {
 	var mode, ssl, accept string
-	var hasFiles bool
+	var hasFiles, likeNode bool
 	query = removeParameters(query, func(name, value string) bool {
 		switch value = strings.ToLower(value); {
 		case name == "sslmode":
@@ -40,7 +41,7 @@ func (d *database) translatePostgresTLS(query string, likeLibpq bool) string {
 		case name == "sslaccept" && (value == "strict" || value == "accept_invalid_certs"): // Prisma
 			accept, likeLibpq = value, true
 		case name == "uselibpqcompat":
-			likeLibpq = likeLibpq || value == "true"
+			likeLibpq, likeNode = likeLibpq || value == "true", true
 		default:
 			hasFiles = hasFiles || name == "sslrootcert" || name == "sslcert"
 			return false
@@ -54,17 +55,12 @@ func (d *database) translatePostgresTLS(query string, likeLibpq bool) string {
 	case "false", "0":
 		implied = "disable"
 	default:
-		implied = "verify-full"
+		implied, likeNode = "verify-full", true
 	}
-	ambiguous := mode == "require" || mode == "" && implied == "" && (hasFiles || os.Getenv("PGSSLMODE") == "require")
-	if mode == "" && implied == "" && slices.Contains([]string{"disable", "verify-ca"}, os.Getenv("PGSSLMODE")) {
-		ambiguous = false
-	}
+	nodeVerifies := likeNode && (mode == "prefer" || mode == "require") || hasFiles && cmp.Or(mode, implied, os.Getenv("PGSSLMODE")) == ""
 	switch mode = cmp.Or(mode, implied); {
-	case accept == "strict":
+	case accept == "strict", nodeVerifies && !likeLibpq:
 		mode = "verify-full"
-	case ambiguous && !likeLibpq:
-		mode, d.assumesVerification = "verify-full", true
 	case mode == "no-verify":
 		mode = "require"
 	case mode == "":
