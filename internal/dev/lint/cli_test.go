@@ -11,7 +11,7 @@ const cliRoot = "cmd/conclave/internal/"
 
 // cliLayers are the packages below the command groups, lowest first. Each may import those before
 // it, and every group may import all of them.
-var cliLayers = []string{"output", "capacity", "cli", "runner"}
+var cliLayers = []string{"runner/process", "runner/keeper", "output", "capacity", "cli", "runner"}
 
 // cliGroups lists the command groups, and the other groups and helpers that each may import.
 var cliGroups = map[string][]string{
