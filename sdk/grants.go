@@ -34,6 +34,8 @@ type grant struct {
 	pending [intents]int
 	// block is the code that runs or ran under it, if any.
 	block atomic.Pointer[block]
+	// discarded is set once the release of a grant that has ended early is arranged.
+	discarded atomic.Bool
 }
 
 // intent is what a request of its owner does to a grant.

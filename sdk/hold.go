@@ -61,7 +61,8 @@ func (h *Hold) Ref() HoldRef {
 func (h *Hold) Guard() Guard { return h.Ref().Guard() }
 
 // Unlock cancels the hold's context and passes the mutex to the next waiter. If the hold was lost,
-// Unlock releases nothing and returns the loss. Unlocking twice does nothing. If ctx ends before the
+// Unlock returns the loss, and tells the service in the background that the successor may start.
+// Unlocking twice does nothing. If ctx ends before the
 // server has responded, Unlock continues in the background. If the service rejects it, the session is
 // lost.
 func (h *Hold) Unlock(ctx context.Context) error {
@@ -168,6 +169,7 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 // forfeit ends a hold that may or may not be exclusive.
 func (h *Hold) forfeit() {
 	s, ref := h.session, h.Ref()
+	h.grant.discarded.Store(true)
 	s.grants.remove(h.grant, &Error{Reason: reasonLost, Message: "the outcome of its downgrade is unknown", Token: ref.Token})
 	s.afterCode(h.grant, func() { s.discard(ref) })
 }

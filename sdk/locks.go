@@ -3,7 +3,6 @@ package conclave
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -130,6 +129,7 @@ func (h Holds) Unlock(ctx context.Context) (err error) {
 		hold.settle(func() {
 			if lost := hold.lost(); lost != nil {
 				err = lost
+				hold.releaseLost(hold.release(hold.Ref()))
 			} else if hold.grant.err() == nil {
 				held = append(held, hold.Ref().proto())
 				hold.session.grants.remove(hold.grant, ErrReleased)
@@ -223,8 +223,7 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 	}
 	for _, hold := range holds {
 		if err := hold.grant.err(); err != nil {
-			others := slices.DeleteFunc(holds, func(h *Hold) bool { return h.grant.err() != nil })
-			_ = others.Unlock(ctx) // it is retried, or the session is given up
+			_ = holds.Unlock(ctx) // it is retried, or the session is given up
 			return nil, err
 		}
 	}

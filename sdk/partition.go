@@ -120,7 +120,7 @@ func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenur
 
 	mine, began := partitionsFrom(g.name, share.GetPartitions()), time.Now()
 	switch {
-	case len(mine) == 0, t.grant.err() != nil:
+	case len(mine) == 0, t.grant.err() != nil, underLostGrant(ctx):
 		<-both.Done()
 		err = interrupted(both, nil, false)
 	case len(mine) < int(share.GetQuota()) && !pause.For(both, *patience):

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
 // leavePatience limits how long a release may take if the caller's context is
@@ -127,6 +129,7 @@ func (t *tenure) finish(ctx context.Context, leave func(ctx context.Context, id 
 	t.settle(func() {
 		if t.grant.err() != nil {
 			err = t.lost()
+			t.releaseLost(leave)
 			return
 		}
 		ctx, stop := outliving(ctx)
@@ -136,6 +139,22 @@ func (t *tenure) finish(ctx context.Context, leave func(ctx context.Context, id 
 		err = t.session.leave(ctx, leave, lineKey{kind: key.kind, name: key.name})
 	})
 	return err
+}
+
+// releaseLost sends the release of a hold or term that the service has ended, once and in the background.
+// After a break or a handover, that lets the successor start. No code may run under the grant any more.
+func (t *tenure) releaseLost(leave func(ctx context.Context, id *requestID) error) {
+	s := t.session
+	if !errors.Is(t.grant.err(), ErrLost) || s.grants.keyOf(t.grant).kind == conclavev1.Lost_KIND_BARRIER || t.grant.discarded.Swap(true) {
+		return
+	}
+	s.start(func() {
+		ctx, cancel := context.WithTimeout(s.ctx, s.ttl)
+		defer cancel()
+		id := s.client.quickIDs.begin()
+		defer id.end()
+		_ = leave(ctx, id) // the successor starts after a TTL in any case
+	})
 }
 
 // lost returns why the grant ended, or nil if it has not, or the program closed its session.
@@ -220,7 +239,7 @@ type GraceOption interface {
 
 // FinishWithin sets a grace period for shutdown. Handlers, and the functions of Lead and Mutex.Do, can
 // continue for up to d after the context given to Work, Lead or Do has ended. No new work starts, and
-// a loss still cancels them immediately. A function that loops until shutdown should check the context
+// a loss, also that of an enclosing block, cancels them immediately. A function that loops until shutdown should check the context
 // given to Lead or Do. The default is 20 s for Work, and 0 for the others.
 func FinishWithin(d time.Duration) GraceOption { return graceOption(d) }
 
@@ -229,6 +248,31 @@ type graceOption time.Duration
 func (d graceOption) applyWork(cfg *workConfig)   { cfg.grace = time.Duration(d) }
 func (d graceOption) applyCampaign(cfg *campaign) { cfg.grace = time.Duration(d) }
 func (d graceOption) applyMutex(m *Mutex)         { m.grace = time.Duration(d) }
+
+// underLostGrant reports whether ctx has ended because an enclosing block has lost its grant.
+func underLostGrant(ctx context.Context) bool {
+	return ctx.Err() != nil && errors.Is(context.Cause(ctx), ErrLost)
+}
+
+// withGrace is outlast for the context of a block, which gets no grace period after the loss of an enclosing one.
+func withGrace(ctx context.Context, grace time.Duration) (life context.Context, stop func()) {
+	if grace <= 0 {
+		return ctx, func() {}
+	}
+	lasting, stopLasting := outlast(ctx, grace)
+	life, end := context.WithCancelCause(lasting)
+	ask := func() {
+		if underLostGrant(ctx) {
+			end(context.Cause(ctx))
+		}
+	}
+	leave := context.AfterFunc(ctx, ask)
+	return &liveContext{life, ask}, func() {
+		leave()
+		stopLasting()
+		end(nil)
+	}
+}
 
 // outlast returns a copy of ctx that ends grace later. The caller must call stop.
 func outlast(ctx context.Context, grace time.Duration) (life context.Context, stop func()) {

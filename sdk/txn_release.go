@@ -70,6 +70,7 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 	for _, r := range all {
 		if r.grant.err() != nil { // Unlock reports the loss, too
 			r.grant.block.Load().finish()
+			r.releaseLost(r.leave)
 			continue
 		}
 		r.settle(func() {

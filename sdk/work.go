@@ -83,7 +83,7 @@ func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOp
 		opt.applyWork(&cfg)
 	}
 	work, fail := context.WithCancelCause(ctx)
-	life, stop := outlast(work, cfg.grace)
+	life, stop := withGrace(work, cfg.grace)
 	defer stop()
 
 	p := newHandlerPool(w, n, work, life, fail, handle)

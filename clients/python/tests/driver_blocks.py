@@ -15,6 +15,7 @@ terminated = conclave.Stop.on_signals(signal.SIGTERM)
 
 class Block(BlockRequest):
     def run(self, client):
+        self.client = client
         form = getattr(self, self.form, self.code)
         if self.grant == "job":
             client.queue(self.name).work(form, stop=terminated, **self.worker_options())
@@ -57,6 +58,38 @@ class Block(BlockRequest):
             yield self.code(owner)
 
         return wrapped(generator)
+
+    def waiting(self, owner: conclave.Hold | conclave.Term | conclave.Job) -> None:
+        try:
+            with self.client.lock("middle", ttl=self.ttl):
+                self.emit("enter")
+                if self.form == "late":
+                    owner.lost.wait()
+                self.inner_wait()
+        finally:
+            self.emit("exit")
+
+    late = waiting
+
+    def inner_wait(self) -> None:
+        client, name = self.client, "inner"
+        match self.request.value:
+            case "lock" | "semaphore" as kind:
+                with client.lock(name, ttl=self.ttl, slots=None if kind == "lock" else 2):
+                    self.emit(name)
+            case "term":
+                with client.election(name).campaign():
+                    self.emit(name)
+            case "loop":
+                client.election(name).run(lambda _: self.emit(name))
+            case "worker":
+                client.queue(name).work(lambda _: self.emit(name))
+            case "rate":
+                client.rate_limit(name, 1, per=3600).acquire()
+                self.emit(name)
+            case "job":
+                client.queue(name).wait(dedup_id=name)
+                self.emit(name)
 
     def busy(self, owner):
         self.emit("enter")

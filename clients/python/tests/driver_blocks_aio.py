@@ -15,6 +15,7 @@ input_ended = asyncio.Event()
 
 class Block(BlockRequest):
     async def run(self, client):
+        self.client = client
         form = getattr(self, self.form, self.code)
         if self.grant == "job":
             await client.queue(self.name).work(form, **self.worker_options())
@@ -61,6 +62,41 @@ class Block(BlockRequest):
             yield await self.code(owner)
 
         return wrapped(generator)
+
+    async def waiting(self, _: object) -> None:
+        try:
+            async with self.client.lock("middle", ttl=self.ttl):
+                self.emit("enter")
+                if self.form == "late":
+                    with suppress(asyncio.CancelledError):
+                        await input_ended.wait()
+                await asyncio.shield(self.inner_wait())  # a cancellation alone must not pass the case
+        finally:
+            self.emit("exit")
+
+    late = waiting
+
+    async def inner_wait(self) -> None:
+        client, name = self.client, "inner"
+
+        async def succeeded(_: object) -> None:
+            self.emit(name)
+
+        match self.request.value:
+            case "lock" | "semaphore" as kind:
+                async with client.lock(name, ttl=self.ttl, slots=None if kind == "lock" else 2):
+                    self.emit(name)
+            case "term":
+                async with client.election(name).campaign():
+                    self.emit(name)
+            case "loop":
+                await client.election(name).run(succeeded)
+            case "worker":
+                await client.queue(name).work(succeeded)
+            case "rate":
+                await succeeded(await client.rate_limit(name, 1, per=3600).acquire())
+            case "job":
+                await succeeded(await client.queue(name).wait(dedup_id=name))
 
     async def busy(self, _):
         """Blocks the default executor and the event loop."""

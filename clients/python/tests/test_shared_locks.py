@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import AsyncExitStack, ExitStack
+from contextvars import Context
 
 import pytest
 
@@ -112,7 +113,7 @@ def test_only_the_lost_block_reports_the_loss(client, wrap):
     lost = next(first)
     client.call(api.BREAK_MUTEX, {"name": "m", "reason": "test"})
     until(lambda: not lost.held)
-    successor = next(second)
+    successor = Context().run(next, second)  # the lost block would enclose it
     with pytest.raises(conclave.LockLost):
         next(first)
     assert successor.held

@@ -72,6 +72,10 @@ export class Claim {
     return this.#lease.alive && !this.grant.lifetime.aborted;
   }
 
+  get signal(): Scope {
+    return this.lifetime;
+  }
+
   get #limitLeftMs(): number {
     return this.job.timeout ? this.limitMs - this.#received.ageMs : Infinity;
   }
@@ -94,7 +98,7 @@ export class Claim {
   enter(): Block {
     this.#started = true;
     const stopMs = slackMs(this.#lease.ttlMs) / 2;
-    return new Block(this.#lease, this.grant, () =>
+    return new Block(this.#lease, this.grant, this, () =>
       this.grant.acked ? Infinity : Math.min(this.#deadline?.stopInMs ?? 0, this.#limitLeftMs + stopMs),
     );
   }

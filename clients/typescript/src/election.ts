@@ -3,6 +3,7 @@ import { afterStart, isTransient, LostError, messageOf } from "./errors.js";
 import { ElectionService, type Leader as LeaderMessage } from "./gen/conclave/v1/election_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { acquire, isGone } from "./lease/acquire.js";
+import { WaitScope } from "./lease/enclosing.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Leases } from "./lease/leases.js";
 import { inOwnSession, Wait } from "./lease/wait.js";
@@ -108,6 +109,7 @@ export class Election {
     const { log, closing } = this.#leases.rpc;
     closing.throwIfAborted();
     using stop = new Scope(checkSignal(options.signal), closing);
+    using enclosing = new WaitScope();
     for (const backoff = new Backoff(); !stop.aborted; await pause(backoff.next(), { signal: stop.signal })) {
       const began = performance.now();
       let term: Term;
@@ -115,6 +117,7 @@ export class Election {
         term = await this.#campaign({ ...defined(options), signal: stop.signal, timeoutMs: Infinity }, stop.signal);
       } catch (error) {
         if (stop.aborted) return;
+        enclosing.throwIfAborted();
         if (!isTransient(error)) throw error;
         log.warn(`the campaign for "${this.name}" failed, retrying: ${messageOf(error)}`);
         continue;

@@ -5,7 +5,7 @@ import { createError, isTransient, messageOf } from "./errors.js";
 import { JobOutcome, JobService, ResultLoss, type WaitJobResponse } from "./gen/conclave/v1/job_pb.js";
 import { type Job as JobMessage, JobState } from "./gen/conclave/v1/queue_pb.js";
 import type { Rpc } from "./rpc/rpc.js";
-import { pause } from "./util/abort.js";
+import { pause, Scope } from "./util/abort.js";
 import { checkMs, checkName, toInt64 } from "./util/arguments.js";
 import { bytesOf, textOf } from "./values.js";
 
@@ -148,7 +148,8 @@ function withLoss<T, R>(end: JobEnd<T, R>, resultLoss: "dropped" | "expired"): J
 export async function waitForJob(
   rpc: Rpc,
   job: Selection,
-  { signal, timeoutMs, expect }: WaitOptions,
+  { timeoutMs, expect }: WaitOptions,
+  signal: Scope,
 ): Promise<WaitJobResponse> {
   const deadline = performance.now() + (timeoutMs === undefined ? Infinity : checkMs("timeoutMs", timeoutMs));
   let request = { ...job, expect };
@@ -168,10 +169,11 @@ export async function waitForJob(
       if (response.jobId) request = { queue: job.queue, jobId: response.jobId, expect: false };
       limitMs = maxWaitMs;
     } catch (error) {
-      if (signal?.aborted || !isTransient(error)) throw error;
+      if (signal.aborted || !isTransient(error)) throw error;
       cause = `, or its end could not be read: ${messageOf(error)}`;
       rpc.log.debug(`waiting for a job of "${job.queue}" failed: ${messageOf(error)}`);
-      await pause(retryMs, { signal: signal ?? rpc.closing });
+      using stop = new Scope(signal, rpc.closing);
+      await pause(retryMs, { signal: stop });
     }
     if (performance.now() >= deadline) {
       throw createError(

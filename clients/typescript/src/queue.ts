@@ -13,6 +13,7 @@ import {
 import { QueueService, type QueueStats as StatsMessage } from "./gen/conclave/v1/queue_pb.js";
 import type { JobHandler } from "./job.js";
 import type { WriteOptions } from "./keys.js";
+import { WaitScope } from "./lease/enclosing.js";
 import type { Leases } from "./lease/leases.js";
 import { type JobOptions, type NewJob, newJob, withHeaders } from "./new-job.js";
 import { knownOptions } from "./options.js";
@@ -29,7 +30,7 @@ import {
   toFlow,
 } from "./queue-flow.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
-import { checkName, invalid } from "./util/arguments.js";
+import { checkName, checkSignal, invalid } from "./util/arguments.js";
 import { Worker, type WorkOptions } from "./worker.js";
 
 export type { JobOptions, QueueFormat };
@@ -113,7 +114,8 @@ export class Queue<T, R = unknown> {
   async wait(id: JobSelector, options: WaitOptions = {}): Promise<JobEnd<T, R>> {
     const { rpc } = this.#leases;
     rpc.options.check("queue.wait", options, knownOptions.wait);
-    return toEnd(rpc, this.#codec, await waitForJob(rpc, select(this.name, id), options));
+    using signal = new WaitScope(checkSignal(options.signal));
+    return toEnd(rpc, this.#codec, await waitForJob(rpc, select(this.name, id), options, signal));
   }
 
   /**

@@ -3,6 +3,7 @@ import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
 import { hasReason, messageOf } from "./errors.js";
 import { type RateSchema, RateService, type TakeRateResponse } from "./gen/conclave/v1/rate_pb.js";
 import { RateWaitService } from "./gen/conclave/v1/ratewait_pb.js";
+import { WaitScope } from "./lease/enclosing.js";
 import type { Leases } from "./lease/leases.js";
 import { knownOptions } from "./options.js";
 import { pause, Scope, settles } from "./util/abort.js";
@@ -76,7 +77,7 @@ export class RateLimit {
       tokens: BigInt(checkCount("tokens", options.tokens ?? 1)),
       wait: durationFromMs(Math.min(checkMs("timeoutMs", options.timeoutMs ?? maxWaitMs), maxWaitMs)),
     };
-    using caller = new Scope(checkSignal(options.signal), rpc.closing);
+    using caller = new WaitScope(checkSignal(options.signal), rpc.closing);
     const { signal } = caller;
     signal.throwIfAborted();
     // The request outlasts an abort, because only its response identifies the reservation.
@@ -84,9 +85,8 @@ export class RateLimit {
     const taking = rpc.call(RateService.method.takeRate, request, { signal: cleanup.signal, cleanup: true });
     if (await settles(taking, Infinity, { signal })) {
       const { wait } = await taking;
-      if (!wait) return;
-      await pause(durationMs(wait), { signal });
-      if (!signal.aborted) return;
+      if (wait) await pause(durationMs(wait), { signal });
+      if (!signal.aborted) return caller.throwIfAborted();
     }
     cleanup.abortAfter(refundMs);
     await this.#refund(taking, cleanup.signal);

@@ -4,6 +4,7 @@ import type { GuardSchema } from "./gen/conclave/v1/types_pb.js";
 import { isGone, occupy, releaseFailed } from "./lease/acquire.js";
 import { Block, type Ending } from "./lease/block.js";
 import { confirm } from "./lease/confirm.js";
+import { continueInside } from "./lease/enclosing.js";
 import { describeGrant, type Grant, type GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import { wasClosed } from "./lease/leases.js";
@@ -48,6 +49,7 @@ export abstract class Tenure implements Fence, AsyncDisposable {
 
   constructor(init: TenureInit) {
     const { lease, grant, line } = init;
+    if (grant.lifetime.aborted) void releaseLost(init);
     grant.lifetime.throwIfAborted();
     this.name = grant.key.name;
     this.token = grant.key.token;
@@ -57,7 +59,7 @@ export abstract class Tenure implements Fence, AsyncDisposable {
       if (lease.lines.get(line) === "held") lease.lines.delete(line);
       if (!this.#block?.entered && !this.#releasing) this.#releaseIfDelayed();
     });
-    if (lease.rpc.watchdog) this.#block = new Block(lease, grant);
+    if (lease.rpc.watchdog) this.#block = new Block(lease, grant, this);
   }
 
   abstract get guard(): Fence["guard"];
@@ -109,7 +111,7 @@ export abstract class Tenure implements Fence, AsyncDisposable {
 
   /** `await using` reads this when its block begins, and calls the result when the block has ended. */
   get [Symbol.asyncDispose](): () => Promise<void> {
-    if (#init in this && this.held) this.#enter();
+    if (#init in this && this.held) continueInside(this.#enter());
     return dispose;
   }
 
@@ -140,7 +142,7 @@ export abstract class Tenure implements Fence, AsyncDisposable {
   }
 
   #enter(): Block {
-    this.#block ??= new Block(this.#init.lease, this.#init.grant);
+    this.#block ??= new Block(this.#init.lease, this.#init.grant, this);
     this.#block.entered = true;
     return this.#block;
   }
@@ -154,7 +156,7 @@ export abstract class Tenure implements Fence, AsyncDisposable {
     }
     this.#releasing = true;
     this.#block?.end();
-    this.#released = (this.held ? this.#release(release) : this.#releaseEnded()).finally(this.#init.done);
+    this.#released = this.held ? this.#release(release).finally(this.#init.done) : this.#releaseEnded();
     return await this.#released;
   }
 
@@ -184,6 +186,7 @@ export abstract class Tenure implements Fence, AsyncDisposable {
   async #releaseEnded(): Promise<Unreleased> {
     const { lease, grant } = this.#init;
     lease.tainted = true;
+    void releaseLost(this.#init).then(this.#init.done);
     if (this.#block?.entered) this.#releaseIfDelayed();
     if (lease.blocks.size === 0) await lease.disposed; // the program may exit next
     return { error: grant.lifetime.reason, early: true };
@@ -195,6 +198,11 @@ export abstract class Tenure implements Fence, AsyncDisposable {
     if (!wasClosed(grant.lifetime.reason) || lease.blocks.size === 0 || !lease.valid) return;
     release().catch((error) => lease.rpc.log.debug(`${line} ends with its closed session: ${messageOf(error)}`));
   }
+}
+
+/** Lets the successor of a broken grant start. Without this call, it does so after a TTL. */
+async function releaseLost({ lease, line, release }: TenureInit): Promise<void> {
+  if (lease.alive) await release().catch((error) => lease.rpc.log.debug(`${line} has ended: ${messageOf(error)}`));
 }
 
 async function dispose(this: Tenure): Promise<void> {

@@ -3,7 +3,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { type AckRequest, Claim, type Outcome, stopped } from "./claim.js";
 import type { Codec } from "./codecs.js";
-import { createError, framesOf, hasReason, isTransient, messageOf } from "./errors.js";
+import { createError, framesOf, hasReason, isTransient, LostError, messageOf } from "./errors.js";
 import { KVService, type TxnResponse } from "./gen/conclave/v1/kv_pb.js";
 import { type ClaimedJob, type ClaimJobsRequestSchema, QueueService } from "./gen/conclave/v1/queue_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
@@ -11,6 +11,7 @@ import { Bury, Job, type JobHandler, Later } from "./job.js";
 import { acquire } from "./lease/acquire.js";
 import { type Block, stopWaitMs } from "./lease/block.js";
 import { Stamp } from "./lease/deadline.js";
+import { WaitScope } from "./lease/enclosing.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import type { Leases } from "./lease/leases.js";
@@ -96,6 +97,8 @@ export class Worker<T> {
 
   async run(): Promise<void> {
     using stop = this.#stop;
+    using enclosing = new WaitScope();
+    onAbort(enclosing, () => stop.aborted || this.#fail(enclosing.reason));
     for (const backoff = new Backoff(); !stop.aborted; ) {
       try {
         await this.#step();
@@ -107,7 +110,7 @@ export class Worker<T> {
         await pause(backoff.next(), { signal: stop.signal });
       }
     }
-    await this.#shutDown();
+    await this.#shutDown(enclosing.reason instanceof LostError ? 0 : this.#options.graceMs);
     if (this.#failure) throw this.#failure;
   }
 
@@ -323,9 +326,9 @@ export class Worker<T> {
     );
   }
 
-  async #shutDown(): Promise<void> {
+  async #shutDown(graceMs: number): Promise<void> {
     const { rpc } = this.#leases;
-    const { concurrency, graceMs } = this.#options;
+    const { concurrency } = this.#options;
     await this.#slots.awaitFree(concurrency, graceMs, rpc.closing);
     for (const { claim } of this.#slots.busy) claim.interrupt();
     const reported = this.#slots.awaitFree(concurrency, stopWaitMs + rpc.timeoutMs);

@@ -327,3 +327,33 @@ test("a progress note is truncated and cleaned", async () => {
   await queue.work(handle, { signal: stop.signal });
   assert.deepEqual(notes, ["€".repeat(341), "a \n  \tb", "cut \ufffd"]);
 });
+
+test("a wait ends with an enclosing `await using` block, but not after that block", async () => {
+  await using c = node.connect({ logger: quiet });
+  const busy = await c.lock("enclosed/inner");
+  const error = await errorOf(
+    (async () => {
+      await using _ = await c.lock("enclosed/outer");
+      const waiting = errorOf(c.lock("enclosed/inner"));
+      await until(async () => (await mutex(c, "enclosed/inner"))?.waiting);
+      await breakLock(c, "enclosed/outer");
+      assert.equal((await waiting).reason, "BROKEN");
+      assert.equal((await errorOf(c.tryLock("enclosed/free"))).reason, "BROKEN");
+    })(),
+  );
+  assert(error instanceof LostAfterBlockError, String(error));
+  await busy.release();
+  await c.withLock("enclosed/inner", () => {});
+});
+
+test("a leader that is asked to stop may wait in order to clean up", async () => {
+  await using c = node.connect();
+  const stop = new AbortController();
+  let cleaned = false;
+  const lead = async (): Promise<void> => {
+    stop.abort();
+    cleaned = await c.withLock("enclosed/cleanup", () => true);
+  };
+  await c.election("enclosed/leader").run(lead, { signal: stop.signal });
+  assert(cleaned);
+});

@@ -1,5 +1,6 @@
 // The application code of the conformance suite's blocks; see "Blocks" in test/clients/conformance/README.md.
 
+import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { Conclave } from "../src/index.js";
@@ -35,7 +36,8 @@ export class DriverBlock {
     const { name, grant, form = "plain", concurrency, ttl_ms: ttlMs, grace_ms: graceMs } = this.#request;
     process.on("SIGTERM", () => stop.abort());
     const options = { ttlMs, signal: stop.signal };
-    const code = this.#inForm(form);
+    const waits = form === "waiting" || form === "late";
+    const code = waits ? (granted: Granted) => this.#waiting(client, granted) : this.#inForm(form);
     if (grant === "lock") await client.withLock(name, options, code);
     else if (grant === "term") await client.election(name).run(code, options);
     else if (grant === "job") {
@@ -45,6 +47,32 @@ export class DriverBlock {
 
   finish(failure?: string): void {
     for (const finish of this.#finishers) finish(failure);
+  }
+
+  async #waiting(client: Conclave, { signal }: Granted): Promise<void> {
+    try {
+      await client.withLock("middle", { ttlMs: this.#request.ttl_ms }, async () => {
+        this.#emit("enter");
+        if (this.#request.form === "late") await once(signal, "abort");
+        await this.#wait(client);
+      });
+    } finally {
+      this.#emit("exit");
+    }
+  }
+
+  async #wait(client: Conclave): Promise<void> {
+    const { value, ttl_ms: ttlMs } = this.#request;
+    const name = "inner";
+    const succeeded = (): void => this.#emit(name);
+    if (value === "lock") await client.withLock(name, { ttlMs }, succeeded);
+    else if (value === "semaphore") await client.withLock(name, { ttlMs, slots: 2 }, succeeded);
+    else if (value === "term") await client.election(name).campaign().then(succeeded);
+    else if (value === "loop") await client.election(name).run(succeeded);
+    else if (value === "worker") await client.queue(name, { format: "text" }).work(succeeded);
+    else if (value === "rate") await client.rateLimit(name, { tokens: 1, periodMs: 3_600_000 }).take().then(succeeded);
+    else if (value === "job") await client.queue(name).wait({ dedupId: name }).then(succeeded);
+    else throw new Error(`unknown wait ${value}`);
   }
 
   #inForm(form: string): (granted: Granted) => unknown {

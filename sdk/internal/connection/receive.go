@@ -9,8 +9,7 @@ import (
 
 // unopened ends the calls of a stream without a greeting. If the node refused, or
 // cannot be reached at all, they fail. Any other error means that streams do not
-// get through: there is no HTTP/2, a proxy is in between, or the node is too old
-// for the pipeline.
+// get through: there is no HTTP/2, or a proxy is in between.
 func (p *pipeline) unopened(err error) {
 	switch {
 	case p.owner.ctx.Err() != nil:

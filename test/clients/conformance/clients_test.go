@@ -45,11 +45,11 @@ type client struct {
 var ownSessions = []string{"WorkerOutlastsItsClaims", "RegistrationInTheBackground", "RegistrationWaitsForItsID", "RegistrationTakesOverAfterRejections"}
 
 var clients = []*client{
-	{name: "go", dir: "../../../sdk", extra: []string{"UnknownDowngrade", "Presence/Killed/partitions"}, partitions: true},
-	{name: "python", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: append([]string{"Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives"}, ownSessions...), unreachable: true},
-	{name: "asyncio", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: ownSessions, unreachable: true, cancels: true},
+	{name: "go", dir: "../../../sdk", extra: append([]string{"UnknownDowngrade", "Presence/Killed/partitions"}, loopCases...), partitions: true},
+	{name: "python", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: slices.Concat([]string{"Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives"}, ownSessions, loopCases), unreachable: true},
+	{name: "asyncio", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: slices.Concat(ownSessions, loopCases), unreachable: true, cancels: true},
 	{
-		name: "typescript", dir: "../../../clients/typescript", extra: ownSessions,
+		name: "typescript", dir: "../../../clients/typescript", extra: slices.Concat(ownSessions, loopCases),
 		build: []string{"npm", "run", "--silent", "build:test"}, run: []string{"node", "build/test/driver.js"},
 	},
 	javaClient,

@@ -30,7 +30,7 @@ func openCluster(t *testing.T) *cluster {
 func productionCluster(t *testing.T) (*cluster, *profile.Cluster) {
 	issuer := oidctest.Start(t)
 	p := profile.ForTest(t, profile.Config{Flags: []string{"--auth-issuers", issuer.Setting()}})
-	user, err := p.User(t.Context(), profile.ReadKeys, profile.WriteKeys, profile.Lock, profile.ReadMutexes, profile.Campaign,
+	user, err := p.User(t.Context(), profile.ReadKeys, profile.WriteKeys, profile.Lock, profile.ReadMutexes, profile.Campaign, profile.TakeTokens,
 		profile.ReadElections, profile.Work, profile.Count, profile.Register, profile.ReadServices, profile.JoinPartitions, profile.ReadPartitions)
 	testkit.Must(t, err)
 	testkit.Must(t, p.Root.AddUser(t.Context(), "test:"+idSubject, "", user.Name))

@@ -31,7 +31,7 @@ var interruptingJava = &client{name: "java-interrupts", dir: javaModule, run: ja
 
 // quickJava has the cases that run for every commit, because each JVM costs seconds of CPU time.
 var quickJava = []string{
-	"AckClaimsTheNextJob", "BreakIsPushed", "CancelInTransit", "CommitReleases", "CutOff", "Deadlock", "Discovery",
+	"AckClaimsTheNextJob", "BreakIsPushed", "CancelInTransit", "CommitReleases", "CutOff", "Deadlock", "Discovery", "Enclosed/late/lock",
 	"ExitOnLoss/lock/never", "Guard", "IDToken/BadFileAndUnavailableIssuer", "LossIsFoundAfterTheBlock", "LostResponse", "NextNode",
 	"Presence/BothCut/lock", "Presence/Killed/lock", "RegistrationTakesOverItsInstance", "ReplacedCertificates",
 	"SessionHasItsOwnClientID", "ShutdownCostsNoAttempt", "WatchResumes",

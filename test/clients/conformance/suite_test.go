@@ -24,14 +24,14 @@ func TestMain(m *testing.M) {
 var cases = func() map[string]func(*rig) {
 	all := make(map[string]func(*rig))
 	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, registryCases, userCases, codeCases, exitCases, wrapperCases,
-		attachCases, breakCases, takeoverCases, identityCases, followCases, runtimeCases} {
+		attachCases, breakCases, takeoverCases, identityCases, followCases, runtimeCases, enclosedCases} {
 		maps.Copy(all, group)
 	}
 	return all
 }()
 
 // optionalCases need a feature that only some clients have.
-var optionalCases = append([]string{"Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives", "Presence/Killed/partitions", "UnknownDowngrade"}, ownSessions...)
+var optionalCases = slices.Concat([]string{"Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives", "Presence/Killed/partitions", "UnknownDowngrade"}, ownSessions, loopCases)
 
 // securedCases need TLS or users.
 var securedCases = slices.AppendSeq([]string{"OneLogin", "ReplacedCertificates", "Presence/ExpiringToken"}, maps.Keys(identityCases))
@@ -64,7 +64,7 @@ func runCases(t *testing.T, c *cluster, selected func(of *client, name string) b
 					continue
 				}
 				t.Run(name, func(t *testing.T) {
-					if why := cmp.Or(notForWrapper[name], whyNoPresence(name)); client == wrapper && why != "" {
+					if why := cmp.Or(notForWrapper[name], whyNoPresence(name), whyNotEnclosed(name)); client == wrapper && why != "" {
 						t.Skip("does not apply: ", why)
 					}
 					runCase(t, c, client, start, cases[name])

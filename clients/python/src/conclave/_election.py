@@ -14,6 +14,7 @@ from ._log import log
 from ._method import Unary
 from ._owned import mark_ran
 from ._results import outcome, rejection
+from ._running import check_blocks, open_blocks
 from ._signal import Signal, Stop, pause, signal_of
 from ._stream import REOPEN_IDLE, Feed, Stream
 from ._tenure import Ask, Source, Tenure
@@ -131,6 +132,7 @@ class Election:
             return lead(term)
 
         backoff = Backoff()
+        enclosing = [block for block in open_blocks() if not block.signal.fired]
         while not stopped.fired:
             began = now()
             try:
@@ -141,6 +143,10 @@ class Election:
                 setback = _serve(term, serve, stopped)
             if setback is None or stopped.fired:
                 return
+            check_blocks()
+            for block in enclosing:
+                if signal := block.error_for_waits(block.signal):
+                    raise signal
             log.warning("campaigning again for %r: %s", self.name, setback)
             if now() - began > 5:
                 backoff.failures = 0

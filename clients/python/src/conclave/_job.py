@@ -163,7 +163,9 @@ class Run:
         self._grant = grant
         self._claim_for = claim_for
         self._job = Job(grant, claimed, self._send_extension)
-        self._running = self._job._running = Running(lease.supervisor, grant, claim_for)
+        self._running = self._job._running = Running(
+            lease.supervisor, grant, self._job.lost._signal, claim_for
+        )
         unconfirmed, may_start = claimed.get("unconfirmed", False), claimed.get("mayStart", False)
         self._doubtful = (unconfirmed and not may_start) or now() - sent > claim_for / 3
         self._confirm_at = now() + _CONFIRM_AFTER if unconfirmed else math.inf

@@ -15,6 +15,7 @@ from ._lifetime import DEFAULT_TTL, MAX_TTL, MIN_TTL
 from ._produce import Enqueued, send, send_all
 from ._queue_stats import Lane, QueueStats, queue_stats
 from ._results import outcome
+from ._running import enclosed
 from ._signal import Stop, signal_of
 from ._values import (
     Data,
@@ -121,7 +122,8 @@ class Queue:
         A `dedup_id` selects the unfinished job that has it or, without one, the last that had it. With
         `expect`, this also waits for such a job to be enqueued, for example by an outbox relay.
         """
-        return wait_for_job(self._caller, selector(self.name, id, dedup_id) | {"expect": expect}, timeout)
+        request = selector(self.name, id, dedup_id) | {"expect": expect}
+        return enclosed(lambda: wait_for_job(self._caller, request, timeout))
 
     def cancel(self, id: int | None = None, *, dedup_id: str = "", reason: str = "") -> bool:
         """Removes a job and signals its handler. Returns False if there is no such job.

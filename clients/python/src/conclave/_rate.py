@@ -1,9 +1,12 @@
 """Rate limits."""
 
+from functools import partial
+
 from . import api
 from ._call import Caller
 from ._log import log
-from ._signal import Stop, pause, raise_if_fired, signal_of, uninterrupted
+from ._running import enclosed
+from ._signal import Signal, Stop, pause, raise_if_fired, signal_of, uninterrupted
 from ._values import Seconds, check_count, check_name, check_seconds, from_duration, to_duration
 from .errors import Error, RateLimited
 
@@ -34,8 +37,11 @@ class RateLimit:
             "rate": self._rate,
             "wait": to_duration(wait),
         }
+        enclosed(partial(self._take, request, signal_of(stop)))
+
+    def _take(self, request: api.TakeRateRequest, stop: Signal) -> None:
         core = self._caller.core
-        signals = (*core.signals(), signal_of(stop))
+        signals = (*core.signals(), stop)
         raise_if_fired(signals)
         with uninterrupted():  # only the response identifies the reservation
             taken = self._caller(api.TAKE_RATE, request)

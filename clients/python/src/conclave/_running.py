@@ -59,6 +59,38 @@ def cut_short(call: Callable[[], T], under: Sequence["Running"], error: Error | 
         done.fire()
 
 
+def check_blocks() -> None:
+    """Reads the clock, and raises if a block that encloses the caller has lost its grant."""
+    for block in open_blocks():
+        if not block.grant.alive() and (loss := block.error_for_waits(block.grant.ended)):
+            raise loss
+
+
+def enclosed(wait: Callable[[], T]) -> T:
+    """Makes a wait that ends with the signal to an enclosing block, and cannot succeed after its loss.
+
+    A block that was asked to stop still has its grant, and may wait in order to clean up.
+    """
+    if not (blocks := open_blocks()):
+        return wait()
+    interrupt, done = Signal(), Signal()
+
+    def follow(block: Running, source: Signal) -> None:
+        if error := block.error_for_waits(source):
+            interrupt.fire(error)
+
+    try:
+        for block in blocks:
+            source = block.grant.ended if block.signal.fired else block.signal
+            done.subscribe(source.subscribe(partial(follow, block, source)))
+        check_blocks()
+        result = isolated(wait, interrupt)
+        check_blocks()
+        return result
+    finally:
+        done.fire()
+
+
 class Unrunnable(Closed):
     """Raised in place of a handler that can no longer run in this process."""
 
@@ -123,8 +155,12 @@ class Supervisor:
 class Running:
     """The code under one grant. A hold without a block is supervised only for `exit_on_loss`."""
 
-    def __init__(self, supervisor: Supervisor, grant: Grant, claim_for: float = math.inf) -> None:
+    def __init__(
+        self, supervisor: Supervisor, grant: Grant, signal: Signal, claim_for: float = math.inf
+    ) -> None:
         self.grant = grant
+        self.signal = signal
+        """Fires when the code must stop: with the end of the grant, or earlier."""
         self.is_block = False
         self.thread: int | None = None
         self.work = Work()
@@ -184,6 +220,14 @@ class Running:
     def enter(self) -> None:
         """Marks the current thread or task, and those that inherit its context, as part of the block."""
         _inside.set((*open_blocks(), self))
+
+    def error_for_waits(self, fired: Signal) -> Error | None:
+        """Returns what a signal means for the waits in the block. A release ends none."""
+        error = fired.error
+        if error is None or error.reason == "RELEASED" or self.stopped.fired or self.is_gone():
+            return None
+        # A wait would take that reason for the end of its own session.
+        return type(error)(str(error), "LOST") if error.reason == "SESSION_LOST" else error
 
     def is_gone(self) -> bool:
         """Reports whether the code has ended without an exit, and has yet to be recovered."""

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, TypeVar
 
-from ._call import Caller
+from ._call import Caller, call
 from ._clock import now
 from ._grants import Grant, Key
 from ._lease import Lease
@@ -18,8 +18,8 @@ from ._method import Req, Res, Unary
 from ._owned import Block, Fenced
 from ._pool import Pool
 from ._retry import ATTEMPT_TIMEOUT
-from ._running import Running, cut_short, open_blocks
-from ._signal import Signal, isolated, raise_if_fired
+from ._running import Running, check_blocks, cut_short, enclosed, open_blocks
+from ._signal import Signal, interrupted_by, isolated, raise_if_fired
 from ._waits import Wait, wait_fields
 from ._work import is_orderly
 from .errors import Closed, ClosedAfterBlock, Deadlock, Error, Lost, OutcomeUnknown, SessionLost, WaitTimeout
@@ -52,6 +52,13 @@ class Ask(Wait[Req, Res]):
                 self.line.leaving = True
                 grant.ended.fire(_released(grant.key))
                 self.lease.core.threads.spawn(partial(self.release_quietly, grant.key))
+            elif self.lease.alive():
+                self.lease.core.threads.spawn(partial(self.release_lost, grant.key))
+
+    def release_lost(self, key: Key) -> None:
+        """Lets the successor of a broken grant start. Without this call, it does so after a TTL."""
+        with suppress(Error), interrupted_by(self.lease.ended):
+            call(self.lease.core, *self.release_call(key), now() + self.lease.ttl)
 
     def release_quietly(self, key: Key) -> None:
         with suppress(Error):  # it has ended, or its release continues in the background
@@ -78,6 +85,7 @@ class Source:
             opener = Caller(opener.core, min(opener.timeout, max(timeout, _MIN_OPEN)))
         while True:
             raise_if_fired((*self.caller.core.signals(), stop))
+            check_blocks()
             if isinstance(self.sessions, Pool):
                 lease, reused = isolated(partial(self.sessions.take, opener, self.lifetime), stop)
             else:
@@ -85,7 +93,7 @@ class Source:
             asked = None
             try:
                 asked, left = ask(lease), timeout and max(timeout - (now() - began), 0.001)
-                return isolated(partial(self._ask, tenure, asked, left), stop)
+                return enclosed(partial(isolated, partial(self._ask, tenure, asked, left), stop))
             except BaseException as error:
                 if asked is not None:
                     asked.drop()
@@ -121,7 +129,7 @@ class Tenure(Fenced, Block):
         self._releases = itertools.count()
         self._overdue = False  # whether it has ended after hold-until
         self._returns = itertools.count()
-        self._running = Running(ask.lease.supervisor, grant)
+        self._running = Running(ask.lease.supervisor, grant, self.lost._signal)
         grant.release = ask.release_call(grant.key)
         grant.ended.subscribe(self._free_line)
 
@@ -234,9 +242,16 @@ class Tenure(Fenced, Block):
         if not (grant.alive() and grant.ended.fire(_released(grant.key))):
             self._overdue = now() >= ask.lease.until
             ask.line.leave()
+            if ask.lease.alive() and not next(self._returns):
+                ask.lease.core.threads.spawn(self._release_lost)
             self._return_session(clean=False)
             raise_if_fired([grant.ended])
         return True
+
+    def _release_lost(self) -> None:
+        """Keeps the session until the release has a response."""
+        self._ask.release_lost(self._grant.key)
+        self._source.give_back(self._ask.lease, clean=False)
 
     def _release(self, done: bool = False) -> None:
         """Sends the release, unless a transaction has `done` it."""

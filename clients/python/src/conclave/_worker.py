@@ -14,6 +14,7 @@ from ._lease import Lease
 from ._lifetime import Lifetime
 from ._log import log
 from ._method import Req, Res
+from ._running import enclosed
 from ._signal import Signal, interrupted_by, pause, raise_if_fired, wait_any
 from ._threads import Threads
 from ._values import number, to_duration
@@ -107,11 +108,13 @@ class Worker:
         unsubscribe = stop.subscribe(self.stopping.fire)
         try:
             with interrupted_by(self.stopping, core.closing):
-                self._claim_forever()
+                enclosed(self._claim_forever)
         except Canceled:
             if not self.stopping.fired:
                 raise
         except Error as error:
+            if isinstance(error, Lost):  # an enclosing block has lost its grant
+                self.grace_over.fire()
             error.ran = error.ran or self._started
             raise
         finally:

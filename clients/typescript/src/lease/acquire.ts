@@ -13,6 +13,7 @@ import type { Prepared } from "../rpc/rpc.js";
 import { pause, Scope, type Signal, settles } from "../util/abort.js";
 import { confirm } from "./confirm.js";
 import { Stamp, slackMs } from "./deadline.js";
+import { WaitScope } from "./enclosing.js";
 import type { Grant, GrantKey } from "./grants.js";
 import type { Lease } from "./lease.js";
 
@@ -62,7 +63,7 @@ export async function acquire<I extends DescMessage, O extends DescMessage>(
     const options = { signal: scope, timeoutMs: blocks ? Infinity : undefined, blocks, attempts };
     response = (await rpc.send(method, prepared, options)).message;
     const received = new Stamp();
-    const grants = await admit(lease, acquisition.keys(response), sent, attempts.unknown, scope);
+    const grants = await admit(lease, acquisition.keys(response), sent, attempts.unknown, scope, acquisition.signal);
     prepared[Symbol.dispose]();
     lease.lines.delete(line);
     return { response, grants, sent, received };
@@ -115,7 +116,14 @@ async function enter(lease: Lease, line: string, signal: Signal): Promise<void> 
  * Records the grants of a response, and confirms those that may be outdated: a resent request gets the first
  * response even after a break, and a renewal that passed a slow response has not checked its grants.
  */
-async function admit(lease: Lease, keys: GrantKey[], sent: Stamp, resent: boolean, signal: Signal): Promise<Grant[]> {
+async function admit(
+  lease: Lease,
+  keys: GrantKey[],
+  sent: Stamp,
+  resent: boolean,
+  signal: Signal,
+  caller: Signal | undefined,
+): Promise<Grant[]> {
   if (keys.some((key) => key.token <= 0n)) throw createError("INTERNAL", "the response has no valid fencing token");
   lease.check();
   const grants = keys.map((key) => lease.grants.add(key));
@@ -124,6 +132,7 @@ async function admit(lease: Lease, keys: GrantKey[], sent: Stamp, resent: boolea
   try {
     if (doubtful.length > 0) await confirm(lease, doubtful, { signal });
     lease.check();
+    if (caller instanceof WaitScope) caller.throwIfAborted();
   } catch (error) {
     for (const grant of grants) grant.end(error);
     throw error;

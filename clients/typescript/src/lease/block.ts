@@ -5,6 +5,7 @@ import { onAbort, settles } from "../util/abort.js";
 import { invalid } from "../util/arguments.js";
 import type { Alarm } from "../watchdog.js";
 import { type Deadline, Stamp, slackMs } from "./deadline.js";
+import { type Owner, runInside } from "./enclosing.js";
 import { describeGrant, type Grant } from "./grants.js";
 
 /** How long closing and workers wait for a block after its signal. */
@@ -29,8 +30,9 @@ export class Block {
   /** False for a hold without a block, which only `exitOnLoss` treats as running code. It ends with its session. */
   entered = false;
   readonly isJob: boolean;
+  readonly grant: Grant;
+  readonly owner: Owner;
   readonly #lease: BlockHost;
-  readonly #grant: Grant;
   readonly #claimStopInMs: (() => number) | undefined;
   readonly #alarm: Alarm | undefined;
   readonly #unsubscribe: () => void;
@@ -43,10 +45,11 @@ export class Block {
   #resolveEnded: (() => void) | undefined;
 
   /** The grant must be held. For a job, `claimStopInMs` returns the time to stop that its claim leaves. */
-  constructor(lease: BlockHost, grant: Grant, claimStopInMs?: () => number) {
+  constructor(lease: BlockHost, grant: Grant, owner: Owner, claimStopInMs?: () => number) {
     this.isJob = grant.key.kind === Lost_Kind.CLAIM;
     this.#lease = lease;
-    this.#grant = grant;
+    this.grant = grant;
+    this.owner = owner;
     this.#claimStopInMs = claimStopInMs;
     this.#alarm = this.isJob ? undefined : lease.rpc.watchdog?.alarm(describeGrant(grant.key));
     lease.blocks.add(this);
@@ -59,11 +62,15 @@ export class Block {
     });
   }
 
+  get open(): boolean {
+    return this.#lease.blocks.has(this);
+  }
+
   /** Resolves when the block has ended. */
   get ended(): Promise<void> {
     this.#ended ??= new Promise((resolve) => {
       this.#resolveEnded = resolve;
-      if (!this.#lease.blocks.has(this)) resolve();
+      if (!this.open) resolve();
     });
     return this.#ended;
   }
@@ -72,9 +79,9 @@ export class Block {
   async run<T>(code: () => T | PromiseLike<T>): Promise<Ending<T>> {
     this.entered = true;
     try {
-      const value = await code();
+      const value = await runInside(this, code);
       if (!isLazy(value)) return { type: "returned", value };
-      const message = `the function for ${describeGrant(this.#grant.key)} returned a generator, whose code would run after the grant has ended; iterate over it inside the function`;
+      const message = `the function for ${describeGrant(this.grant.key)} returned a generator, whose code would run after the grant has ended; iterate over it inside the function`;
       return { type: "lazy", error: invalid(message) };
     } catch (error) {
       return { type: "threw", error };
@@ -108,7 +115,7 @@ export class Block {
   reschedule(): void {
     this.setAlarm();
     clearTimeout(this.#timer);
-    if (this.#grant.lifetime.aborted) this.#awaitOverrun();
+    if (this.grant.lifetime.aborted) this.#awaitOverrun();
   }
 
   get #stopInMs(): number {
@@ -125,7 +132,7 @@ export class Block {
   #reportOverrun(): void {
     if (this.#reported) return;
     this.#reported = true;
-    const { key, lifetime } = this.#grant;
+    const { key, lifetime } = this.grant;
     const why = lifetime.aborted ? messageOf(lifetime.reason) : "the event loop was blocked";
     this.#lease.rpc.log.error(
       `the code under ${describeGrant(key)} did not stop in time, and may overlap with its successor: ${why}`,

@@ -1,8 +1,9 @@
 import { type Duration, durationFromMs } from "@bufbuild/protobuf/wkt";
 import { type ConclaveError, createError, hasReason } from "../errors.js";
 import type { Limits } from "../rpc/rpc.js";
-import { Scope, type Signal } from "../util/abort.js";
+import type { Scope, Signal } from "../util/abort.js";
 import { checkMs, checkSignal } from "../util/arguments.js";
+import { WaitScope } from "./enclosing.js";
 import type { Lease } from "./lease.js";
 import type { Leases } from "./leases.js";
 import type { LeaseSettings } from "./settings.js";
@@ -26,7 +27,7 @@ export class Wait implements Disposable {
   constructor(what: string, { signal, timeoutMs = Infinity }: Limits) {
     this.blocks = checkMs("timeoutMs", timeoutMs) > 0;
     this.#deadline = performance.now() + timeoutMs;
-    this.#scope = new Scope(checkSignal(signal));
+    this.#scope = new WaitScope(checkSignal(signal));
     this.signal = this.#scope;
     this.#timedOut = () => createError("WAIT_TIMEOUT", `${what} was not granted within ${timeoutMs} ms`);
   }

@@ -64,6 +64,8 @@ func (o *operation) form() func(context.Context) error {
 			}
 			return o.code(ctx)
 		}
+	case "waiting", "late":
+		return o.waiting
 	case "elsewhere":
 		return func(ctx context.Context) error {
 			result := make(chan error)
@@ -93,4 +95,51 @@ func (o *operation) code(ctx context.Context) error {
 		return nil
 	}
 	return context.Cause(ctx)
+}
+
+// waiting makes a wait within a second block. In the form "late", it does so after the signal.
+func (o *operation) waiting(ctx context.Context) error {
+	defer o.emit(fields{"event": "exit"}, nil)
+	s, err := client.NewSession(ctx, o.sessionOptions()...)
+	if err != nil {
+		return err
+	}
+	return s.Mutex("middle", conclave.FinishWithin(time.Hour)).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error {
+		if o.emit(fields{"event": "enter"}, nil); o.Form == "late" {
+			<-ctx.Done()
+		}
+		return o.wait(ctx, s)
+	})
+}
+
+func (o *operation) wait(ctx context.Context, s *conclave.Session) (err error) {
+	const name = "inner"
+	succeeded := func() error {
+		o.emit(fields{"event": name}, nil)
+		return nil
+	}
+	locked := func(context.Context, *conclave.Hold) error { return succeeded() }
+	elected := func(context.Context, *conclave.Term) error { return succeeded() }
+	switch o.Value {
+	case "lock":
+		return s.Mutex(name).Do(ctx, locked)
+	case "semaphore":
+		return s.Semaphore(name, 2).Do(ctx, locked)
+	case "term":
+		return s.Election(name).Lead(ctx, "", elected)
+	case "loop":
+		return s.Election(name).Run(ctx, "", elected)
+	case "worker":
+		return s.Worker(name).Work(ctx, 1, func(context.Context, *conclave.Job) error { return succeeded() })
+	case "rate":
+		err = client.Rate(name, conclave.Per(time.Hour, 1)).Wait(ctx)
+	case "job":
+		_, err = client.Queue(name).WaitByDedup(ctx, name)
+	default:
+		err = fmt.Errorf("unknown wait %q", o.Value)
+	}
+	if err != nil {
+		return err
+	}
+	return succeeded()
 }

@@ -89,6 +89,7 @@ final class Acquisition<O> {
         try {
             lease.grants.confirm(doubtful, signal, Time.FOREVER);
             lease.check();
+            Block.checkGrants();
         } catch (ConclaveException e) {
             holdings.forEach(holding -> holding.end(Errors.RELEASED));
             throw e;

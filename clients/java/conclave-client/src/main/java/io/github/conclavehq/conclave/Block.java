@@ -54,15 +54,32 @@ public final class Block implements AutoCloseable {
                         + "; start a block's other work with its grant's executor"));
     }
 
-    /** Returns a signal that aborts with another, and with any later signal to the calling thread's blocks. */
+    /**
+     * Returns the signal of a wait. It aborts with another, and with any later signal to the calling thread's blocks.
+     * A block that was asked to stop still has its grant, and may wait in order to clean up.
+     *
+     * @throws ConclaveException if one of the blocks has lost its grant
+     */
     static Signal within(Signal end) {
+        checkGrants();
         List<Signal> parents = new ArrayList<>(List.of(end));
         for (Grant enclosing : grants()) {
-            if (!enclosing.holding.signal.aborted()) {
-                parents.add(enclosing.holding.signal);
+            Holding holding = enclosing.holding;
+            if (holding.held() || holding.loss() != null) { // a release ends no later wait
+                parents.add(holding.signal.aborted() ? holding.lifetime : holding.signal);
             }
         }
         return new Signal(parents.toArray(new Signal[0]));
+    }
+
+    /** Reads the clock, and throws if one of the calling thread's blocks has lost its grant. */
+    static void checkGrants() {
+        for (Grant enclosing : grants()) {
+            ConclaveException loss = enclosing.holding.loss();
+            if (loss != null) {
+                throw loss.copy();
+            }
+        }
     }
 
     private static @Nullable Block innermost() {

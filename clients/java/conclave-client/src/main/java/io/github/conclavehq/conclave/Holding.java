@@ -80,6 +80,19 @@ final class Holding {
         end(loss);
     }
 
+    /** Lets the successor of a broken grant start. Without this call, it does so after a TTL. */
+    void releaseLost() {
+        if (lease.alive()) {
+            lease.rpc.threads.run(() -> {
+                try {
+                    lease.call(release, (double) lease.settings.ttlMs());
+                } catch (ConclaveException e) {
+                    lease.rpc.log.debug(key + " has ended: " + e.getMessage());
+                }
+            });
+        }
+    }
+
     /** Handles a check that has not found the grant. While a transaction acks the job, that may be the cause. */
     void missing(ConclaveException loss) {
         synchronized (this) {

@@ -134,6 +134,7 @@ public final class Mutex {
                         + " on this thread; take it in the tasks of another executor");
             }
             owned.hold.holding.checkHeld();
+            Block.checkGrants();
             owned.count++;
             return owned;
         }

@@ -52,16 +52,19 @@ public final class RateLimit {
                 .rate(rate)
                 .tokens(Args.count("the number of tokens", tokens, MAX_TOKENS))
                 .waitField(Time.duration(maxWaitMs));
+        Block.checkGrants();
         Wire.TakeRateResponse taken;
         // The request outlasts an interrupt, because only its response identifies the reservation.
         try (Call<Wire.TakeRateResponse> call = new Call<>(caller.rpc(), request).timeout(caller.timeoutMs())) {
             taken = call.sendUninterruptibly();
         }
         if (taken.waitField == null) {
+            Block.checkGrants();
             return;
         }
         try (Signal signal = Block.within(caller.rpc().closing)) {
             signal.pause(taken.waitField.toNanos() / 1e6);
+            Block.checkGrants();
             signal.check();
         } catch (ConclaveException e) {
             refund(taken.reservation);

@@ -89,6 +89,9 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
         if (holding.held()) {
             holding.end(Errors.RELEASED);
         }
+        if (!needsRelease()) {
+            holding.releaseLost();
+        }
         return true;
     }
 

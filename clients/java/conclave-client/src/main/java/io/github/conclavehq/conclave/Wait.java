@@ -22,7 +22,7 @@ final class Wait implements AutoCloseable {
     /** A grant that is held, and its seat. */
     record Won(Holding holding, Seats.Seat seat) {}
 
-    /** The wait also ends with the signal to a block in which it runs. A block that is already cleaning up may wait. */
+    /** The wait also ends with the signal to a block in which it runs. */
     Wait(Leases leases, String what, double timeoutMs, Signal end) {
         this.leases = leases;
         this.what = what;
@@ -96,6 +96,7 @@ final class Wait implements AutoCloseable {
                 .holdings()
                 .get(0);
         if (!holding.held()) {
+            holding.releaseLost();
             seat.close();
             holding.lifetime.check();
         }

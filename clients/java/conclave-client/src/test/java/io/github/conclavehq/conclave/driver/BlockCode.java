@@ -1,9 +1,11 @@
 package io.github.conclavehq.conclave.driver;
 
+import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.ConclaveException;
 import io.github.conclavehq.conclave.Grant;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
@@ -17,12 +19,14 @@ import java.util.stream.Stream;
 final class BlockCode {
     private static final long BEAT_NANOS = 20_000_000;
 
+    private final Conclave client;
     private final Operation op;
     private final Executor pool;
     private final boolean interrupts;
     private final String form;
 
-    BlockCode(Operation op, Executor pool, boolean interrupts) {
+    BlockCode(Conclave client, Operation op, Executor pool, boolean interrupts) {
+        this.client = client;
         this.op = op;
         this.pool = pool;
         this.interrupts = interrupts;
@@ -44,9 +48,40 @@ final class BlockCode {
                 } catch (ExecutionException e) {
                     throw (Exception) e.getCause();
                 }
+            case "waiting", "late":
+                return waiting(grant);
             default:
                 return run(grant);
         }
+    }
+
+    private Object waiting(Grant grant) {
+        try {
+            client.mutex("middle").ttl(op.time("ttl_ms")).run(middle -> {
+                op.emit("enter");
+                if (form.equals("late")) {
+                    CompletableFuture<ConclaveException> signal = new CompletableFuture<>();
+                    grant.onSignal(signal::complete);
+                    signal.join();
+                }
+                await("inner");
+            });
+            return "";
+        } finally {
+            op.emit("exit");
+        }
+    }
+
+    private void await(String name) {
+        switch (op.text("value")) {
+            case "lock" -> client.mutex(name).ttl(op.time("ttl_ms")).acquire();
+            case "semaphore" -> client.semaphore(name, 2).acquire();
+            case "term" -> client.election(name).campaign();
+            case "rate" -> client.rateLimit(name, 1, Duration.ofHours(1)).take(1);
+            case "job" -> client.queue(name).await(name, Duration.ofHours(1));
+            default -> throw new IllegalArgumentException("unknown wait " + op.text("value"));
+        }
+        op.emit(name);
     }
 
     private void runUnchecked(Grant grant) {

@@ -414,7 +414,7 @@ public final class Driver {
     }
 
     private void block(Operation op) throws Exception {
-        BlockCode code = new BlockCode(op, pool, interrupts);
+        BlockCode code = new BlockCode(client, op, pool, interrupts);
         switch (op.text("grant")) {
             case "lock" -> {
                 terminated.thenRunAsync(client::close, pool); // as a shutdown hook does
