@@ -75,10 +75,7 @@ var streamCases = map[string]func(*rig){
 			r.require(calls[1].Arrived.Sub(calls[0].Arrived) >= moment, "%s was retried after %v", s.method, calls[1].Arrived.Sub(calls[0].Arrived))
 		}
 		r.Once("Watch", overloaded)
-		watch := r.start("watch", fields{"key": "k/"})
-		r.streaming("Watch")
-		r.put("k/1")
-		watch.sees("k/1")
+		r.start("watch", fields{"key": "k/", "revision": r.put("k/1")}).sees("k/1")
 	},
 
 	// A large revision spans several responses, and the stream breaks between them.
