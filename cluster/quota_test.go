@@ -248,26 +248,55 @@ func TestIdleTenantIsNotMeasured(t *testing.T) {
 	}
 }
 
-// Guarantee Q23: retention alone never stops a queue.
-func TestDoneJobsGiveWayAtTheSizeQuota(t *testing.T) {
+// Guarantee Q23: however fast they arrive, retained jobs neither stop the locks nor are removed.
+func TestJobsAreRejectedBeforeTheSizeQuota(t *testing.T) {
 	testtier.Timed(t)
 	const limit, size = 2 << 20, 16 << 10
-	blue := newTenant(t, api.NamespaceOptions{MaxBytes: limit})
-	blue.lock()
-	body, last := make([]byte, size), uint64(0)
-	for began := time.Now(); last < 5*limit/size || time.Since(began) < 3*time.Second; {
-		_, _ = rand.Read(body)
-		blue.must(&logv1.Command{Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: "q", Body: body, RetainMs: 3_600_000}}})
-		job := blue.must(&logv1.Command{Body: &logv1.Command_ClaimJobs{ClaimJobs: &logv1.ClaimJobs{Queue: "q", LeaseId: 7}}}).GetClaimJobs().GetJobs()[0]
-		blue.must(&logv1.Command{Body: &logv1.Command_AckJob{AckJob: &logv1.AckJob{Queue: "q", JobId: job.GetJobId(), Receipt: job.GetReceipt()}}})
-		last = job.GetJobId()
-	}
-	for id, want := range map[uint64]bool{1: false, last: true} {
-		answer, err := blue.Query(within(t), blue.Shard, api.ReadOptions{}, &queryv1.Query{
-			NamespaceId: blue.ID, Body: &queryv1.Query_GetJob{GetJob: &queryv1.GetJob{Queue: "q", JobId: id}},
-		})
-		if retained := answer.GetGetJob() != nil; err != nil || retained != want {
-			t.Errorf("job %d of %d: retained is %t, %v", id, last, retained, err)
+	for _, retainMS := range []int64{0, 3_600_000} {
+		blue := newTenant(t, api.NamespaceOptions{MaxBytes: limit})
+		blue.lock()
+		body, accepted := make([]byte, size), 0
+		enqueue := func() error {
+			for {
+				_, _ = rand.Read(body)
+				_, err := blue.Propose(within(t), blue.Shard, &logv1.Command{
+					NamespaceId: blue.ID, Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: "q", Body: body, RetainMs: retainMS}},
+				})
+				if !errors.Is(err, api.ErrOverloaded) {
+					return err
+				}
+			}
+		}
+		for ; accepted < 3*limit/size; accepted++ {
+			if err := enqueue(); errors.Is(err, api.ErrNoSpace) {
+				break
+			} else if err != nil {
+				t.Fatal(err)
+			}
+			job := blue.must(&logv1.Command{Body: &logv1.Command_ClaimJobs{ClaimJobs: &logv1.ClaimJobs{Queue: "q", LeaseId: 7}}}).GetClaimJobs().GetJobs()[0]
+			blue.must(&logv1.Command{Body: &logv1.Command_AckJob{AckJob: &logv1.AckJob{Queue: "q", JobId: job.GetJobId(), Receipt: job.GetReceipt()}}})
+		}
+		if retainMS == 0 {
+			if accepted < 3*limit/size {
+				t.Errorf("the space of removed jobs has rejected job %d", accepted)
+			}
+			continue
+		}
+		if accepted*size < limit*3/4 || accepted*size > limit {
+			t.Errorf("%d bytes of jobs were accepted", accepted*size)
+		}
+		for began := time.Now(); time.Since(began) < time.Second; { // longer than the quota's grace period
+			if err := enqueue(); !errors.Is(err, api.ErrNoSpace) {
+				t.Fatalf("another job: %v", err)
+			}
+		}
+		blue.must(&logv1.Command{Body: &logv1.Command_AcquireMutex{AcquireMutex: &logv1.AcquireMutex{Name: "another", LeaseId: 7}}})
+		purged := blue.must(&logv1.Command{Body: &logv1.Command_PurgeQueue{PurgeQueue: &logv1.PurgeQueue{Queue: "q"}}})
+		if removed := purged.GetPurgeQueue().GetRemoved(); removed != int64(accepted) {
+			t.Errorf("%d of %d jobs were retained", removed, accepted)
+		}
+		if !testkit.Poll(10*time.Second, func() bool { return enqueue() == nil }) {
+			t.Error("jobs are still rejected after the purge")
 		}
 	}
 }

@@ -50,9 +50,10 @@ func (c *Cluster) assemble(tolerate bool) {
 		SnapshotEntries: cfg.SnapshotEntries, CompactionOverhead: cfg.CompactionOverhead, SnapshotBytes: cfg.SnapshotBytes,
 		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes, Memory: cfg.RaftMemory, LogBudget: cfg.logBudget(),
 		Tolerate: tolerate, Fatal: c.fatal,
-		Progress: func(shard uint64) map[string]uint64 { return c.peers.Progress(shard) },
-		AtLimit:  func(shard uint64, namespace uint32) bool { return c.gate.LacksSpace(shard, namespace) },
-		Mux:      c.port.Mux(), Now: c.Now, Time: c.time, Format: func() uint32 { return c.catalog.Format() }, Stopping: stopping, Log: cfg.Log,
+		Progress:       func(shard uint64) map[string]uint64 { return c.peers.Progress(shard) },
+		AtLimit:        func(shard uint64, namespace uint32) bool { return c.gate.JobsAtLimit(shard, namespace) },
+		ResultsAtLimit: func(shard uint64, namespace uint32) bool { return c.gate.ResultsAtLimit(shard, namespace) },
+		Mux:            c.port.Mux(), Now: c.Now, Time: c.time, Format: func() uint32 { return c.catalog.Format() }, Stopping: stopping, Log: cfg.Log,
 	})
 	c.catalog = cfg.newCatalog(c.id, c.replicas)
 	c.client = peers.NewClient(cfg.network(), c.catalog, cfg.ClusterToken)
@@ -70,7 +71,7 @@ func (c *Cluster) assemble(tolerate bool) {
 	})
 	c.gate = admission.New(admission.Options{
 		Name: cfg.Name, MemoryLimit: cfg.StateMemory, MemoryUsed: c.replicas.StateMemory, MostMemory: c.MostMemory,
-		Disk: c.fitness.Disk, Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Log: cfg.Log,
+		Disk: c.fitness.Disk, Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Format: c.catalog.Format, Log: cfg.Log,
 		Learner: func(node string) bool { return catalog.IsLearner(c.catalog.Node(node)) },
 	})
 	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, c.gate)

@@ -11,6 +11,7 @@ const (
 	format14 = 14
 	format15 = 15
 	format16 = 16
+	format17 = 17
 )
 
 // since reports whether the running command follows the rules of a format. A rule that changes

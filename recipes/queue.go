@@ -2,7 +2,9 @@ package recipes
 
 import (
 	"fmt"
+	"hash/fnv"
 
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
@@ -70,7 +72,7 @@ func Enqueue(tx Tx, cmd *logv1.Enqueue) (*logv1.EnqueueResult, *logv1.Refusal) {
 		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "max attempts %d is below zero", cmd.GetMaxAttempts())
 	}
 	q := open(tx, cmd.GetQueue())
-	if duplicate := q.duplicate(cmd.GetDedupId()); duplicate != nil {
+	if duplicate := q.duplicate(cmd); duplicate != nil {
 		return duplicate, nil
 	}
 	if cmd.GetEvict() > 0 {
@@ -92,6 +94,9 @@ func Enqueue(tx Tx, cmd *logv1.Enqueue) (*logv1.EnqueueResult, *logv1.Refusal) {
 	q.rec.LastJobId++
 	q.rec.EnqueuedTotal++
 	j := newJob(tx, q.rec.LastJobId, cmd)
+	if since(tx, format17) && j.rec.Headers[jobmeta.KeyHeader] == "" {
+		j.rec.KeySuffix = keySuffix(tx, q.name)
+	}
 	body := cmd.GetBody()
 	if body == nil {
 		body = []byte{} // nil would mean no record
@@ -106,22 +111,34 @@ func Enqueue(tx Tx, cmd *logv1.Enqueue) (*logv1.EnqueueResult, *logv1.Refusal) {
 }
 
 // duplicate returns the result of an Enqueue whose deduplication ID is in use, and otherwise nil.
-func (q *openQueue) duplicate(dedupID string) *logv1.EnqueueResult {
-	if dedupID == "" {
+func (q *openQueue) duplicate(cmd *logv1.Enqueue) *logv1.EnqueueResult {
+	if cmd.GetDedupId() == "" {
 		return nil
 	}
-	id, found := dedupJob(q.tx, q.name, dedupID)
+	id, found := dedupJob(q.tx, q.name, cmd.GetDedupId())
 	if !found {
 		return nil
 	}
-	result, frees := &logv1.EnqueueResult{JobId: id, Duplicate: true}, q.rec.GetPolicy().GetFreeDedupOnDeath()
-	if frees || since(q.tx, format15) {
-		result.State = mustJob(q.tx, q.name, id).rec.State
-	}
-	if frees && result.State == logv1.JobState_JOB_STATE_DEAD {
+	holder, result := mustJob(q.tx, q.name, id), &logv1.EnqueueResult{JobId: id, Duplicate: true}
+	key := jobmeta.Key(id, holder.rec.KeySuffix, holder.rec.Headers)
+	frees := since(q.tx, format17) || q.rec.GetPolicy().GetFreeDedupOnDeath()
+	if frees && holder.rec.State == logv1.JobState_JOB_STATE_DEAD || cmd.GetDedupByKey() && key != cmd.GetHeaders()[jobmeta.KeyHeader] {
 		return nil
 	}
+	if frees || since(q.tx, format15) {
+		result.State = holder.rec.State
+	}
+	if since(q.tx, format17) {
+		result.Key = key
+	}
 	return result
+}
+
+// keySuffix distinguishes a new job from those with its ID in other queues, namespaces and clusters.
+func keySuffix(tx Tx, queue string) uint64 {
+	hash := fnv.New64a()
+	_, _ = hash.Write(keys.I64(keys.I64(queueKey(tx, queue), tx.WallMS()), int64(tx.Clock()))) // it never fails
+	return max(hash.Sum64(), 1)
 }
 
 // jobs returns the number of jobs in all states.
@@ -159,7 +176,7 @@ func newJob(tx Tx, id uint64, cmd *logv1.Enqueue) *job {
 	return j
 }
 
-// dedupJob returns the unfinished job that has a dedup ID.
+// dedupJob returns the unfinished or dead job that has a dedup ID.
 func dedupJob(r Reader, queue, dedupID string) (uint64, bool) {
 	id := jobAt(r, dedupKey(r, queue, dedupID))
 	return id, id != 0

@@ -88,14 +88,15 @@ func (q *openQueue) next() *job {
 func (q *openQueue) grant(j *job, worker *storagev1.QueueWaiterRecord, waited bool) {
 	q.clearState(j)
 	q.takeToken()
-	if q.suspect(j) && !runsSuspect(q.tx, worker) {
-		q.tx.Set(suspectKey(q.tx, worker.GetLeaseId(), worker.GetCard()), jobColumns(q.name, j.id))
-	}
+	isolate := q.suspect(j) && !runsSuspect(q.tx, worker)
 	j.rec.Attempt++
 	j.rec.Receipt = int64(q.tx.NextRevision())
 	j.rec.LeaseId = worker.GetLeaseId()
 	j.rec.ClaimMs = worker.GetClaimMs()
 	j.rec.Worker = worker.GetCard()
+	if isolate {
+		q.isolate(j)
+	}
 	last := j.rec.Attempt >= j.rec.MaxAttempts
 	j.rec.Unconfirmed = worker.GetConfirms() && (waited || last)
 	limit := cmp.Or(j.rec.TimeoutMs, q.rec.GetPolicy().GetJobTimeoutMs())
@@ -210,5 +211,6 @@ func (j *job) claimed(r Reader, queue string) *logv1.ClaimedJob {
 		MayStart:    j.rec.MayStart,
 		Lane:        j.rec.Lane,
 		TimeoutMs:   j.timeLeft(r),
+		KeySuffix:   j.rec.KeySuffix,
 	}
 }

@@ -3,11 +3,10 @@ package recipes
 import (
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
-// Retained done jobs give way to new jobs (guarantee Q23). The table JobDone has those of all queues of
-// a namespace, in the order of their acks.
+// In 0.6.0, retained done jobs gave way to new jobs. This file applies its entries. The table JobDone has the
+// jobs that were retained in format 16, in the order of their acks.
 
 // freshResult is how long a done job stays below a limit, so that its producer can read the result.
 const freshResult Clock = 10_000
@@ -54,19 +53,9 @@ func evictFor(tx Tx, cmd *logv1.Enqueue) *logv1.Refusal {
 
 // evictOwn removes the done job with the lowest ID from a full queue, and reports whether there was one.
 func (q *openQueue) evictOwn() bool {
-	if q.rec.Done == 0 || !since(q.tx, format16) {
+	if q.rec.Done == 0 || !since(q.tx, format16) || since(q.tx, format17) {
 		return false
 	}
 	q.cancel(q.first(statePrefix(q.tx, q.name, logv1.JobState_JOB_STATE_DONE)), "")
 	return true
-}
-
-// FindEvictable reports whether the namespace has a done job that an Enqueue can remove.
-func FindEvictable(r Reader, _ *queryv1.FindEvictable) (*queryv1.FindEvictableResult, *logv1.Refusal) {
-	result, prefix := &queryv1.FindEvictableResult{}, keys.Prefix(r.Namespace(), keys.JobDone)
-	r.Scan(prefix, keys.After(prefix), func(_, _ []byte) bool {
-		result.Found = true
-		return false
-	})
-	return result, nil
 }

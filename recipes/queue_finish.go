@@ -20,7 +20,7 @@ const (
 	attemptCanceled = "canceled"
 )
 
-// resultDropped is the stored reason of an ack whose result the leader has removed.
+// resultDropped is the stored reason of an ack whose result a leader of 0.6.0 has removed.
 const resultDropped = "the result was dropped at a limit"
 
 // AckJob finishes a job. The job is kept for its own or the queue's retention time, or for an hour
@@ -33,6 +33,9 @@ func AckJob(tx Tx, cmd *logv1.AckJob) (*logv1.AckJobResult, *logv1.Refusal) {
 	q := open(tx, cmd.GetQueue())
 	q.rec.AckedTotal++
 	retain := cmp.Or(j.rec.RetainMs, q.rec.GetPolicy().GetRetainDoneMs())
+	if cmd.GetAtLimit() {
+		q.makeSpace(j, cmd.GetResult(), retain > 0)
+	}
 	if retain == 0 && len(cmd.GetResult()) > 0 {
 		retain = defaultRetainMS
 	}
@@ -220,7 +223,7 @@ func (q *openQueue) fail(j *job, how failure, due Clock) (dead bool) {
 	}
 	j.rec.Stack = how.stack
 	if lostWorker(how.outcome, how.reason) && q.isolated(j) {
-		how.reason = strings.TrimPrefix(how.reason+"; "+suspected, "; ")
+		how.reason = strings.TrimPrefix(how.reason+"; "+j.suspicion(), "; ")
 	}
 	if j.rec.Attempt >= j.rec.MaxAttempts {
 		q.bury(j, how.outcome, how.reason)
@@ -232,8 +235,8 @@ func (q *openQueue) fail(j *job, how failure, due Clock) (dead bool) {
 	return false
 }
 
-// bury marks a job as dead. Its group continues without it, but its dedup ID stays in
-// use, because the job may still be kicked. A policy can let a new job take it.
+// bury marks a job as dead. Its group continues without it. Its dedup ID selects it until a
+// new job takes that ID.
 func (q *openQueue) bury(j *job, outcome, reason string) {
 	j.remember(q.tx, outcome, reason)
 	q.clearState(j)

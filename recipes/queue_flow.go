@@ -105,6 +105,10 @@ func wakeQueue(tx Tx, queue string) {
 	if !paused(tx, &q.rec) {
 		q.endPause()
 	}
+	if q.rec.AwaitsSpace {
+		q.rec.AwaitsSpace = false
+		q.resetStall()
+	}
 	q.unblock()
 }
 
@@ -137,6 +141,8 @@ func claimable(r Reader, queue string, rec *storagev1.QueueRecord) ([]byte, quer
 		return nil, queryv1.HeldBy_HELD_BY_UNSPECIFIED
 	case paused(r, rec):
 		return nil, queryv1.HeldBy_HELD_BY_PAUSE
+	case rec.AwaitsSpace:
+		return nil, queryv1.HeldBy_HELD_BY_SPACE
 	case rec.Ready == rec.PausedReady:
 		return nil, queryv1.HeldBy_HELD_BY_LANE_PAUSE
 	case policy.GetMaxRunning() > 0 && rec.Claimed >= policy.GetMaxRunning():
@@ -177,6 +183,9 @@ func (q *openQueue) takeToken() {
 func (q *openQueue) armTimer(more bool) {
 	var due Clock
 	switch rate := q.rec.GetPolicy().GetRate(); {
+	case q.rec.AwaitsSpace:
+		next := later(q.tx, spaceCheckMS)
+		due = min(next, cmp.Or(Clock(q.rec.WakeMs), next))
 	case q.timerDue() && !paused(q.tx, &q.rec):
 		return
 	case more:
@@ -208,7 +217,7 @@ func (q *openQueue) setTimer(due Clock) {
 func (q *openQueue) dropFlow() {
 	if q.rec.Policy != nil || q.rec.Pause != nil || q.rec.WakeMs != 0 || q.rec.PausedLanes > 0 {
 		q.resumeLanes()
-		q.rec.Policy, q.rec.RateMissing, q.rec.RateAtMs = nil, 0, 0
+		q.rec.Policy, q.rec.RateMissing, q.rec.RateAtMs, q.rec.AwaitsSpace = nil, 0, 0, false
 		q.endPause()
 		q.unblock()
 	}

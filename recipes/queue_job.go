@@ -54,7 +54,7 @@ func (q *openQueue) setState(j *job, state logv1.JobState, due Clock) {
 		own(q.tx, j.rec.LeaseId, ownedClaim, jobColumns(q.name, j.id))
 	case logv1.JobState_JOB_STATE_DONE:
 		setColdTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
-		if since(q.tx, format16) {
+		if since(q.tx, format16) && !since(q.tx, format17) {
 			j.rec.DoneMs = max(int64(q.tx.Clock()), 1)
 			q.tx.Set(j.doneKey(q.tx, q.name), []byte{})
 		}
@@ -98,11 +98,11 @@ func (q *openQueue) clearState(j *job) {
 		clearTimer(q.tx, due, timerClaim, jobColumns(q.name, j.id))
 		disown(q.tx, j.rec.LeaseId, ownedClaim, jobColumns(q.name, j.id))
 		if q.isolated(j) {
-			q.tx.Delete(suspectKey(q.tx, j.rec.LeaseId, j.rec.Worker))
+			q.tx.Delete(j.suspectKey(q.tx))
 		}
 		j.rec.Receipt, j.rec.LeaseId, j.rec.ClaimMs = 0, 0, 0
 		j.rec.Worker, j.rec.Note, j.rec.Unconfirmed = nil, "", false
-		j.rec.TimeoutDueMs, j.rec.MayStart = 0, false
+		j.rec.TimeoutDueMs, j.rec.MayStart, j.rec.IsolatedUntilMs = 0, false, 0
 	case logv1.JobState_JOB_STATE_DONE:
 		clearColdTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
 		if j.rec.DoneMs != 0 {

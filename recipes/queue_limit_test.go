@@ -54,16 +54,17 @@ func TestQueueLimits(t *testing.T) {
 			run(t, state, recipes.Enqueue, &logv1.Enqueue{Queue: "other"}, 0)
 		}
 	})
-	// Promise Q23.
-	t.Run("done jobs give way", func(t *testing.T) {
+	// Guarantee Q23.
+	t.Run("done jobs give way only in format 16", func(t *testing.T) {
 		state := crowded(t, &storagev1.QueueRecord{Dead: 9_999_998})
 		for range 2 {
 			id := run(t, state, recipes.Enqueue, &logv1.Enqueue{Queue: "q", RetainMs: 1000}, 0).GetJobId()
 			job := run(t, state, recipes.ClaimJobs, &logv1.ClaimJobs{Queue: "q", LeaseId: 1}, 0).GetJobs()[0]
 			run(t, state, recipes.AckJob, &logv1.AckJob{Queue: "q", JobId: id, Receipt: job.GetReceipt()}, 0)
 		}
-		state.Format = 15
-		run(t, state, recipes.Enqueue, &logv1.Enqueue{Queue: "q"}, logv1.Reason_REASON_QUEUE_FULL)
+		for _, state.Format = range []uint32{15, 17} {
+			run(t, state, recipes.Enqueue, &logv1.Enqueue{Queue: "q"}, logv1.Reason_REASON_QUEUE_FULL)
+		}
 		state.Format = 16
 		for oldest := uint64(1); oldest <= 2; oldest++ {
 			if _, refusal := recipes.GetJob(state.Reader(1), &queryv1.GetJob{Queue: "q", JobId: oldest}); refusal != nil {

@@ -95,6 +95,8 @@ func (j *job) infoWithoutBody(r Reader, queue string) *queryv1.JobInfo {
 		Lane:        j.rec.Lane,
 		TimeoutMs:   j.rec.TimeoutMs,
 		TimeoutInMs: j.timeLeft(r),
+		KeySuffix:   j.rec.KeySuffix,
+		Suspect:     (j.rec.State == logv1.JobState_JOB_STATE_READY || j.rec.State == logv1.JobState_JOB_STATE_DELAYED) && j.keepsLosingWorkers(),
 	}
 	if j.rec.BackoffMs != defaultBackoffMS || j.rec.MaxBackoffMs != defaultMaxBackoff {
 		info.BackoffMs, info.MaxBackoffMs = j.rec.BackoffMs, j.rec.MaxBackoffMs
@@ -228,7 +230,7 @@ func queueStats(r Reader, queue string, rec *storagev1.QueueRecord) *queryv1.Que
 
 // stalled returns for how long jobs have waited for claimed ones without any new claim, or nil if none do.
 func stalled(r Reader, rec *storagev1.QueueRecord, stats *queryv1.QueueStats) *int64 {
-	if rec.Claimed == 0 || rec.Ready+rec.Blocked == rec.PausedReady || rec.StallFromMs == 0 || stats.Pause != nil || stats.HeldBy == queryv1.HeldBy_HELD_BY_RATE {
+	if rec.Claimed == 0 || rec.Ready+rec.Blocked == rec.PausedReady || rec.StallFromMs == 0 || stats.Pause != nil || stats.HeldBy == queryv1.HeldBy_HELD_BY_RATE || rec.AwaitsSpace {
 		return nil
 	}
 	ms := int64(r.Clock()) - max(rec.StallFromMs, rec.GetPause().GetUntilMs()) // the pause's timer may not have fired

@@ -27,6 +27,7 @@ type simJob struct {
 	group       string
 	anyOrder    bool
 	dedup       string
+	lostDedup   bool
 	attempt     int32
 	maxAttempts int32
 	backoff     int64
@@ -74,11 +75,21 @@ func (q *simQueue) line() []*simJob {
 	})
 }
 
-func (q *simQueue) enqueue(j *simJob, delay int64) (id uint64, duplicate bool) {
-	for _, other := range q.jobs {
-		if j.dedup != "" && other.dedup == j.dedup && other.state != gone && other.state != done {
-			return other.id, true
+// holder returns the job that a deduplication ID selects, or nil.
+func (q *simQueue) holder(dedup string) *simJob {
+	for _, j := range q.jobs {
+		if dedup != "" && j.dedup == dedup && j.state != gone && j.state != done && !j.lostDedup {
+			return j
 		}
+	}
+	return nil
+}
+
+func (q *simQueue) enqueue(j *simJob, delay int64) (id uint64, duplicate bool) {
+	if other := q.holder(j.dedup); other != nil && other.state != dead {
+		return other.id, true
+	} else if other != nil {
+		other.lostDedup = true
 	}
 	q.revision++
 	j.id = uint64(len(q.jobs) + 1)
@@ -279,7 +290,7 @@ func (q *simQueue) kick(jobs []*simJob) {
 	q.revision++
 	for _, j := range jobs {
 		if j.state == dead {
-			j.attempt = 0
+			j.attempt, j.lostDedup = 0, j.lostDedup && q.holder(j.dedup) != nil
 		}
 		q.lineUp(j, 0)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
@@ -11,11 +12,17 @@ import (
 
 // A job that crashes its worker ends the attempts of all jobs in that process, and they would meet again.
 // So a job that has lost its worker twice in a row, or once before its last attempt, is a suspect, and a
-// process runs one suspect at a time (guarantee Q24). The table JobSuspect has the job of each such process.
+// process starts no other suspect during the first 30 s of one (guarantee Q24). Without that bound, a suspect that
+// runs for hours, or waits for another one, would starve it. The table JobSuspect has the last suspect of each process.
 
 const (
 	// suspected is added to the reason of an attempt that a suspect has lost. It is stored.
 	suspected = "this job may crash its workers: it lost a worker before, and no other such job was running there"
+	// suspectedAmongOthers replaces it from format 17, in which earlier suspects may still be running.
+	suspectedAmongOthers = "this job may crash its workers: it lost a worker before, and was the last such job to start there"
+
+	// isolationMS is how long a suspect excludes others.
+	isolationMS = 30_000
 
 	// A suspect that no worker can take is delayed by at least postponeMS. Delays differ by up to
 	// postponeSpreadMS, so that short jobs follow each other closely.
@@ -25,10 +32,9 @@ const (
 )
 
 // suspect reports whether the job's next attempt must be isolated from other suspects.
-func (q *openQueue) suspect(j *job) bool {
-	if len(j.rec.History) == 0 || !since(q.tx, format16) {
-		return false
-	}
+func (q *openQueue) suspect(j *job) bool { return since(q.tx, format16) && j.keepsLosingWorkers() }
+
+func (j *job) keepsLosingWorkers() bool {
 	losses := 0
 	for _, attempt := range slices.Backward(j.rec.History) {
 		if lostWorker(attempt.Outcome, attempt.Reason) {
@@ -46,22 +52,53 @@ func lostWorker(outcome, reason string) bool {
 }
 
 // suspectKey identifies the process of a worker, or its session if the owner metadata does not name one.
-func suspectKey(r Reader, leaseID int64, worker *logv1.Card) []byte {
+// Containers can have the same host name and PID, so from format 17 the label counts too.
+func suspectKey(r Reader, leaseID int64, worker *logv1.Card, labeled bool) []byte {
 	if worker.GetHost() != "" && worker.GetPid() != 0 {
 		leaseID = 0
 	}
 	key := keys.I64(keys.Prefix(r.Namespace(), keys.JobSuspect), leaseID)
-	return append(keys.I64(key, worker.GetPid()), worker.GetHost()...)
+	key = append(keys.I64(key, worker.GetPid()), worker.GetHost()...)
+	if process := worker.GetLabels()[jobmeta.ProcessLabel]; labeled && process != "" {
+		key = append(append(key, 0), process...)
+	}
+	return key
 }
 
-// runsSuspect reports whether a worker's process has claimed a suspect, of any queue.
-func runsSuspect(r Reader, worker *storagev1.QueueWaiterRecord) bool {
-	return r.Get(suspectKey(r, worker.GetLeaseId(), worker.GetCard())) != nil
+// suspectKey returns the key of a claimed job's process, in the format of its claim.
+func (j *job) suspectKey(r Reader) []byte {
+	return suspectKey(r, j.rec.LeaseId, j.rec.Worker, j.rec.IsolatedUntilMs != 0)
+}
+
+// runsSuspect reports whether a suspect of any queue excludes others from a worker's process.
+func runsSuspect(tx Tx, worker *storagev1.QueueWaiterRecord) bool {
+	columns := tx.Get(suspectKey(tx, worker.GetLeaseId(), worker.GetCard(), since(tx, format17)))
+	if columns == nil || !since(tx, format17) {
+		return columns != nil
+	}
+	queue, id := timerJob(columns)
+	return Clock(mustJob(tx, queue, id).rec.IsolatedUntilMs) > tx.Clock()
+}
+
+// isolate makes a job that is being granted the suspect of its process.
+func (q *openQueue) isolate(j *job) {
+	if since(q.tx, format17) {
+		j.rec.IsolatedUntilMs = int64(later(q.tx, isolationMS))
+	}
+	q.tx.Set(j.suspectKey(q.tx), jobColumns(q.name, j.id))
 }
 
 // isolated reports whether a claimed job is the suspect of its process.
 func (q *openQueue) isolated(j *job) bool {
-	return len(j.rec.History) > 0 && bytes.Equal(q.tx.Get(suspectKey(q.tx, j.rec.LeaseId, j.rec.Worker)), jobColumns(q.name, j.id))
+	return len(j.rec.History) > 0 && bytes.Equal(q.tx.Get(j.suspectKey(q.tx)), jobColumns(q.name, j.id))
+}
+
+// suspicion returns what is added to the reason of an attempt that the suspect of a process has lost.
+func (j *job) suspicion() string {
+	if j.rec.IsolatedUntilMs != 0 {
+		return suspectedAmongOthers
+	}
+	return suspected
 }
 
 // excluded reports whether a ready job must not go to a worker. To bound the work of a command, that is no

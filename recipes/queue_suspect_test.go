@@ -51,7 +51,7 @@ func crashLoop(s *tally, claimFor string, queues ...string) (dead []*queryv1.Job
 func TestCrashingJobDiesAlone(t *testing.T) {
 	for _, attempts := range []int{2, 3, 10} {
 		for _, claimFor := range []string{"2s", "30s"} {
-			for format, want := range map[uint32]int{15: 8, 16: 1} {
+			for format, want := range map[uint32]int{15: 8, 16: 1, 17: 1} {
 				s := newTally(t)
 				s.state.Format = format
 				for i, body := range strings.Fields("a b crash c d e f g") {
@@ -61,7 +61,7 @@ func TestCrashingJobDiesAlone(t *testing.T) {
 				if len(dead) != want {
 					t.Fatalf("format %d, %d attempts, claims of %s: %d jobs are dead, want %d", format, attempts, claimFor, len(dead), want)
 				}
-				if last := dead[0].GetHistory()[attempts-1]; format == 16 &&
+				if last := dead[0].GetHistory()[attempts-1]; format >= 16 &&
 					(string(dead[0].GetBody()) != "crash" || !strings.Contains(last.GetReason(), "may crash its workers")) {
 					t.Errorf("the dead job is %v", dead[0])
 				}
@@ -107,6 +107,45 @@ func TestSuspectsWaitForAFreeProcess(t *testing.T) {
 	s.expire(2000)
 	if q := s.queueStats(); q.GetClaimed() != 3 || q.GetDelayed() != 0 || q.GetWaitingWorkers() != 0 {
 		t.Errorf("the first worker did not get the last suspect: %v", q)
+	}
+}
+
+// Guarantee Q24: a suspect that keeps running, as when it waits for the other one, excludes it for 30 s.
+func TestSuspectsExcludeOthersForALimitedTime(t *testing.T) {
+	for format, want := range map[uint32]int64{16: 1, 17: 2} {
+		s := newTally(t)
+		s.state.Format = format
+		suspects(s, 3)
+		s.run("claim-jobs queue=q lease=1 max=8 claim=1h; claim-jobs queue=q lease=1 max=8 claim=1h wait=forever")
+		if s.expire(29_000); s.queueStats().GetClaimed() != 1 {
+			t.Fatalf("format %d, after 29 s: %v", format, s.queueStats())
+		}
+		if job, _ := recipes.GetJob(s.state.Reader(1), &queryv1.GetJob{Queue: "q", JobId: 2}); !job.GetJob().GetSuspect() {
+			t.Errorf("the waiting job is not shown as a suspect: %v", job)
+		}
+		if s.expire(2_000); s.queueStats().GetClaimed() != want {
+			t.Errorf("format %d, after 31 s: %v", format, s.queueStats())
+		}
+		s.state.Format = 17
+		if s.must("delete-queue queue=q"); len(s.state.Records(1, keys.JobSuspect)) > 0 {
+			t.Errorf("format %d: the process still counts as running a suspect", format)
+		}
+	}
+}
+
+// Guarantee Q24.
+func TestContainersAreDifferentProcesses(t *testing.T) {
+	s := newTally(t)
+	suspects(s, 3)
+	for i, c := range []struct {
+		process string
+		jobs    int
+	}{{"a", 1}, {"b", 1}, {"a", 0}} {
+		s.expire(2000)
+		claim := s.must(`claim-jobs queue=q lease=%d max=8 card='identity:"w" host:"h" pid:1 labels{key:"process" value:%q}'`, 1+i/2, c.process)
+		if jobs := claim.GetClaimJobs().GetJobs(); len(jobs) != c.jobs {
+			t.Errorf("claim %d got %v", i, jobs)
+		}
 	}
 }
 

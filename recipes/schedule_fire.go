@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strconv"
 
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
@@ -15,7 +16,6 @@ const (
 	// The headers of a job that a schedule made.
 	scheduleHeader = "schedule"
 	dueHeader      = "due-ms"
-	keyHeader      = "conclave-key"
 )
 
 // RunSchedule makes a job of a schedule now, unless that would break guarantee P4.
@@ -124,7 +124,7 @@ func makeJob(tx Tx, name string, s *storagev1.ScheduleRecord, due int64, schedul
 	}
 	headers[scheduleHeader], headers[dueHeader] = name, strconv.FormatInt(due, 10)
 	if scheduled && since(tx, format16) {
-		headers[keyHeader] = "schedule/" + name + "/" + headers[dueHeader]
+		headers[jobmeta.KeyHeader] = "schedule/" + name + "/" + headers[dueHeader]
 	}
 	job.Headers = headers
 	if since(tx, format7) && serial(s) {

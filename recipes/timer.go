@@ -147,7 +147,11 @@ func ExpireTimers(tx Tx, cmd *logv1.ExpireTimers) (*logv1.ExpireTimersResult, *l
 			continue
 		}
 		tx.Delete(timer.key)
-		work += fireCounted(tx, timer)
+		if cmd.GetResultsAtLimit() && keepAwaitingSpace(tx, timer) {
+			work++
+		} else {
+			work += fireCounted(tx, timer)
+		}
 	}
 	fired += fireCold(tx, limit-fired, stepWork-work)
 	due, found := NextDue(tx)

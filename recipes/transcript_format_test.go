@@ -177,7 +177,7 @@ func setFields(m protoreflect.Message) []protoreflect.FieldDescriptor {
 	var set []protoreflect.FieldDescriptor
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
-		if m.Has(fields.Get(i)) {
+		if m.Has(fields.Get(i)) && fields.Get(i).Name() != "key_suffix" { // every job has one; TestJobKeys checks them
 			set = append(set, fields.Get(i))
 		}
 	}

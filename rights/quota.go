@@ -46,7 +46,7 @@ func (g *Guard) QuotaAlarms(v Viewer) (visible []cluster.QuotaAlarm) {
 	}
 	for _, alarm := range g.cluster.QuotaAlarms() {
 		if !v.user.seesSize(alarm.ID) {
-			alarm.NearSize, alarm.UsedBytes = alarm.OverSize, 0
+			alarm.NearSize, alarm.UsedBytes = alarm.OverSize || alarm.RejectsJobs, 0
 		}
 		if (v.user.seesSize(alarm.ID) || v.user.enters(alarm.ID)) && (alarm.NearSize || alarm.Throttled) {
 			visible = append(visible, alarm)

@@ -24,12 +24,15 @@ func (h *inspectHandler) quotaFindings(s *overview.Scan) (found []*conclavev1.Fi
 			if a.UsedBytes > 0 {
 				usage = fmt.Sprintf("It is at %d%%. ", a.UsedBytes*100/a.MaxBytes)
 			}
+			if a.RejectsJobs {
+				summary = "Namespace {} is near its size quota, so new jobs are rejected"
+			}
 			if a.OverSize {
 				summary = "Namespace {} is over its size quota, so new locks, jobs and keys are rejected"
 			}
 			found = append(found, &conclavev1.Finding{
 				Kind: conclavev1.Finding_KIND_SIZE_QUOTA, Critical: a.OverSize, Summary: sentence.New(summary, a.Name),
-				Detail: sentence.New(usage + "Finish jobs, delete keys and compact, or raise --max-size"),
+				Detail: sentence.New(usage + "Finish jobs, purge done ones, delete keys and compact, or raise --max-size"),
 			})
 		}
 		if a.Throttled {

@@ -123,10 +123,17 @@ func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 	for _, shard := range status.GetShards() {
 		state, memory = state+shard.GetStateBytes(), memory+shard.GetMemoryBytes()
 	}
-	if limit := status.GetQuotaBytes(); limit > 0 && state > limit/100*nearPercent && !status.GetNoSpace() {
+	limit := status.GetQuotaBytes()
+	switch nearQuota := limit > 0 && state > limit/100*nearPercent; {
+	case status.GetNoSpace(), conditionOf(m).Aside():
+	case nearQuota && status.GetNearNoSpace():
+		w.add("members near their quota: {}; new jobs are rejected, so compact and defragment, purge done jobs, or raise --quota-backend-bytes", name)
+	case nearQuota:
 		w.add("members near their quota: {}; compact and defragment, or raise --quota-backend-bytes", name)
-	} else if status.GetNearNoSpace() && !status.GetNoSpace() {
-		w.add("members with little free disk space: {}; new jobs replace done ones, so free some space", name)
+	case status.GetNearNoSpace():
+		w.add("members with little free disk space: {}; new jobs are rejected, so free some space", name)
+	case status.GetFreeBytes() > 0 && status.GetFreeBytes() < status.GetMinFreeBytes()*3/2:
+		w.add("members with little free disk space: {}; free some space before they step aside", name)
 	}
 	if limit := status.GetMemoryLimitBytes(); limit > 0 && memory > limit/100*nearPercent && status.GetMemoryPressure() == 0 {
 		w.add("members near their memory limit: {}; "+memoryAdvice, name)

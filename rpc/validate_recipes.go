@@ -3,6 +3,7 @@ package rpc
 import (
 	"time"
 
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
@@ -44,7 +45,11 @@ func (c *check) enqueue(req *conclavev1.EnqueueRequest) {
 	c.duration("backoff.initial", req.GetBackoff().GetInitial(), 0, maxTTL)
 	c.duration("backoff.max", req.GetBackoff().GetMax(), time.Millisecond, maxTTL)
 	c.duration("retain", req.GetRetain(), 0, maxJobDelay)
-	c.labels("headers", req.GetHeaders())
+	c.labels("headers", jobmeta.LimitedHeaders(req.GetHeaders()))
+	key := req.GetHeaders()[jobmeta.KeyHeader]
+	if c.text("headers values", key, maxMapBytes); req.GetDedupByKey() && key == "" {
+		c.invalid("dedup_by_key", "requires the header "+jobmeta.KeyHeader)
+	}
 }
 
 func (c *check) claimJobs(req *conclavev1.ClaimJobsRequest) {

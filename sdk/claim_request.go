@@ -1,6 +1,8 @@
 package conclave
 
 import (
+	"crypto/rand"
+
 	"cmp"
 	"context"
 	"errors"
@@ -8,10 +10,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
 
 // maxAcksPerClaim is how many acks fit in a transaction beside a claim.
@@ -23,7 +29,7 @@ func (w *Worker) claimRequest(n int, cfg claimConfig) *conclavev1.ClaimJobsReque
 		LeaseId:  int64(w.session.id),
 		Max:      narrow(min(n, maxJobsPerCall)),
 		ClaimFor: durationpb.New(cfg.claimFor),
-		Card:     w.session.describe(cfg.purpose),
+		Card:     withProcess(w.session.describe(cfg.purpose)),
 		Confirms: true,
 	}
 }
@@ -165,4 +171,14 @@ func (w *Worker) cancelClaim(ctx context.Context) error {
 	}
 	_, err := mutate(ctx, s.client, procedures.CancelClaim, req, &req.RequestId)
 	return err
+}
+
+// processID distinguishes this process from containers that have the same host name and PID.
+var processID = rand.Text()[:13]
+
+// withProcess returns the owner metadata of a claim. Labels that are at their limits stay as they are.
+func withProcess(card *conclavev1.Card) *conclavev1.Card {
+	labeled := proto.CloneOf(card)
+	labeled.Labels = jobs.AddIfFits(card.GetLabels(), map[string]string{jobmeta.ProcessLabel: processID})
+	return labeled
 }

@@ -42,6 +42,7 @@ const (
 	HeldByMaxRunningPerLane HeldBy = "max-running-per-lane"
 	HeldByRate              HeldBy = "rate"
 	HeldByLanePause         HeldBy = "lane-pause"
+	HeldBySpace             HeldBy = "lack-of-space"
 )
 
 var heldByNames = map[conclavev1.HeldBy]HeldBy{
@@ -50,6 +51,7 @@ var heldByNames = map[conclavev1.HeldBy]HeldBy{
 	conclavev1.HeldBy_HELD_BY_MAX_RUNNING_PER_LANE: HeldByMaxRunningPerLane,
 	conclavev1.HeldBy_HELD_BY_RATE:                 HeldByRate,
 	conclavev1.HeldBy_HELD_BY_LANE_PAUSE:           HeldByLanePause,
+	conclavev1.HeldBy_HELD_BY_SPACE:                HeldBySpace,
 }
 
 // PolicyOption is a setting of a queue. Options: ExpireDead, FreeDedupOnDeath, JobTimeout, MaxRate,
@@ -96,7 +98,7 @@ func ExpireDead(d time.Duration) PolicyOption {
 	return policyOptionFunc(func(req *conclavev1.SetQueuePolicyRequest) { req.ExpireDead = durationpb.New(d) })
 }
 
-// FreeDedupOnDeath lets a new job take the deduplication ID of a dead one. By default, it is a duplicate.
+// FreeDedupOnDeath has no effect, because a job's death always frees its deduplication ID.
 func FreeDedupOnDeath(free bool) PolicyOption {
 	return policyOptionFunc(func(req *conclavev1.SetQueuePolicyRequest) { req.FreeDedupOnDeath = &free })
 }

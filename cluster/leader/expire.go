@@ -93,10 +93,8 @@ func (l *Leader) expireDue(ctx context.Context, expiry *duty, maxLag int64) bool
 	}
 	var commands []*logv1.Command
 	for _, namespace := range namespaces {
-		commands = append(commands, &logv1.Command{
-			NamespaceId: namespace,
-			Body:        &logv1.Command_ExpireTimers{ExpireTimers: &logv1.ExpireTimers{Limit: expireLimit}},
-		})
+		expire := &logv1.ExpireTimers{Limit: expireLimit, ResultsAtLimit: l.config.ResultsAtLimit != nil && l.config.ResultsAtLimit(namespace)}
+		commands = append(commands, &logv1.Command{NamespaceId: namespace, Body: &logv1.Command_ExpireTimers{ExpireTimers: expire}})
 	}
 	fired := int32(0)
 	for _, result := range expiry.propose(ctx, commands) {

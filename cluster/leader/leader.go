@@ -88,6 +88,8 @@ type Config struct {
 	Format func() uint32
 	// AtLimit reports whether a namespace lacks the disk space or memory for new jobs. It may be nil.
 	AtLimit func(namespace uint32) bool
+	// ResultsAtLimit is the same for the results of jobs.
+	ResultsAtLimit func(namespace uint32) bool
 	// NextLeaseDue returns the log clock of the first lease deadline. Default: none.
 	NextLeaseDue func() (ms int64, ok bool)
 	// RenewalDeadline returns the deadline of the lease that an encoded command renews, if it

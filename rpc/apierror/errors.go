@@ -121,7 +121,7 @@ func From(err error) *Error {
 		f.Info.RetryAfter = durationpb.New(overloadPause)
 		return f
 	case errors.Is(err, api.ErrNoSpace):
-		cause := "a node is low on disk space or over its quota; compact, delete in batches (deleted data uses space until it is compacted), purge retained jobs with `conclave queue purge QUEUE --state done,dead`, or free disk space: `conclave endpoint status` names the node, and `conclave namespace list` the largest namespaces"
+		cause := "a node is low on disk space or over its quota; compact, delete in batches (deleted data uses space until it is compacted), purge retained jobs with `conclave queue purge QUEUE --state done,dead`, or free disk space: `conclave status` names the node, and `conclave namespace list` the largest namespaces"
 		if full, ok := errors.AsType[*api.MemoryError](err); ok {
 			cause = full.Error()
 		}

@@ -76,6 +76,9 @@ func (e *Explainer) heldBack(depth int, s *queryv1.QueueStats) {
 			sentence.Count(policy.GetMaxRunningPerLane(), "running job"), sentence.Command("queue lanes", "", name))
 	case queryv1.HeldBy_HELD_BY_LANE_PAUSE:
 		e.say(depth, "each lane with a ready job is paused; to see them: {}", sentence.Command("queue lanes", "", name))
+	case queryv1.HeldBy_HELD_BY_SPACE:
+		e.say(depth, "the queue starts no job until there is space for results")
+		e.add(depth, overview.SpaceRemedy(name))
 	case queryv1.HeldBy_HELD_BY_RATE:
 		e.say(depth, "the queue starts at most {} in {}; to change that: {}",
 			sentence.Count(policy.GetRate().GetTokens(), "job"), sentence.Millis(policy.GetRate().GetPeriodMs()), sentence.Command("queue set", "--rate RATE", name))
@@ -154,6 +157,9 @@ func (e *Explainer) job(depth int, queue string, j *queryv1.JobInfo) {
 		e.say(depth, "job {} is dead after {}; to retry it: {}", id, sentence.Count(int64(j.GetAttempt()), "attempt"), kick)
 	default:
 		e.say(depth, "job {} is {}", id, strings.ToLower(strings.TrimPrefix(state.String(), "JOB_STATE_")))
+	}
+	if j.GetSuspect() {
+		e.say(depth+1, "it may crash its workers, so it is delayed while each worker's process is in the first 30 s of another such job")
 	}
 	if n := len(j.GetHistory()); n > 0 {
 		past := j.GetHistory()[n-1]

@@ -96,6 +96,12 @@ func (f *finder) checkQueue(q *queryv1.QueueStats, readySinceMs int64) {
 			Summary: sentence.New("{} dead in {}", sentence.Choose(q.GetDead(), "job is", "jobs are"), ref),
 		})
 	}
+	if q.GetHeldBy() == queryv1.HeldBy_HELD_BY_SPACE {
+		f.add(q.GetReady(), &conclavev1.Finding{
+			Kind: conclavev1.Finding_KIND_NO_SPACE_FOR_RESULTS, Critical: true, Resource: ref,
+			Summary: sentence.New("Queue {} starts no job, because there is no space for results", ref), Detail: SpaceRemedy(q.GetQueue()),
+		})
+	}
 	if waited := sentence.Millis(q.GetOldestReadyMs()); q.GetWorkers() == 0 && q.GetPause() == nil && waited > unattendedAfter {
 		f.add(q.GetReady(), &conclavev1.Finding{
 			Kind: conclavev1.Finding_KIND_NO_WORKER, Resource: ref, Since: translate.Timestamp(readySinceMs),
@@ -118,6 +124,12 @@ func (f *finder) checkQueue(q *queryv1.QueueStats, readySinceMs int64) {
 			Detail:  sentence.New("{} ready", sentence.Choose(q.GetReady(), "job is", "jobs are")),
 		})
 	}
+}
+
+// SpaceRemedy says how to continue a queue whose results have used the reserve.
+func SpaceRemedy(queue string) *conclavev1.Sentence {
+	return sentence.New("Raise the namespace's --max-size if it is near that quota; otherwise free disk space, or raise --quota-backend-bytes. "+
+		"Results also free their space when they expire, or with {}", sentence.Command("queue purge", "--state done", queue))
 }
 
 func (f *finder) checkSchedule(s *queryv1.ScheduleInfo) {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -24,6 +25,7 @@ func EnqueueCommand(req *conclavev1.EnqueueRequest) *logv1.Enqueue {
 		AnyOrder:    req.GetAnyOrder(),
 		Lane:        req.GetLane(),
 		TimeoutMs:   Millis(req.GetTimeout()),
+		DedupByKey:  req.GetDedupByKey(),
 	}
 	// Absent is the default; a zero that is given means no back-off at all.
 	if initial := req.GetBackoff().GetInitial(); initial != nil {
@@ -38,7 +40,9 @@ func EnqueueCommand(req *conclavev1.EnqueueRequest) *logv1.Enqueue {
 
 // EnqueueResponse returns the answer to a new job.
 func EnqueueResponse(revision int64, r *logv1.EnqueueResult) *conclavev1.EnqueueResponse {
-	return &conclavev1.EnqueueResponse{Revision: revision, JobId: r.GetJobId(), Duplicate: r.GetDuplicate(), State: conclavev1.JobState(r.GetState())}
+	return &conclavev1.EnqueueResponse{
+		Revision: revision, JobId: r.GetJobId(), Duplicate: r.GetDuplicate(), State: conclavev1.JobState(r.GetState()), Key: r.GetKey(),
+	}
 }
 
 // ClaimJobsCommand returns the claim that a request asks for.
@@ -56,8 +60,8 @@ func ClaimJobsCommand(req *conclavev1.ClaimJobsRequest) *logv1.ClaimJobs {
 }
 
 // ClaimJobsResponse returns the answer to a claim.
-func ClaimJobsResponse(revision int64, jobs []*logv1.ClaimedJob) *conclavev1.ClaimJobsResponse {
-	return &conclavev1.ClaimJobsResponse{Revision: revision, Jobs: Each(jobs, claimedJob)}
+func ClaimJobsResponse(revision int64, claimed []*logv1.ClaimedJob) *conclavev1.ClaimJobsResponse {
+	return &conclavev1.ClaimJobsResponse{Revision: revision, Jobs: Each(claimed, claimedJob)}
 }
 
 func claimedJob(j *logv1.ClaimedJob) *conclavev1.ClaimedJob {
@@ -69,7 +73,7 @@ func claimedJob(j *logv1.ClaimedJob) *conclavev1.ClaimedJob {
 		MaxAttempts: j.GetMaxAttempts(),
 		Priority:    j.GetPriority(),
 		Group:       j.GetGroup(),
-		Headers:     j.GetHeaders(),
+		Headers:     jobHeaders(j.GetJobId(), j.GetKeySuffix(), j.GetHeaders()),
 		ClaimFor:    Duration(j.GetClaimMs()),
 		Enqueued:    Timestamp(j.GetEnqueuedMs()),
 		Unconfirmed: j.GetUnconfirmed(),
@@ -77,6 +81,14 @@ func claimedJob(j *logv1.ClaimedJob) *conclavev1.ClaimedJob {
 		Lane:        j.GetLane(),
 		Timeout:     OptionalDuration(j.GetTimeoutMs()),
 	}
+}
+
+// jobHeaders adds the key to the headers of a job, unless that is its ID.
+func jobHeaders(id, keySuffix uint64, headers map[string]string) map[string]string {
+	if keySuffix == 0 {
+		return headers
+	}
+	return jobmeta.WithKey(headers, jobmeta.Key(id, keySuffix, headers))
 }
 
 // AckJobCommand returns the end of a job that a request reports.
@@ -132,7 +144,7 @@ func Job(j *queryv1.JobInfo) *conclavev1.Job {
 		Worker:      Card(j.GetWorker()),
 		Note:        j.GetNote(),
 		History:     Each(j.GetHistory(), jobAttempt),
-		Headers:     j.GetHeaders(),
+		Headers:     jobHeaders(j.GetJobId(), j.GetKeySuffix(), j.GetHeaders()),
 		Behind:      j.GetBehind(),
 		AnyOrder:    j.GetAnyOrder(),
 		LeaseId:     j.GetLeaseId(),

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
@@ -58,5 +59,5 @@ func (r row) op() (conclave.Op, error) {
 
 // addKey derives the job's key from the row's ID, which a replay keeps.
 func (r row) addKey(_ context.Context, headers map[string]string) {
-	headers[jobs.KeyHeader] = "outbox/" + r.uuid
+	headers[jobmeta.KeyHeader] = "outbox/" + r.uuid
 }

@@ -1,11 +1,9 @@
 package servertest
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -251,10 +249,9 @@ func TestClaimBounds(t *testing.T) {
 	}
 }
 
-// A dead job keeps its dedup ID, and the caller learns of it.
+// Guarantee Q5: the caller learns of an unfinished job, and a job's death frees its dedup ID.
 func TestEnqueueUnique(t *testing.T) {
-	var logged bytes.Buffer
-	c := dial(t, conclave.WithNamespace(alone(t).Namespace()), conclave.WithLogger(slog.New(slog.NewTextHandler(&logged, nil))))
+	c := alone(t)
 	ctx, q := t.Context(), c.Queue("reports")
 	enqueue := func(want conclave.JobState) conclave.JobID {
 		t.Helper()
@@ -272,18 +269,8 @@ func TestEnqueueUnique(t *testing.T) {
 	if err := q.Bury(ctx, id, "broken"); err != nil {
 		t.Fatal(err)
 	}
-	enqueue(conclave.JobDead)
-	if same, err := q.Enqueue(ctx, nil, conclave.WithDedup("daily")); err != nil || same != id {
-		t.Errorf("job %d, %v", same, err)
-	}
-	if !strings.Contains(logged.String(), "a dead-lettered job has the dedup ID") {
-		t.Errorf("logged: %s", &logged)
-	}
-	if err := q.Cancel(ctx, id, ""); err != nil {
-		t.Fatal(err)
-	}
 	if enqueue(0) == id {
-		t.Error("the canceled job is back")
+		t.Error("the dead job has swallowed a new one")
 	}
 }
 

@@ -16,8 +16,7 @@ test("a producer gets a typed result, or the error", async () => {
   await queue.enqueue(70_000, { dedupId: "huge" });
   assert.equal((await waiting).outcome, "dead");
   assert.match((await queue.get({ dedupId: "huge" }))?.error ?? "", /cannot be stored/);
-  assert.equal((await queue.enqueue(1, { dedupId: "huge" })).state, "dead");
-  await queue.set({ freeDedupOnDeath: true, retainDoneMs: 1000, expireDeadMs: 2000 });
+  await queue.set({ retainDoneMs: 1000, expireDeadMs: 2000 });
   const { retainDoneMs, expireDeadMs } = await queue.flow();
   assert.deepEqual(
     [retainDoneMs, expireDeadMs, (await queue.enqueue(1, { dedupId: "huge" })).duplicate],

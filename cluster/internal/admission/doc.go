@@ -3,7 +3,8 @@
 //
 // Measurements (disk space, memory, the usage of namespaces) know nothing of commands. classify.go is the
 // only place that says which limits apply to a command, and testdata/table.golden shows the result.
-// exempt.go and queues.go bound what the admitted commands store, and evict.go lets jobs replace done ones.
+// exempt.go and queues.go bound what the admitted commands store, and jobs.go keeps jobs and results
+// from reaching a limit.
 //
 // It may import api, replica, peers, diskspace and quota. Gate.Run owns its goroutine.
 package admission

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -94,7 +95,11 @@ func (t *trimmer) claim(claim *logv1.ClaimJobs, reached limits) {
 	if card := claim.GetCard(); card.SizeVT() > shortText {
 		t.cut(&card.Identity, shortText)
 		t.cut(&card.Host, shortText)
+		process := card.Labels[jobmeta.ProcessLabel]
 		card.Purpose, card.Labels, t.changed = "", nil, true
+		if t.cut(&process, shortText/3); process != "" {
+			card.Labels = map[string]string{jobmeta.ProcessLabel: process}
+		}
 	}
 	if claim.GetMax() > 1 && reached != memoryLimit && t.queue(t.command, claim.GetQueue()).GetClaimed() >= manyJobs {
 		claim.Max, t.changed = 1, true
@@ -111,11 +116,6 @@ func (t *trimmer) jobs() {
 		t.cut(&bury.Stack, 0)
 	}
 	eachOperation(t.command, func(op operation) {
-		if ack := op.GetAckJob(); len(ack.GetResult()) > 0 {
-			ack.Result, ack.ResultDropped, t.changed = nil, true, true
-			t.gate.dropped.Warn().Uint32("namespace_id", t.command.GetNamespaceId()).Str("queue", ack.GetQueue()).
-				Msg("dropping the results of acked jobs at a disk limit or size quota: free space, raise the limit, or pause the queue")
-		}
 		if nack := op.GetNackJob(); nack != nil {
 			t.cut(&nack.Reason, shortText)
 			nack.Stack, nack.AtLimit, t.changed = "", true, true

@@ -36,7 +36,9 @@ type Options struct {
 	Hosts func(node string, shard uint64) bool
 	// Learner reports whether a node has no vote. It may be nil.
 	Learner func(node string) bool
-	Log     zerolog.Logger
+	// Format returns the cluster's command format.
+	Format func() uint32
+	Log    zerolog.Logger
 }
 
 // Shard is the replica that proposes commands.
@@ -56,8 +58,6 @@ type Gate struct {
 	deletes deleteGrants
 	// The reserves of new sessions, of waits for jobs, and of queues that a policy or a pause creates.
 	sessions, waits, queues reserve
-	// dropped logs dropped results, and evicting that done jobs are removed early.
-	dropped, evicting zerolog.Logger
 	// used is the last measurement of the memory.
 	used atomic.Int64
 	// grew is when that last rose quickly, and attributed when most was updated. They belong to Run.
@@ -70,7 +70,7 @@ func New(opts Options) *Gate {
 		return opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second})
 	}
 	return &Gate{
-		opts: opts, dropped: seldom(), evicting: seldom(),
+		opts:     opts,
 		sessions: reserve{of: "sessions", exhausted: seldom()},
 		waits:    reserve{of: "waits for jobs", exhausted: seldom()},
 		queues:   reserve{of: "new queues", exhausted: seldom()},
@@ -125,7 +125,8 @@ type batch struct {
 	granted int64
 }
 
-// check returns why a command is rejected, or nil. It decodes the command only at a limit, and may then trim it.
+// check returns why a command is rejected, or nil. It decodes the command only near a limit or under a size quota,
+// and may then trim it.
 func (b *batch) check(c *candidate) error {
 	tenant := b.gate.opts.Tenant(entry.NamespaceOf(c.encoded))
 	reached := b.nodes.reached
@@ -137,10 +138,8 @@ func (b *batch) check(c *candidate) error {
 			return err
 		}
 	}
-	if c.replaces || b.nodes.near || tenant.Crowded() {
-		if err := b.evict(c); err != nil {
-			return err
-		}
+	if err := b.checkJobs(c, tenant); err != nil {
+		return err
 	}
 	if tenant != nil && entry.MarksOf(c.encoded).Grows {
 		if taken, wait := tenant.TakeWrite(); taken {
@@ -149,6 +148,7 @@ func (b *batch) check(c *candidate) error {
 			return tenant.RejectByWrites(wait)
 		}
 	}
+	tenant.Admit(c.size)
 	if !b.nodes.tight {
 		return nil
 	}
@@ -165,9 +165,6 @@ func (b *batch) check(c *candidate) error {
 // checkSpace checks and trims a command at some of the spaceLimits. tenant may be nil.
 func (b *batch) checkSpace(c *candidate, tenant *quota.Tenant, reached limits) error {
 	blocking := b.blocking(c, reached)
-	if blocking != 0 && blocking&^storageLimits == 0 && b.canEvict(c) {
-		blocking = 0
-	}
 	if blocking == 0 && !b.reserveQueue(c) {
 		blocking = reached
 	}
@@ -199,8 +196,8 @@ type candidate struct {
 	decoded *logv1.Command
 	// trimmed is set if encoded is no longer what the caller submitted.
 	trimmed bool
-	// replaces is set if it is admitted at a limit only because its jobs replace done ones.
-	replaces bool
+	// size estimates what it stores, if its namespace has a size quota.
+	size int64
 }
 
 // decode returns the command. A malformed one has no fields, so all limits apply to it.

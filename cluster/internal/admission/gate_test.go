@@ -21,6 +21,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // rig is a gate with fixed measurements, and a shard whose leader queues commands but decides none.
@@ -32,13 +33,15 @@ type rig struct {
 	state   measured
 	leader  *leader.Leader
 	claims  chan []byte
+	format  uint32
 }
 
 func newRig(t *testing.T) *rig {
-	r := &rig{t: t, claims: make(chan []byte), state: measured{keyBytes: func(uint32, []byte, []byte) int64 { return 80 << 20 }}}
+	r := &rig{t: t, format: entry.Format, claims: make(chan []byte), state: measured{keyBytes: func(uint32, []byte, []byte) int64 { return 80 << 20 }}}
 	r.Gate = New(Options{
 		Name: "self", Disk: func() *diskspace.Measurement { return &r.disk }, Reports: func() peers.Reports { return r.reports },
 		Tenant: func(uint32) *quota.Tenant { return nil }, Hosts: func(node string, _ uint64) bool { return node != "elsewhere" },
+		Format: func() uint32 { return r.format },
 	})
 	r.leader = leader.New(r, r.state, leader.Config{MaxOps: 1 << 20, MaxBytes: 1 << 30})
 	return r
@@ -102,7 +105,7 @@ func TestCommandsThatAreNotQueuedAreRefunded(t *testing.T) {
 func TestWorstNodeOfAShard(t *testing.T) {
 	r, now := newRig(t), time.Now()
 	r.disk = diskspace.Measurement{State: 100, Spare: new(int64(500))}
-	worst := &peerv1.StatusResponse{NoSpace: true, ReserveUsed: true, MemoryPressure: critical, MostMemory: &peerv1.MemoryUse{}, SpareBytes: new(int64(1))}
+	worst := &peerv1.StatusResponse{NoSpace: true, ResultsAtLimit: true, MemoryPressure: critical, MostMemory: &peerv1.MemoryUse{}, SpareBytes: new(int64(1))}
 	r.reports = peers.Reports{
 		{Node: "dead", Status: worst, Asked: now.Add(-2 * peers.ReportLasts)},
 		{Node: "elsewhere", Status: worst, Asked: now},
@@ -116,7 +119,7 @@ func TestWorstNodeOfAShard(t *testing.T) {
 		{"x", &peerv1.StatusResponse{SpareBytes: new(int64(200))}, nodes{spare: math.MaxInt64}},
 		{"y", &peerv1.StatusResponse{SpareBytes: new(int64(199)), MemoryPressure: full}, nodes{reached: memoryLimit, fullest: "y", tight: true, spare: 199}},
 		{"near", &peerv1.StatusResponse{NearNoSpace: true}, nodes{reached: memoryLimit, fullest: "y", near: true, tight: true, spare: 199}},
-		{"z", worst, nodes{reached: diskLimit | memoryLimits, fullest: "z", most: worst.MostMemory, near: true, reserveUsed: true, tight: true, spare: 1}},
+		{"z", worst, nodes{reached: diskLimit | memoryLimits, fullest: "z", most: worst.MostMemory, near: true, resultsAtLimit: true, tight: true, spare: 1}},
 	} {
 		r.reports = append(r.reports, peers.NodeStatus{Node: step.node, Status: step.status, Asked: now})
 		if got := r.nodesOf(2); got != step.want {

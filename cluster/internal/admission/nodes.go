@@ -36,8 +36,8 @@ type nodes struct {
 	most    *peerv1.MemoryUse
 	// nearCritical is set if a node's memory is halfway from its limit to critical.
 	nearCritical bool
-	// near and reserveUsed are as in diskspace.Measurement.
-	near, reserveUsed bool
+	// These are as in diskspace.Measurement. Only this node's nearing is known.
+	near, nearing, resultsAtLimit bool
 	// tight is set if a command could delete more than spare, the bytes that may move to the history.
 	tight bool
 	spare int64
@@ -48,12 +48,12 @@ func (g *Gate) nodesOf(shard uint64) nodes {
 	disk := g.opts.Disk()
 	// No delete moves more than the whole state. Twice that also covers the writes until the next measurement.
 	tight := func(spare *int64) bool { return spare != nil && (disk.State == 0 || *spare < 2*disk.State) }
-	worst, highest := nodes{spare: math.MaxInt64}, none
+	worst, highest := nodes{spare: math.MaxInt64, nearing: disk.Nearing}, none
 	add := func(name string, s *peerv1.StatusResponse, memory int64) {
 		if s.NoSpace {
 			worst.reached |= diskLimit
 		}
-		worst.near, worst.reserveUsed = worst.near || s.NearNoSpace, worst.reserveUsed || s.ReserveUsed
+		worst.near, worst.resultsAtLimit = worst.near || s.NearNoSpace, worst.resultsAtLimit || s.ResultsAtLimit
 		if limit := s.MemoryLimitBytes; s.MemoryPressure != none && limit > 0 && memory >= limit+limit/16 {
 			worst.nearCritical = true
 		}
@@ -65,7 +65,7 @@ func (g *Gate) nodesOf(shard uint64) nodes {
 		}
 	}
 	add(g.opts.Name, &peerv1.StatusResponse{
-		NoSpace: disk.Short, NearNoSpace: disk.Near, ReserveUsed: disk.ReserveUsed, SpareBytes: disk.Spare,
+		NoSpace: disk.Short, NearNoSpace: disk.Near, ResultsAtLimit: disk.ResultsAtLimit, SpareBytes: disk.Spare,
 		MemoryPressure: g.Pressure(), MostMemory: g.most.Load(), MemoryLimitBytes: g.opts.MemoryLimit,
 	}, g.used.Load())
 	for _, r := range g.opts.Reports() {
@@ -84,12 +84,8 @@ func (g *Gate) nodesOf(shard uint64) nodes {
 
 // atLimit reports whether a namespace of a shard is at any limit.
 func (g *Gate) atLimit(shard uint64, namespace uint32) bool {
-	return g.LacksSpace(shard, namespace) || g.opts.Tenant(namespace).Throttled()
-}
-
-// LacksSpace reports whether a namespace of a shard is at a limit other than its write quota.
-func (g *Gate) LacksSpace(shard uint64, namespace uint32) bool {
-	return g.nodesOf(shard).reached != 0 || g.opts.Tenant(namespace).OverSize()
+	tenant := g.opts.Tenant(namespace)
+	return g.nodesOf(shard).reached != 0 || tenant.OverSize() || tenant.Throttled()
 }
 
 // binding reports whether a status is a current one of another node that votes. A node that is aside applies

@@ -59,7 +59,7 @@ func (s *applying) apply(reached limits, command *logv1.Command) (*logv1.Result,
 		s.t.Fatal(err)
 	}
 	c := candidate{encoded: encoded}
-	if err := (&batch{gate: s.Gate, to: s, nodes: nodes{reached: reached}}).check(&c); err != nil {
+	if err := (&batch{gate: s.Gate, to: s, nodes: nodes{reached: reached, near: reached&diskLimit != 0, resultsAtLimit: reached&diskLimit != 0}}).check(&c); err != nil {
 		return nil, err
 	}
 	if format := entry.MarksOf(c.encoded).Format; format > s.model.Format {

@@ -67,9 +67,10 @@ type Monitor struct {
 	last     atomic.Pointer[Measurement]
 	state    atomic.Int64
 	reserves atomic.Pointer[map[string]int64]
-	// overQuota and nearQuota are updated while measuring is held.
-	overQuota, nearQuota atomic.Bool
-	measuring, checking  sync.Mutex
+	// overQuota and quotaLevel are updated while measuring is held.
+	overQuota           atomic.Bool
+	quotaLevel          atomic.Int32
+	measuring, checking sync.Mutex
 	// lowSpace holds a token when reclaimWhileLow should free space.
 	lowSpace chan struct{}
 	// defragmenting is the pass that calls of Defragment share.

@@ -40,23 +40,36 @@ func (m *Monitor) watchQuota(ctx context.Context) {
 func (m *Monitor) measureQuota(ctx context.Context) {
 	m.measuring.Lock()
 	defer m.measuring.Unlock()
-	defer func() { m.nearQuota.Store(m.StateBytes() > m.opts.Quota/10*9) }()
-	over := func() bool { return m.StateBytes() > m.opts.Quota }
-	if !m.overQuota.Load() {
-		// Overwritten records and uncompressed writes in memory must not raise an alarm that
-		// would end a moment later. So flush first, then rewrite tables for a limited time.
-		ctx, cancel := context.WithTimeout(ctx, beforeAlarmTimeout)
-		defer cancel()
-		for _, least := range []int64{math.MaxInt64, 0} {
-			for _, s := range m.replicas.All() {
-				if !over() {
-					return
-				}
-				reclaim(ctx, s, least)
+	near := m.opts.Quota / 10 * 9
+	// Overwritten records and uncompressed writes in memory must not raise an alarm that would end a moment later.
+	if quotaLevel(m.quotaLevel.Load()) < nearQuota && m.StateBytes() > near {
+		m.quotaLevel.Store(int32(nearingQuota))
+		m.shrinkTo(ctx, near)
+	} else if !m.overQuota.Load() {
+		m.shrinkTo(ctx, m.opts.Quota)
+	}
+	state, level := m.StateBytes(), belowQuota
+	if state > (near+m.opts.Quota)/2 {
+		level = resultsAtQuota
+	} else if state > near {
+		level = nearQuota
+	}
+	m.quotaLevel.Store(int32(level))
+	m.overQuota.Store(state > m.opts.Quota)
+}
+
+// shrinkTo flushes, and then rewrites tables for a limited time, while the state is larger than a size.
+func (m *Monitor) shrinkTo(ctx context.Context, size int64) {
+	ctx, cancel := context.WithTimeout(ctx, beforeAlarmTimeout)
+	defer cancel()
+	for _, least := range []int64{math.MaxInt64, 0} {
+		for _, s := range m.replicas.All() {
+			if m.StateBytes() <= size {
+				return
 			}
+			reclaim(ctx, s, least)
 		}
 	}
-	m.overQuota.Store(over())
 }
 
 // catchUp waits until this node has applied what was acknowledged before the call, if there is a quorum.

@@ -18,7 +18,7 @@ const (
 	reclaimKeeps = 100
 	// worthReclaiming is how many bytes deleted records must take for reclaimWhileLow to rewrite tables:
 	// busy tables always have some. That is an estimate, which misses large values among small
-	// ones. So while writes are rejected, tables are rewritten whatever it says, but only for
+	// ones. So while jobs are rejected, tables are rewritten whatever it says, but only for
 	// one part in reclaimAllShare of the time, and at least each reclaimAllPause.
 	worthReclaiming = 1 << 20
 	reclaimAllShare = 10
@@ -37,12 +37,13 @@ func (m *Monitor) reclaimWhileLow(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		began, least := time.Now(), int64(worthReclaiming)
-		if m.Usage().Short && began.After(nextAll) {
+		began, least, last := time.Now(), int64(worthReclaiming), m.Last()
+		onlyNearQuota := last.quota >= nearQuota && !last.Short && last.Free >= 2*last.Least // the log does not count for it
+		if last.Near && began.After(nextAll) {
 			least = 0
 		}
 		for _, s := range m.replicas.All() {
-			if applied := s.State().Applied(); applied > cut[s.Shard()]+reclaimKeeps {
+			if applied := s.State().Applied(); applied > cut[s.Shard()]+reclaimKeeps && !onlyNearQuota {
 				cut[s.Shard()] = applied
 				s.CompactLog(ctx, reclaimKeeps)
 			}

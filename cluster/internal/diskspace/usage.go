@@ -28,22 +28,43 @@ type Measurement struct {
 	Spare *int64
 	// State is at least the size of this node's replicas on disk; 0 if unknown.
 	State int64
-	// Near is set from a little before the node is short. ReserveUsed is set if it has used a quarter of the
-	// space that must stay free, or if removing records would not help.
-	Near, ReserveUsed bool
+	// Near is set from a little before the node is short, and ResultsAtLimit from halfway between the two.
+	Near, ResultsAtLimit bool
+	// Nearing is set while the node reclaims space to find out whether it is near its quota.
+	Nearing bool
+	// ReserveUsed is set if it has used a quarter of the space that must stay free, or if removing records
+	// would not help.
+	ReserveUsed bool
 
 	// LowOnDisk is set if the node is short for another reason than its quota.
 	LowOnDisk bool
 
 	// lacked is when it last had too little.
-	lacked    time.Time
-	nearQuota bool
+	lacked time.Time
+	quota  quotaLevel
+}
+
+// quotaLevel is how much of its quota the state takes.
+type quotaLevel int32
+
+const (
+	belowQuota quotaLevel = iota
+	nearingQuota
+	nearQuota
+	resultsAtQuota
+)
+
+// addQuota sets the fields that depend on the level of the quota.
+func (m *Measurement) addQuota(level quotaLevel) *Measurement {
+	m.quota, m.Nearing = level, level == nearingQuota
+	m.Near, m.ResultsAtLimit = m.Near || m.Short || level >= nearQuota, m.ResultsAtLimit || m.Short || level >= resultsAtQuota
+	return m
 }
 
 // QuotaOnly returns the measurement as if the disk had ample space.
 func (m *Measurement) QuotaOnly() *Measurement {
 	usage := Usage{Free: m.Free, Least: m.Least, OverQuota: m.OverQuota, Short: m.OverQuota}
-	return &Measurement{Usage: usage, Alarm: m.OverQuota, State: m.State, Near: m.OverQuota || m.nearQuota}
+	return (&Measurement{Usage: usage, Alarm: m.OverQuota, State: m.State}).addQuota(m.quota)
 }
 
 // next returns the measurement that follows this one, and decides whether the node is short:
@@ -57,7 +78,8 @@ func (m *Measurement) next(u Usage, state int64, now time.Time) *Measurement {
 	next.LowOnDisk = now.Sub(next.lacked) < freeLasts
 	next.Short = next.LowOnDisk || u.OverQuota
 	next.Alarm = next.Short
-	next.Near, next.ReserveUsed = next.Short || u.Free < u.Least+u.Least/2, u.LogFull || u.Free < u.Least-u.Least/4
+	next.Near, next.ResultsAtLimit = u.Free < u.Least+u.Least/2, u.Free < u.Least+u.Least/4
+	next.ReserveUsed = u.LogFull || u.Free < u.Least-u.Least/4
 	if u.Least > 0 { // half, because compactions write new tables before they remove the old ones
 		next.Spare = new((u.Free - u.Least/2) / 2)
 	}

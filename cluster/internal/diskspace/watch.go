@@ -80,7 +80,7 @@ func (m *Monitor) checkDisk(ctx context.Context) error {
 	m.reserves.Store(&reserves)
 	// Reclaiming takes some space itself: without any, the attempt would end the
 	// process.
-	if (own.Free < 2*own.Least || own.OverQuota || apart && logFree < 2*logLeast) && free > own.Least/8 {
+	if (own.Free < 2*own.Least || own.OverQuota || m.Last().Near || apart && logFree < 2*logLeast) && free > own.Least/8 {
 		select {
 		case m.lowSpace <- struct{}{}:
 		default:
@@ -89,7 +89,7 @@ func (m *Monitor) checkDisk(ctx context.Context) error {
 	return nil
 }
 
-// reserve adds the free space below which a node reclaims space. It begins to remove done jobs a little below that.
+// reserve adds the free space below which a node reclaims space. It begins to reject new jobs a little below that.
 func reserve(reserves map[string]int64, dir string, least, pending int64) {
 	ids, _ := fileutil.DiskIDs(dir)
 	for _, id := range ids {
@@ -117,9 +117,7 @@ func (m *Monitor) pending() (bytes int64) {
 // record stores a measurement, and logs when the node's alarm begins or ends.
 func (m *Monitor) record(ctx context.Context, usage Usage) {
 	last := m.Last()
-	own := last.next(usage, m.state.Load(), time.Now())
-	own.nearQuota = m.nearQuota.Load()
-	own.Near = own.Near || own.nearQuota
+	own := last.next(usage, m.state.Load(), time.Now()).addQuota(quotaLevel(m.quotaLevel.Load()))
 	if last.Short && !own.Short { // the leaders must accept writes by the time that this node lists no alarm
 		ending := *own
 		ending.Alarm = true

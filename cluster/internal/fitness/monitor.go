@@ -83,10 +83,12 @@ func (m *Monitor) log(before condition.Condition, v verdict) {
 	}
 }
 
-// Disk returns the state of this node's disk as far as it limits the cluster's writes. It takes no lock.
+// Disk returns the state of this node's disk as far as it limits the cluster's writes. A disk without ample
+// space limits nothing if the node can step aside, since a quorum with ample space then sets the limits.
+// It takes no lock.
 func (m *Monitor) Disk() *diskspace.Measurement {
 	disk := m.opts.Disk()
-	if disk.LowOnDisk && m.verdict.Load().excused {
+	if (disk.LowOnDisk || disk.Free < ampleFactor*disk.Least) && m.verdict.Load().excused {
 		return disk.QuotaOnly()
 	}
 	return disk

@@ -21,6 +21,8 @@ type Alarm struct {
 	UsedBytes, MaxBytes, MaxWrites int64
 	// NearSize is also set if OverSize is. Throttled is set if it has recently exceeded its write quota.
 	NearSize, OverSize, Throttled bool
+	// RejectsJobs is set within 1% of the quota from the size that jobs may fill.
+	RejectsJobs bool
 }
 
 // Report returns the alarms that this node has measured, those that reject writes first. Its cost does not
@@ -57,6 +59,7 @@ func (m *Monitor) Alarms(reported []*peerv1.QuotaAlarm) []Alarm {
 		a.Name, a.ID, a.MaxBytes, a.MaxWrites = ns.GetName(), ns.GetId(), ns.GetQuota().GetMaxBytes(), ns.GetQuota().GetMaxWrites()
 		a.UsedBytes, a.Throttled = max(a.UsedBytes, r.GetUsedBytes()), a.Throttled || r.GetThrottled() && a.MaxWrites > 0
 		a.NearSize = near(a.UsedBytes, a.MaxBytes)
+		a.RejectsJobs = a.NearSize && a.UsedBytes > jobsLimit(a.MaxBytes)-a.MaxBytes/100
 		if a.OverSize = a.NearSize && a.UsedBytes > a.MaxBytes; a.NearSize || a.Throttled {
 			all[a.ID] = a
 		}

@@ -33,6 +33,8 @@ type Monitor struct {
 	shards map[uint64]*shard
 	// alarmed is a set of *Tenant that includes all with an alarm.
 	alarmed sync.Map
+	// wanting is a set of *Tenant whose jobs were rejected since the last round.
+	wanting sync.Map
 }
 
 // New returns a monitor that has no tenants until Run.
@@ -48,6 +50,12 @@ func (m *Monitor) Run(ctx context.Context) {
 	m.follow(m.catalog.Namespaces())
 	for {
 		var next <-chan time.Time
+		for key := range m.wanting.Range {
+			m.wanting.Delete(key)
+			if ns := key.(*Tenant).record.Load(); m.shards[ns.GetShardId()] != nil {
+				m.shards[ns.GetShardId()].markDue(ns.GetId())
+			}
+		}
 		if len(m.shards) > 0 {
 			for id, s := range m.shards {
 				local, _ := m.replicas.Replica(id)

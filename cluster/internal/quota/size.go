@@ -23,9 +23,6 @@ const (
 	maxIdlePause = 5 * time.Minute
 )
 
-// crowdedAt returns the size from which new jobs replace done ones.
-func crowdedAt(limit int64) int64 { return limit / 10 * 9 }
-
 // size is a namespace's size on this node's replica.
 type size struct {
 	used     atomic.Int64
@@ -33,8 +30,12 @@ type size struct {
 	// exceeded is set once used has been above the quota for sizeGrace, since above.
 	exceeded atomic.Bool
 	above    time.Time // belongs to Run
-	// crowded is set while used is above crowdedAt, from the end of a reclaim that did not bring it below that.
-	crowded atomic.Bool
+	// admitted is what this node has admitted as the leader since it measured used.
+	admitted atomic.Int64
+	// settled is the least size since the last reclaim, and so has no deleted records.
+	settled atomic.Int64
+	// wanted is the size of the last rejected jobs, until they would fit.
+	wanted atomic.Int64
 
 	// reclaiming is held from the decision to reclaim until the end. It protects what follows.
 	reclaiming sync.Mutex
@@ -44,6 +45,8 @@ type size struct {
 	revisions [2]int64
 	idlePause time.Duration
 }
+
+func (s *size) estimate() int64 { return s.used.Load() + s.admitted.Load() }
 
 // measure measures the tenants that are due. local is nil if the node has no replica.
 func (s *shard) measure(ctx context.Context, local *replica.Replica, reclaims *sync.WaitGroup) {
@@ -59,13 +62,15 @@ func (s *shard) measure(ctx context.Context, local *replica.Replica, reclaims *s
 }
 
 // measure updates a tenant's size, and starts a reclaim if one is due. It reports whether to measure
-// again even without a change: while the size is unknown, or above the limit.
+// again even without a change: while the size is unknown, or jobs do not fit.
 func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *sync.WaitGroup) (again bool) {
 	ns := t.record.Load()
+	admitted := t.size.admitted.Load()
 	usage := usageOf(ctx, local, ns.GetId())
 	t.size.measured.Store(usage != nil)
 	limit, rejected := ns.GetQuota().GetMaxBytes(), t.size.exceeded.Load()
-	above := t.size.observe(usage.GetBytes(), limit, time.Now())
+	t.size.observe(usage.GetBytes(), limit, time.Now())
+	t.size.admitted.Add(-admitted)
 	if near(usage.GetBytes(), limit) {
 		t.monitor.alarmed.LoadOrStore(t, nil)
 	}
@@ -73,19 +78,15 @@ func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *
 		local.Log().Warn().Str("namespace", ns.GetName()).Int64("used_bytes", usage.GetBytes()).Int64("max_bytes", limit).
 			Msg("the namespace is over its size quota, so writes that add data are rejected")
 	}
-	// With done jobs, the reclaim begins earlier, so that they can go before any write is rejected.
-	if !above && (limit == 0 || usage.GetBytes() <= crowdedAt(limit) || !hasDoneJobs(ctx, local, ns.GetId())) {
-		t.size.crowded.Store(false)
+	if limit == 0 || usage.GetBytes()+t.size.wanted.Load() <= jobsLimit(limit) {
+		t.size.wanted.Store(0)
 		return local != nil && usage == nil
 	}
-	if usage.GetBytes() > (crowdedAt(limit)+limit)/2 { // a reclaim can take longer than the rest lasts
-		t.size.crowded.Store(true)
-	}
-	if t.size.reclaiming.TryLock() {
+	if local != nil && t.size.reclaiming.TryLock() {
 		reclaims.Go(func() {
 			defer t.size.reclaiming.Unlock()
 			if t.size.reclaimIfDue(ctx, local, ns.GetId()) {
-				t.size.crowded.Store(usageOf(ctx, local, ns.GetId()).GetBytes() > crowdedAt(limit))
+				t.size.settled.Store(usageOf(ctx, local, ns.GetId()).GetBytes())
 			}
 		})
 	}
@@ -101,15 +102,12 @@ func usageOf(ctx context.Context, local *replica.Replica, namespace uint32) *que
 	return answer.GetGetUsage()
 }
 
-func hasDoneJobs(ctx context.Context, local *replica.Replica, namespace uint32) bool {
-	// After an error, the next measurement asks again.
-	answer, _ := local.State().Query(ctx, &queryv1.Query{NamespaceId: namespace, Body: &queryv1.Query_FindEvictable{FindEvictable: &queryv1.FindEvictable{}}})
-	return answer.GetFindEvictable().GetFound()
-}
-
 // observe records a measurement, and reports whether it is above the limit, which may be 0.
 func (s *size) observe(used, limit int64, now time.Time) bool {
 	s.used.Store(used)
+	if settled := s.settled.Load(); used < settled {
+		s.settled.CompareAndSwap(settled, used)
+	}
 	above := limit > 0 && used > limit
 	if !above {
 		s.above = time.Time{}

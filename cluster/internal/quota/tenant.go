@@ -32,17 +32,8 @@ func (t *Tenant) quota() *logv1.Quota {
 
 // OverSize reports whether the namespace is over its size quota. The tenant may be nil.
 func (t *Tenant) OverSize() bool {
-	if t == nil || !t.size.exceeded.Load() {
-		return false
-	}
-	// The record follows the catalog after a pause, and a raised quota must admit the next write.
-	limit := t.monitor.catalog.NamespaceByID(t.record.Load().GetId()).GetQuota().GetMaxBytes()
-	return limit > 0 && t.size.used.Load() > limit
+	return t != nil && t.size.exceeded.Load() && t.exceeds(t.size.used.Load(), func(quota int64) int64 { return quota })
 }
-
-// Crowded reports whether the namespace is so near its size quota that new jobs should replace done ones.
-// The tenant may be nil.
-func (t *Tenant) Crowded() bool { return t != nil && t.size.crowded.Load() }
 
 // TakeWrite takes a token of the write quota, or returns the time until the next one. It does neither
 // without such a quota. The tenant may be nil.

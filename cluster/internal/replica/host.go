@@ -43,6 +43,8 @@ type Options struct {
 	Format func() uint32
 	// AtLimit reports whether a namespace lacks the disk space or memory for new jobs. It may be nil.
 	AtLimit func(shard uint64, namespace uint32) bool
+	// ResultsAtLimit is the same for the results of jobs.
+	ResultsAtLimit func(shard uint64, namespace uint32) bool
 	// Progress returns the applied indexes of the reachable replicas of a shard, by node.
 	Progress func(shard uint64) map[string]uint64
 	// Tolerate makes a replica with a damaged file start degraded instead of quarantined, if its state opens.

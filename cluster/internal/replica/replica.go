@@ -97,7 +97,10 @@ func newReplica(h *Host, record datadir.Replica, dataShards int) *Replica {
 	leading := leader.Config{
 		Node: opts.Identity.Name, MaxOps: opts.MaxQueuedOps, MaxBytes: opts.MaxQueuedBytes, Now: opts.Now, Time: opts.Time, Log: r.log,
 		Floor: r.machine.Floor, Format: opts.Format, RoundTrip: func() time.Duration { return opts.Mux.RoundTrip() },
-		AtLimit:      func(namespace uint32) bool { return opts.AtLimit != nil && opts.AtLimit(shard, namespace) },
+		AtLimit: func(namespace uint32) bool { return opts.AtLimit != nil && opts.AtLimit(shard, namespace) },
+		ResultsAtLimit: func(namespace uint32) bool {
+			return opts.ResultsAtLimit != nil && opts.ResultsAtLimit(shard, namespace)
+		},
 		NextLeaseDue: machine.NextLeaseDue, RenewalDeadline: machine.RenewalDeadline, Schedules: machine.Schedules, OldSchedules: machine.OldSchedules,
 	}
 	r.asLeader = leader.New(raftLog{r}, r.machine, leading)

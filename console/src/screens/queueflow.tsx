@@ -100,7 +100,6 @@ export function Flow({ stats: { policy, pause, heldBy } }: { stats: QueueStats }
           ["Time limit", policy?.jobTimeout && `${duration(millis(policy.jobTimeout))} per attempt`],
           ["Done jobs", policy?.retainDone && `kept for ${duration(millis(policy.retainDone))}`],
           ["Dead jobs", policy?.expireDead && `kept for ${duration(millis(policy.expireDead))}`],
-          ["Deduplication IDs", policy?.freeDedupOnDeath ? "freed when a job dies" : undefined],
         ]}
       />
     </Card>

@@ -10,9 +10,6 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// KeyHeader has the key of a job. Clients remove it from a job's headers, which a handler may pass to other jobs.
-const KeyHeader = "conclave-key"
-
 // The SDK sets these during initialization, because only it can implement or apply an EnqueueOption.
 var (
 	// Request returns the request for a job. opts is a []conclave.EnqueueOption.
@@ -30,9 +27,15 @@ func (h Hook) AddHeaders(ctx context.Context, req *conclavev1.EnqueueRequest) {
 	if h == nil {
 		return
 	}
-	added, headers := make(map[string]string), make(map[string]string)
+	added := make(map[string]string)
 	h(ctx, added)
-	maps.Copy(headers, req.GetHeaders())
+	req.Headers = AddIfFits(req.GetHeaders(), added)
+}
+
+// AddIfFits returns a copy of headers or labels with those of the added ones that are new and fit, the smallest first.
+func AddIfFits(given, added map[string]string) map[string]string {
+	headers := make(map[string]string)
+	maps.Copy(headers, given)
 	bySize := func(a, b string) int { return cmp.Or(len(a)+len(added[a])-len(b)-len(added[b]), cmp.Compare(a, b)) }
 	for _, key := range slices.SortedFunc(maps.Keys(added), bySize) {
 		if _, own := headers[key]; own {
@@ -42,5 +45,5 @@ func (h Hook) AddHeaders(ctx context.Context, req *conclavev1.EnqueueRequest) {
 			delete(headers, key)
 		}
 	}
-	req.Headers = headers
+	return headers
 }

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
@@ -77,6 +78,9 @@ func checkHeaders(headers map[string]string) error {
 		if key == "" || !printable(key, "") || !printable(value, "\n\t") {
 			return fmt.Errorf("headers must have keys and values that are printable text, unlike %q", key)
 		}
+	}
+	headers = jobmeta.LimitedHeaders(headers)
+	for key, value := range headers {
 		size += len(key) + len(value)
 	}
 	if len(headers) > maxHeaders || size > maxHeaderBytes {

@@ -61,15 +61,18 @@ var followCases = map[string]func(*rig){
 			r.require(end.Value == want && end.Loss == "", "job %q has the result %q and the loss %q, want %q and none", key, end.Value, end.Loss, want)
 		}
 	},
-	// Guarantee Q25: a dropped result is reported whether or not the queue retains its job.
-	"DroppedResult": func(r *rig) {
+	// Guarantee Q23: a result is stored at a quota whether or not the queue retains its job.
+	"ResultAtAQuota": func(r *rig) {
 		r.enqueue(conclave.WithDedup("retained"))
 		_, err := r.root.Queue("q").Enqueue(r.brief(), nil, conclave.WithDedup("removed"))
 		r.must(err)
+		jobs, err := r.rival().Worker("q").Claim(r.brief(), 2)
+		r.must(err)
 		r.exceedQuota()
-		for _, key := range []string{"retained", "removed"} {
-			r.ackNext("42")
-			r.resultIsLost(key, "dropped", "RESULT_DROPPED")
+		for i, key := range []string{"retained", "removed"} {
+			r.must(jobs[i].Ack(r.brief(), conclave.WithResult([]byte("42"))))
+			end := r.do("follow", fields{"name": "q", "key": key, "read": true})
+			r.require(end.Value == "42" && end.Loss == "", "job %q has the result %q and the loss %q", key, end.Value, end.Loss)
 		}
 	},
 	"AckInATransaction": func(r *rig) {

@@ -80,11 +80,25 @@ var queueCases = map[string]func(*rig){
 		id := r.enqueue()
 		r.enqueue(conclave.WithHeaders(map[string]string{"conclave-key": "outbox/1", "trace": "t"}))
 		worker := r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": longTTL, "grace_ms": ttl})
-		first := worker.event("job")
+		first, key := worker.event("job"), r.jobIn(id, conclave.JobClaimed).Key
 		r.do("finish", fields{"of": worker, "job": id})
 		second := worker.event("job")
-		r.require(first.Key == id.String() && second.Key == "outbox/1", "the jobs have the keys %q and %q", first.Key, second.Key)
+		r.require(first.Key == key && key != id.String() && second.Key == "outbox/1", "the jobs have the keys %q and %q", first.Key, second.Key)
 		r.require(maps.Equal(second.Headers, map[string]string{"trace": "t"}), "the handler has the headers %q", second.Headers)
+	},
+
+	// Guarantee Q24: the host and PID do not identify a process in a container.
+	"ClaimNamesItsProcess": func(r *rig) {
+		ids, worker := []conclave.JobID{r.enqueue(), r.enqueue()}, r.work(1)
+		var processes []string
+		for _, id := range ids {
+			worker.event("job")
+			card := r.jobIn(id, conclave.JobClaimed).Worker
+			r.require(card.Host != "" && card.PID != 0, "the claim has the owner metadata %+v", card)
+			processes = append(processes, card.Labels["process"])
+			r.do("finish", fields{"of": worker, "job": id})
+		}
+		r.require(processes[0] != "" && processes[0] == processes[1], "the claims name the processes %q", processes)
 	},
 
 	"JobHeadersComeFromTheCaller": func(r *rig) {

@@ -28,8 +28,6 @@ func checkRefusals(b *book, t *tally) {
 	for i := range b.records {
 		if r := &b.records[i]; r.Outcome == history.Refused {
 			f.judge(i, r)
-		} else if r.Kind == history.DiskLimitMet && r.Return < f.lowDisk {
-			t.violation([]int{i}, "%s in %s, although no disk was filled", r.Reason, r.Value)
 		}
 	}
 }

@@ -7,16 +7,14 @@ import (
 )
 
 // checkTimers proves that no delay, backoff, claim, time limit, pause, refill, retention, wait, reservation or
-// lock-delay ends early, and that each ends within Options.Late, not counting outages. Only
-// the retention of a done job may end early, and only if a disk may be low (Q23).
+// lock-delay ends early, and that each ends within Options.Late, not counting outages.
 func checkTimers(b *book, t *tally) {
-	quiet, lowDisk := b.silences(), b.firstFault(diskFaults...)
+	quiet := b.silences()
 	for i := range b.records {
 		r := &b.records[i]
 		switch passed := r.Return - r.Call; r.Kind {
 		case history.TimerFired:
-			evicted := r.Key == history.DoneRetention && r.Return >= lowDisk
-			if t.checked(i); passed < r.TTL-drift(r.TTL) && !evicted {
+			if t.checked(i); passed < r.TTL-drift(r.TTL) {
 				t.violation([]int{i}, "%s of %v ended within %v", r.Key, r.TTL, passed)
 			}
 		case history.TimerPending:

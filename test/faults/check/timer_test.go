@@ -34,25 +34,21 @@ func TestTimers(t *testing.T) {
 }
 
 func TestOnlyADiskFaultExcusesADiskLimit(t *testing.T) {
-	evicted := lasting(history.TimerFired, 0, 1000)
-	evicted.Key = history.DoneRetention
-	met, rejected := lasting(history.DiskLimitMet, 0, 1000), lasting(history.NumberAdded, 0, 1000)
+	rejected := lasting(history.NumberAdded, 0, 1000)
 	refuse(&rejected, noSpace)
 	fault := func(id string, at time.Duration) history.Record {
 		return history.Record{Kind: history.FaultBegun, Key: id, Call: at}
 	}
 	for _, c := range []struct {
-		name               string
-		fault              history.Record
-		timers, rejections string
+		name       string
+		fault      history.Record
+		rejections string
 	}{
-		{"a full disk", fault("F17", 0), "", ""},
-		{"a later full disk", fault("F17", time.Minute), "ended within", "no disk was filled"},
-		{"full memory", fault("F34", 0), "ended within", "no disk was filled"},
+		{"a full disk", fault("F17", 0), ""},
+		{"a later full disk", fault("F17", time.Minute), "no disk was filled"},
+		{"full memory", fault("F34", 0), "no disk was filled"},
 	} {
-		requireFinding(t, c.name, checkTimers, c.timers, c.fault, evicted)
 		requireFinding(t, c.name, checkTimers, "ended within", c.fault, lasting(history.TimerFired, 0, 1000))
-		requireFinding(t, c.name, checkRefusals, c.rejections, c.fault, met)
 		requireFinding(t, c.name, checkRefusals, c.rejections, c.fault, rejected)
 	}
 }

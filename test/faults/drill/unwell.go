@@ -17,6 +17,7 @@ var Unwell = []Drill{
 	{Name: "slow-node", Proves: []string{"N1"}, nodes: 3, run: slowNode},
 	{Name: "full-node", Proves: []string{"N1"}, nodes: 3, run: fullNode},
 	{Name: "hung-node", Proves: []string{"N2"}, nodes: 3, run: hungNode},
+	{Name: "crowded-queues", Proves: []string{"N1", "Q5", "Q23", "Q24"}, nodes: 3, run: crowdedQueues},
 }
 
 // givesWayWithin is the time of guarantee N1.

@@ -22,7 +22,7 @@ var Simulated = []Fault{
 	{ID: "F35", Name: "restore-crash", Family: "mixed", Disks: true, Every: time.Second, Inject: restoreCrash,
 		What: "a node loses power while a namespace is saved or restored"},
 	{ID: "F36", Name: "drain-at-limit", Family: "load", Disks: true, Every: time.Second, Hold: time.Second, Inject: drainAtLimit,
-		Proves: []string{"Q25", "S5", "S6"},
+		Proves: []string{"Q23", "S5", "S6"},
 		What:   "a disk runs low, or a namespace reaches a quota: workers and waiters must still finish"},
 	{ID: "F37", Name: "undo-crash", Family: "mixed", Disks: true, Every: time.Second, Inject: undoCrash,
 		What: "a node loses power while deleted keys are reverted beside a writer, in a protected namespace"},
@@ -36,7 +36,7 @@ var Simulated = []Fault{
 	drilled("F42", "time-drills", "separate clusters have wrong clocks, stall, stop for longer than a TTL, and convert an old schedule", drill.Time...),
 	drilled("F43", "login-drills", "separate clusters revoke tokens and JWTs, require logins with ID tokens, and isolate tenants", drill.Logins...),
 	drilled("F44", "etcd-drills", "separate clusters serve etcd's v2 API, watches, maintenance calls and member calls", drill.Etcd...),
-	drilled("F45", "unwell-drills", "separate clusters have a slow, a full and a hung node, and then lose another", drill.Unwell...),
+	drilled("F45", "unwell-drills", "separate clusters have a slow, a full and a hung node, and then lose another; one runs jobs at a quota", drill.Unwell...),
 }
 
 // crashPoint is F33. Half of the time the node is down first, so that it needs a snapshot.

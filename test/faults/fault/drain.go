@@ -178,8 +178,8 @@ func (b *backlog) work(ctx context.Context, limit string) error {
 	return errors.Join(err, session.Close(ctx))
 }
 
-// attempt claims and finishes the job. Its payload must be dropped if puts are rejected before and after that,
-// and kept if they are not.
+// attempt claims and finishes the job. A result must be stored. A stack trace must be dropped if puts are rejected
+// before and after that, and kept if they are not.
 func (b *backlog) attempt(ctx context.Context, session *conclave.Session, limit string, finish func(*conclave.Job) error) error {
 	full := func() bool {
 		if limit == "write quota" { // a put would wait for the producer
@@ -200,16 +200,15 @@ func (b *backlog) attempt(ctx context.Context, session *conclave.Session, limit 
 	if err != nil {
 		return err
 	}
-	stored := len(job.Stack) + len(job.Result)
-	if full() == before && (stored > 0) == before {
-		return fmt.Errorf("the %s job stores a payload of %d bytes (puts are rejected: %t)", job.State, stored, before)
-	}
 	if job.State != conclave.JobDone {
+		if full() == before && (job.Stack != "") == before {
+			return fmt.Errorf("the %s job stores a stack trace of %d bytes (puts are rejected: %t)", job.State, len(job.Stack), before)
+		}
 		return nil
 	}
 	end, err := b.client.Queue("q").Wait(ctx, job.ID)
-	if err == nil && (end.ResultLoss == conclave.ResultDropped) != (stored == 0) {
-		return fmt.Errorf("Q25: a wait reports the loss %q for a result of %d bytes", end.ResultLoss, stored)
+	if err == nil && (end.ResultLoss != "" || len(end.Result) == 0) {
+		return fmt.Errorf("Q23: a wait returns a result of %d bytes and the loss %q", len(end.Result), end.ResultLoss)
 	}
 	return err
 }

@@ -287,7 +287,6 @@
 // Scenarios check their own results, and add a Complaint for a violation.
 //
 //	TrialEnded    Key (the scenario), Value (its namespace). Unknown: it ended early, for the Reason
-//	DiskLimitMet  Value (the namespace), Reason: a result that is correct only near or at a disk limit
 //
 // Of the harness itself (Workload 0):
 //

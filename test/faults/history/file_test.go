@@ -67,7 +67,7 @@ func TestNumbersStay(t *testing.T) {
 		{"Meetings", int(Meetings), 17}, {"RoundLeft", int(RoundLeft), 62},
 		{"Partitions", int(Partitions), 18}, {"GroupRested", int(GroupRested), 66},
 		{"Shutdowns", int(Shutdowns), 20}, {"ClockMoved", int(ClockMoved), 72}, {"ShardPlaced", int(ShardPlaced), 73},
-		{"WorkerDisrupted", int(WorkerDisrupted), 74}, {"ConnectionsCut", int(ConnectionsCut), 79}, {"DiskLimitMet", int(DiskLimitMet), 86},
+		{"WorkerDisrupted", int(WorkerDisrupted), 74}, {"ConnectionsCut", int(ConnectionsCut), 79}, {"TrialEnded", int(TrialEnded), 85},
 		{"Unknown", int(Unknown), 2}, {"Etcd", int(Etcd), 1},
 		{"Delete", int(Delete), 3}, {"IfVersion", int(IfVersion), 6}, {"IfCreateRevision", int(IfCreateRevision), 7},
 	} {

@@ -139,11 +139,7 @@ const (
 	JobRan
 	ClaimsCounted
 	TrialEnded
-	DiskLimitMet
 )
-
-// DoneRetention is the Key of the timer that a disk limit may end early (Q23).
-const DoneRetention = "Q1: the retention of a done job"
 
 // The disruptions of workers that checkers have to know.
 const (

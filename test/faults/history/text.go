@@ -29,7 +29,7 @@ var kindNames = [...]string{
 	GrantHeld: "grant held", GrantBroken: "grant broken", ClientClosed: "client closed", ScheduleFired: "schedule fired",
 	AutoCompaction: "AUTO-COMPACTION", ClockMoved: "CLOCK MOVED", WorkerDisrupted: "DISRUPTED", TurnFailed: "turn failed",
 	SessionOpened: "session opened", SessionTaken: "session taken", SessionOrphaned: "session orphaned", ConnectionsCut: "CONNECTIONS CUT",
-	TrialEnded: "trial ended", DiskLimitMet: "disk limit met",
+	TrialEnded: "trial ended",
 }
 
 // String is the kind's name.

@@ -33,9 +33,19 @@ var scripted = []Plant{
 		Package: "./cluster/internal/admission", Test: "TestEveryCommandUnderEveryLimit",
 	},
 	{
-		Name: "mutant_156", Bug: "done jobs are removed in the order of their IDs",
-		Fault: "F01", Workloads: "queues", Checker: "Q23",
+		Name: "mutant_156", Bug: "jobs in transactions fill a quota until locks stop",
+		Fault: "F45", Workloads: "harness", Checker: "Q23",
+		Package: "./cluster/internal/admission", Test: "TestJobsAreRejectedNearALimit",
+	},
+	{
+		Name: "mutant_221", Bug: "a dead job swallows new ones with its deduplication ID",
+		Fault: "F45", Workloads: "harness", Checker: "Q5",
 		Package: "./recipes", Test: "TestTranscripts",
+	},
+	{
+		Name: "mutant_222", Bug: "a suspect excludes others for as long as it runs",
+		Fault: "F45", Workloads: "harness", Checker: "Q24",
+		Package: "./recipes", Test: "TestSuspectsExcludeOthersForALimitedTime",
 	},
 	{
 		Name: "mutant_157", Bug: "each session of a process runs a suspect",

@@ -29,7 +29,7 @@ type queueModel struct {
 	jobs                []*modelJob // by ID
 	head                *modelJob   // of orderedGroup
 	maxRunning, perLane int
-	paused, freesDedup  bool
+	paused              bool
 	pausedLane          string
 }
 

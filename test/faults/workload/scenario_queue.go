@@ -18,7 +18,7 @@ var queueScenarios = []Scenario{
 		Proves: []string{"Q1", "Q2", "Q3", "Q4", "Q5", "Q6", "Q7", "Q10", "Q13", "Q14", "Q16", "Q18"}},
 	{Name: "queue-waits", Workload: history.Queues, Proves: []string{"Q8", "Q11", "Q12", "Q17", "Q18", "Q19"}, run: queueWaits},
 	{Name: "job-waits", Workload: history.Queues, Proves: []string{"Q21", "Q25"}, run: jobWaits},
-	{Name: "job-eviction", Workload: history.Queues, Proves: []string{"Q23", "Q25"}, run: jobEviction},
+	{Name: "job-quota", Workload: history.Queues, Proves: []string{"Q23", "Q26"}, run: jobQuota},
 	{Name: "job-crashes", Workload: history.Queues, Every: 20 * time.Second, Proves: []string{"Q24"}, run: jobCrashes},
 	{Name: "queue-removal", Workload: history.Queues, Every: time.Minute, Proves: []string{"Q14", "Q15", "Q22"}, run: queueRemoval},
 }
@@ -108,10 +108,6 @@ func jobWaits(t *trial) {
 	last := must(q.Enqueue(ctx, nil, conclave.WithDedup("last"), conclave.WithRetain(time.Hour)))
 	t.sleep(t.between(0, time.Second))
 	t.OK(jobs[0].Ack(ctx, conclave.WithResult([]byte("result"))))
-	if must(waits[0]()).ResultLoss == conclave.ResultDropped {
-		t.metDiskLimit("Q25: the result of job %d was dropped", ids[0])
-		t.OK(errAbandoned)
-	}
 	ends(waits[0], ids[0], conclave.OutcomeDone, "result")
 	t.OK(jobs[1].Bury(ctx, "buried"))
 	ends(waits[1], ids[1], conclave.OutcomeDead, "buried")
@@ -127,66 +123,38 @@ func jobWaits(t *trial) {
 	t.Accepted("Q25", "reading the result of a removed job that had none", read(last))
 }
 
-// hasJob reports whether a queue has a job.
-func (t *trial) hasJob(q *conclave.Queue, id conclave.JobID) bool {
-	_, err := q.Get(t.ctx, id)
-	if !errors.Is(err, conclave.ErrJobNotFound) {
-		t.OK(err)
+// jobQuota finishes jobs above a size quota. A new leader enforces the quota only after it has measured the
+// namespace, so a job may be accepted or granted at any time.
+func jobQuota(t *trial) {
+	ctx, session := t.ctx, t.session("worker")
+	claim := func(queue string) *conclave.Job {
+		return must(session.Worker(queue, conclave.WithClaimFor(time.Hour)).Claim(ctx, 1))[0]
 	}
-	return err == nil
-}
-
-// jobEviction adds jobs above a size quota, until they have replaced the done jobs of two queues. A new leader
-// enforces the quota only after it has measured the namespace, so not every enqueue removes a job.
-func jobEviction(t *trial) {
-	type queued struct {
-		*conclave.Job
-		q *conclave.Queue
+	for _, queue := range []string{"results", "results", "results", "plain", "plain"} {
+		must(t.sdk.Queue(queue).Enqueue(ctx, nil, conclave.WithRetain(time.Hour)))
 	}
-	ctx, session, q := t.ctx, t.session("worker"), t.sdk.Queue("q")
-	var jobs []queued
-	for range 7 {
-		name := anyOf(t, "q", "other")
-		must(t.sdk.Queue(name).Enqueue(ctx, []byte("body"), conclave.WithRetain(time.Hour)))
-		jobs = append(jobs, queued{must(session.Worker(name, conclave.WithClaimFor(time.Hour)).Claim(ctx, 1))[0], t.sdk.Queue(name)})
-	}
-	t.rand.Shuffle(len(jobs), func(i, j int) { jobs[i], jobs[j] = jobs[j], jobs[i] })
-	dead, claimed, done := jobs[0], jobs[1], jobs[2:]
-	t.OK(dead.Bury(ctx, "buried"))
-	for _, j := range done {
-		t.sleep(10 * time.Millisecond) // the order of acks has a resolution of a millisecond
-		t.OK(j.Ack(ctx))
-	}
+	jobs := []*conclave.Job{claim("results"), claim("results")}
+	t.OK(jobs[0].Ack(ctx, conclave.WithResult([]byte("result"))))
 	must(t.sdk.SetQuota(ctx, t.name, conclave.QuotaChange{MaxBytes: new(int64(1))}))
-	overQuota := func(op conclave.Op) bool {
+	t.eventually("Q23", "the rejection of a job", func() bool {
 		// After an unknown outcome, the SDK resends a rejected request for as long as the limit lasts.
 		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
-		return errors.Is(errOf(t.sdk.Txn().Then(op).Commit(ctx)), conclave.ErrQuotaExceeded)
-	}
-	t.until(func() bool { return overQuota(conclave.OpPut("probe", "")) })
-
-	others := []queued{dead, claimed}
-	removed := func(j queued) bool { return !t.hasJob(j.q, j.ID) }
-	t.eventually("Q23", "the removal of the done jobs", func() bool {
-		id, err := q.Enqueue(ctx, nil)
-		if errors.Is(err, conclave.ErrQuotaExceeded) {
-			t.metDiskLimit("Q23: an enqueue was rejected despite %d done jobs", len(done)) // a node is using its reserve
-			t.OK(errAbandoned)
-		}
-		others = append(others, queued{&conclave.Job{ID: must(id, err)}, q})
-		for len(done) > 0 && removed(done[0]) {
-			done = done[1:]
-		}
-		t.Require("Q23", !slices.ContainsFunc(done, removed), "a done job was removed before an older one")
-		return len(done) == 0
+		return errors.Is(errOf(t.sdk.Queue("other").Enqueue(ctx, nil)), conclave.ErrQuotaExceeded)
 	})
-	t.eventually("Q23", "a rejection without done jobs", func() bool { return overQuota(conclave.OpEnqueue("q", nil)) })
-	t.Require("Q23", !slices.ContainsFunc(others, removed), "a job that is not done was removed")
-
-	t.OK(claimed.Ack(ctx, conclave.WithResult([]byte("result"))))
-	result, err := must(claimed.q.Wait(ctx, claimed.ID)).ReadResult()
-	t.Require("Q25", string(result) == "result" || errors.Is(err, conclave.ErrResultDropped), "at a quota, the result is %q with the error %v", result, err)
+	t.OK(jobs[1].Ack(ctx, conclave.WithResult([]byte("result"))))
+	for i := range 2 {
+		job := claim("plain")
+		t.Accepted("Q23", "draining a queue without results", job.Ack(ctx))
+		t.Require("Q26", job.Key != jobs[i].Key, "jobs of two queues have the key %q", job.Key)
+	}
+	for _, job := range jobs {
+		end := must(t.sdk.Queue("results").Wait(ctx, job.ID))
+		t.Equal("Q23", "a result at a quota", string(end.Result), "result")
+		t.Equal("Q26", "the key of a done job", must(t.sdk.Queue("results").Get(ctx, job.ID)).Key, job.Key)
+	}
+	must(t.sdk.SetQuota(ctx, t.name, conclave.QuotaChange{MaxBytes: new(int64(0))}))
+	t.Accepted("Q23", "the next job once there is space", claim("results").Ack(ctx))
 }
 
 // jobCrashes runs a process with two sessions, which crashes whenever it has one particular job.

@@ -20,8 +20,6 @@ type queueWalk struct {
 
 func walkQueue(t *trial) {
 	w := &queueWalk{trial: t, q: t.sdk.Queue("q"), worker: t.session("worker"), lanes: []string{"", "a", "b"}[:1+t.rand.IntN(3)]}
-	w.freesDedup = t.chance(2)
-	t.OK(w.q.Set(t.ctx, conclave.FreeDedupOnDeath(w.freesDedup)))
 	w.enqueue()
 	steps := []func(){w.enqueue, w.claim, w.claim, w.claim, w.finish, w.finish, w.finish, w.administer, w.bulk, w.limit}
 	for range 30 {
@@ -84,7 +82,7 @@ func (w *queueWalk) enqueue() {
 			got = append(got, result.Job)
 		}
 		if same := w.withDedup(j.DedupID); same != nil {
-			if !w.freesDedup || same.live() {
+			if same.live() {
 				want = append(want, same.ID)
 				continue
 			}
@@ -93,12 +91,6 @@ func (w *queueWalk) enqueue() {
 		j.ID, w.jobs = result.Job, append(w.jobs, j)
 	}
 	w.Equal("Q5", "the duplicates", got, want)
-	for _, j := range w.in(conclave.JobDone) {
-		if !w.hasJob(w.q, j.ID) {
-			w.metDiskLimit("Q23: the done job %d was removed", j.ID)
-			w.remove(j)
-		}
-	}
 }
 
 func (w *queueWalk) claim() {

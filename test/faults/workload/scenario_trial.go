@@ -3,7 +3,6 @@ package workload
 import (
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"log/slog"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/faults/history"
 	"github.com/conclavehq/conclave/test/faults/script"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -102,13 +100,6 @@ func (t *trial) eventually(guarantee, what string, holds func() bool) {
 func (t *trial) sleep(d time.Duration) {
 	pause.For(t.ctx, d)
 	t.OK(t.ctx.Err())
-}
-
-// metDiskLimit records a result that is correct only near or at a disk limit, for checkRefusals.
-func (t *trial) metDiskLimit(format string, args ...any) {
-	r := t.begin(history.DiskLimitMet)
-	r.Value, r.Reason, r.Return = t.name, fmt.Sprintf(format, args...), r.Call
-	t.load.history.Add(r)
 }
 
 // cause waits for the end of a grant's context, and returns the reason.

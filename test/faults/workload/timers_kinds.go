@@ -80,7 +80,7 @@ var allTimers = []timer{
 		job := t.claim(conclave.WithJobTimeout(t.length/2), conclave.WithBackoff(t.length/2, t.length))
 		return t.jobIs(job.ID, conclave.JobReady, conclave.JobClaimed, conclave.JobDelayed)
 	}},
-	{name: history.DoneRetention, start: func(t *timing) func() bool {
+	{name: "Q1: the retention of a done job", start: func(t *timing) func() bool {
 		var opts []conclave.EnqueueOption
 		if t.chance(2) {
 			opts = append(opts, conclave.WithRetain(t.length))

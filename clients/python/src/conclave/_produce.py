@@ -7,7 +7,6 @@ from . import api
 from ._call import Caller
 from ._follow import state_name
 from ._kv import Fence, Guards
-from ._log import log
 from ._values import encode, number
 from .errors import Error, OutcomeUnknown
 
@@ -38,15 +37,10 @@ def send(caller: Caller, requests: Sequence[api.EnqueueRequest], guard: Guards) 
         responses = [each["enqueue"] for each in fence.call(caller, api.TXN, txn)["responses"]]
     else:
         responses = [caller(api.ENQUEUE, requests[0])]
-    added = [
+    return [
         Enqueued(number(r, "jobId"), r.get("duplicate", False), state_name(r.get("state", "")))
         for r in responses
     ]
-    for job in added:
-        if job.state == "dead":
-            message = "nothing was added to queue %r: dead job %d has the dedup_id; kick or cancel it"
-            log.warning(message, requests[0]["queue"], job.id)
-    return added
 
 
 def _batches(requests: Sequence[api.EnqueueRequest]) -> Iterator[Sequence[api.EnqueueRequest]]:

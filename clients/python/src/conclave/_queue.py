@@ -167,7 +167,7 @@ class Queue:
         `job_timeout` applies to jobs without their own. It ends no pause, and needs the admin permission.
 
         Jobs that end from now on are kept for `retain_done` if they are done, and for `expire_dead` if they
-        are dead. With `free_dedup_on_death`, a new job can take the `dedup_id` of a dead one.
+        are dead. `free_dedup_on_death` has no effect, because a job's death always frees its `dedup_id`.
         """
         request = api.SetQueuePolicyRequest(queue=self.name)
         if max_running is not None:

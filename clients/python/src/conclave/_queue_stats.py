@@ -50,7 +50,8 @@ class QueueStats:
     done: int
     paused: bool = False
     held_by: str = ""
-    """What holds ready jobs back: "pause", "lane_pause", "max_running", "max_running_per_lane" or "rate"."""
+    """What holds ready jobs back: "pause", "lane_pause", "max_running", "max_running_per_lane", "rate"
+    or a lack of "space" for results."""
     policy: QueuePolicy = field(default_factory=QueuePolicy)
 
 

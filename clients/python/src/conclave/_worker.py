@@ -1,6 +1,7 @@
 """The loop that claims jobs and runs their handlers."""
 
 import math
+import os
 from collections.abc import Callable, Hashable
 from functools import partial
 from typing import Any
@@ -23,6 +24,8 @@ from ._work import Work
 from .errors import Canceled, Error, HandlersAbandoned, LimitExceeded, Lost, Unavailable, WaitTimeout
 
 _MAX_BATCH = 1000
+_PROCESS: str = os.urandom(6).hex()
+"""Distinguishes this process from containers that have the same host name and PID."""
 _MAX_WAIT = 200.0
 _IDLE_POLL = 1.0
 _MIN_ABANDONED = 10
@@ -201,6 +204,7 @@ class Worker:
             "leaseId": lease.id,
             "max": min(jobs, _MAX_BATCH),
             "claimFor": to_duration(self._claim_for),
+            "card": {**lease.core.card, "labels": {"process": _PROCESS}},
             "confirms": True,
         }
 

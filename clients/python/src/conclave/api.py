@@ -141,7 +141,7 @@ ObserveElectionResponse = TypedDict("ObserveElectionResponse", {"revision": Int6
 GetOverviewRequest = TypedDict("GetOverviewRequest", {"namespace": str, "allowStale": bool}, total=False)
 ResourceKind = Literal["RESOURCE_KIND_UNSPECIFIED", "RESOURCE_KIND_MUTEX", "RESOURCE_KIND_ELECTION", "RESOURCE_KIND_QUEUE", "RESOURCE_KIND_SCHEDULE", "RESOURCE_KIND_RATE", "RESOURCE_KIND_COUNTER", "RESOURCE_KIND_BARRIER", "RESOURCE_KIND_PARTITION", "RESOURCE_KIND_SERVICE", "RESOURCE_KIND_SESSION", "RESOURCE_KIND_KEY"]
 ResourceCount = TypedDict("ResourceCount", {"kind": ResourceKind, "count": Int64, "truncated": bool}, total=False)
-FindingKind = Literal["KIND_UNSPECIFIED", "KIND_DEAD_JOBS", "KIND_NO_WORKER", "KIND_STUCK_LOCK", "KIND_WAIT_CYCLE", "KIND_NO_LEADER", "KIND_NO_INSTANCE", "KIND_SCHEDULE_FAILING", "KIND_SCHEDULE_MISSED", "KIND_SIZE_QUOTA", "KIND_WRITE_QUOTA", "KIND_STALLED_QUEUE", "KIND_PAUSED_QUEUE", "KIND_RELAY_STOPPED", "KIND_RELAY_BEHIND", "KIND_REJECTED_ROWS"]
+FindingKind = Literal["KIND_UNSPECIFIED", "KIND_DEAD_JOBS", "KIND_NO_WORKER", "KIND_STUCK_LOCK", "KIND_WAIT_CYCLE", "KIND_NO_LEADER", "KIND_NO_INSTANCE", "KIND_SCHEDULE_FAILING", "KIND_SCHEDULE_MISSED", "KIND_SIZE_QUOTA", "KIND_WRITE_QUOTA", "KIND_STALLED_QUEUE", "KIND_PAUSED_QUEUE", "KIND_RELAY_STOPPED", "KIND_RELAY_BEHIND", "KIND_REJECTED_ROWS", "KIND_NO_SPACE_FOR_RESULTS"]
 ResourceRef = TypedDict("ResourceRef", {"kind": ResourceKind, "name": str}, total=False)
 CommandLine = TypedDict("CommandLine", {"command": str, "arguments": list[str], "rest": str}, total=False)
 Phrase = TypedDict("Phrase", {"text": str, "resource": ResourceRef, "holder": Card, "time": Timestamp, "duration": Duration, "command": CommandLine, "timeZone": str}, total=False)
@@ -156,10 +156,10 @@ LockNode = TypedDict("LockNode", {"mutex": Mutex, "blocked": Int64, "waitedSince
 Rate = TypedDict("Rate", {"tokens": Int64, "period": Duration, "burst": Int64}, total=False)
 QueuePolicy = TypedDict("QueuePolicy", {"maxRunning": Int64, "maxRunningPerLane": Int64, "rate": Rate, "jobTimeout": Duration, "retainDone": Duration, "expireDead": Duration, "freeDedupOnDeath": bool}, total=False)
 QueuePause = TypedDict("QueuePause", {"reason": str, "since": Timestamp, "resumesIn": Duration}, total=False)
-HeldBy = Literal["HELD_BY_UNSPECIFIED", "HELD_BY_PAUSE", "HELD_BY_MAX_RUNNING", "HELD_BY_MAX_RUNNING_PER_LANE", "HELD_BY_RATE", "HELD_BY_LANE_PAUSE"]
+HeldBy = Literal["HELD_BY_UNSPECIFIED", "HELD_BY_PAUSE", "HELD_BY_MAX_RUNNING", "HELD_BY_MAX_RUNNING_PER_LANE", "HELD_BY_RATE", "HELD_BY_LANE_PAUSE", "HELD_BY_SPACE"]
 QueueStats = TypedDict("QueueStats", {"queue": str, "ready": Int64, "delayed": Int64, "claimed": Int64, "dead": Int64, "done": Int64, "blocked": Int64, "waitingWorkers": Int64, "enqueuedTotal": Int64, "ackedTotal": Int64, "nackedTotal": Int64, "expiredTotal": Int64, "oldestReady": Duration, "lastJobId": Int64, "policy": QueuePolicy, "pause": QueuePause, "heldBy": HeldBy, "stalled": Duration}, total=False)
 Backoff = TypedDict("Backoff", {"initial": Duration, "max": Duration}, total=False)
-EnqueueRequest = TypedDict("EnqueueRequest", {"namespace": str, "requestId": RequestId, "queue": str, "body": Value, "priority": int, "delay": Duration, "group": str, "dedupId": str, "maxAttempts": int, "backoff": Backoff, "retain": Duration, "headers": dict[str, str], "anyOrder": bool, "lane": str, "timeout": Duration}, total=False)
+EnqueueRequest = TypedDict("EnqueueRequest", {"namespace": str, "requestId": RequestId, "queue": str, "body": Value, "priority": int, "delay": Duration, "group": str, "dedupId": str, "maxAttempts": int, "backoff": Backoff, "retain": Duration, "headers": dict[str, str], "anyOrder": bool, "lane": str, "timeout": Duration, "dedupByKey": bool}, total=False)
 Missed = Literal["MISSED_UNSPECIFIED", "MISSED_ALL", "MISSED_NONE"]
 ScheduledJob = TypedDict("ScheduledJob", {"queue": str, "jobId": Int64}, total=False)
 Schedule = TypedDict("Schedule", {"name": str, "cron": str, "timeZone": str, "job": EnqueueRequest, "missed": Missed, "noOverlap": bool, "next": list[Timestamp], "paused": bool, "problem": str, "lastJobId": Int64, "last": Timestamp, "jobs": Int64, "skipped": Int64, "missedTimes": Int64, "lastMissed": Timestamp, "blockedBy": list[ScheduledJob], "version": Int64}, total=False)
@@ -240,7 +240,7 @@ HoldRef = TypedDict("HoldRef", {"name": str, "slot": int, "token": Int64}, total
 ReleaseLocksRequest = TypedDict("ReleaseLocksRequest", {"namespace": str, "requestId": RequestId, "holds": list[HoldRef]}, total=False)
 TxnOp = TypedDict("TxnOp", {"put": PutRequest, "range": RangeRequest, "delete": DeleteRequest, "txn": "TxnRequest", "enqueue": EnqueueRequest, "claimJobs": ClaimJobsRequest, "ackJob": AckJobRequest, "nackJob": NackJobRequest, "releaseLocks": ReleaseLocksRequest, "resign": ResignRequest}, total=False)
 TxnRequest = TypedDict("TxnRequest", {"namespace": str, "requestId": RequestId, "guards": list[Guard], "compares": list[Compare], "success": list[TxnOp], "failure": list[TxnOp]}, total=False)
-EnqueueResponse = TypedDict("EnqueueResponse", {"revision": Int64, "jobId": Int64, "duplicate": bool, "state": JobState}, total=False)
+EnqueueResponse = TypedDict("EnqueueResponse", {"revision": Int64, "jobId": Int64, "duplicate": bool, "state": JobState, "key": str}, total=False)
 ClaimedJob = TypedDict("ClaimedJob", {"jobId": Int64, "receipt": Int64, "body": Value, "attempt": int, "maxAttempts": int, "priority": int, "group": str, "headers": dict[str, str], "claimFor": Duration, "enqueued": Timestamp, "unconfirmed": bool, "mayStart": bool, "lane": str, "timeout": Duration}, total=False)
 ClaimJobsResponse = TypedDict("ClaimJobsResponse", {"revision": Int64, "jobs": list[ClaimedJob]}, total=False)
 AckJobResponse = TypedDict("AckJobResponse", {"revision": Int64, "resultDropped": bool}, total=False)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/format/restored"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -26,7 +27,7 @@ job is then removed from the source, so that the jobs are never in memory twice.
 Nothing is copied unless the jobs' estimated size fits the nodes' memory and disks, and the
 size quota of the target if your role can see its size.
 
-Jobs keep their order, settings and remaining delay, and get new IDs and all their attempts.
+Jobs keep their key, order, settings and remaining delay, and get new IDs and all their attempts.
 Dead-lettered jobs are copied only with --state dead or all, and then run again.
 
 A job is skipped if the queue still has it, or has an unfinished job with its deduplication ID. A
@@ -61,6 +62,8 @@ type copier struct {
 	// endpoints is set if the source is in another cluster.
 	endpoints       []string
 	move, unchecked bool
+	// restored is set if the source may come from a backup.
+	restored bool
 	// marks has the deduplication IDs and the values of movedHeader in the target.
 	marks    map[mark]bool
 	from, to *conclave.Queue
@@ -144,6 +147,11 @@ func (c *copier) run(ctx context.Context, queue, namespace string, states []conc
 	if err != nil {
 		return err
 	}
+	source, err := c.source.Txn().Commit(brief)
+	if err != nil {
+		return err
+	}
+	c.restored = len(c.endpoints) > 0 || restored.Floor(int64(source.Revision)) != 0
 	if c.move { // no job has this ID, so this only checks the permission
 		if _, _, err := c.from.CancelJobs(brief, []conclave.JobID{math.MaxInt64}, ""); err != nil {
 			return err
@@ -244,7 +252,7 @@ func (c *copier) peek(ctx context.Context, q *conclave.Queue, states []conclave.
 				return cmp.Or(context.Cause(ctx), err)
 			}
 			stalled.Reset(timeout)
-			visit(withKey(job))
+			visit(c.withKey(job))
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"sync"
 
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -36,7 +37,7 @@ func (c *copier) marked(job *conclave.JobInfo) *conclave.JobInfo {
 }
 
 func headersFit(headers map[string]string) bool {
-	size := 0
+	headers, size := jobmeta.LimitedHeaders(headers), 0
 	for name, value := range headers {
 		size += len(name) + len(value)
 	}
@@ -103,13 +104,14 @@ func (c *copier) missing(ctx context.Context, id conclave.JobID) (*conclave.JobI
 	case original.Enqueued.Equal(job.Enqueued) && bytes.Equal(original.Body, job.Body):
 		return nil, nil
 	}
-	return withKey(job), nil
+	return c.withKey(job), nil
 }
 
-// withKey puts a job's key back into its headers, so that a copy has it too. An ID means nothing in another queue.
-func withKey(job *conclave.JobInfo) *conclave.JobInfo {
-	if job.Key != job.ID.String() { // it came from the headers, so there is a map
-		job.Headers["conclave-key"] = job.Key
+// withKey puts a job's key back into its headers, so that a copy has it too. The key of a job from before 0.7.0 is
+// its ID, which can be the key of another job unless the source is a backup.
+func (c *copier) withKey(job *conclave.JobInfo) *conclave.JobInfo {
+	if job.Key != job.ID.String() || c.restored {
+		job.Headers = jobmeta.WithKey(job.Headers, job.Key)
 	}
 	return job
 }

@@ -46,7 +46,7 @@ is created if necessary. Lowering a limit stops no running job. --rate without -
 resets the burst to its default.`,
 		Example: `  conclave queue set crawl --max-running 50 --max-running-per-lane 3 --rate 100/s
   conclave queue set crawl --job-timeout 5m
-  conclave queue set crawl --retain-done 24h --expire-dead 168h --free-dedup-on-death
+  conclave queue set crawl --retain-done 24h --expire-dead 168h
   conclave queue set crawl --rate 0`,
 		Args:              cli.Args("QUEUE"),
 		ValidArgsFunction: a.Complete(queues.Names),
@@ -64,7 +64,8 @@ resets the burst to its default.`,
 	cmd.Flags().DurationVar(&flags.timeout, "job-timeout", 0, "time limit of each attempt, for jobs without their own")
 	cmd.Flags().DurationVar(&flags.retainDone, "retain-done", 0, "how long to keep done jobs that have no --retain of their own")
 	cmd.Flags().DurationVar(&flags.expireDead, "expire-dead", 0, "remove the jobs that die from now on after this time")
-	cmd.Flags().BoolVar(&flags.freeDedup, "free-dedup-on-death", false, "let a new job take the deduplication ID of a dead one")
+	cmd.Flags().BoolVar(&flags.freeDedup, "free-dedup-on-death", false, "")
+	_ = cmd.Flags().MarkDeprecated("free-dedup-on-death", "a job's death always frees its deduplication ID") // the flag exists
 	return cmd
 }
 
@@ -89,7 +90,7 @@ func (f *policyFlags) options(cmd *cobra.Command) (options []conclave.PolicyOpti
 		}
 	}
 	if err == nil && len(options) == 0 {
-		err = cli.UsageErrorf("set --max-running, --max-running-per-lane, --rate, --job-timeout, --retain-done, --expire-dead or --free-dedup-on-death")
+		err = cli.UsageErrorf("set --max-running, --max-running-per-lane, --rate, --job-timeout, --retain-done or --expire-dead")
 	}
 	return options, cmp.Or(err, checkJobTimeout(f.timeout), cli.CheckNotNegative(cmd, "retain-done", "expire-dead"))
 }
@@ -131,9 +132,6 @@ func policyText(s *conclave.QueueStats) string {
 	}
 	if p.ExpireDead > 0 {
 		limits = append(limits, "dead jobs kept for "+output.FormatDuration(p.ExpireDead))
-	}
-	if p.FreeDedupOnDeath {
-		limits = append(limits, "dead jobs free their deduplication IDs")
 	}
 	return cmp.Or(strings.Join(limits, ", "), "no limits")
 }

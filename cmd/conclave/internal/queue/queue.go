@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -112,7 +111,7 @@ A W3C trace context in TRACEPARENT and TRACESTATE is added to the headers.`,
 		},
 	}
 	cmd.Flags().DurationVar(&flags.delay, "delay", 0, "delay before the job becomes ready")
-	cmd.Flags().StringVar(&flags.dedup, "dedup", "", "deduplication ID; if an unfinished or dead job still has it, print that job's ID instead")
+	cmd.Flags().StringVar(&flags.dedup, "dedup", "", "deduplication ID; if an unfinished job has it, print that job's ID instead")
 	file.define(cmd)
 	flags.define(cmd)
 	return cmd
@@ -148,9 +147,6 @@ func enqueue(ctx context.Context, a *cli.App, q *conclave.Queue, body, dedup str
 		return id, err
 	}
 	data["duplicate"], data["state"] = true, existing.State.String()
-	if existing.State == conclave.JobDead {
-		a.Notef("nothing was added, because job %d has this deduplication ID and is dead; retry it with %s queue kick %s %[1]d, or delete it with %[2]s queue cancel %[3]s %[1]d", id, a.CommandPrefix(), output.ShellQuote(q.Name()))
-	}
 	return id, nil
 }
 

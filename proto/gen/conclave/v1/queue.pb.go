@@ -97,6 +97,8 @@ const (
 	HeldBy_HELD_BY_MAX_RUNNING_PER_LANE HeldBy = 3
 	HeldBy_HELD_BY_RATE                 HeldBy = 4
 	HeldBy_HELD_BY_LANE_PAUSE           HeldBy = 5
+	// Its results have used the reserve of a disk limit or size quota.
+	HeldBy_HELD_BY_SPACE HeldBy = 6
 )
 
 // Enum value maps for HeldBy.
@@ -108,6 +110,7 @@ var (
 		3: "HELD_BY_MAX_RUNNING_PER_LANE",
 		4: "HELD_BY_RATE",
 		5: "HELD_BY_LANE_PAUSE",
+		6: "HELD_BY_SPACE",
 	}
 	HeldBy_value = map[string]int32{
 		"HELD_BY_UNSPECIFIED":          0,
@@ -116,6 +119,7 @@ var (
 		"HELD_BY_MAX_RUNNING_PER_LANE": 3,
 		"HELD_BY_RATE":                 4,
 		"HELD_BY_LANE_PAUSE":           5,
+		"HELD_BY_SPACE":                6,
 	}
 )
 
@@ -160,7 +164,7 @@ type EnqueueRequest struct {
 	// order: priority has no effect among them, and a job that is delayed or waits for its
 	// next attempt blocks those after it.
 	Group string `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`
-	// No second job is added while a job with this ID is unfinished.
+	// No second job is added while a job with this ID is neither done nor dead.
 	DedupId string `protobuf:"bytes,8,opt,name=dedup_id,json=dedupId,proto3" json:"dedup_id,omitempty"`
 	// 0 means 10.
 	MaxAttempts int32    `protobuf:"varint,9,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
@@ -177,7 +181,10 @@ type EnqueueRequest struct {
 	// The next job comes from the lane with the fewest claimed jobs. Jobs without a lane form one.
 	Lane string `protobuf:"bytes,14,opt,name=lane,proto3" json:"lane,omitempty"`
 	// The time limit of each attempt, from 100 ms to 366 days. Absent: that of the queue's policy.
-	Timeout       *durationpb.Duration `protobuf:"bytes,15,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	Timeout *durationpb.Duration `protobuf:"bytes,15,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// For a job that is added again after a restore. It is a duplicate only if the job that has its dedup_id
+	// also has the key in its header conclave-key. Otherwise it takes the dedup_id from that job.
+	DedupByKey    bool `protobuf:"varint,16,opt,name=dedup_by_key,json=dedupByKey,proto3" json:"dedup_by_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -317,14 +324,22 @@ func (x *EnqueueRequest) GetTimeout() *durationpb.Duration {
 	return nil
 }
 
+func (x *EnqueueRequest) GetDedupByKey() bool {
+	if x != nil {
+		return x.DedupByKey
+	}
+	return false
+}
+
 type EnqueueResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	JobId    uint64                 `protobuf:"varint,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
 	// Whether an unfinished job has the dedup_id; job_id is that job.
 	Duplicate bool `protobuf:"varint,3,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
-	// With duplicate: the state of that job.
+	// With duplicate: the state and the key of that job.
 	State         JobState `protobuf:"varint,4,opt,name=state,proto3,enum=conclave.v1.JobState" json:"state,omitempty"`
+	Key           string   `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -385,6 +400,13 @@ func (x *EnqueueResponse) GetState() JobState {
 		return x.State
 	}
 	return JobState_JOB_STATE_UNSPECIFIED
+}
+
+func (x *EnqueueResponse) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
 }
 
 type ClaimJobsRequest struct {
@@ -941,7 +963,7 @@ func (x *AckJobRequest) GetResult() *Value {
 type AckJobResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The job is finished, but a disk limit or size quota left no space for its result.
+	// Only from a cluster whose leader runs 0.6.0: a disk limit or size quota left no space for the result.
 	ResultDropped bool `protobuf:"varint,2,opt,name=result_dropped,json=resultDropped,proto3" json:"result_dropped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2479,7 +2501,7 @@ type QueuePolicy struct {
 	RetainDone *durationpb.Duration `protobuf:"bytes,5,opt,name=retain_done,json=retainDone,proto3" json:"retain_done,omitempty"`
 	// How long a dead job is kept. Absent: until it is kicked or removed.
 	ExpireDead *durationpb.Duration `protobuf:"bytes,6,opt,name=expire_dead,json=expireDead,proto3" json:"expire_dead,omitempty"`
-	// A dead job does not keep a new job with its deduplication ID from being added.
+	// It has no effect: a job's death always frees its deduplication ID.
 	FreeDedupOnDeath bool `protobuf:"varint,7,opt,name=free_dedup_on_death,json=freeDedupOnDeath,proto3" json:"free_dedup_on_death,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -2862,7 +2884,7 @@ var File_conclave_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x17conclave/v1/queue.proto\x12\vconclave.v1\x1a\x16conclave/v1/rate.proto\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8d\x05\n" +
+	"\x17conclave/v1/queue.proto\x12\vconclave.v1\x1a\x16conclave/v1/rate.proto\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaf\x05\n" +
 	"\x0eEnqueueRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2880,15 +2902,18 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\aheaders\x18\f \x03(\v2(.conclave.v1.EnqueueRequest.HeadersEntryR\aheaders\x12\x1b\n" +
 	"\tany_order\x18\r \x01(\bR\banyOrder\x12\x12\n" +
 	"\x04lane\x18\x0e \x01(\tR\x04lane\x123\n" +
-	"\atimeout\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\atimeout\x1a:\n" +
+	"\atimeout\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12 \n" +
+	"\fdedup_by_key\x18\x10 \x01(\bR\n" +
+	"dedupByKey\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8f\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\x01\n" +
 	"\x0fEnqueueResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x1c\n" +
 	"\tduplicate\x18\x03 \x01(\bR\tduplicate\x12+\n" +
-	"\x05state\x18\x04 \x01(\x0e2\x15.conclave.v1.JobStateR\x05state\"\x98\x03\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x15.conclave.v1.JobStateR\x05state\x12\x10\n" +
+	"\x03key\x18\x05 \x01(\tR\x03key\"\x98\x03\n" +
 	"\x10ClaimJobsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -3125,14 +3150,15 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x11JOB_STATE_CLAIMED\x10\x03\x12\x12\n" +
 	"\x0eJOB_STATE_DEAD\x10\x04\x12\x12\n" +
 	"\x0eJOB_STATE_DONE\x10\x05\x12\x15\n" +
-	"\x11JOB_STATE_BLOCKED\x10\x06*\x99\x01\n" +
+	"\x11JOB_STATE_BLOCKED\x10\x06*\xac\x01\n" +
 	"\x06HeldBy\x12\x17\n" +
 	"\x13HELD_BY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rHELD_BY_PAUSE\x10\x01\x12\x17\n" +
 	"\x13HELD_BY_MAX_RUNNING\x10\x02\x12 \n" +
 	"\x1cHELD_BY_MAX_RUNNING_PER_LANE\x10\x03\x12\x10\n" +
 	"\fHELD_BY_RATE\x10\x04\x12\x16\n" +
-	"\x12HELD_BY_LANE_PAUSE\x10\x052\xe0\a\n" +
+	"\x12HELD_BY_LANE_PAUSE\x10\x05\x12\x11\n" +
+	"\rHELD_BY_SPACE\x10\x062\xe0\a\n" +
 	"\fQueueService\x12D\n" +
 	"\aEnqueue\x12\x1b.conclave.v1.EnqueueRequest\x1a\x1c.conclave.v1.EnqueueResponse\x12J\n" +
 	"\tClaimJobs\x12\x1d.conclave.v1.ClaimJobsRequest\x1a\x1e.conclave.v1.ClaimJobsResponse\x12P\n" +

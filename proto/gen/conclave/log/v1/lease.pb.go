@@ -536,9 +536,11 @@ func (x *DetachStreamResult) GetDisconnected() bool {
 type ExpireTimers struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most this many timers; the leader proposes again for the rest.
-	Limit         int32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Limit int32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	// The namespace has no space for results, so the queues that wait for it continue to wait.
+	ResultsAtLimit bool `protobuf:"varint,2,opt,name=results_at_limit,json=resultsAtLimit,proto3" json:"results_at_limit,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ExpireTimers) Reset() {
@@ -576,6 +578,13 @@ func (x *ExpireTimers) GetLimit() int32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *ExpireTimers) GetResultsAtLimit() bool {
+	if x != nil {
+		return x.ResultsAtLimit
+	}
+	return false
 }
 
 type ExpireTimersResult struct {
@@ -696,9 +705,10 @@ const file_conclave_log_v1_lease_proto_rawDesc = "" +
 	"\x06stream\x18\x02 \x01(\v2\x1f.conclave.log.v1.PresenceStreamR\x06stream\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\x04R\x04user\"8\n" +
 	"\x12DetachStreamResult\x12\"\n" +
-	"\fdisconnected\x18\x01 \x01(\bR\fdisconnected\"$\n" +
+	"\fdisconnected\x18\x01 \x01(\bR\fdisconnected\"X\n" +
 	"\fExpireTimers\x12\x14\n" +
-	"\x05limit\x18\x01 \x01(\x05R\x05limit\"\xcb\x01\n" +
+	"\x05limit\x18\x01 \x01(\x05R\x05limit\x122\n" +
+	"\x10results_at_limit\x18\x02 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\x0eresultsAtLimit\"\xcb\x01\n" +
 	"\x12ExpireTimersResult\x12\x14\n" +
 	"\x05fired\x18\x01 \x01(\x05R\x05fired\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12*\n" +

@@ -221,11 +221,13 @@ type Enqueue struct {
 	Lane string `protobuf:"bytes,13,opt,name=lane,proto3" json:"lane,omitempty"`
 	// The time limit of each attempt; 0: that of the queue's policy.
 	TimeoutMs int64 `protobuf:"varint,14,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
-	// Set by the leader near a disk limit or size quota: how many of the namespace's oldest done jobs may be
-	// removed to free twice the space that this job takes.
+	// Only 0.6.0 sets it: how many of the namespace's oldest done jobs may be removed to free twice the
+	// space that this job takes.
 	Evict int32 `protobuf:"varint,15,opt,name=evict,proto3" json:"evict,omitempty"`
 	// With evict, at the limit: also remove recent jobs, and reject the job unless its own space is freed.
-	AtLimit       bool `protobuf:"varint,16,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
+	AtLimit bool `protobuf:"varint,16,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
+	// A job with another key is not a duplicate: this one takes its deduplication ID.
+	DedupByKey    bool `protobuf:"varint,17,opt,name=dedup_by_key,json=dedupByKey,proto3" json:"dedup_by_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -372,13 +374,22 @@ func (x *Enqueue) GetAtLimit() bool {
 	return false
 }
 
+func (x *Enqueue) GetDedupByKey() bool {
+	if x != nil {
+		return x.DedupByKey
+	}
+	return false
+}
+
 type EnqueueResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	JobId uint64                 `protobuf:"varint,1,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
 	// The dedup id was taken: job_id is the job that has it.
 	Duplicate bool `protobuf:"varint,2,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
 	// From format 15: the state of that job.
-	State         JobState `protobuf:"varint,3,opt,name=state,proto3,enum=conclave.log.v1.JobState" json:"state,omitempty"`
+	State JobState `protobuf:"varint,3,opt,name=state,proto3,enum=conclave.log.v1.JobState" json:"state,omitempty"`
+	// From format 17: the key of that job.
+	Key           string `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -432,6 +443,13 @@ func (x *EnqueueResult) GetState() JobState {
 		return x.State
 	}
 	return JobState_JOB_STATE_UNSPECIFIED
+}
+
+func (x *EnqueueResult) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
 }
 
 // ClaimJobs takes up to max jobs under a session.
@@ -603,7 +621,9 @@ type ClaimedJob struct {
 	MayStart bool   `protobuf:"varint,12,opt,name=may_start,json=mayStart,proto3" json:"may_start,omitempty"`
 	Lane     string `protobuf:"bytes,13,opt,name=lane,proto3" json:"lane,omitempty"`
 	// The time until the attempt reaches its time limit; 0 without one.
-	TimeoutMs     int64 `protobuf:"varint,14,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	TimeoutMs int64 `protobuf:"varint,14,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// As in JobRecord.
+	KeySuffix     uint64 `protobuf:"fixed64,15,opt,name=key_suffix,json=keySuffix,proto3" json:"key_suffix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -736,6 +756,13 @@ func (x *ClaimedJob) GetTimeoutMs() int64 {
 	return 0
 }
 
+func (x *ClaimedJob) GetKeySuffix() uint64 {
+	if x != nil {
+		return x.KeySuffix
+	}
+	return 0
+}
+
 // ExtendClaim moves the claim's end to claim_ms from now.
 type ExtendClaim struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -857,8 +884,10 @@ type AckJob struct {
 	JobId   uint64                 `protobuf:"varint,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
 	Receipt int64                  `protobuf:"varint,3,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	Result  []byte                 `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
-	// The leader has removed the result at a limit.
+	// Only 0.6.0 sets it: the leader has removed the result at a limit.
 	ResultDropped bool `protobuf:"varint,5,opt,name=result_dropped,json=resultDropped,proto3" json:"result_dropped,omitempty"`
+	// Set by the leader if the result may have to use the reserve of a disk limit or size quota.
+	AtLimit       bool `protobuf:"varint,6,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -924,6 +953,13 @@ func (x *AckJob) GetResult() []byte {
 func (x *AckJob) GetResultDropped() bool {
 	if x != nil {
 		return x.ResultDropped
+	}
+	return false
+}
+
+func (x *AckJob) GetAtLimit() bool {
+	if x != nil {
+		return x.AtLimit
 	}
 	return false
 }
@@ -2091,9 +2127,10 @@ type QueuePolicy struct {
 	Rate              *Rate                  `protobuf:"bytes,3,opt,name=rate,proto3" json:"rate,omitempty"`
 	JobTimeoutMs      int64                  `protobuf:"varint,4,opt,name=job_timeout_ms,json=jobTimeoutMs,proto3" json:"job_timeout_ms,omitempty"`
 	// From format 15.
-	RetainDoneMs     int64 `protobuf:"varint,5,opt,name=retain_done_ms,json=retainDoneMs,proto3" json:"retain_done_ms,omitempty"`
-	ExpireDeadMs     int64 `protobuf:"varint,6,opt,name=expire_dead_ms,json=expireDeadMs,proto3" json:"expire_dead_ms,omitempty"`
-	FreeDedupOnDeath bool  `protobuf:"varint,7,opt,name=free_dedup_on_death,json=freeDedupOnDeath,proto3" json:"free_dedup_on_death,omitempty"`
+	RetainDoneMs int64 `protobuf:"varint,5,opt,name=retain_done_ms,json=retainDoneMs,proto3" json:"retain_done_ms,omitempty"`
+	ExpireDeadMs int64 `protobuf:"varint,6,opt,name=expire_dead_ms,json=expireDeadMs,proto3" json:"expire_dead_ms,omitempty"`
+	// From format 17, it has no effect.
+	FreeDedupOnDeath bool `protobuf:"varint,7,opt,name=free_dedup_on_death,json=freeDedupOnDeath,proto3" json:"free_dedup_on_death,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2780,7 +2817,7 @@ var File_conclave_log_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\x9e\x04\n" +
+	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\xca\x04\n" +
 	"\aEnqueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12\x1a\n" +
@@ -2800,14 +2837,17 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"timeout_ms\x18\x0e \x01(\x03R\ttimeoutMs\x12\x14\n" +
 	"\x05evict\x18\x0f \x01(\x05R\x05evict\x12\x19\n" +
-	"\bat_limit\x18\x10 \x01(\bR\aatLimit\x1a:\n" +
+	"\bat_limit\x18\x10 \x01(\bR\aatLimit\x12*\n" +
+	"\fdedup_by_key\x18\x11 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\n" +
+	"dedupByKey\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"u\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +
 	"\rEnqueueResult\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12/\n" +
-	"\x05state\x18\x03 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\"\xc9\x01\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x10\n" +
+	"\x03key\x18\x04 \x01(\tR\x03key\"\xc9\x01\n" +
 	"\tClaimJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x10\n" +
@@ -2818,7 +2858,7 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\bconfirms\x18\a \x01(\bR\bconfirms\"Z\n" +
 	"\x0fClaimJobsResult\x12/\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1b.conclave.log.v1.ClaimedJobR\x04jobs\x12\x16\n" +
-	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\"\xee\x03\n" +
+	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\"\x8d\x04\n" +
 	"\n" +
 	"ClaimedJob\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x18\n" +
@@ -2837,7 +2877,9 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\tmay_start\x18\f \x01(\bR\bmayStart\x12\x12\n" +
 	"\x04lane\x18\r \x01(\tR\x04lane\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x0e \x01(\x03R\ttimeoutMs\x1a:\n" +
+	"timeout_ms\x18\x0e \x01(\x03R\ttimeoutMs\x12\x1d\n" +
+	"\n" +
+	"key_suffix\x18\x0f \x01(\x06R\tkeySuffix\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x83\x01\n" +
@@ -2847,13 +2889,14 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\areceipt\x18\x03 \x01(\x03R\areceipt\x12\x19\n" +
 	"\bclaim_ms\x18\x04 \x01(\x03R\aclaimMs\x12\x12\n" +
 	"\x04note\x18\x05 \x01(\tR\x04note\"\x13\n" +
-	"\x11ExtendClaimResult\"\x8e\x01\n" +
+	"\x11ExtendClaimResult\"\xb3\x01\n" +
 	"\x06AckJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x18\n" +
 	"\areceipt\x18\x03 \x01(\x03R\areceipt\x12\x16\n" +
 	"\x06result\x18\x04 \x01(\fR\x06result\x12%\n" +
-	"\x0eresult_dropped\x18\x05 \x01(\bR\rresultDropped\"5\n" +
+	"\x0eresult_dropped\x18\x05 \x01(\bR\rresultDropped\x12#\n" +
+	"\bat_limit\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\aatLimit\"5\n" +
 	"\fAckJobResult\x12%\n" +
 	"\x0eresult_dropped\x18\x01 \x01(\bR\rresultDropped\"\xd3\x01\n" +
 	"\aNackJob\x12\x14\n" +

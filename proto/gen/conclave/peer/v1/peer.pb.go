@@ -1156,11 +1156,13 @@ type StatusResponse struct {
 	MostMemory *MemoryUse `protobuf:"bytes,55,opt,name=most_memory,json=mostMemory,proto3" json:"most_memory,omitempty"`
 	// The node is near its limit of disk space or its quota, or at it.
 	NearNoSpace bool `protobuf:"varint,56,opt,name=near_no_space,json=nearNoSpace,proto3" json:"near_no_space,omitempty"`
-	// The node has too little disk space left to replace done jobs by new ones.
-	ReserveUsed   bool     `protobuf:"varint,57,opt,name=reserve_used,json=reserveUsed,proto3" json:"reserve_used,omitempty"`
-	Fitness       *Fitness `protobuf:"bytes,58,opt,name=fitness,proto3" json:"fitness,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The node has used a quarter of the disk space that must stay free.
+	ReserveUsed bool     `protobuf:"varint,57,opt,name=reserve_used,json=reserveUsed,proto3" json:"reserve_used,omitempty"`
+	Fitness     *Fitness `protobuf:"bytes,58,opt,name=fitness,proto3" json:"fitness,omitempty"`
+	// The node is at least halfway from near_no_space to no_space.
+	ResultsAtLimit bool `protobuf:"varint,59,opt,name=results_at_limit,json=resultsAtLimit,proto3" json:"results_at_limit,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1396,11 +1398,18 @@ func (x *StatusResponse) GetFitness() *Fitness {
 	return nil
 }
 
+func (x *StatusResponse) GetResultsAtLimit() bool {
+	if x != nil {
+		return x.ResultsAtLimit
+	}
+	return false
+}
+
 // How a node compares with the others.
 type Fitness struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A value of package condition; empty if the node is well. While it is "low_disk", the node's disk does not
-	// limit the cluster, and no_space, spare_bytes, near_no_space and reserve_used describe only its quota.
+	// A value of package condition; empty if the node is well. If the others can do without a node that is
+	// short of disk space, no_space, spare_bytes, near_no_space, results_at_limit and reserve_used describe only its quota.
 	Condition string `protobuf:"bytes,1,opt,name=condition,proto3" json:"condition,omitempty"`
 	// What the node adds to a commit as a follower, and what a commit takes if it leads.
 	DelayUs int64 `protobuf:"varint,2,opt,name=delay_us,json=delayUs,proto3" json:"delay_us,omitempty"`
@@ -2190,7 +2199,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xa2\v\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xcc\v\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -2225,7 +2234,8 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"mostMemory\x12\"\n" +
 	"\rnear_no_space\x188 \x01(\bR\vnearNoSpace\x12!\n" +
 	"\freserve_used\x189 \x01(\bR\vreserveUsed\x123\n" +
-	"\afitness\x18: \x01(\v2\x19.conclave.peer.v1.FitnessR\afitness\x1a?\n" +
+	"\afitness\x18: \x01(\v2\x19.conclave.peer.v1.FitnessR\afitness\x12(\n" +
+	"\x10results_at_limit\x18; \x01(\bR\x0eresultsAtLimit\x1a?\n" +
 	"\x11DiskReservesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x0e\n" +

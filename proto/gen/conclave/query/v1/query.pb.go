@@ -121,7 +121,6 @@ type Query struct {
 	//	*Query_ListWorkers
 	//	*Query_ListLanes
 	//	*Query_GetJobOutcome
-	//	*Query_FindEvictable
 	//	*Query_ListInstances
 	//	*Query_ListServices
 	//	*Query_ListNodes
@@ -449,15 +448,6 @@ func (x *Query) GetGetJobOutcome() *GetJobOutcome {
 	if x != nil {
 		if x, ok := x.Body.(*Query_GetJobOutcome); ok {
 			return x.GetJobOutcome
-		}
-	}
-	return nil
-}
-
-func (x *Query) GetFindEvictable() *FindEvictable {
-	if x != nil {
-		if x, ok := x.Body.(*Query_FindEvictable); ok {
-			return x.FindEvictable
 		}
 	}
 	return nil
@@ -796,10 +786,6 @@ type Query_GetJobOutcome struct {
 	GetJobOutcome *GetJobOutcome `protobuf:"bytes,58,opt,name=get_job_outcome,json=getJobOutcome,proto3,oneof"`
 }
 
-type Query_FindEvictable struct {
-	FindEvictable *FindEvictable `protobuf:"bytes,59,opt,name=find_evictable,json=findEvictable,proto3,oneof"`
-}
-
 type Query_ListInstances struct {
 	ListInstances *ListInstances `protobuf:"bytes,60,opt,name=list_instances,json=listInstances,proto3,oneof"`
 }
@@ -952,8 +938,6 @@ func (*Query_ListLanes) isQuery_Body() {}
 
 func (*Query_GetJobOutcome) isQuery_Body() {}
 
-func (*Query_FindEvictable) isQuery_Body() {}
-
 func (*Query_ListInstances) isQuery_Body() {}
 
 func (*Query_ListServices) isQuery_Body() {}
@@ -1041,7 +1025,6 @@ type Answer struct {
 	//	*Answer_ListWorkers
 	//	*Answer_ListLanes
 	//	*Answer_GetJobOutcome
-	//	*Answer_FindEvictable
 	//	*Answer_ListInstances
 	//	*Answer_ListServices
 	//	*Answer_ListNodes
@@ -1388,15 +1371,6 @@ func (x *Answer) GetGetJobOutcome() *GetJobOutcomeResult {
 	return nil
 }
 
-func (x *Answer) GetFindEvictable() *FindEvictableResult {
-	if x != nil {
-		if x, ok := x.Body.(*Answer_FindEvictable); ok {
-			return x.FindEvictable
-		}
-	}
-	return nil
-}
-
 func (x *Answer) GetListInstances() *ListInstancesResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_ListInstances); ok {
@@ -1729,10 +1703,6 @@ type Answer_GetJobOutcome struct {
 	GetJobOutcome *GetJobOutcomeResult `protobuf:"bytes,58,opt,name=get_job_outcome,json=getJobOutcome,proto3,oneof"`
 }
 
-type Answer_FindEvictable struct {
-	FindEvictable *FindEvictableResult `protobuf:"bytes,59,opt,name=find_evictable,json=findEvictable,proto3,oneof"`
-}
-
 type Answer_ListInstances struct {
 	ListInstances *ListInstancesResult `protobuf:"bytes,60,opt,name=list_instances,json=listInstances,proto3,oneof"`
 }
@@ -1884,8 +1854,6 @@ func (*Answer_ListWorkers) isAnswer_Body() {}
 func (*Answer_ListLanes) isAnswer_Body() {}
 
 func (*Answer_GetJobOutcome) isAnswer_Body() {}
-
-func (*Answer_FindEvictable) isAnswer_Body() {}
 
 func (*Answer_ListInstances) isAnswer_Body() {}
 
@@ -2751,7 +2719,7 @@ var File_conclave_query_v1_query_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a\x1fconclave/query/v1/release.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xa8 \n" +
+	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a\x1fconclave/query/v1/release.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xd9\x1f\n" +
 	"\x05Query\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1f\n" +
 	"\vencode_keys\x18\x02 \x01(\bR\n" +
@@ -2792,7 +2760,6 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
 	"list_lanes\x189 \x01(\v2\x1c.conclave.query.v1.ListLanesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\tlistLanes\x12T\n" +
 	"\x0fget_job_outcome\x18: \x01(\v2 .conclave.query.v1.GetJobOutcomeB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\rgetJobOutcome\x12S\n" +
-	"\x0efind_evictable\x18; \x01(\v2 .conclave.query.v1.FindEvictableB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\rfindEvictable\x12S\n" +
 	"\x0elist_instances\x18< \x01(\v2 .conclave.query.v1.ListInstancesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\rlistInstances\x12P\n" +
 	"\rlist_services\x18= \x01(\v2\x1f.conclave.query.v1.ListServicesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\flistServices\x12G\n" +
 	"\n" +
@@ -2827,7 +2794,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2\x1b.conclave.query.v1.GetGroupB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetGroup\x12K\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2\x1d.conclave.query.v1.ListGroupsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04body\"\x9c\x1f\n" +
+	"\x04bodyJ\x04\b;\x10<\"\xd1\x1e\n" +
 	"\x06Answer\x122\n" +
 	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
@@ -2869,7 +2836,6 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
 	"list_lanes\x189 \x01(\v2\".conclave.query.v1.ListLanesResultH\x00R\tlistLanes\x12P\n" +
 	"\x0fget_job_outcome\x18: \x01(\v2&.conclave.query.v1.GetJobOutcomeResultH\x00R\rgetJobOutcome\x12O\n" +
-	"\x0efind_evictable\x18; \x01(\v2&.conclave.query.v1.FindEvictableResultH\x00R\rfindEvictable\x12O\n" +
 	"\x0elist_instances\x18< \x01(\v2&.conclave.query.v1.ListInstancesResultH\x00R\rlistInstances\x12L\n" +
 	"\rlist_services\x18= \x01(\v2%.conclave.query.v1.ListServicesResultH\x00R\flistServices\x12C\n" +
 	"\n" +
@@ -2904,7 +2870,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2!.conclave.query.v1.GetGroupResultH\x00R\bgetGroup\x12G\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2#.conclave.query.v1.ListGroupsResultH\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04body\"#\n" +
+	"\x04bodyJ\x04\b;\x10<\"#\n" +
 	"\tGetTicket\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\x03R\x06ticket\"\xd4\x01\n" +
 	"\vTicketEvent\x12\x16\n" +
@@ -3033,93 +2999,91 @@ var file_conclave_query_v1_query_proto_goTypes = []any{
 	(*ListWorkers)(nil),            // 37: conclave.query.v1.ListWorkers
 	(*ListLanes)(nil),              // 38: conclave.query.v1.ListLanes
 	(*GetJobOutcome)(nil),          // 39: conclave.query.v1.GetJobOutcome
-	(*FindEvictable)(nil),          // 40: conclave.query.v1.FindEvictable
-	(*ListInstances)(nil),          // 41: conclave.query.v1.ListInstances
-	(*ListServices)(nil),           // 42: conclave.query.v1.ListServices
-	(*ListNodes)(nil),              // 43: conclave.query.v1.ListNodes
-	(*ListNamespaces)(nil),         // 44: conclave.query.v1.ListNamespaces
-	(*GetPlacement)(nil),           // 45: conclave.query.v1.GetPlacement
-	(*GetUsage)(nil),               // 46: conclave.query.v1.GetUsage
-	(*FindRequest)(nil),            // 47: conclave.query.v1.FindRequest
-	(*GetStatus)(nil),              // 48: conclave.query.v1.GetStatus
-	(*GetRights)(nil),              // 49: conclave.query.v1.GetRights
-	(*GetHead)(nil),                // 50: conclave.query.v1.GetHead
-	(*GetImport)(nil),              // 51: conclave.query.v1.GetImport
-	(*ExportKeys)(nil),             // 52: conclave.query.v1.ExportKeys
-	(*GetRate)(nil),                // 53: conclave.query.v1.GetRate
-	(*ListRates)(nil),              // 54: conclave.query.v1.ListRates
-	(*GetCounter)(nil),             // 55: conclave.query.v1.GetCounter
-	(*ListCounters)(nil),           // 56: conclave.query.v1.ListCounters
-	(*GetBarrier)(nil),             // 57: conclave.query.v1.GetBarrier
-	(*ListBarriers)(nil),           // 58: conclave.query.v1.ListBarriers
-	(*GetSchedule)(nil),            // 59: conclave.query.v1.GetSchedule
-	(*ListSchedules)(nil),          // 60: conclave.query.v1.ListSchedules
-	(*ListDueSchedules)(nil),       // 61: conclave.query.v1.ListDueSchedules
-	(*GetGroup)(nil),               // 62: conclave.query.v1.GetGroup
-	(*ListGroups)(nil),             // 63: conclave.query.v1.ListGroups
-	(*v1.Refusal)(nil),             // 64: conclave.log.v1.Refusal
-	(*v1.RangeResult)(nil),         // 65: conclave.log.v1.RangeResult
-	(*v1.TxnResult)(nil),           // 66: conclave.log.v1.TxnResult
-	(*HashKeysResult)(nil),         // 67: conclave.query.v1.HashKeysResult
-	(*CountKeysResult)(nil),        // 68: conclave.query.v1.CountKeysResult
-	(*ListKeysResult)(nil),         // 69: conclave.query.v1.ListKeysResult
-	(*GetKeyHistoryResult)(nil),    // 70: conclave.query.v1.GetKeyHistoryResult
-	(*DiffKeysResult)(nil),         // 71: conclave.query.v1.DiffKeysResult
-	(*GetLeaseResult)(nil),         // 72: conclave.query.v1.GetLeaseResult
-	(*ListLeasesResult)(nil),       // 73: conclave.query.v1.ListLeasesResult
-	(*ListWaitsResult)(nil),        // 74: conclave.query.v1.ListWaitsResult
-	(*CountLeasesResult)(nil),      // 75: conclave.query.v1.CountLeasesResult
-	(*ListPossessionsResult)(nil),  // 76: conclave.query.v1.ListPossessionsResult
-	(*CheckReleaseResult)(nil),     // 77: conclave.query.v1.CheckReleaseResult
-	(*GetMutexResult)(nil),         // 78: conclave.query.v1.GetMutexResult
-	(*ListMutexesResult)(nil),      // 79: conclave.query.v1.ListMutexesResult
-	(*GetWaitGraphResult)(nil),     // 80: conclave.query.v1.GetWaitGraphResult
-	(*ListHoldsResult)(nil),        // 81: conclave.query.v1.ListHoldsResult
-	(*GetElectionResult)(nil),      // 82: conclave.query.v1.GetElectionResult
-	(*ListElectionsResult)(nil),    // 83: conclave.query.v1.ListElectionsResult
-	(*GetJobResult)(nil),           // 84: conclave.query.v1.GetJobResult
-	(*PeekJobsResult)(nil),         // 85: conclave.query.v1.PeekJobsResult
-	(*GetQueueResult)(nil),         // 86: conclave.query.v1.GetQueueResult
-	(*ListQueuesResult)(nil),       // 87: conclave.query.v1.ListQueuesResult
-	(*SearchJobsResult)(nil),       // 88: conclave.query.v1.SearchJobsResult
-	(*GroupDeadJobsResult)(nil),    // 89: conclave.query.v1.GroupDeadJobsResult
-	(*ListWorkersResult)(nil),      // 90: conclave.query.v1.ListWorkersResult
-	(*ListLanesResult)(nil),        // 91: conclave.query.v1.ListLanesResult
-	(*GetJobOutcomeResult)(nil),    // 92: conclave.query.v1.GetJobOutcomeResult
-	(*FindEvictableResult)(nil),    // 93: conclave.query.v1.FindEvictableResult
-	(*ListInstancesResult)(nil),    // 94: conclave.query.v1.ListInstancesResult
-	(*ListServicesResult)(nil),     // 95: conclave.query.v1.ListServicesResult
-	(*ListNodesResult)(nil),        // 96: conclave.query.v1.ListNodesResult
-	(*ListNamespacesResult)(nil),   // 97: conclave.query.v1.ListNamespacesResult
-	(*GetPlacementResult)(nil),     // 98: conclave.query.v1.GetPlacementResult
-	(*GetUsageResult)(nil),         // 99: conclave.query.v1.GetUsageResult
-	(*FindRequestResult)(nil),      // 100: conclave.query.v1.FindRequestResult
-	(*GetStatusResult)(nil),        // 101: conclave.query.v1.GetStatusResult
-	(*Rights)(nil),                 // 102: conclave.query.v1.Rights
-	(*GetHeadResult)(nil),          // 103: conclave.query.v1.GetHeadResult
-	(*GetImportResult)(nil),        // 104: conclave.query.v1.GetImportResult
-	(*ExportKeysResult)(nil),       // 105: conclave.query.v1.ExportKeysResult
-	(*GetRateResult)(nil),          // 106: conclave.query.v1.GetRateResult
-	(*ListRatesResult)(nil),        // 107: conclave.query.v1.ListRatesResult
-	(*GetCounterResult)(nil),       // 108: conclave.query.v1.GetCounterResult
-	(*ListCountersResult)(nil),     // 109: conclave.query.v1.ListCountersResult
-	(*GetBarrierResult)(nil),       // 110: conclave.query.v1.GetBarrierResult
-	(*ListBarriersResult)(nil),     // 111: conclave.query.v1.ListBarriersResult
-	(*GetScheduleResult)(nil),      // 112: conclave.query.v1.GetScheduleResult
-	(*ListSchedulesResult)(nil),    // 113: conclave.query.v1.ListSchedulesResult
-	(*ListDueSchedulesResult)(nil), // 114: conclave.query.v1.ListDueSchedulesResult
-	(*GetGroupResult)(nil),         // 115: conclave.query.v1.GetGroupResult
-	(*ListGroupsResult)(nil),       // 116: conclave.query.v1.ListGroupsResult
-	(v1.TicketOutcome)(0),          // 117: conclave.log.v1.TicketOutcome
-	(*v1.ClaimedJob)(nil),          // 118: conclave.log.v1.ClaimedJob
-	(*KVEvent)(nil),                // 119: conclave.query.v1.KVEvent
-	(*EndedHold)(nil),              // 120: conclave.query.v1.EndedHold
-	(*JobEndEvent)(nil),            // 121: conclave.query.v1.JobEndEvent
-	(*Leader)(nil),                 // 122: conclave.query.v1.Leader
-	(*v1.Instance)(nil),            // 123: conclave.log.v1.Instance
-	(*MutexHold)(nil),              // 124: conclave.query.v1.MutexHold
-	(*v1.Namespace)(nil),           // 125: conclave.log.v1.Namespace
-	(*v1.Node)(nil),                // 126: conclave.log.v1.Node
+	(*ListInstances)(nil),          // 40: conclave.query.v1.ListInstances
+	(*ListServices)(nil),           // 41: conclave.query.v1.ListServices
+	(*ListNodes)(nil),              // 42: conclave.query.v1.ListNodes
+	(*ListNamespaces)(nil),         // 43: conclave.query.v1.ListNamespaces
+	(*GetPlacement)(nil),           // 44: conclave.query.v1.GetPlacement
+	(*GetUsage)(nil),               // 45: conclave.query.v1.GetUsage
+	(*FindRequest)(nil),            // 46: conclave.query.v1.FindRequest
+	(*GetStatus)(nil),              // 47: conclave.query.v1.GetStatus
+	(*GetRights)(nil),              // 48: conclave.query.v1.GetRights
+	(*GetHead)(nil),                // 49: conclave.query.v1.GetHead
+	(*GetImport)(nil),              // 50: conclave.query.v1.GetImport
+	(*ExportKeys)(nil),             // 51: conclave.query.v1.ExportKeys
+	(*GetRate)(nil),                // 52: conclave.query.v1.GetRate
+	(*ListRates)(nil),              // 53: conclave.query.v1.ListRates
+	(*GetCounter)(nil),             // 54: conclave.query.v1.GetCounter
+	(*ListCounters)(nil),           // 55: conclave.query.v1.ListCounters
+	(*GetBarrier)(nil),             // 56: conclave.query.v1.GetBarrier
+	(*ListBarriers)(nil),           // 57: conclave.query.v1.ListBarriers
+	(*GetSchedule)(nil),            // 58: conclave.query.v1.GetSchedule
+	(*ListSchedules)(nil),          // 59: conclave.query.v1.ListSchedules
+	(*ListDueSchedules)(nil),       // 60: conclave.query.v1.ListDueSchedules
+	(*GetGroup)(nil),               // 61: conclave.query.v1.GetGroup
+	(*ListGroups)(nil),             // 62: conclave.query.v1.ListGroups
+	(*v1.Refusal)(nil),             // 63: conclave.log.v1.Refusal
+	(*v1.RangeResult)(nil),         // 64: conclave.log.v1.RangeResult
+	(*v1.TxnResult)(nil),           // 65: conclave.log.v1.TxnResult
+	(*HashKeysResult)(nil),         // 66: conclave.query.v1.HashKeysResult
+	(*CountKeysResult)(nil),        // 67: conclave.query.v1.CountKeysResult
+	(*ListKeysResult)(nil),         // 68: conclave.query.v1.ListKeysResult
+	(*GetKeyHistoryResult)(nil),    // 69: conclave.query.v1.GetKeyHistoryResult
+	(*DiffKeysResult)(nil),         // 70: conclave.query.v1.DiffKeysResult
+	(*GetLeaseResult)(nil),         // 71: conclave.query.v1.GetLeaseResult
+	(*ListLeasesResult)(nil),       // 72: conclave.query.v1.ListLeasesResult
+	(*ListWaitsResult)(nil),        // 73: conclave.query.v1.ListWaitsResult
+	(*CountLeasesResult)(nil),      // 74: conclave.query.v1.CountLeasesResult
+	(*ListPossessionsResult)(nil),  // 75: conclave.query.v1.ListPossessionsResult
+	(*CheckReleaseResult)(nil),     // 76: conclave.query.v1.CheckReleaseResult
+	(*GetMutexResult)(nil),         // 77: conclave.query.v1.GetMutexResult
+	(*ListMutexesResult)(nil),      // 78: conclave.query.v1.ListMutexesResult
+	(*GetWaitGraphResult)(nil),     // 79: conclave.query.v1.GetWaitGraphResult
+	(*ListHoldsResult)(nil),        // 80: conclave.query.v1.ListHoldsResult
+	(*GetElectionResult)(nil),      // 81: conclave.query.v1.GetElectionResult
+	(*ListElectionsResult)(nil),    // 82: conclave.query.v1.ListElectionsResult
+	(*GetJobResult)(nil),           // 83: conclave.query.v1.GetJobResult
+	(*PeekJobsResult)(nil),         // 84: conclave.query.v1.PeekJobsResult
+	(*GetQueueResult)(nil),         // 85: conclave.query.v1.GetQueueResult
+	(*ListQueuesResult)(nil),       // 86: conclave.query.v1.ListQueuesResult
+	(*SearchJobsResult)(nil),       // 87: conclave.query.v1.SearchJobsResult
+	(*GroupDeadJobsResult)(nil),    // 88: conclave.query.v1.GroupDeadJobsResult
+	(*ListWorkersResult)(nil),      // 89: conclave.query.v1.ListWorkersResult
+	(*ListLanesResult)(nil),        // 90: conclave.query.v1.ListLanesResult
+	(*GetJobOutcomeResult)(nil),    // 91: conclave.query.v1.GetJobOutcomeResult
+	(*ListInstancesResult)(nil),    // 92: conclave.query.v1.ListInstancesResult
+	(*ListServicesResult)(nil),     // 93: conclave.query.v1.ListServicesResult
+	(*ListNodesResult)(nil),        // 94: conclave.query.v1.ListNodesResult
+	(*ListNamespacesResult)(nil),   // 95: conclave.query.v1.ListNamespacesResult
+	(*GetPlacementResult)(nil),     // 96: conclave.query.v1.GetPlacementResult
+	(*GetUsageResult)(nil),         // 97: conclave.query.v1.GetUsageResult
+	(*FindRequestResult)(nil),      // 98: conclave.query.v1.FindRequestResult
+	(*GetStatusResult)(nil),        // 99: conclave.query.v1.GetStatusResult
+	(*Rights)(nil),                 // 100: conclave.query.v1.Rights
+	(*GetHeadResult)(nil),          // 101: conclave.query.v1.GetHeadResult
+	(*GetImportResult)(nil),        // 102: conclave.query.v1.GetImportResult
+	(*ExportKeysResult)(nil),       // 103: conclave.query.v1.ExportKeysResult
+	(*GetRateResult)(nil),          // 104: conclave.query.v1.GetRateResult
+	(*ListRatesResult)(nil),        // 105: conclave.query.v1.ListRatesResult
+	(*GetCounterResult)(nil),       // 106: conclave.query.v1.GetCounterResult
+	(*ListCountersResult)(nil),     // 107: conclave.query.v1.ListCountersResult
+	(*GetBarrierResult)(nil),       // 108: conclave.query.v1.GetBarrierResult
+	(*ListBarriersResult)(nil),     // 109: conclave.query.v1.ListBarriersResult
+	(*GetScheduleResult)(nil),      // 110: conclave.query.v1.GetScheduleResult
+	(*ListSchedulesResult)(nil),    // 111: conclave.query.v1.ListSchedulesResult
+	(*ListDueSchedulesResult)(nil), // 112: conclave.query.v1.ListDueSchedulesResult
+	(*GetGroupResult)(nil),         // 113: conclave.query.v1.GetGroupResult
+	(*ListGroupsResult)(nil),       // 114: conclave.query.v1.ListGroupsResult
+	(v1.TicketOutcome)(0),          // 115: conclave.log.v1.TicketOutcome
+	(*v1.ClaimedJob)(nil),          // 116: conclave.log.v1.ClaimedJob
+	(*KVEvent)(nil),                // 117: conclave.query.v1.KVEvent
+	(*EndedHold)(nil),              // 118: conclave.query.v1.EndedHold
+	(*JobEndEvent)(nil),            // 119: conclave.query.v1.JobEndEvent
+	(*Leader)(nil),                 // 120: conclave.query.v1.Leader
+	(*v1.Instance)(nil),            // 121: conclave.log.v1.Instance
+	(*MutexHold)(nil),              // 122: conclave.query.v1.MutexHold
+	(*v1.Namespace)(nil),           // 123: conclave.log.v1.Namespace
+	(*v1.Node)(nil),                // 124: conclave.log.v1.Node
 }
 var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	12,  // 0: conclave.query.v1.Query.range:type_name -> conclave.log.v1.Range
@@ -3150,108 +3114,106 @@ var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	37,  // 25: conclave.query.v1.Query.list_workers:type_name -> conclave.query.v1.ListWorkers
 	38,  // 26: conclave.query.v1.Query.list_lanes:type_name -> conclave.query.v1.ListLanes
 	39,  // 27: conclave.query.v1.Query.get_job_outcome:type_name -> conclave.query.v1.GetJobOutcome
-	40,  // 28: conclave.query.v1.Query.find_evictable:type_name -> conclave.query.v1.FindEvictable
-	41,  // 29: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
-	42,  // 30: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
-	43,  // 31: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
-	44,  // 32: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
-	45,  // 33: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
-	46,  // 34: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
-	47,  // 35: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
-	48,  // 36: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
-	49,  // 37: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
-	50,  // 38: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
-	3,   // 39: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
-	51,  // 40: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
-	52,  // 41: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
-	53,  // 42: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
-	54,  // 43: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
-	55,  // 44: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
-	56,  // 45: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
-	57,  // 46: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
-	58,  // 47: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
-	59,  // 48: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
-	60,  // 49: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
-	61,  // 50: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
-	62,  // 51: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
-	63,  // 52: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
-	64,  // 53: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
-	65,  // 54: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
-	66,  // 55: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
-	67,  // 56: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
-	68,  // 57: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
-	69,  // 58: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
-	70,  // 59: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
-	71,  // 60: conclave.query.v1.Answer.diff_keys:type_name -> conclave.query.v1.DiffKeysResult
-	72,  // 61: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
-	73,  // 62: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
-	74,  // 63: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
-	75,  // 64: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
-	76,  // 65: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
-	77,  // 66: conclave.query.v1.Answer.check_release:type_name -> conclave.query.v1.CheckReleaseResult
-	78,  // 67: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
-	79,  // 68: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
-	80,  // 69: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
-	81,  // 70: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
-	82,  // 71: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
-	83,  // 72: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
-	84,  // 73: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
-	85,  // 74: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
-	86,  // 75: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
-	87,  // 76: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
-	88,  // 77: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
-	89,  // 78: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
-	90,  // 79: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
-	91,  // 80: conclave.query.v1.Answer.list_lanes:type_name -> conclave.query.v1.ListLanesResult
-	92,  // 81: conclave.query.v1.Answer.get_job_outcome:type_name -> conclave.query.v1.GetJobOutcomeResult
-	93,  // 82: conclave.query.v1.Answer.find_evictable:type_name -> conclave.query.v1.FindEvictableResult
-	94,  // 83: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
-	95,  // 84: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
-	96,  // 85: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
-	97,  // 86: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
-	98,  // 87: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
-	99,  // 88: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
-	100, // 89: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
-	101, // 90: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
-	102, // 91: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
-	103, // 92: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
-	4,   // 93: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
-	104, // 94: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
-	105, // 95: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
-	106, // 96: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
-	107, // 97: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
-	108, // 98: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
-	109, // 99: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
-	110, // 100: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
-	111, // 101: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
-	112, // 102: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
-	113, // 103: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
-	114, // 104: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
-	115, // 105: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
-	116, // 106: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
-	117, // 107: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
-	118, // 108: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
-	119, // 109: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
-	4,   // 110: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
-	6,   // 111: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
-	7,   // 112: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
-	8,   // 113: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
-	9,   // 114: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
-	10,  // 115: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
-	11,  // 116: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
-	120, // 117: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
-	121, // 118: conclave.query.v1.Event.job_end:type_name -> conclave.query.v1.JobEndEvent
-	0,   // 119: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
-	122, // 120: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
-	123, // 121: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
-	124, // 122: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
-	125, // 123: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
-	126, // 124: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
-	125, // [125:125] is the sub-list for method output_type
-	125, // [125:125] is the sub-list for method input_type
-	125, // [125:125] is the sub-list for extension type_name
-	125, // [125:125] is the sub-list for extension extendee
-	0,   // [0:125] is the sub-list for field type_name
+	40,  // 28: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
+	41,  // 29: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
+	42,  // 30: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
+	43,  // 31: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
+	44,  // 32: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
+	45,  // 33: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
+	46,  // 34: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
+	47,  // 35: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
+	48,  // 36: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
+	49,  // 37: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
+	3,   // 38: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
+	50,  // 39: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
+	51,  // 40: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
+	52,  // 41: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
+	53,  // 42: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
+	54,  // 43: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
+	55,  // 44: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
+	56,  // 45: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
+	57,  // 46: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
+	58,  // 47: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
+	59,  // 48: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
+	60,  // 49: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
+	61,  // 50: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
+	62,  // 51: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
+	63,  // 52: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
+	64,  // 53: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
+	65,  // 54: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
+	66,  // 55: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
+	67,  // 56: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
+	68,  // 57: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
+	69,  // 58: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
+	70,  // 59: conclave.query.v1.Answer.diff_keys:type_name -> conclave.query.v1.DiffKeysResult
+	71,  // 60: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
+	72,  // 61: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
+	73,  // 62: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
+	74,  // 63: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
+	75,  // 64: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
+	76,  // 65: conclave.query.v1.Answer.check_release:type_name -> conclave.query.v1.CheckReleaseResult
+	77,  // 66: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
+	78,  // 67: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
+	79,  // 68: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
+	80,  // 69: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
+	81,  // 70: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
+	82,  // 71: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
+	83,  // 72: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
+	84,  // 73: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
+	85,  // 74: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
+	86,  // 75: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
+	87,  // 76: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
+	88,  // 77: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
+	89,  // 78: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
+	90,  // 79: conclave.query.v1.Answer.list_lanes:type_name -> conclave.query.v1.ListLanesResult
+	91,  // 80: conclave.query.v1.Answer.get_job_outcome:type_name -> conclave.query.v1.GetJobOutcomeResult
+	92,  // 81: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
+	93,  // 82: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
+	94,  // 83: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
+	95,  // 84: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
+	96,  // 85: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
+	97,  // 86: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
+	98,  // 87: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
+	99,  // 88: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
+	100, // 89: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
+	101, // 90: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
+	4,   // 91: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
+	102, // 92: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
+	103, // 93: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
+	104, // 94: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
+	105, // 95: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
+	106, // 96: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
+	107, // 97: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
+	108, // 98: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
+	109, // 99: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
+	110, // 100: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
+	111, // 101: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
+	112, // 102: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
+	113, // 103: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
+	114, // 104: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
+	115, // 105: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
+	116, // 106: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
+	117, // 107: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
+	4,   // 108: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
+	6,   // 109: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
+	7,   // 110: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
+	8,   // 111: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
+	9,   // 112: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
+	10,  // 113: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
+	11,  // 114: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
+	118, // 115: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
+	119, // 116: conclave.query.v1.Event.job_end:type_name -> conclave.query.v1.JobEndEvent
+	0,   // 117: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
+	120, // 118: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
+	121, // 119: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
+	122, // 120: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
+	123, // 121: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
+	124, // 122: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
+	123, // [123:123] is the sub-list for method output_type
+	123, // [123:123] is the sub-list for method input_type
+	123, // [123:123] is the sub-list for extension type_name
+	123, // [123:123] is the sub-list for extension extendee
+	0,   // [0:123] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_query_proto_init() }
@@ -3303,7 +3265,6 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Query_ListWorkers)(nil),
 		(*Query_ListLanes)(nil),
 		(*Query_GetJobOutcome)(nil),
-		(*Query_FindEvictable)(nil),
 		(*Query_ListInstances)(nil),
 		(*Query_ListServices)(nil),
 		(*Query_ListNodes)(nil),
@@ -3358,7 +3319,6 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Answer_ListWorkers)(nil),
 		(*Answer_ListLanes)(nil),
 		(*Answer_GetJobOutcome)(nil),
-		(*Answer_FindEvictable)(nil),
 		(*Answer_ListInstances)(nil),
 		(*Answer_ListServices)(nil),
 		(*Answer_ListNodes)(nil),

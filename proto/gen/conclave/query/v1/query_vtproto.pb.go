@@ -677,27 +677,6 @@ func (m *Query_GetJobOutcome) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
-func (m *Query_FindEvictable) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *Query_FindEvictable) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	i := len(dAtA)
-	if m.FindEvictable != nil {
-		size, err := m.FindEvictable.MarshalToSizedBufferVT(dAtA[:i])
-		if err != nil {
-			return 0, err
-		}
-		i -= size
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-		i--
-		dAtA[i] = 0x3
-		i--
-		dAtA[i] = 0xda
-	}
-	return len(dAtA) - i, nil
-}
 func (m *Query_ListInstances) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -1882,27 +1861,6 @@ func (m *Answer_GetJobOutcome) MarshalToSizedBufferVT(dAtA []byte) (int, error) 
 		dAtA[i] = 0x3
 		i--
 		dAtA[i] = 0xd2
-	}
-	return len(dAtA) - i, nil
-}
-func (m *Answer_FindEvictable) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *Answer_FindEvictable) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	i := len(dAtA)
-	if m.FindEvictable != nil {
-		size, err := m.FindEvictable.MarshalToSizedBufferVT(dAtA[:i])
-		if err != nil {
-			return 0, err
-		}
-		i -= size
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-		i--
-		dAtA[i] = 0x3
-		i--
-		dAtA[i] = 0xda
 	}
 	return len(dAtA) - i, nil
 }
@@ -3603,18 +3561,6 @@ func (m *Query_GetJobOutcome) SizeVT() (n int) {
 	}
 	return n
 }
-func (m *Query_FindEvictable) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	if m.FindEvictable != nil {
-		l = m.FindEvictable.SizeVT()
-		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	return n
-}
 func (m *Query_ListInstances) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -4282,18 +4228,6 @@ func (m *Answer_GetJobOutcome) SizeVT() (n int) {
 	_ = l
 	if m.GetJobOutcome != nil {
 		l = m.GetJobOutcome.SizeVT()
-		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	return n
-}
-func (m *Answer_FindEvictable) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	if m.FindEvictable != nil {
-		l = m.FindEvictable.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -6200,47 +6134,6 @@ func (m *Query) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Query_GetJobOutcome{GetJobOutcome: v}
-			}
-			iNdEx = postIndex
-		case 59:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field FindEvictable", wireType)
-			}
-			var msglen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				msglen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if msglen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + msglen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			if oneof, ok := m.Body.(*Query_FindEvictable); ok {
-				if err := oneof.FindEvictable.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-					return err
-				}
-			} else {
-				v := &FindEvictable{}
-				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-					return err
-				}
-				m.Body = &Query_FindEvictable{FindEvictable: v}
 			}
 			iNdEx = postIndex
 		case 60:
@@ -8570,47 +8463,6 @@ func (m *Answer) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Answer_GetJobOutcome{GetJobOutcome: v}
-			}
-			iNdEx = postIndex
-		case 59:
-			if wireType != 2 {
-				return fmt.Errorf("proto: wrong wireType = %d for field FindEvictable", wireType)
-			}
-			var msglen int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				msglen |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			if msglen < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			postIndex := iNdEx + msglen
-			if postIndex < 0 {
-				return protohelpers.ErrInvalidLength
-			}
-			if postIndex > l {
-				return io.ErrUnexpectedEOF
-			}
-			if oneof, ok := m.Body.(*Answer_FindEvictable); ok {
-				if err := oneof.FindEvictable.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-					return err
-				}
-			} else {
-				v := &FindEvictableResult{}
-				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-					return err
-				}
-				m.Body = &Answer_FindEvictable{FindEvictable: v}
 			}
 			iNdEx = postIndex
 		case 60:

@@ -32,6 +32,7 @@ const (
 	HeldBy_HELD_BY_MAX_RUNNING_PER_LANE HeldBy = 3
 	HeldBy_HELD_BY_RATE                 HeldBy = 4
 	HeldBy_HELD_BY_LANE_PAUSE           HeldBy = 5
+	HeldBy_HELD_BY_SPACE                HeldBy = 6
 )
 
 // Enum value maps for HeldBy.
@@ -43,6 +44,7 @@ var (
 		3: "HELD_BY_MAX_RUNNING_PER_LANE",
 		4: "HELD_BY_RATE",
 		5: "HELD_BY_LANE_PAUSE",
+		6: "HELD_BY_SPACE",
 	}
 	HeldBy_value = map[string]int32{
 		"HELD_BY_UNSPECIFIED":          0,
@@ -51,6 +53,7 @@ var (
 		"HELD_BY_MAX_RUNNING_PER_LANE": 3,
 		"HELD_BY_RATE":                 4,
 		"HELD_BY_LANE_PAUSE":           5,
+		"HELD_BY_SPACE":                6,
 	}
 )
 
@@ -116,8 +119,12 @@ type JobInfo struct {
 	Lane           string `protobuf:"bytes,25,opt,name=lane,proto3" json:"lane,omitempty"`
 	TimeoutMs      int64  `protobuf:"varint,26,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// CLAIMED: until the attempt reaches its time limit.
-	TimeoutInMs   int64  `protobuf:"varint,27,opt,name=timeout_in_ms,json=timeoutInMs,proto3" json:"timeout_in_ms,omitempty"`
-	Stack         string `protobuf:"bytes,28,opt,name=stack,proto3" json:"stack,omitempty"`
+	TimeoutInMs int64  `protobuf:"varint,27,opt,name=timeout_in_ms,json=timeoutInMs,proto3" json:"timeout_in_ms,omitempty"`
+	Stack       string `protobuf:"bytes,28,opt,name=stack,proto3" json:"stack,omitempty"`
+	// As in JobRecord.
+	KeySuffix uint64 `protobuf:"fixed64,29,opt,name=key_suffix,json=keySuffix,proto3" json:"key_suffix,omitempty"`
+	// READY and DELAYED: it may crash its workers, so it can have to wait for other such jobs.
+	Suspect       bool `protobuf:"varint,30,opt,name=suspect,proto3" json:"suspect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -346,6 +353,20 @@ func (x *JobInfo) GetStack() string {
 		return x.Stack
 	}
 	return ""
+}
+
+func (x *JobInfo) GetKeySuffix() uint64 {
+	if x != nil {
+		return x.KeySuffix
+	}
+	return 0
+}
+
+func (x *JobInfo) GetSuspect() bool {
+	if x != nil {
+		return x.Suspect
+	}
+	return false
 }
 
 type GetJob struct {
@@ -1913,87 +1934,6 @@ func (x *GetJobOutcomeResult) GetResultLoss() v1.ResultLoss {
 	return v1.ResultLoss(0)
 }
 
-// FindEvictable looks for a done job that an Enqueue could remove at a limit.
-type FindEvictable struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FindEvictable) Reset() {
-	*x = FindEvictable{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[24]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FindEvictable) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FindEvictable) ProtoMessage() {}
-
-func (x *FindEvictable) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[24]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FindEvictable.ProtoReflect.Descriptor instead.
-func (*FindEvictable) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{24}
-}
-
-type FindEvictableResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Found         bool                   `protobuf:"varint,1,opt,name=found,proto3" json:"found,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FindEvictableResult) Reset() {
-	*x = FindEvictableResult{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[25]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FindEvictableResult) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FindEvictableResult) ProtoMessage() {}
-
-func (x *FindEvictableResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[25]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FindEvictableResult.ProtoReflect.Descriptor instead.
-func (*FindEvictableResult) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{25}
-}
-
-func (x *FindEvictableResult) GetFound() bool {
-	if x != nil {
-		return x.Found
-	}
-	return false
-}
-
 // JobEndEvent reports that a job is done, dead or canceled.
 type JobEndEvent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2008,7 +1948,7 @@ type JobEndEvent struct {
 
 func (x *JobEndEvent) Reset() {
 	*x = JobEndEvent{}
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[26]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2020,7 +1960,7 @@ func (x *JobEndEvent) String() string {
 func (*JobEndEvent) ProtoMessage() {}
 
 func (x *JobEndEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_queue_proto_msgTypes[26]
+	mi := &file_conclave_query_v1_queue_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2033,7 +1973,7 @@ func (x *JobEndEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEndEvent.ProtoReflect.Descriptor instead.
 func (*JobEndEvent) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{26}
+	return file_conclave_query_v1_queue_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JobEndEvent) GetQueue() string {
@@ -2075,7 +2015,7 @@ var File_conclave_query_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/queue.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xbd\a\n" +
+	"\x1dconclave/query/v1/queue.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xf6\a\n" +
 	"\aJobInfo\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12/\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x12\n" +
@@ -2108,7 +2048,10 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"timeout_ms\x18\x1a \x01(\x03R\ttimeoutMs\x12\"\n" +
 	"\rtimeout_in_ms\x18\x1b \x01(\x03R\vtimeoutInMs\x12\x14\n" +
-	"\x05stack\x18\x1c \x01(\tR\x05stack\x1a:\n" +
+	"\x05stack\x18\x1c \x01(\tR\x05stack\x12\x1d\n" +
+	"\n" +
+	"key_suffix\x18\x1d \x01(\x06R\tkeySuffix\x12\x18\n" +
+	"\asuspect\x18\x1e \x01(\bR\asuspect\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +
@@ -2236,23 +2179,21 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\x03job\x18\x03 \x01(\v2\x1a.conclave.query.v1.JobInfoR\x03job\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12<\n" +
 	"\vresult_loss\x18\x05 \x01(\x0e2\x1b.conclave.log.v1.ResultLossR\n" +
-	"resultLoss\"\x0f\n" +
-	"\rFindEvictable\"+\n" +
-	"\x13FindEvictableResult\x12\x14\n" +
-	"\x05found\x18\x01 \x01(\bR\x05found\"\xa2\x01\n" +
+	"resultLoss\"\xa2\x01\n" +
 	"\vJobEndEvent\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x19\n" +
 	"\bdedup_id\x18\x03 \x01(\tR\adedupId\x125\n" +
 	"\aoutcome\x18\x04 \x01(\x0e2\x1b.conclave.log.v1.JobOutcomeR\aoutcome\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error*\x99\x01\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error*\xac\x01\n" +
 	"\x06HeldBy\x12\x17\n" +
 	"\x13HELD_BY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rHELD_BY_PAUSE\x10\x01\x12\x17\n" +
 	"\x13HELD_BY_MAX_RUNNING\x10\x02\x12 \n" +
 	"\x1cHELD_BY_MAX_RUNNING_PER_LANE\x10\x03\x12\x10\n" +
 	"\fHELD_BY_RATE\x10\x04\x12\x16\n" +
-	"\x12HELD_BY_LANE_PAUSE\x10\x05B\xcd\x01\n" +
+	"\x12HELD_BY_LANE_PAUSE\x10\x05\x12\x11\n" +
+	"\rHELD_BY_SPACE\x10\x06B\xcd\x01\n" +
 	"\x15com.conclave.query.v1B\n" +
 	"QueueProtoP\x01ZBgithub.com/conclavehq/conclave/proto/gen/conclave/query/v1;queryv1\xa2\x02\x03CQX\xaa\x02\x11Conclave.Query.V1\xca\x02\x11Conclave\\Query\\V1\xe2\x02\x1dConclave\\Query\\V1\\GPBMetadata\xea\x02\x13Conclave::Query::V1b\x06proto3"
 
@@ -2269,7 +2210,7 @@ func file_conclave_query_v1_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_query_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_query_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_conclave_query_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_conclave_query_v1_queue_proto_goTypes = []any{
 	(HeldBy)(0),                 // 0: conclave.query.v1.HeldBy
 	(*JobInfo)(nil),             // 1: conclave.query.v1.JobInfo
@@ -2296,45 +2237,43 @@ var file_conclave_query_v1_queue_proto_goTypes = []any{
 	(*Worker)(nil),              // 22: conclave.query.v1.Worker
 	(*GetJobOutcome)(nil),       // 23: conclave.query.v1.GetJobOutcome
 	(*GetJobOutcomeResult)(nil), // 24: conclave.query.v1.GetJobOutcomeResult
-	(*FindEvictable)(nil),       // 25: conclave.query.v1.FindEvictable
-	(*FindEvictableResult)(nil), // 26: conclave.query.v1.FindEvictableResult
-	(*JobEndEvent)(nil),         // 27: conclave.query.v1.JobEndEvent
-	nil,                         // 28: conclave.query.v1.JobInfo.HeadersEntry
-	(v1.JobState)(0),            // 29: conclave.log.v1.JobState
-	(*v1.Card)(nil),             // 30: conclave.log.v1.Card
-	(*v1.JobAttempt)(nil),       // 31: conclave.log.v1.JobAttempt
-	(*v1.QueuePolicy)(nil),      // 32: conclave.log.v1.QueuePolicy
-	(*v1.QueuePause)(nil),       // 33: conclave.log.v1.QueuePause
-	(*Visible)(nil),             // 34: conclave.query.v1.Visible
-	(v1.JobOutcome)(0),          // 35: conclave.log.v1.JobOutcome
-	(v1.ResultLoss)(0),          // 36: conclave.log.v1.ResultLoss
+	(*JobEndEvent)(nil),         // 25: conclave.query.v1.JobEndEvent
+	nil,                         // 26: conclave.query.v1.JobInfo.HeadersEntry
+	(v1.JobState)(0),            // 27: conclave.log.v1.JobState
+	(*v1.Card)(nil),             // 28: conclave.log.v1.Card
+	(*v1.JobAttempt)(nil),       // 29: conclave.log.v1.JobAttempt
+	(*v1.QueuePolicy)(nil),      // 30: conclave.log.v1.QueuePolicy
+	(*v1.QueuePause)(nil),       // 31: conclave.log.v1.QueuePause
+	(*Visible)(nil),             // 32: conclave.query.v1.Visible
+	(v1.JobOutcome)(0),          // 33: conclave.log.v1.JobOutcome
+	(v1.ResultLoss)(0),          // 34: conclave.log.v1.ResultLoss
 }
 var file_conclave_query_v1_queue_proto_depIdxs = []int32{
-	29, // 0: conclave.query.v1.JobInfo.state:type_name -> conclave.log.v1.JobState
-	30, // 1: conclave.query.v1.JobInfo.worker:type_name -> conclave.log.v1.Card
-	31, // 2: conclave.query.v1.JobInfo.history:type_name -> conclave.log.v1.JobAttempt
-	28, // 3: conclave.query.v1.JobInfo.headers:type_name -> conclave.query.v1.JobInfo.HeadersEntry
+	27, // 0: conclave.query.v1.JobInfo.state:type_name -> conclave.log.v1.JobState
+	28, // 1: conclave.query.v1.JobInfo.worker:type_name -> conclave.log.v1.Card
+	29, // 2: conclave.query.v1.JobInfo.history:type_name -> conclave.log.v1.JobAttempt
+	26, // 3: conclave.query.v1.JobInfo.headers:type_name -> conclave.query.v1.JobInfo.HeadersEntry
 	1,  // 4: conclave.query.v1.GetJobResult.job:type_name -> conclave.query.v1.JobInfo
-	29, // 5: conclave.query.v1.PeekJobs.state:type_name -> conclave.log.v1.JobState
+	27, // 5: conclave.query.v1.PeekJobs.state:type_name -> conclave.log.v1.JobState
 	1,  // 6: conclave.query.v1.PeekJobsResult.jobs:type_name -> conclave.query.v1.JobInfo
-	32, // 7: conclave.query.v1.QueueStats.policy:type_name -> conclave.log.v1.QueuePolicy
-	33, // 8: conclave.query.v1.QueueStats.pause:type_name -> conclave.log.v1.QueuePause
+	30, // 7: conclave.query.v1.QueueStats.policy:type_name -> conclave.log.v1.QueuePolicy
+	31, // 8: conclave.query.v1.QueueStats.pause:type_name -> conclave.log.v1.QueuePause
 	0,  // 9: conclave.query.v1.QueueStats.held_by:type_name -> conclave.query.v1.HeldBy
 	9,  // 10: conclave.query.v1.ListLanesResult.lanes:type_name -> conclave.query.v1.LaneInfo
 	6,  // 11: conclave.query.v1.GetQueueResult.stats:type_name -> conclave.query.v1.QueueStats
-	34, // 12: conclave.query.v1.ListQueues.visible:type_name -> conclave.query.v1.Visible
+	32, // 12: conclave.query.v1.ListQueues.visible:type_name -> conclave.query.v1.Visible
 	6,  // 13: conclave.query.v1.ListQueuesResult.queues:type_name -> conclave.query.v1.QueueStats
-	29, // 14: conclave.query.v1.SearchJobs.state:type_name -> conclave.log.v1.JobState
+	27, // 14: conclave.query.v1.SearchJobs.state:type_name -> conclave.log.v1.JobState
 	15, // 15: conclave.query.v1.SearchJobs.after:type_name -> conclave.query.v1.JobPosition
 	1,  // 16: conclave.query.v1.SearchJobsResult.jobs:type_name -> conclave.query.v1.JobInfo
 	15, // 17: conclave.query.v1.SearchJobsResult.next:type_name -> conclave.query.v1.JobPosition
 	19, // 18: conclave.query.v1.GroupDeadJobsResult.groups:type_name -> conclave.query.v1.JobErrorGroup
 	22, // 19: conclave.query.v1.ListWorkersResult.workers:type_name -> conclave.query.v1.Worker
-	30, // 20: conclave.query.v1.Worker.card:type_name -> conclave.log.v1.Card
-	35, // 21: conclave.query.v1.GetJobOutcomeResult.outcome:type_name -> conclave.log.v1.JobOutcome
+	28, // 20: conclave.query.v1.Worker.card:type_name -> conclave.log.v1.Card
+	33, // 21: conclave.query.v1.GetJobOutcomeResult.outcome:type_name -> conclave.log.v1.JobOutcome
 	1,  // 22: conclave.query.v1.GetJobOutcomeResult.job:type_name -> conclave.query.v1.JobInfo
-	36, // 23: conclave.query.v1.GetJobOutcomeResult.result_loss:type_name -> conclave.log.v1.ResultLoss
-	35, // 24: conclave.query.v1.JobEndEvent.outcome:type_name -> conclave.log.v1.JobOutcome
+	34, // 23: conclave.query.v1.GetJobOutcomeResult.result_loss:type_name -> conclave.log.v1.ResultLoss
+	33, // 24: conclave.query.v1.JobEndEvent.outcome:type_name -> conclave.log.v1.JobOutcome
 	25, // [25:25] is the sub-list for method output_type
 	25, // [25:25] is the sub-list for method input_type
 	25, // [25:25] is the sub-list for extension type_name
@@ -2356,7 +2295,7 @@ func file_conclave_query_v1_queue_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_queue_proto_rawDesc), len(file_conclave_query_v1_queue_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -68,7 +68,9 @@ type QueueRecord struct {
 	PausedLanes int64 `protobuf:"varint,26,opt,name=paused_lanes,json=pausedLanes,proto3" json:"paused_lanes,omitempty"`
 	PausedReady int64 `protobuf:"varint,27,opt,name=paused_ready,json=pausedReady,proto3" json:"paused_ready,omitempty"`
 	// From format 16: RefoundRecord.skipped as of the last restore that last_job_id accounts for.
-	Skipped       uint64 `protobuf:"varint,28,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	Skipped uint64 `protobuf:"varint,28,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	// From format 17: a result has used the reserve, so no job is granted until there is space.
+	AwaitsSpace   bool `protobuf:"varint,29,opt,name=awaits_space,json=awaitsSpace,proto3" json:"awaits_space,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -299,6 +301,13 @@ func (x *QueueRecord) GetSkipped() uint64 {
 	return 0
 }
 
+func (x *QueueRecord) GetAwaitsSpace() bool {
+	if x != nil {
+		return x.AwaitsSpace
+	}
+	return false
+}
+
 // LaneRecord exists while a lane is paused or has a ready or claimed job.
 type LaneRecord struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -502,10 +511,14 @@ type JobRecord struct {
 	Stack string `protobuf:"bytes,28,opt,name=stack,proto3" json:"stack,omitempty"`
 	// DONE only, from format 15: the queue's acked_total after the ack.
 	Completion uint64 `protobuf:"varint,29,opt,name=completion,proto3" json:"completion,omitempty"`
-	// DONE only, from format 16: the log clock of the ack, at least 1. The job is in JobDone.
-	DoneMs        int64 `protobuf:"varint,30,opt,name=done_ms,json=doneMs,proto3" json:"done_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// DONE only, in format 16: the log clock of the ack, at least 1. The job is in JobDone.
+	DoneMs int64 `protobuf:"varint,30,opt,name=done_ms,json=doneMs,proto3" json:"done_ms,omitempty"`
+	// Unless a header has the job's key, it is the ID followed by this number, or the ID alone if this is 0.
+	KeySuffix uint64 `protobuf:"fixed64,31,opt,name=key_suffix,json=keySuffix,proto3" json:"key_suffix,omitempty"`
+	// CLAIMED only: the log clock until which this suspect excludes others from its process.
+	IsolatedUntilMs int64 `protobuf:"varint,32,opt,name=isolated_until_ms,json=isolatedUntilMs,proto3" json:"isolated_until_ms,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *JobRecord) Reset() {
@@ -748,6 +761,20 @@ func (x *JobRecord) GetDoneMs() int64 {
 	return 0
 }
 
+func (x *JobRecord) GetKeySuffix() uint64 {
+	if x != nil {
+		return x.KeySuffix
+	}
+	return 0
+}
+
+func (x *JobRecord) GetIsolatedUntilMs() int64 {
+	if x != nil {
+		return x.IsolatedUntilMs
+	}
+	return 0
+}
+
 // JobLostResultRecord is a removed job that had a result, or whose result was dropped.
 type JobLostResultRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -953,7 +980,7 @@ var File_conclave_storage_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1fconclave/storage/v1/queue.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\"\x8d\a\n" +
+	"\x1fconclave/storage/v1/queue.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/queue.proto\x1a\x1bconclave/log/v1/types.proto\"\xb0\a\n" +
 	"\vQueueRecord\x12\x1e\n" +
 	"\vlast_job_id\x18\x01 \x01(\x04R\tlastJobId\x12\x14\n" +
 	"\x05ready\x18\x02 \x01(\x03R\x05ready\x12\x18\n" +
@@ -989,7 +1016,8 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\fordered_done\x18\x19 \x01(\x03R\vorderedDone\x12!\n" +
 	"\fpaused_lanes\x18\x1a \x01(\x03R\vpausedLanes\x12!\n" +
 	"\fpaused_ready\x18\x1b \x01(\x03R\vpausedReady\x12\x18\n" +
-	"\askipped\x18\x1c \x01(\x04R\askipped\"h\n" +
+	"\askipped\x18\x1c \x01(\x04R\askipped\x12!\n" +
+	"\fawaits_space\x18\x1d \x01(\bR\vawaitsSpace\"h\n" +
 	"\n" +
 	"LaneRecord\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\x03R\x05ready\x12\x18\n" +
@@ -1001,7 +1029,7 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\x05floor\x18\x02 \x01(\x03R\x05floor\x12$\n" +
 	"\x0efloor_clock_ms\x18\x03 \x01(\x03R\ffloorClockMs\x12\x18\n" +
 	"\askipped\x18\x04 \x01(\x04R\askipped\x12\x1b\n" +
-	"\tjob_floor\x18\x05 \x01(\x04R\bjobFloor\"\x8b\b\n" +
+	"\tjob_floor\x18\x05 \x01(\x04R\bjobFloor\"\xd6\b\n" +
 	"\tJobRecord\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x15\n" +
 	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12\x1a\n" +
@@ -1039,7 +1067,10 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"completion\x18\x1d \x01(\x04R\n" +
 	"completion\x12\x17\n" +
-	"\adone_ms\x18\x1e \x01(\x03R\x06doneMs\x1a:\n" +
+	"\adone_ms\x18\x1e \x01(\x03R\x06doneMs\x12\x1d\n" +
+	"\n" +
+	"key_suffix\x18\x1f \x01(\x06R\tkeySuffix\x12*\n" +
+	"\x11isolated_until_ms\x18  \x01(\x03R\x0fisolatedUntilMs\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +

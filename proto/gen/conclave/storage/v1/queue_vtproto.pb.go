@@ -5,6 +5,7 @@
 package storagev1
 
 import (
+	binary "encoding/binary"
 	fmt "fmt"
 	v1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
@@ -51,6 +52,7 @@ func (m *QueueRecord) CloneVT() *QueueRecord {
 	r.PausedLanes = m.PausedLanes
 	r.PausedReady = m.PausedReady
 	r.Skipped = m.Skipped
+	r.AwaitsSpace = m.AwaitsSpace
 	if rhs := m.Policy; rhs != nil {
 		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.QueuePolicy }); ok {
 			r.Policy = vtpb.CloneVT()
@@ -148,6 +150,8 @@ func (m *JobRecord) CloneVT() *JobRecord {
 	r.Stack = m.Stack
 	r.Completion = m.Completion
 	r.DoneMs = m.DoneMs
+	r.KeySuffix = m.KeySuffix
+	r.IsolatedUntilMs = m.IsolatedUntilMs
 	if rhs := m.Headers; rhs != nil {
 		tmpContainer := make(map[string]string, len(rhs))
 		for k, v := range rhs {
@@ -283,6 +287,18 @@ func (m *QueueRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.AwaitsSpace {
+		i--
+		if m.AwaitsSpace {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xe8
 	}
 	if m.Skipped != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Skipped))
@@ -632,6 +648,21 @@ func (m *JobRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.IsolatedUntilMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.IsolatedUntilMs))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x80
+	}
+	if m.KeySuffix != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.KeySuffix))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xf9
 	}
 	if m.DoneMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DoneMs))
@@ -1182,6 +1213,9 @@ func (m *QueueRecord) SizeVT() (n int) {
 	if m.Skipped != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.Skipped))
 	}
+	if m.AwaitsSpace {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1355,6 +1389,12 @@ func (m *JobRecord) SizeVT() (n int) {
 	}
 	if m.DoneMs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.DoneMs))
+	}
+	if m.KeySuffix != 0 {
+		n += 10
+	}
+	if m.IsolatedUntilMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.IsolatedUntilMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2043,6 +2083,26 @@ func (m *QueueRecord) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 29:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AwaitsSpace", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AwaitsSpace = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3174,6 +3234,35 @@ func (m *JobRecord) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.DoneMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 31:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeySuffix", wireType)
+			}
+			m.KeySuffix = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.KeySuffix = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 32:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field IsolatedUntilMs", wireType)
+			}
+			m.IsolatedUntilMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.IsolatedUntilMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

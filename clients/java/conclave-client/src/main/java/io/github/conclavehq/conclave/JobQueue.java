@@ -80,10 +80,6 @@ public final class JobQueue {
                     .map(response -> response.enqueue)
                     .toList();
         }
-        responses.stream()
-                .filter(response -> response.state == Wire.JobState.DEAD)
-                .forEach(response -> leases.rpc.log.warn("nothing was added to queue \"" + name + "\": dead job "
-                        + response.jobId + " has the deduplication ID; kick or cancel it"));
         return responses.stream().map(Enqueued::of).toList();
     }
 

@@ -2,7 +2,9 @@ package io.github.conclavehq.conclave;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -18,6 +20,8 @@ import org.jspecify.annotations.Nullable;
 public final class Worker extends Loop {
     private static final int MAX_JOBS_PER_CALL = 1000;
     private static final double MAX_WAIT_MS = 240_000;
+    /** Distinguishes this process from containers that have the same host name and PID. */
+    private static final String PROCESS = UUID.randomUUID().toString().substring(24);
 
     private final WorkerBuilder.Settings settings;
     private final Task<Job, ?, ?> handler;
@@ -99,7 +103,11 @@ public final class Worker extends Loop {
         return new Wire.ClaimJobsRequest()
                 .queue(settings.queue())
                 .leaseId(lease.id)
-                .card(lease.card)
+                .card(new Wire.Card()
+                        .identity(lease.card.identity)
+                        .host(lease.card.host)
+                        .pid(lease.card.pid)
+                        .labels(Map.of("process", PROCESS)))
                 .max(max)
                 .claimFor(Duration.ofMillis(settings.claimMs()))
                 .confirms(true);

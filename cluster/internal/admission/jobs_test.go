@@ -2,7 +2,6 @@ package admission
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 
@@ -10,40 +9,46 @@ import (
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
-// Guarantee Q23.
-func TestJobsReplaceDoneOnes(t *testing.T) {
-	large := strings.Repeat("v", smallPuts)
-	for name, c := range map[string]struct {
-		done    bool
-		nodes   nodes
-		command string
-		want    string // the fields of the first job, or the rejection
-	}{
-		"below a limit":     {true, nodes{}, `enqueue{queue:"y"}`, "0 false"},
-		"near a limit":      {true, nodes{near: true}, `enqueue{queue:"y"}`, "1000 false"},
-		"near, none done":   {false, nodes{near: true}, `enqueue{queue:"y"}`, "0 false"},
-		"at the limit":      {true, nodes{reached: diskLimit}, `enqueue{queue:"y"}`, "1000 true"},
-		"a relay's batch":   {true, nodes{reached: diskLimit}, `txn{success{enqueue{}} success{enqueue{}} success{put{value:"1,2"}}}`, "500 true"},
-		"with a large put":  {true, nodes{reached: diskLimit}, `txn{success{enqueue{}} success{put{value:"` + large + `"}}}`, "rejected"},
-		"none done":         {false, nodes{reached: diskLimit}, `enqueue{queue:"y"}`, "rejected"},
-		"in the reserve":    {true, nodes{reached: diskLimit, reserveUsed: true}, `enqueue{queue:"y"}`, "rejected"},
-		"also short of RAM": {true, nodes{reached: diskLimit | memoryLimit}, `enqueue{queue:"y"}`, "rejected"},
-		"not a job":         {true, nodes{reached: diskLimit}, `put{key:"k"}`, "rejected"},
+// Guarantee Q23: near a limit, whatever may add a job is rejected, and nothing else.
+func TestJobsAreRejectedNearALimit(t *testing.T) {
+	for command, rejected := range map[string]bool{
+		`enqueue{queue:"y"}`:                                   true,
+		`run_schedule{name:"s"}`:                               true,
+		`txn{success{put{}} failure{txn{success{enqueue{}}}}}`: true,
+		`enqueue{queue:"y"} request_id{client:"resent"}`:       false,
+		`put{key:"k"}`:                                         false,
+		`acquire_mutex{name:"m"}`:                              false,
+		`claim_jobs{queue:"x"}`:                                false,
+		`ack_job{queue:"x" result:"r"}`:                        false,
 	} {
+		for near, want := range map[nodes]error{{near: true}: api.ErrNoSpace, {nearing: true}: api.ErrOverloaded} {
+			r := newRig(t)
+			err := (&batch{gate: r.Gate, to: r, nodes: near}).check(&candidate{encoded: encode(t, command)})
+			if rejected && !errors.Is(err, want) || !rejected && err != nil {
+				t.Errorf("%s with %+v: %v", command, near, err)
+			}
+		}
+	}
+}
+
+// Guarantee Q23: a result is stored at every limit. One that uses the reserve stops the queue's grants.
+func TestResultsAtALimit(t *testing.T) {
+	for _, c := range []struct {
+		reached limits
+		format  uint32
+		granted int
+	}{{diskLimit, 17, 0}, {diskLimit, 16, 1}, {memoryLimits, 17, 1}} {
 		s := newApplying(t)
-		if c.done {
-			s.must(0, withClaim+"ack_job"+theClaim)
-		}
-		checked := candidate{encoded: encode(t, "namespace_id:1 "+c.command)}
-		got := "rejected"
-		if err := (&batch{gate: s.Gate, to: s, nodes: c.nodes}).check(&checked); !errors.Is(err, api.ErrNoSpace) {
-			jobs, _ := enqueues((&candidate{encoded: checked.encoded}).decode())
-			got = fmt.Sprint(jobs[0].GetEvict(), jobs[0].GetAtLimit())
-		}
-		if got != c.want {
-			t.Errorf("%s: %s, want %s", name, got, c.want)
+		s.format, s.model.Format = c.format, c.format
+		s.must(0, withClaim+withJob)
+		s.must(c.reached, `txn{success{ack_job{queue:"x" job_id:1 receipt:3 result:"`+strings.Repeat("r", 2000)+`"}}}`)
+		job := s.model.Ask(&queryv1.Query{NamespaceId: 1, Body: &queryv1.Query_GetJob{GetJob: &queryv1.GetJob{Queue: "x", JobId: 1}}})
+		granted := s.must(c.reached, `claim_jobs{queue:"x" lease_id:1}`).GetClaimJobs().GetJobs()
+		if stored := len(job.GetGetJob().GetJob().GetResult()); stored != 2000 || len(granted) != c.granted {
+			t.Errorf("%+v: %d bytes are stored, and %d jobs granted", c, stored, len(granted))
 		}
 	}
 }

@@ -1,0 +1,34 @@
+package recipes
+
+// A result is stored at any limit (guarantee Q23). If it takes more space than its ack frees, the queue grants
+// no further jobs. Only the leader knows when there is space again, so the queue's timer keeps firing, and
+// the command that fires it has the answer.
+
+// spaceCheckMS is the period of that timer.
+const spaceCheckMS = 1_000
+
+// makeSpace prepares the ack of a job at a limit. A job that is kept only for its result loses its body.
+func (q *openQueue) makeSpace(j *job, result []byte, retained bool) {
+	var freed int64
+	if !retained {
+		freed, j.rec.BodyBytes = j.rec.BodyBytes, 0
+		q.tx.Set(jobBodyKey(q.tx, q.name, j.id), []byte{})
+	}
+	if int64(len(result)) > freed {
+		q.rec.AwaitsSpace = true
+	}
+}
+
+// keepAwaitingSpace handles a timer while there is no space for results, if it is that of a queue that waits
+// for space. It takes no revision.
+func keepAwaitingSpace(tx Tx, timer dueTimer) (handled bool) {
+	if timerKind(timer.columns[0]) != timerQueueWake {
+		return false
+	}
+	q := open(tx, timerName(timer.columns[1:]))
+	if q.rec.AwaitsSpace {
+		q.setTimer(later(tx, spaceCheckMS))
+		save(tx, queueKey(tx, q.name), &q.rec)
+	}
+	return q.rec.AwaitsSpace
+}
