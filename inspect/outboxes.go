@@ -11,11 +11,18 @@ import (
 // Outboxes returns what the relays of outboxes report. It reads only one page, because an application may
 // have any number of its own keys with their prefix.
 func (r *Reader) Outboxes() (all []relays.Outbox) {
-	page := r.Ask(&queryv1.Query{Body: &queryv1.Query_ListKeys{ListKeys: &queryv1.ListKeys{
-		Prefix: []byte(relays.Prefix), Contains: relays.Status, Limit: pageSize, ValueLimit: relays.MaxReportBytes,
-	}}}).GetListKeys()
-	for _, key := range page.GetKeys() {
-		all = relays.Append(all, strings.ToValidUTF8(string(key.GetKv().GetKey()), "?"), key.GetKv().GetValue())
+	var page *queryv1.ListKeysResult
+	for from := []byte(relays.Prefix); from != nil; {
+		page = r.Ask(&queryv1.Query{Body: &queryv1.Query_ListKeys{ListKeys: &queryv1.ListKeys{
+			Prefix: []byte(relays.Prefix), From: from, Contains: relays.Status, Limit: pageSize, ValueLimit: relays.MaxReportBytes,
+		}}}).GetListKeys()
+		for _, key := range page.GetKeys() {
+			all = relays.Append(all, strings.ToValidUTF8(string(key.GetKv().GetKey()), "?"), key.GetKv().GetValue())
+		}
+		// The marks of a large replay must not hide the other outboxes.
+		if from = nil; len(all) > 0 && strings.HasPrefix(string(page.GetNext()), all[len(all)-1].Key+relays.Replayed) {
+			from = []byte(all[len(all)-1].Key + relays.Replayed + "~")
+		}
 	}
 	r.MoreOutboxes = len(page.GetNext()) > 0
 	if n := len(all); n > 0 && strings.HasPrefix(string(page.GetNext()), all[n-1].Key) {

@@ -37,7 +37,7 @@ outboxes: {}
 #    passwordSecret: billing-db # has the key "password"
 #    caSecret: billing-db-ca # has the key "ca.crt"; requires and verifies TLS
 #    namespace: default # in Conclave
-#    keep: 72h # for `conclave outbox replay`; default: no relayed row is kept
+#    keep: 168h # for `conclave outbox replay`; default: 72h
 #    replicas: 2
 #    resources: {} # default: backup.resources
 

@@ -36,14 +36,14 @@ func (t table) bind(ctx context.Context, client *conclave.Client, name string, r
 		return err
 	})
 	switch {
-	case !reached, errors.Is(err, errReadOnly):
+	case !reached, errors.Is(err, errReadOnly), errors.As(err, new(*keepError)) && !lostStatement(err):
 		return "", fmt.Errorf("outbox: starting the relay: %w", err)
 	case lostStatement(err):
 		return "", fmt.Errorf("outbox: starting the relay (behind a pooler in transaction mode, disable the driver's prepared statements; "+
 			"for pgx, add default_query_exec_mode=exec to the connection string): %w", err)
 	case err != nil:
 		return "", fmt.Errorf("outbox: starting the relay (this needs the tables conclave_outbox and conclave_outbox_relay, "+
-			"and conclave_outbox_relayed to keep rows, which `conclave outbox tables --create` creates, and a database of the dialect %q): %w", t.dialect, err)
+			"which `conclave outbox tables --create` creates, and a database of the dialect %q): %w", t.dialect, err)
 	case origin != client.NamespaceAddress() || !strings.HasPrefix(key, prefix):
 		return "", fmt.Errorf("%w: they use the key %q in %q, and this one has the name %q in %q; "+
 			"once all of them have stopped, run: DELETE FROM conclave_outbox_relay", ErrOrigin, key, origin, name, client.NamespaceAddress())
@@ -56,12 +56,16 @@ func (c connection) propose(ctx context.Context, newOrigin, newKey string) (orig
 	if err = c.checkSettings(ctx); err == nil {
 		_, err = c.list(ctx, 1, nil)
 	}
+	var keptSince int64
 	if err == nil {
-		_, err = c.prune(ctx)
+		keptSince, err = c.checkKeeping(ctx)
 	}
 	if err == nil {
 		_, err = c.conn.ExecContext(ctx, "INSERT INTO conclave_outbox_relay (id, origin, relay_key) VALUES "+
 			c.pick("(1, $1, $2) ON CONFLICT (id) DO NOTHING", "(1, ?, ?) ON DUPLICATE KEY UPDATE id = id"), newOrigin, newKey)
+	}
+	if err == nil {
+		err = c.recordKeptSince(ctx, keptSince)
 	}
 	if err == nil {
 		err = c.conn.QueryRowContext(ctx, "SELECT origin, relay_key FROM conclave_outbox_relay WHERE id = 1").Scan(&origin, &key)

@@ -48,7 +48,7 @@ func WithJobHeaders(add func(ctx context.Context, headers map[string]string)) Op
 // New returns the outbox of db, which must connect to the primary. It sends nothing. Add does not use db, so
 // it may be nil in a program that only adds jobs.
 func New(db *sql.DB, dialect sqlfence.Dialect, opts ...Option) *Outbox {
-	o := &Outbox{table: table{db: db, dialect: dialect}}
+	o := &Outbox{table: table{db: db, dialect: dialect, keep: DefaultKeep}}
 	for _, opt := range opts {
 		opt(o)
 	}

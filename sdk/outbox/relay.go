@@ -9,6 +9,10 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -48,6 +52,10 @@ type relay struct {
 	checked time.Time
 	// pruning is set while kept rows may have expired.
 	pruning bool
+	// marksChecked is when it last looked for expired marks of replayed rows.
+	marksChecked time.Time
+	// absorbed has the rows that were duplicates, until they are kept with the key of the job that they met.
+	absorbed []row
 	// moved counts the enqueued rows.
 	moved int
 }
@@ -82,6 +90,12 @@ func (r *relay) round(ctx context.Context) (outcome, error) {
 	if err := r.readKey(ctx); err != nil {
 		return 0, err
 	}
+	if time.Since(r.marksChecked) > marksCheck {
+		r.marksChecked = time.Now()
+		if err := r.pruneMarks(ctx); err != nil {
+			r.log.Warn("outbox: cannot delete the marks of an old replay", "error", err)
+		}
+	}
 	var rows []row
 	var result outcome
 	err := r.table.connected(ctx, roundTimeout, func(ctx context.Context, c connection) (err error) {
@@ -103,6 +117,9 @@ func (r *relay) round(ctx context.Context) (outcome, error) {
 	})
 	if err == nil && len(rows) > 0 {
 		result, err = r.enqueue(ctx, rows, result)
+	}
+	if err == nil && len(r.absorbed) > 0 { // only this relay knows, so it does not wait for the next round
+		err = r.table.connected(ctx, roundTimeout, r.deleteEnqueued)
 	}
 	if invalid, ok := errors.AsType[*invalidRow](err); ok {
 		return more, r.reject(ctx, invalid.id, invalid.error)
@@ -171,6 +188,11 @@ func (r *relay) readKey(ctx context.Context) error {
 
 // deleteEnqueued deletes the rows that the key lists.
 func (r *relay) deleteEnqueued(ctx context.Context, c connection) error {
+	for ; len(r.absorbed) > 0; r.absorbed = r.absorbed[1:] {
+		if err := c.keepAbsorbed(ctx, r.absorbed[0]); err != nil {
+			return fmt.Errorf("keeping a row that was a duplicate: %w", err)
+		}
+	}
 	if len(r.last.enqueued) > 0 && !r.last.deleted {
 		if err := c.delete(ctx, r.last.enqueued); err != nil {
 			return fmt.Errorf("deleting enqueued rows: %w", err)
@@ -182,14 +204,27 @@ func (r *relay) deleteEnqueued(ctx context.Context, c connection) error {
 
 // enqueue commits a batch, and then returns success.
 func (r *relay) enqueue(ctx context.Context, rows []row, success outcome) (outcome, error) {
-	txn, ids := r.client.Txn().If(conclave.ModRevision(r.key).Equal(r.last.revision)), make([]rowID, len(rows))
+	txn, replays := r.client.Txn().If(conclave.ModRevision(r.key).Equal(r.last.revision)), false
+	var ids []rowID
+	var options []*conclavev1.EnqueueRequest
 	for i, row := range rows {
-		op, err := row.op()
+		job, err := row.job()
 		if err != nil {
 			return 0, &invalidRow{err, row.rowID}
 		}
-		ids[i] = row.rowID
+		if i >= maxReplayed && (replays || job.GetDedupByKey()) {
+			rows, success = rows[:i], more
+			break
+		}
+		op := row.op(job)
+		if job.GetDedupByKey() {
+			op, replays = r.once(row.queue, job.GetHeaders()[jobmeta.KeyHeader], op), true
+		}
+		ids, options = append(ids, row.rowID), append(options, job)
 		txn.Then(op)
+	}
+	if replays {
+		txn.Then(r.stampMarks())
 	}
 	result, err := txn.Then(conclave.OpPut(r.key, formatIDs(ids))).Commit(ctx)
 	switch {
@@ -202,9 +237,19 @@ func (r *relay) enqueue(ctx context.Context, rows []row, success outcome) (outco
 	r.last, r.limit = &progress{revision: result.Revision, enqueued: ids}, min(2*r.limit, maxRows)
 	r.moved += len(rows)
 	for i, row := range rows {
-		if met := result.Results[i]; met.Duplicate {
-			r.log.Warn("outbox: a row added no job, because another job has its deduplication ID",
-				"seq", row.seq, "queue", row.queue, "job", met.Job, "state", met.State)
+		met := result.Results[i]
+		if !met.Duplicate {
+			continue
+		}
+		r.log.Info("outbox: a row added no job, because another job has its deduplication ID", "seq", row.seq, "queue", row.queue, "job", met.Job, "state", met.State)
+		if met.Key != "" && r.table.keep > 0 {
+			options[i].Headers[jobmeta.KeyHeader] = met.Key
+			text, err := protojson.Marshal(options[i])
+			if err != nil {
+				return 0, err
+			}
+			row.options = string(text)
+			r.absorbed = append(r.absorbed, row)
 		}
 	}
 	return success, nil

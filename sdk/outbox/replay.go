@@ -2,32 +2,39 @@ package outbox
 
 import (
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
+	"github.com/conclavehq/conclave/internal/api/relays"
+	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// maxPruned limits the rows of one deletion. It exceeds maxRows, so pruning keeps up with relaying.
-const maxPruned = 1000
+// A replayed row has the option dedupByKey. The relay enqueues it together with a mark in Conclave, and skips
+// it if that mark exists. So a repeated replay adds no job, unless another restore has lost the job and its mark.
 
-// WithKeep makes the relay keep the rows that it has enqueued for a time, in the table conclave_outbox_relayed,
-// so that Replay can enqueue them again. All relays of a database need it.
-func WithKeep(period time.Duration) Option { return func(o *Outbox) { o.table.keep = period } }
+const (
+	// maxReplayed limits the rows of a batch with replayed ones, each of which takes three operations.
+	maxReplayed = 40
+	// marksCheck is how often a relay looks for marks that have expired.
+	marksCheck = time.Hour
+)
 
 // Replay adds the kept rows that were relayed since a time to the outbox again, in one transaction and in their order.
-// Their jobs have the same Key as before, but no deduplication ID.
-// complete is false if no earlier row is kept, so that some may be missing.
+// Their jobs have the same Key and deduplication ID as before. Repeating it adds no job twice.
+// complete is false if some rows of that period were not kept, or may not have been.
 func (o *Outbox) Replay(ctx context.Context, since time.Time) (rows int64, complete bool, err error) {
 	if err := o.table.checkDialect(); err != nil {
 		return 0, false, err
 	}
 	at := since.UTC().Format(o.table.pick("'2006-01-02 15:04:05.000000+00'", "'2006-01-02 15:04:05.000000'"))
-	// Jobs that followed one another with one deduplication ID now overlap, and none of them may be dropped.
-	options := o.table.pick("(options::jsonb - 'dedupId' - 'dedup_id')::text", "JSON_REMOVE(options, '$.dedupId', '$.dedup_id')")
-	err = o.table.connected(ctx, time.Hour, func(ctx context.Context, c connection) error {
-		err := c.conn.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM conclave_outbox_relayed WHERE relayed_at < "+at+")").Scan(&complete)
-		if err == nil {
-			rows, err = c.exec(ctx, "INSERT INTO conclave_outbox (id, queue, body, options) SELECT id, queue, body, "+options+
-				" FROM conclave_outbox_relayed WHERE relayed_at >= "+at+" ORDER BY relayed_at, seq")
+	err = o.table.connected(ctx, time.Hour, func(ctx context.Context, c connection) (err error) {
+		if rows, err = c.exec(ctx, c.replayStatement(at)); err == nil {
+			complete, err = c.keptSince(ctx, since, at)
 		}
 		return err
 	})
@@ -37,30 +44,51 @@ func (o *Outbox) Replay(ctx context.Context, since time.Time) (rows int64, compl
 	return rows, complete, nil
 }
 
-// keepRows copies rows that have been enqueued. A replayed row replaces its earlier copy, and can be in a batch twice.
-func (c connection) keepRows(ctx context.Context, ids []rowID) error {
-	if c.keep <= 0 {
-		return nil
+// replayStatement skips the rows that are in the outbox. Of the jobs that followed one another with one
+// deduplication ID, only the last can have been unfinished, so only the rows with its key keep that ID.
+func (t table) replayStatement(since string) string {
+	option := func(postgres, mysql string) string {
+		return t.pick("options::jsonb #>> '{"+postgres+"}'", "JSON_UNQUOTE(JSON_EXTRACT(options, '$."+mysql+"'))")
 	}
-	where, args := c.where(ids)
-	_, err := c.exec(ctx, "INSERT INTO conclave_outbox_relayed (id, seq, queue, body, options, relayed_at) "+c.pick(
-		"SELECT DISTINCT ON (id) id, seq, queue, body, options, now() FROM conclave_outbox"+where+
-			" ORDER BY id ON CONFLICT (id) DO UPDATE SET seq = excluded.seq, relayed_at = excluded.relayed_at",
-		"SELECT id, seq, queue, body, options, utc_timestamp(6) FROM "+byPrimaryKey+where+
-			" ON DUPLICATE KEY UPDATE seq = conclave_outbox.seq, relayed_at = utc_timestamp(6)"), args...)
-	return err
+	return strings.NewReplacer(
+		"$SINCE", since,
+		"$KEY", "coalesce(nullif("+option("headers,"+jobmeta.KeyHeader, `headers."`+jobmeta.KeyHeader+`"`)+", ''), concat('"+keyPrefix+"', id))",
+		"$DEDUP", "coalesce("+option("dedupId", "dedupId")+", "+option("dedup_id", "dedup_id")+")",
+		"$WITH", t.pick(`(options::jsonb || '{"dedupByKey":true}')::text`, `JSON_MERGE_PATCH(options, '{"dedupByKey":true}')`),
+		"$BARE", t.pick(`(options::jsonb - 'dedupId' - 'dedup_id' || '{"dedupByKey":true}')::text`,
+			`JSON_MERGE_PATCH(options, '{"dedupId":null,"dedup_id":null,"dedupByKey":true}')`),
+	).Replace(`INSERT INTO conclave_outbox (id, queue, body, options)
+		SELECT kept.id, queue, body, CASE WHEN is_last THEN $WITH ELSE $BARE END
+		FROM (SELECT id, $KEY = first_value($KEY) OVER (PARTITION BY queue, $DEDUP ORDER BY relayed_at DESC, seq DESC) AS is_last
+			FROM conclave_outbox_relayed WHERE relayed_at >= $SINCE) AS ranked
+		JOIN conclave_outbox_relayed AS kept ON kept.id = ranked.id
+		LEFT JOIN (SELECT DISTINCT id FROM conclave_outbox) AS waiting ON waiting.id = kept.id
+		WHERE waiting.id IS NULL ORDER BY relayed_at, seq`)
 }
 
-// prune deletes some kept rows that have expired, and reports whether more may be left.
-func (c connection) prune(ctx context.Context) (more bool, err error) {
-	if c.keep <= 0 {
-		return false, nil
+// once returns an operation that enqueues a replayed job unless an earlier replay has.
+func (r *relay) once(queue, key string, enqueue conclave.Op) conclave.Op {
+	sum := sha256.Sum256([]byte(queue + "\x00" + key))
+	mark := fmt.Sprintf("%s%s%x", r.key, relays.Replayed, sum[:16])
+	return conclave.OpTxn(r.client.Txn().If(conclave.Version(mark).Equal(0)).Then(enqueue, conclave.OpPut(mark, "")))
+}
+
+// stampMarks returns an operation that records when the newest mark was written.
+func (r *relay) stampMarks() conclave.Op {
+	return conclave.OpPut(r.key+relays.Replayed, strconv.FormatInt(time.Now().Unix(), 10))
+}
+
+// pruneMarks deletes the marks once their rows are no longer kept.
+func (r *relay) pruneMarks(ctx context.Context) error {
+	prefix := r.key + relays.Replayed
+	stamp, err := r.client.Get(ctx, prefix)
+	if errors.Is(err, conclave.ErrKeyNotFound) {
+		return nil
+	} else if err != nil {
+		return err
 	}
-	deleted, err := c.exec(ctx, "DELETE FROM conclave_outbox_relayed WHERE "+fmt.Sprintf(c.pick(
-		"id = ANY (ARRAY(SELECT id FROM conclave_outbox_relayed WHERE relayed_at < now() - interval '%d milliseconds' ORDER BY relayed_at LIMIT %d))",
-		"relayed_at < utc_timestamp(6) - INTERVAL %d000 MICROSECOND ORDER BY relayed_at, seq LIMIT %d"), c.keep.Milliseconds(), maxPruned))
-	if err != nil {
-		return false, fmt.Errorf("pruning the table conclave_outbox_relayed: %w", err)
+	if at, _ := strconv.ParseInt(stamp.String(), 10, 64); time.Since(time.Unix(at, 0)) > max(r.table.keep, DefaultKeep) {
+		_, err = r.client.Txn().If(conclave.ModRevision(prefix).Equal(stamp.Modified)).Then(conclave.OpDelete(prefix, conclave.WithPrefix())).Commit(ctx)
 	}
-	return deleted == maxPruned, nil
+	return err
 }

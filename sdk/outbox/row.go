@@ -1,7 +1,7 @@
 package outbox
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -18,6 +18,8 @@ const (
 	maxBody = 1 << 20
 	// maxRow exceeds the size of every valid row. Larger ones are rejected without being read.
 	maxRow = maxBody + 64<<10
+	// keyPrefix precedes the row's ID, which a replay keeps, in the key of its job.
+	keyPrefix = "outbox/"
 )
 
 // row is a job in the table.
@@ -43,21 +45,21 @@ func encodeOptions(req *conclavev1.EnqueueRequest) (string, error) {
 	return string(text), err
 }
 
-// op returns the operation that enqueues the row. An unknown option is an error, because the job would
-// otherwise run without it.
-func (r row) op() (conclave.Op, error) {
-	var options conclavev1.EnqueueRequest
-	if err := protojson.Unmarshal([]byte(r.options), &options); err != nil {
-		return conclave.Op{}, fmt.Errorf("invalid options: %w", err)
+// job returns the row's options, with the job's key among the headers. An unknown option is an error, because
+// the job would otherwise run without it.
+func (r row) job() (*conclavev1.EnqueueRequest, error) {
+	options := &conclavev1.EnqueueRequest{}
+	if err := protojson.Unmarshal([]byte(r.options), options); err != nil {
+		return nil, fmt.Errorf("invalid options: %w", err)
 	}
 	if options.GetNamespace() != "" || options.GetRequestId() != nil || options.GetQueue() != "" || options.GetBody() != nil {
-		return conclave.Op{}, errors.New("invalid options: they cannot set the namespace, request ID, queue or body")
+		return nil, errors.New("invalid options: they cannot set the namespace, request ID, queue or body")
 	}
-	jobs.Hook(r.addKey).AddHeaders(context.Background(), &options)
-	return conclave.OpEnqueue(r.queue, r.body, jobs.Option(&options).(conclave.EnqueueOption)), nil
+	options.Headers = jobmeta.WithKey(options.GetHeaders(), cmp.Or(options.GetHeaders()[jobmeta.KeyHeader], keyPrefix+r.uuid))
+	return options, nil
 }
 
-// addKey derives the job's key from the row's ID, which a replay keeps.
-func (r row) addKey(_ context.Context, headers map[string]string) {
-	headers[jobmeta.KeyHeader] = "outbox/" + r.uuid
+// op returns the operation that enqueues the row with its options.
+func (r row) op(options *conclavev1.EnqueueRequest) conclave.Op {
+	return conclave.OpEnqueue(r.queue, r.body, jobs.Option(options).(conclave.EnqueueOption))
 }

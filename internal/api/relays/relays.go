@@ -4,6 +4,7 @@
 //	outbox/NAME/DATABASE            the batch that was enqueued last
 //	outbox/NAME/DATABASE/status     empty and permanent: this database needs a relay
 //	outbox/NAME/DATABASE/status/ID  the Report of one relay, with a lease
+//	outbox/NAME/DATABASE/~replayed/ when a replayed row was last enqueued; below it, a mark for each such job
 package relays
 
 import (
@@ -18,6 +19,8 @@ const (
 	Prefix = "outbox/"
 	// Status follows a database's key in those of its status.
 	Status = "/status"
+	// Replayed follows a database's key in those of its replays.
+	Replayed = "/~replayed/"
 	// TTL is how long a report outlasts a relay that has crashed or hangs.
 	TTL = 30 * time.Second
 	// BehindAfter is how long a row may wait.

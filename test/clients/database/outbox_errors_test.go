@@ -132,7 +132,7 @@ func TestOutboxRejectsAForeignKey(t *testing.T) {
 		p.add("first")
 		p.awaitRows(0)
 		var key string
-		testkit.Must(p, p.db.QueryRow("SELECT relay_key FROM conclave_outbox_relay").Scan(&key))
+		testkit.Must(p, p.db.QueryRow("SELECT relay_key FROM conclave_outbox_relay WHERE id = 1").Scan(&key))
 		_, err := p.cluster.Root.Put(p.Context(), key, "2 ') OR ('' = '\n")
 		testkit.Must(p, err)
 		p.add("second")

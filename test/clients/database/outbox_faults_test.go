@@ -117,7 +117,7 @@ func outboxUnderFaults(t *testing.T, p *postbox) {
 	progress := func() {
 		key := func() conclave.Revision {
 			var key string
-			if p.db.QueryRow("SELECT relay_key FROM conclave_outbox_relay").Scan(&key) != nil {
+			if p.db.QueryRow("SELECT relay_key FROM conclave_outbox_relay WHERE id = 1").Scan(&key) != nil {
 				return 0 // no relay has started
 			}
 			kv, _ := p.cluster.Root.Get(ctx, key) // it may not exist yet

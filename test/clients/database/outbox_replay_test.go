@@ -29,57 +29,105 @@ func (p *postbox) age(hours int) {
 
 func TestOutboxReplay(t *testing.T) { eachPostbox(t, outboxReplay) }
 
+var relayOnce = []string{"outbox", "relay", "--name=billing", "--once"}
+
+func replaySince(ago time.Duration) []string {
+	return []string{"outbox", "replay", "--since", time.Now().Add(-ago).Format(time.RFC3339)}
+}
+
+// loseEverything removes the jobs and the relay's keys, as the restore of an empty backup does.
+func (p *postbox) loseEverything() {
+	var key string
+	testkit.Must(p, p.db.QueryRow("SELECT relay_key FROM conclave_outbox_relay WHERE id = 1").Scan(&key))
+	testkit.Value(p.cluster.Root.Delete(p.Context(), key, conclave.WithPrefix()))(p)
+	testkit.Value(p.cluster.Root.Queue(p.queue).Purge(p.Context(), ""))(p)
+}
+
+// Guarantee Q26.
 func outboxReplay(p *postbox) {
-	blocks := manual.Blocks(p, outboxPage, "Replay jobs after a restore", 2)
-	once := append(strings.Fields(blocks[0])[1:], "--once")
-	replay := []string{"outbox", "replay", "--since", time.Now().Add(-time.Hour).Format(time.RFC3339)}
-	p.says(1, "conclave outbox tables --create", once...)
+	replay := replaySince(time.Hour)
+	p.db.exec(p, "DROP TABLE conclave_outbox_relayed")
+	p.says(1, "conclave outbox tables --create", relayOnce...)
 	p.says(1, "needs a relay that keeps them", replay...)
 	p.says(2, "--since", "outbox", "replay")
 	p.says(0, "exist", "outbox", "tables", "--create")
-	p.says(0, "rows may be missing", strings.Fields(blocks[1])[1:]...)
+	p.says(1, "rows may be missing", strings.Fields(manual.Blocks(p, outboxPage, "Replay jobs after a restore", 1)[0])[1:]...)
 
 	p.add("old")
-	p.says(0, "relayed 1 row", once...)
+	p.says(0, "relayed 1 row", relayOnce...)
 	p.age(2)
 	recent := append(numbered(1200), strings.Repeat("large", 10<<10))
 	p.add(recent...)
-	p.says(0, "relayed 1201 rows", once...)
+	p.says(0, "relayed 1201 rows", relayOnce...)
 	first := p.keys()[1:]
-	if out := p.says(0, "added 1201 rows", replay...); strings.Contains(out, "missing") {
-		p.Errorf("the replay is complete, but says: %s", out)
+	if len(slices.Compact(slices.Sorted(slices.Values(first)))) != len(first) {
+		p.Error("two rows have one key")
 	}
-	p.says(0, "relayed 1201 rows", once...)
-	p.want(slices.Concat([]string{"old"}, recent, recent)...)
-	if again := p.keys()[1+len(first):]; !slices.Equal(again, first) || len(slices.Compact(slices.Sorted(slices.Values(first)))) != len(first) {
-		p.Errorf("the replayed jobs have the keys %q, and had %q", again[:2], first[:2])
-	}
-
-	// Two replays put a row into one batch twice.
-	p.age(2)
-	p.add("twice")
-	p.says(0, "relayed 1 row", once...)
-	p.says(0, "added 1 row", replay...)
-	p.says(0, "added 1 row", replay...)
-	p.says(0, "relayed 2 rows", once...)
-
-	// No replayed row is dropped for its deduplication ID, in either spelling.
-	for _, field := range []string{"dedupId", "dedup_id"} {
-		p.db.exec(p, `INSERT INTO conclave_outbox (queue, body, options) VALUES ('`+p.queue+`', 'sync', '{"`+field+`":"d","headers":{"a":"ü"}}')`)
-	}
-	p.says(0, "state=ready", once...)
-	before := len(p.keys())
-	p.says(0, "added 3 rows", replay...)
-	p.says(0, "relayed 3 rows", once...)
-	if jobs := p.jobs(p.cluster.Root.Queue(p.queue), conclave.JobReady)[before:]; len(jobs) != 3 || jobs[2].Headers["a"] != "ü" {
-		p.Errorf("the replay has added %+v", jobs)
+	for range 2 { // the second restore loses the first replay
+		p.loseEverything()
+		p.says(0, "added 1201 rows", replay...)
+		p.says(0, "added 0 rows", replay...)
+		p.says(0, "relayed 1201 rows", relayOnce...)
+		p.says(0, "added 1201 rows", replay...)
+		p.says(0, "relayed 1201 rows", relayOnce...)
+		if p.want(recent...); !slices.Equal(p.keys(), first) {
+			p.Errorf("the replayed jobs have the keys %q, and had %q", p.keys()[:2], first[:2])
+		}
 	}
 
 	p.age(71)
-	p.startRelay("--name=billing", "--keep=72h")
-	if !testkit.Poll(launch.Patience, func() bool { return p.db.number(p, "SELECT count(*) FROM conclave_outbox_relayed") == 3 }) {
-		p.Error("the relay has not pruned exactly the rows that have expired")
+	p.startRelay("--name=billing")
+	if !testkit.Poll(launch.Patience, func() bool { return p.db.number(p, "SELECT count(*) FROM conclave_outbox_relayed") == 1201 }) {
+		p.Error("the relay has not pruned exactly the row that has expired")
 	}
+	if !testkit.Poll(launch.Patience, func() bool {
+		return p.db.number(p, "SELECT count(*) FROM conclave_outbox_relay WHERE id = 3 AND origin <> '0'") == 1
+	}) {
+		p.Error("the relay has not recorded that it has pruned")
+	}
+	p.says(1, "rows may be missing", replaySince(74*time.Hour)...)
+}
+
+func TestReplayReportsARelayThatKeptNothing(t *testing.T) {
+	eachPostbox(t, func(p *postbox) {
+		p.add("kept")
+		p.says(0, "relayed 1 row", relayOnce...)
+		p.age(2)
+		p.says(0, "added 0 rows", replaySince(time.Hour)...)
+		p.add("lost")
+		p.says(0, "relayed 1 row", append(relayOnce, "--keep=0")...)
+		p.says(1, "rows may be missing", replaySince(time.Hour)...)
+	})
+}
+
+// Guarantee Q26: a replay adds each job that the rows once added, and the last one can be canceled by its ID.
+func TestReplayWithDeduplicationIDs(t *testing.T) {
+	eachPostbox(t, func(p *postbox) {
+		q := p.cluster.Root.Queue(p.queue)
+		add := func(body, field string) {
+			p.db.exec(p, `INSERT INTO conclave_outbox (queue, body, options) VALUES ('`+p.queue+`', '`+body+`', '{"`+field+`":"d","headers":{"a":"ü"}}')`)
+			p.says(0, "relayed 1 row", relayOnce...)
+		}
+		testkit.Value(q.Enqueue(p.Context(), []byte("first"), conclave.WithDedup("d")))(p)
+		add("first", "dedupId") // a duplicate of a job without a row
+		keys := p.keys()
+		testkit.Value(q.CancelByDedup(p.Context(), "d", ""))(p)
+		add("second", "dedup_id")
+		add("duplicate", "dedupId")
+		keys = append(keys, p.keys()...)
+
+		p.loseEverything()
+		// The restored cluster has an earlier job with that ID.
+		testkit.Value(q.Enqueue(p.Context(), []byte("restored"), conclave.WithDedup("d")))(p)
+		p.says(0, "added 3 rows", replaySince(time.Hour)...)
+		p.says(0, "relayed 3 rows", relayOnce...)
+		if p.want("restored", "first", "second"); !slices.Equal(p.keys()[1:], keys) {
+			p.Errorf("the replayed jobs have the keys %q, and had %q", p.keys()[1:], keys)
+		}
+		if job := testkit.Value(q.GetByDedup(p.Context(), "d"))(p); string(job.Body) != "second" || job.Headers["a"] != "ü" {
+			p.Errorf("the deduplication ID selects %+v", job)
+		}
+	})
 }
 
 // Promise R9. PostgreSQL makes a deletion visible when its wait for the standby is canceled.

@@ -73,6 +73,9 @@ func (p *postbox) interrupted(at step, interrupt func() error) (stop func()) {
 	db := sql.OpenDB(stepper{p.db, func(now step) error {
 		mu.Lock()
 		defer mu.Unlock()
+		if strings.HasPrefix(now.statement, "DELETE FROM conclave_outbox_relayed") { // it prunes at any time
+			return nil
+		}
 		committed = committed || strings.HasPrefix(now.statement, "DELETE")
 		if done || !committed || now.after != at.after || !strings.HasPrefix(now.statement, at.statement) {
 			return nil
@@ -87,7 +90,7 @@ func (p *postbox) interrupted(at step, interrupt func() error) (stop func()) {
 // Promise R9. Until it continues, a paused relay is like a crashed one.
 func TestOutboxRelayStopsAtEachStep(t *testing.T) {
 	eachPostbox(t, func(p *postbox) {
-		for _, statement := range []string{"DELETE", "SELECT seq, id, octet_length", "SELECT seq, id, queue"} {
+		for _, statement := range []string{"DELETE", "INSERT INTO conclave_outbox_relayed", "SELECT seq, id, octet_length", "SELECT seq, id, queue"} {
 			for _, at := range []step{{statement, false}, {statement, true}} {
 				p.Logf("at %+v", at)
 				p.pauseAt(at)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -86,10 +85,9 @@ func TestRelayCommand(t *testing.T) { eachPostbox(t, relayCommand) }
 
 func relayCommand(p *postbox) {
 	once := []string{"outbox", "relay", "--once"}
-	p.db.exec(p, "DROP TABLE conclave_outbox, conclave_outbox_relay, conclave_fence")
+	p.db.exec(p, "DROP TABLE conclave_outbox, conclave_outbox_relay, conclave_outbox_relayed, conclave_fence")
 	p.says(1, "conclave outbox tables --create", once...)
 	printed := strings.NewReplacer(" IF NOT EXISTS", "", "\n\n", "\n").Replace(p.says(0, "", "outbox", "tables"))
-	printed = regexp.MustCompile(`(?s)CREATE TABLE conclave_outbox_relayed.*?;\n`).ReplaceAllString(printed, "")
 	i := pick(p.db.server, 0, 1)
 	if want := manual.Blocks(p, outboxPage, "Create the tables", 2)[i] + manual.Blocks(p, page, "Create the table", 2)[i]; printed != want {
 		p.Errorf("the command prints\n%s\nand the manual has\n%s", printed, want)
@@ -146,7 +144,7 @@ func TestRelayTakesTheURLOfAnApplication(t *testing.T) {
 func TestRelayRejectsRowLevelSecurity(t *testing.T) {
 	t.Parallel()
 	p, user := newPostbox(t, newSchema(t, postgres), sharedCluster(t)), unique()
-	p.db.exec(t, fmt.Sprintf("CREATE ROLE %[1]s LOGIN; GRANT ALL ON conclave_outbox, conclave_outbox_relay TO %[1]s", user))
+	p.db.exec(t, fmt.Sprintf("CREATE ROLE %[1]s LOGIN; GRANT ALL ON conclave_outbox, conclave_outbox_relay, conclave_outbox_relayed TO %[1]s", user))
 	once := []string{"outbox", "relay", "--once", "--database-url=" + strings.Replace(p.databaseURL(), "postgres@", user+"@", 1)}
 	p.add("hidden")
 	for _, change := range []string{

@@ -78,6 +78,7 @@ func relayWithCredentials(p *postbox, files string) {
 	p.db.exec(p, pick(p.db.server, "CREATE USER relay PASSWORD 'p%@ss/1'", "CREATE USER relay IDENTIFIED BY 'p%@ss/1' REQUIRE X509"))
 	p.db.exec(p, "GRANT SELECT, UPDATE, DELETE ON conclave_outbox TO relay")
 	p.db.exec(p, "GRANT SELECT, INSERT, UPDATE ON conclave_outbox_relay TO relay")
+	p.db.exec(p, "GRANT SELECT, INSERT, UPDATE, DELETE ON conclave_outbox_relayed TO relay")
 	setPassword := func(text string) { testkit.Must(p, os.WriteFile(files+"/password", []byte(text), 0o600)) }
 	source := fmt.Sprintf("--database-url=%s://relay@127.0.0.1:%d/%s", p.db.dialect, p.db.port, p.db.database)
 	flags := []string{source, "--database-password-file", files + "/password", "--database-cacert", files + "/ca.pem",

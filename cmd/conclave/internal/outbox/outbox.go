@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -104,7 +105,8 @@ no job and no row. A relay that starts later is monitored again.`,
 				forgotten := false
 				for _, o := range all { // databases can share a name
 					unattended := conclave.Version(o.Key + "/").Over(conclave.WithPrefix()).Equal(0)
-					result, err := c.Txn().If(unattended).Then(conclave.OpDelete(o.Key)).Commit(ctx)
+					result, err := c.Txn().If(unattended).Then(conclave.OpDelete(o.Key),
+						conclave.OpDelete(strings.TrimSuffix(o.Key, relays.Status)+relays.Replayed, conclave.WithPrefix())).Commit(ctx)
 					if err != nil {
 						return err
 					}

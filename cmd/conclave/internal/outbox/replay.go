@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,9 +12,10 @@ import (
 	"github.com/conclavehq/conclave/sdk/outbox"
 )
 
-const replayHelp = `Add the rows that relays have kept (relay --keep) to the outbox again, after a restore or
-the promotion of a standby. Both print the time to use. The running relays then enqueue
-them, also those whose jobs were not lost, with the same job keys as before.
+const replayHelp = `Add the rows that relays have kept to the outbox again, after a restore or the promotion
+of a standby. Both print the time to use. The running relays then enqueue them, also those
+whose jobs were not lost, with the same job keys and deduplication IDs as before. Repeating
+the command adds no job twice. It exits with 1 if some rows of that period were not kept.
 This does not contact the cluster.`
 
 func newReplayCommand(a *cli.App) *cobra.Command {
@@ -35,10 +37,11 @@ func newReplayCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if !complete {
-				a.Warnf("no row from before that time is kept, so rows may be missing: check that all relays had --keep, and that it was long enough")
+			err = a.PrintOne(map[string]any{"rows": rows}, "added "+output.Count(rows, "row")+" to the outbox", []string{"ROWS"}, fmt.Sprint(rows))
+			if err == nil && !complete {
+				return errors.New("rows may be missing, because the relays have not kept all rows since that time; enqueue their jobs from the application's own data")
 			}
-			return a.PrintOne(map[string]any{"rows": rows}, "added "+output.Count(rows, "row")+" to the outbox", []string{"ROWS"}, fmt.Sprint(rows))
+			return err
 		},
 	}
 	d.define(cmd)
