@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { followInstances, type Instance, toInstance } from "./discovery.js";
 import { createError, messageOf, share } from "./errors.js";
 import { type Instance as InstanceMessage, InstanceStatus } from "./gen/conclave/v1/registry_pb.js";
-import { knownOptions } from "./options.js";
+import { checkOptions, knownOptions } from "./options.js";
 import type { Rpc } from "./rpc/rpc.js";
 import { pause, type Signal, settles } from "./util/abort.js";
 import { checkSignal, defined } from "./util/arguments.js";
@@ -40,7 +40,7 @@ export class Balancer {
 
   /** Returns a serving instance, or else one with a warning. It rejects with an `UnavailableError` if there is none. */
   async pick(options: PickOptions = {}): Promise<Instance> {
-    this.#rpc.options.check("pick", options, knownOptions.pick);
+    checkOptions("pick", options, knownOptions.pick);
     await this.#awaitList(checkSignal(options.signal));
     const instance = this.#choose(({ id }) => !options.exclude?.includes(id));
     if (!instance) throw this.#noInstance();

@@ -10,7 +10,7 @@ import * as keys from "./keys.js";
 import { Leases } from "./lease/leases.js";
 import { inOwnSession, Wait } from "./lease/wait.js";
 import { checkLock, type Hold, type LockCallback, type LockOptions, runLocked, takeLock, unlessHeld } from "./lock.js";
-import { knownOptions } from "./options.js";
+import { checkOptions, checkRequest, knownOptions } from "./options.js";
 import { Queue, type QueueFormat } from "./queue.js";
 import { type Rate, RateLimit } from "./rate.js";
 import { type RegisterOptions, Registration } from "./registration.js";
@@ -34,10 +34,10 @@ export class Conclave implements AsyncDisposable {
 
   /** Settings that are not given come from the variables in `env`. */
   constructor(options: ClientOptions = {}, env: Record<string, string | undefined> = process.env) {
+    checkOptions("Conclave", options, knownOptions.client);
+    checkOptions("tls", options.tls, knownOptions.tls);
     const config = resolveConfig(options, env);
     this.#rpc = new Rpc(config);
-    this.#rpc.options.check("Conclave", options, knownOptions.client);
-    this.#rpc.options.check("tls", options.tls, knownOptions.tls);
     this.#leases = new Leases(this.#rpc, config.identity, config.releaseOnDisconnectMs);
   }
 
@@ -53,9 +53,9 @@ export class Conclave implements AsyncDisposable {
   }
 
   /** Waits for a lock. The caller must release it, for example with `await using`. */
-  lock(name: string, options: ClientLockOptions = {}): Promise<Hold> {
-    this.#rpc.options.check("lock", options, knownOptions.lock);
-    return this.#lock(name, options);
+  async lock(name: string, options: ClientLockOptions = {}): Promise<Hold> {
+    checkOptions("lock", options, knownOptions.lock);
+    return await this.#lock(name, options);
   }
 
   async #lock(name: string, options: ClientLockOptions): Promise<Hold> {
@@ -65,44 +65,44 @@ export class Conclave implements AsyncDisposable {
   }
 
   /** Takes a lock if it is free. */
-  tryLock(name: string, options: Omit<ClientLockOptions, "timeoutMs"> = {}): Promise<Hold | undefined> {
-    this.#rpc.options.check("tryLock", options, knownOptions.tryLock);
-    return unlessHeld(this.#lock(name, { ...defined(options), timeoutMs: 0 }));
+  async tryLock(name: string, options: Omit<ClientLockOptions, "timeoutMs"> = {}): Promise<Hold | undefined> {
+    checkOptions("tryLock", options, knownOptions.tryLock);
+    return await unlessHeld(this.#lock(name, { ...defined(options), timeoutMs: 0 }));
   }
 
   /** Opens a session, for ephemeral keys or for many locks under one lease. */
   async session(options: SessionOptions & CallOptions = {}): Promise<Session> {
-    this.#rpc.options.check("session", options, knownOptions.session);
+    checkOptions("session", options, knownOptions.session);
     return new Session(this.#leases, await this.#leases.open(this.#leases.settings(options), callOptions(options)));
   }
 
   /** Returns a key, if it exists. */
-  get(key: string, options: keys.GetOptions = {}): Promise<keys.Entry | undefined> {
-    this.#rpc.options.check("get", options, knownOptions.get);
-    return keys.get(this.#rpc, key, options);
+  async get(key: string, options: keys.GetOptions = {}): Promise<keys.Entry | undefined> {
+    checkOptions("get", options, knownOptions.get);
+    return await keys.get(this.#rpc, key, options);
   }
 
   /** Writes a key, and returns the revision. */
-  put(key: string, value: Data, options: keys.PutOptions = {}): Promise<bigint> {
-    this.#rpc.options.check("put", options, knownOptions.put);
-    return keys.put(this.#rpc, key, value, options);
+  async put(key: string, value: Data, options: keys.PutOptions = {}): Promise<bigint> {
+    checkOptions("put", options, knownOptions.put);
+    return await keys.put(this.#rpc, key, value, options);
   }
 
   /** Deletes one key or many, and returns how many existed. */
-  delete(key: string, options: keys.DeleteOptions = {}): Promise<number> {
-    this.#rpc.options.check("delete", options, knownOptions.delete);
-    return keys.remove(this.#rpc, key, options);
+  async delete(key: string, options: keys.DeleteOptions = {}): Promise<number> {
+    checkOptions("delete", options, knownOptions.delete);
+    return await keys.remove(this.#rpc, key, options);
   }
 
   /** Yields the keys with a prefix in order. It reads them in pages, all at one revision. */
   async *range(prefix: string, options: keys.RangeOptions = {}): AsyncGenerator<keys.Entry, void> {
-    this.#rpc.options.check("range", options, knownOptions.range);
+    checkOptions("range", options, knownOptions.range);
     for await (const page of keys.pages(this.#rpc, prefix, options)) yield* page.entries;
   }
 
   /** Returns the keys with a prefix, and the revision at which they were read. */
   async list(prefix: string, options: keys.RangeOptions = {}): Promise<keys.Snapshot> {
-    this.#rpc.options.check("list", options, knownOptions.range);
+    checkOptions("list", options, knownOptions.range);
     const snapshot: keys.Snapshot = { entries: [], revision: 0n };
     for await (const { entries, revision } of keys.pages(this.#rpc, prefix, options)) {
       for (const entry of entries) snapshot.entries.push(entry);
@@ -122,7 +122,7 @@ export class Conclave implements AsyncDisposable {
    * cluster.
    */
   watch(key: string, options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
-    this.#rpc.options.check("watch", options, knownOptions.watch);
+    checkOptions("watch", options, knownOptions.watch);
     return watch(this.#rpc, key, options);
   }
 
@@ -135,7 +135,7 @@ export class Conclave implements AsyncDisposable {
   queue(name: string, options: { format: "bytes" }): Queue<Uint8Array>;
   queue<T = unknown, R = unknown>(name: string, options?: { format?: "json" }): Queue<T, R>;
   queue<T>(name: string, options: { format?: QueueFormat } = {}): Queue<T> {
-    this.#rpc.options.check("queue", options, knownOptions.queue);
+    checkOptions("queue", options, knownOptions.queue);
     return new Queue(this.#leases, name, options.format ?? "json");
   }
 
@@ -149,14 +149,14 @@ export class Conclave implements AsyncDisposable {
 
   /** Returns a rate limit. A rate that an administrator has set takes precedence over `rate`. */
   rateLimit(name: string, rate?: Rate): RateLimit {
-    this.#rpc.options.check("rateLimit", rate, knownOptions.rate);
+    checkOptions("rateLimit", rate, knownOptions.rate);
     return new RateLimit(this.#leases, name, rate);
   }
 
   /** Registers an instance of a service, and keeps it registered until the registration is closed. */
-  register(service: string, address: string, options: RegisterOptions = {}): Promise<Registration> {
-    this.#rpc.options.check("register", options, knownOptions.register);
-    return Registration.open(this.#leases, service, address, options);
+  async register(service: string, address: string, options: RegisterOptions = {}): Promise<Registration> {
+    checkOptions("register", options, knownOptions.register);
+    return await Registration.open(this.#leases, service, address, options);
   }
 
   /** Returns the client's balancer for a service. */
@@ -168,14 +168,14 @@ export class Conclave implements AsyncDisposable {
   }
 
   /** Returns the instances of a service, in any status. */
-  instances(service: string, options: CallOptions = {}): Promise<Instance[]> {
-    this.#rpc.options.check("instances", options, knownOptions.call);
-    return listInstances(this.#rpc, service, options);
+  async instances(service: string, options: CallOptions = {}): Promise<Instance[]> {
+    checkOptions("instances", options, knownOptions.call);
+    return await listInstances(this.#rpc, service, options);
   }
 
   /** Yields the instances of a service now, and again after each change. */
   watchInstances(service: string, options: { signal?: AbortSignal } = {}): AsyncGenerator<Instance[], void> {
-    this.#rpc.options.check("watchInstances", options, knownOptions.stream);
+    checkOptions("watchInstances", options, knownOptions.stream);
     return watchInstances(this.#rpc, service, options.signal);
   }
 
@@ -188,8 +188,8 @@ export class Conclave implements AsyncDisposable {
     const calls = Object.entries(createClient(service, createApiTransport(this.#rpc))).map(([name, call]) => [
       name,
       (request: unknown, options?: ApiOptions) => {
-        this.#rpc.options.check(name, options, knownOptions.api);
-        this.#rpc.options.checkRequest(service.method[name] as DescMethod, request);
+        checkOptions(name, options, knownOptions.api);
+        checkRequest(service.method[name] as DescMethod, request);
         return (call as (request: unknown, options?: ApiOptions) => unknown)(request, options);
       },
     ]);

@@ -8,8 +8,8 @@ export type QueueFormat = "json" | "text" | "bytes";
 
 export interface Codec {
   encode(data: unknown): Data;
-  /** Calls `onRounding` if the result may differ from the body. */
-  decode(body: Value | undefined, onRounding: () => void): unknown;
+  /** Throws a `SyntaxError` for another format, and `INVALID_ARGUMENT` rather than round an integer. */
+  decode(body: Value | undefined): unknown;
 }
 
 export const codecs: Record<QueueFormat, Codec> = {
@@ -34,11 +34,17 @@ function toJson(data: unknown): string {
   return text;
 }
 
-function fromJson(body: Value | undefined, onRounding: () => void): unknown {
+function fromJson(body: Value | undefined): unknown {
   const text = textOf(body);
   if (text === "") return undefined; // as from a schedule without a body
-  const data: unknown = JSON.parse(text);
-  if (hasUnsafeInteger(text)) onRounding();
+  return parseExactly(text, 'set the queue\'s format to "text"');
+}
+
+/** Parses JSON, but rounds no integer. The remedy says how to get the text. */
+export function parseExactly(json: string, remedy: string): unknown {
+  const data: unknown = JSON.parse(json);
+  if (hasUnsafeInteger(json))
+    throw invalid(`the JSON has an integer that is too large for a number; send it as a string, or ${remedy}`);
   return data;
 }
 

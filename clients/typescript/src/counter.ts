@@ -1,5 +1,5 @@
 import { CounterService } from "./gen/conclave/v1/counter_pb.js";
-import { knownOptions } from "./options.js";
+import { checkOptions, knownOptions } from "./options.js";
 import { type CallOptions, callOptions, type Rpc } from "./rpc/rpc.js";
 import { checkCount, checkName, optionalInt64, toInt64 } from "./util/arguments.js";
 
@@ -29,14 +29,14 @@ export class Counter {
   }
 
   async get(options: CallOptions = {}): Promise<bigint> {
-    this.#rpc.options.check("counter.get", options, knownOptions.call);
+    checkOptions("counter.get", options, knownOptions.call);
     const { counter } = await this.#rpc.call(method.getCounter, { name: this.name, waiters: 1 }, callOptions(options));
     return counter?.value ?? 0n;
   }
 
   /** Adds `delta`, which may be negative, and returns the new value. */
   async add(delta: number | bigint = 1, options: AddOptions = {}): Promise<bigint> {
-    this.#rpc.options.check("counter.add", options, knownOptions.add);
+    checkOptions("counter.add", options, knownOptions.add);
     const request = {
       name: this.name,
       delta: toInt64("delta", delta),
@@ -49,7 +49,7 @@ export class Counter {
 
   /** Sets the value, and returns the previous one. */
   async set(value: number | bigint, options: SetOptions = {}): Promise<bigint> {
-    this.#rpc.options.check("counter.set", options, knownOptions.set);
+    checkOptions("counter.set", options, knownOptions.set);
     const ifValue = optionalInt64("ifValue", options.ifValue);
     const request = { name: this.name, value: toInt64("the value", value), ifValue };
     return (await this.#rpc.call(method.setCounter, request, callOptions(options))).before;
@@ -57,7 +57,7 @@ export class Counter {
 
   /** Takes consecutive IDs that are never issued again. */
   async takeIds(count = 1, options: CallOptions = {}): Promise<{ first: bigint; last: bigint }> {
-    this.#rpc.options.check("counter.takeIds", options, knownOptions.call);
+    checkOptions("counter.takeIds", options, knownOptions.call);
     const request = { name: this.name, count: BigInt(checkCount("count", count)) };
     const { first, last } = await this.#rpc.call(method.takeIds, request, callOptions(options));
     return { first, last };

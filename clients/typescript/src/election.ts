@@ -7,7 +7,7 @@ import { WaitScope } from "./lease/enclosing.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Leases } from "./lease/leases.js";
 import { inOwnSession, Wait } from "./lease/wait.js";
-import { knownOptions } from "./options.js";
+import { checkOptions, knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import { follow } from "./rpc/stream.js";
 import type { SessionOptions } from "./session.js";
@@ -69,7 +69,7 @@ export class Term extends Tenure {
 
   /** Changes the value that observers see. */
   async proclaim(value: Data, options: CallOptions = {}): Promise<void> {
-    this.#init.lease.rpc.options.check("proclaim", options, knownOptions.call);
+    checkOptions("proclaim", options, knownOptions.call);
     this.check();
     const { lease, grant } = this.#init;
     const request = { name: this.name, term: this.token, value: toValue(value) };
@@ -94,9 +94,9 @@ export class Election {
   }
 
   /** Waits to become the leader. The caller must release the term. */
-  campaign(options: CampaignOptions = {}): Promise<Term> {
-    this.#leases.rpc.options.check("campaign", options, knownOptions.campaign);
-    return this.#campaign(options, undefined);
+  async campaign(options: CampaignOptions = {}): Promise<Term> {
+    checkOptions("campaign", options, knownOptions.campaign);
+    return await this.#campaign(options, undefined);
   }
 
   /**
@@ -104,7 +104,7 @@ export class Election {
    * resigns and ends when `lead` returns or throws during its term, the signal aborts or the client closes.
    */
   async run(lead: (term: Term) => unknown, options: RunOptions = {}): Promise<void> {
-    this.#leases.rpc.options.check("election.run", options, knownOptions.run);
+    checkOptions("election.run", options, knownOptions.run);
     checkFunction("the callback", lead);
     const { log, closing } = this.#leases.rpc;
     closing.throwIfAborted();
@@ -129,7 +129,7 @@ export class Election {
 
   /** Returns the current leader, if there is one. */
   async leader(options: CallOptions = {}): Promise<Leader | undefined> {
-    this.#leases.rpc.options.check("leader", options, knownOptions.call);
+    checkOptions("leader", options, knownOptions.call);
     const request = { name: this.name, candidates: 1 };
     const { election } = await this.#leases.rpc.call(method.getElection, request, callOptions(options));
     return toLeader(election?.leader);
@@ -137,7 +137,7 @@ export class Election {
 
   /** Yields the current leader, and then each change of the leader or its value. */
   async *observe(options: { signal?: AbortSignal } = {}): AsyncGenerator<Leader | undefined, void> {
-    this.#leases.rpc.options.check("observe", options, knownOptions.stream);
+    checkOptions("observe", options, knownOptions.stream);
     const { signal } = options;
     const request = (): { name: string } => ({ name: this.name });
     let yielded: string | undefined;

@@ -1,7 +1,7 @@
 // How a producer reads its job, and waits for its end.
 import { durationFromMs, type Timestamp, timestampDate } from "@bufbuild/protobuf/wkt";
 import type { Codec } from "./codecs.js";
-import { createError, isTransient, messageOf } from "./errors.js";
+import { createError, hasReason, isTransient, messageOf } from "./errors.js";
 import { JobOutcome, JobService, ResultLoss, type WaitJobResponse } from "./gen/conclave/v1/job_pb.js";
 import { type Job as JobMessage, JobState } from "./gen/conclave/v1/queue_pb.js";
 import type { Rpc } from "./rpc/rpc.js";
@@ -87,27 +87,33 @@ export function stateName(state: JobState): JobStateName {
   return JobState[state].toLowerCase() as JobStateName;
 }
 
-export function toDetails<T, R>(rpc: Rpc, codec: Codec, job: JobMessage): JobDetails<T, R> {
-  const rounded = (): void => rpc.log.warn(`job ${job.jobId} has an integer that is too large for a number`);
-  const decode = (value: JobMessage["body"]): unknown => {
-    try {
-      return codec.decode(value, rounded);
-    } catch {
-      return undefined; // `setResult` takes any text, and a worker buries a job in another format
-    }
-  };
+/** Decodes into a property. If that would round an integer, reading it throws, and the others can still be read. */
+function decoded(codec: Codec, value: JobMessage["body"]): PropertyDescriptor {
+  try {
+    return { value: codec.decode(value) };
+  } catch (error) {
+    // `setResult` takes any text, and a worker buries a job in another format.
+    if (!hasReason(error, "INVALID_ARGUMENT")) return { value: undefined };
+    const get = (): never => {
+      throw error;
+    };
+    return { get, enumerable: false };
+  }
+}
+
+export function toDetails<T, R>(codec: Codec, job: JobMessage): JobDetails<T, R> {
   const date = (time: Timestamp | undefined): Date | undefined => time && timestampDate(time);
   const [state, last] = [stateName(job.state), job.history.at(-1)];
   const failed = state === "done" ? undefined : job.history.filter(({ outcome }) => outcome !== "returned").at(-1);
-  return {
+  const details: JobDetails<T, R> = {
     id: job.jobId,
     state,
-    data: decode(job.body) as T,
+    data: undefined as T,
     attempt: job.attempt,
     note: job.note,
     result: textOf(job.result),
     resultBytes: bytesOf(job.result),
-    value: job.result && (decode(job.result) as R),
+    value: undefined,
     stack: job.stack,
     error: failed?.reason || failed?.outcome || "",
     dedupId: job.dedupId,
@@ -116,6 +122,8 @@ export function toDetails<T, R>(rpc: Rpc, codec: Codec, job: JobMessage): JobDet
     startedAt: date((job.worker ?? last?.worker)?.since),
     endedAt: state === "done" || state === "dead" ? date(last?.ended) : undefined,
   };
+  if (job.result) Object.defineProperty(details, "value", decoded(codec, job.result));
+  return Object.defineProperty(details, "data", decoded(codec, job.body));
 }
 
 const outcomes: Partial<Record<JobOutcome, JobEnd<unknown>["outcome"]>> = {
@@ -124,10 +132,11 @@ const outcomes: Partial<Record<JobOutcome, JobEnd<unknown>["outcome"]>> = {
   [JobOutcome.CANCELED]: "canceled",
 };
 
-export function toEnd<T, R>(rpc: Rpc, codec: Codec, response: WaitJobResponse): JobEnd<T, R> {
-  const job = response.job && toDetails<T, R>(rpc, codec, response.job);
+export function toEnd<T, R>(codec: Codec, response: WaitJobResponse): JobEnd<T, R> {
+  const job = response.job && toDetails<T, R>(codec, response.job);
   const outcome = outcomes[response.outcome] ?? "unknown";
-  const end = { id: response.jobId, outcome, value: job?.value, result: job?.result ?? "", error: response.error, job };
+  const end = { id: response.jobId, outcome, value: undefined, result: job?.result ?? "", error: response.error, job };
+  if (response.job?.result) Object.defineProperty(end, "value", decoded(codec, response.job.result));
   if (response.resultLoss === ResultLoss.UNSPECIFIED) return end;
   return withLoss(end, response.resultLoss === ResultLoss.DROPPED ? "dropped" : "expired");
 }

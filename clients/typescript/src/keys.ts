@@ -1,4 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { parseExactly } from "./codecs.js";
 import { type KeyValue, KVService, type SpanSchema } from "./gen/conclave/v1/kv_pb.js";
 import type { Value } from "./gen/conclave/v1/types_pb.js";
 import { type CallOptions, callOptions, type Rpc } from "./rpc/rpc.js";
@@ -79,9 +80,9 @@ export class Entry {
     return bytesOf(this.#value);
   }
 
-  /** Parses the value as JSON. `T` is not validated. */
+  /** Parses the value as JSON, and throws if a number cannot represent one of its integers. `T` is not validated. */
   json<T = unknown>(): T {
-    return JSON.parse(this.value);
+    return parseExactly(this.value, "read the value as text") as T;
   }
 }
 

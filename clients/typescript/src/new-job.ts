@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Codec } from "./codecs.js";
 import type { EnqueueRequestSchema } from "./gen/conclave/v1/queue_pb.js";
 import { fitHeaders } from "./job-limits.js";
-import { knownOptions, type OptionChecker } from "./options.js";
+import { checkOptions, knownOptions } from "./options.js";
 import { checkFunction, defined, optionalDuration } from "./util/arguments.js";
 import { toValue } from "./values.js";
 
@@ -40,14 +40,8 @@ export interface JobOptions {
 /** Adds headers, such as a trace context, to an empty object. It runs in the context of the call that adds a job. */
 export type JobHeaders = (headers: Record<string, string>) => void;
 
-export function newJob(
-  checker: OptionChecker,
-  queue: string,
-  codec: Codec,
-  data: unknown,
-  options: JobOptions,
-): JobRequest {
-  checker.check("backoff", options.backoff, knownOptions.backoff);
+export function newJob(queue: string, codec: Codec, data: unknown, options: JobOptions): JobRequest {
+  checkOptions("backoff", options.backoff, knownOptions.backoff);
   const { priority, group, lane, dedupId, maxAttempts, backoff, headers } = options;
   return {
     queue,

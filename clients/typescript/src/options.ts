@@ -1,4 +1,5 @@
 import { type DescMethod, isMessage } from "@bufbuild/protobuf";
+import { invalid } from "./util/arguments.js";
 
 function names<Name extends string>(all: Record<Name, true>): readonly Name[] {
   return Object.keys(all) as Name[];
@@ -108,43 +109,24 @@ export const knownOptions = {
   update: names(instance),
 } satisfies Record<string, readonly string[]>;
 
-/** Warns about options that would be ignored silently, because plain JavaScript has no type check. */
-export class OptionChecker {
-  readonly #warn: (message: string) => void;
-  readonly #reported = new Set<string>();
-
-  constructor(warn: (message: string) => void) {
-    this.#warn = warn;
-  }
-
-  /** Warns once about each unknown option of a method. It never logs a value, which may be secret. */
-  check(method: string, options: unknown, known: readonly string[]): void {
-    if (options === undefined || options === null) return;
-    if (typeof options !== "object" || Array.isArray(options) || options instanceof AbortSignal) {
-      this.#report(`${method} ignores an argument that is not an object of options`, known);
-      return;
-    }
-    // Inherited options apply too, as in Object.create(defaults).
-    for (const name in options) {
-      if (known.includes(name) || Reflect.get(options, name) === undefined) continue;
-      this.#report(`${method} ignores the unknown option ${JSON.stringify(name)}`, known);
-    }
-  }
-
-  /** Checks the top-level fields of a low-level request, where `guard` is a misspelling of `guards`. */
-  checkRequest(method: DescMethod, request: unknown): void {
-    if (method.methodKind === "client_streaming" || method.methodKind === "bidi_streaming" || isMessage(request))
-      return;
-    const fields = method.input.members.map((member) => member.localName);
-    this.check(`the request of ${method.localName}`, request, fields);
-  }
-
-  #report(problem: string, known: readonly string[]): void {
-    if (this.#reported.has(problem)) return;
-    this.#reported.add(problem);
-    this.#warn(`${problem}; its options are ${known.join(", ")}`);
+/** Rejects unknown options, because plain JavaScript has no type check. It never shows a value, which may be secret. */
+export function checkOptions(method: string, options: unknown, known: readonly string[]): void {
+  if (options === undefined || options === null) return;
+  const reject = (problem: string): never => {
+    throw invalid(`${method} ${problem}; its options are ${known.join(", ")}`);
+  };
+  if (typeof options !== "object" || Array.isArray(options) || options instanceof AbortSignal)
+    reject("takes an object of options");
+  // Inherited options apply too, as in Object.create(defaults).
+  for (const name in options) {
+    if (!known.includes(name) && Reflect.get(options, name) !== undefined)
+      reject(`has no option ${JSON.stringify(name)}`);
   }
 }
 
-/** The checker for classes that have no client, and so no logger. */
-export const processOptions = new OptionChecker((message) => process.emitWarning(message));
+/** Checks the top-level fields of a low-level request, where `guard` is a misspelling of `guards`. */
+export function checkRequest(method: DescMethod, request: unknown): void {
+  if (method.methodKind === "client_streaming" || method.methodKind === "bidi_streaming" || isMessage(request)) return;
+  const fields = method.input.members.map((member) => member.localName);
+  checkOptions(`the request of ${method.localName}`, request, fields);
+}

@@ -3,7 +3,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { messageOf, OutcomeUnknownError } from "./errors.js";
 import { type JobStateName, stateName } from "./follow.js";
 import { KVService } from "./gen/conclave/v1/kv_pb.js";
-import { EnqueueRequestSchema, type EnqueueResponse, JobState, QueueService } from "./gen/conclave/v1/queue_pb.js";
+import { EnqueueRequestSchema, type EnqueueResponse, QueueService } from "./gen/conclave/v1/queue_pb.js";
 import { toGuards, type WriteOptions } from "./keys.js";
 import type { JobRequest } from "./new-job.js";
 import { callOptions, type Rpc } from "./rpc/rpc.js";
@@ -36,9 +36,6 @@ export class PartlyEnqueuedError extends OutcomeUnknownError {
 export async function send(rpc: Rpc, jobs: JobRequest[], options: WriteOptions): Promise<Enqueued[]> {
   const [guards, first = {}] = [toGuards(options), jobs[0]];
   const toEnqueued = ({ jobId: id, duplicate, state }: EnqueueResponse): Enqueued => {
-    if (state === JobState.DEAD) {
-      rpc.log.warn(`nothing was added to queue "${first.queue}": dead job ${id} has the dedupId; kick or cancel it`);
-    }
     return state ? Object.defineProperty({ id, duplicate }, "state", { value: stateName(state) }) : { id, duplicate };
   };
   if (guards.length === 0 && jobs.length === 1) {

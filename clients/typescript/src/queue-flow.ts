@@ -1,7 +1,7 @@
 import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
 import { HeldBy, type QueueStats } from "./gen/conclave/v1/queue_pb.js";
 import { QueueFlowService } from "./gen/conclave/v1/queueflow_pb.js";
-import { knownOptions } from "./options.js";
+import { checkOptions, knownOptions } from "./options.js";
 import { type Rate, toRate } from "./rate.js";
 import { type CallOptions, callOptions, type Rpc } from "./rpc/rpc.js";
 import { checkMs, optionalDuration, toInt64 } from "./util/arguments.js";
@@ -15,7 +15,7 @@ export interface Retention {
   retainDoneMs?: number;
   /** How long the jobs that die from now on are kept. Default: until they are kicked or removed. */
   expireDeadMs?: number;
-  /** Lets a new job take the `dedupId` of a dead one. */
+  /** It has no effect, because a job's death always frees its `dedupId`. */
   freeDedupOnDeath?: boolean;
 }
 
@@ -50,7 +50,7 @@ export interface QueueFlow extends Required<Omit<PolicyOptions, keyof CallOption
   /** Absent unless the queue is paused. A pause until `resume` has no `resumesInMs`. */
   pause?: { reason: string; resumesInMs?: number };
   /** What holds the ready jobs back, if anything does. The pause can be that of their lanes. */
-  heldBy?: "pause" | "maxRunning" | "maxRunningPerLane" | "rate";
+  heldBy?: "pause" | "maxRunning" | "maxRunningPerLane" | "rate" | "space";
 }
 
 const heldBy: Record<HeldBy, QueueFlow["heldBy"]> = {
@@ -60,6 +60,7 @@ const heldBy: Record<HeldBy, QueueFlow["heldBy"]> = {
   [HeldBy.MAX_RUNNING_PER_LANE]: "maxRunningPerLane",
   [HeldBy.RATE]: "rate",
   [HeldBy.LANE_PAUSE]: "pause",
+  [HeldBy.SPACE]: "space",
 };
 
 export function toFlow(stats: QueueStats | undefined): QueueFlow {
@@ -85,9 +86,9 @@ export function toFlow(stats: QueueStats | undefined): QueueFlow {
 }
 
 export async function setPolicy(rpc: Rpc, queue: string, options: PolicyOptions): Promise<void> {
-  rpc.options.check("queue.set", options, knownOptions.policy);
+  checkOptions("queue.set", options, knownOptions.policy);
   const { rate } = options;
-  if (rate) rpc.options.check("a rate", rate, knownOptions.rate);
+  if (rate) checkOptions("a rate", rate, knownOptions.rate);
   const count = (name: "maxRunning" | "maxRunningPerLane"): bigint | undefined =>
     options[name] === undefined ? undefined : toInt64(name, options[name]);
   const request = {
@@ -104,19 +105,19 @@ export async function setPolicy(rpc: Rpc, queue: string, options: PolicyOptions)
 }
 
 export async function pauseQueue(rpc: Rpc, queue: string, options: PauseOptions): Promise<void> {
-  rpc.options.check("queue.pause", options, knownOptions.pause);
+  checkOptions("queue.pause", options, knownOptions.pause);
   const { reason, durationMs: ms } = options;
   const duration = ms === undefined ? undefined : durationFromMs(checkMs("durationMs", ms, 1));
   await rpc.call(method.pauseQueue, { queue, reason, duration }, callOptions(options));
 }
 
 export async function resumeQueue(rpc: Rpc, queue: string, options: CallOptions): Promise<void> {
-  rpc.options.check("queue.resume", options, knownOptions.call);
+  checkOptions("queue.resume", options, knownOptions.call);
   await rpc.call(method.resumeQueue, { queue }, callOptions(options));
 }
 
 export async function listLanes(rpc: Rpc, queue: string, options: CallOptions): Promise<Lane[]> {
-  rpc.options.check("queue.lanes", options, knownOptions.call);
+  checkOptions("queue.lanes", options, knownOptions.call);
   const all: Lane[] = [];
   for (;;) {
     const request = { queue, after: all.at(-1)?.name, limit: pageSize };

@@ -16,7 +16,7 @@ import type { WriteOptions } from "./keys.js";
 import { WaitScope } from "./lease/enclosing.js";
 import type { Leases } from "./lease/leases.js";
 import { type JobOptions, type NewJob, newJob, withHeaders } from "./new-job.js";
-import { knownOptions } from "./options.js";
+import { checkOptions, knownOptions } from "./options.js";
 import { type Enqueued, send, sendAll } from "./produce.js";
 import {
   type Lane,
@@ -59,9 +59,9 @@ export class Queue<T, R = unknown> {
 
   /** Adds a job, and creates the queue if necessary. */
   async enqueue(data: T, options: EnqueueOptions = {}): Promise<Enqueued> {
-    this.#leases.rpc.options.check("enqueue", options, knownOptions.enqueue);
+    checkOptions("enqueue", options, knownOptions.enqueue);
     const { rpc } = this.#leases;
-    const job = newJob(rpc.options, this.name, this.#codec, data, options);
+    const job = newJob(this.name, this.#codec, data, options);
     const [added] = await send(rpc, [withHeaders(job, rpc.jobHeaders)], options);
     return added as Enqueued;
   }
@@ -72,7 +72,7 @@ export class Queue<T, R = unknown> {
    */
   async enqueueMany(jobs: Iterable<{ data: T } & JobOptions>, options: WriteOptions = {}): Promise<Enqueued[]> {
     const { rpc } = this.#leases;
-    rpc.options.check("enqueueMany", options, knownOptions.write);
+    checkOptions("enqueueMany", options, knownOptions.write);
     const requests = [...jobs].map((job) => {
       if (job?.data === undefined) throw invalid("each job must be an object with its data and options: { data, ... }");
       const { data, ...own } = job;
@@ -83,8 +83,8 @@ export class Queue<T, R = unknown> {
 
   /** Describes a job for a transaction or a schedule. It sends nothing. */
   job(data: T, options: JobOptions = {}): NewJob {
-    this.#leases.rpc.options.check("queue.job", options, knownOptions.job);
-    return newJob(this.#leases.rpc.options, this.name, this.#codec, data, options);
+    checkOptions("queue.job", options, knownOptions.job);
+    return newJob(this.name, this.#codec, data, options);
   }
 
   /**
@@ -93,29 +93,29 @@ export class Queue<T, R = unknown> {
    * `HANDLERS_ABANDONED` if too many handlers ignore their signals.
    */
   async work(handler: JobHandler<T, R>, options: WorkOptions = {}): Promise<void> {
-    this.#leases.rpc.options.check("work", options, knownOptions.work);
+    checkOptions("work", options, knownOptions.work);
     await this.#leases.delayClose(new Worker(this.#leases, this.name, this.#codec, handler, options).run());
   }
 
   /** Returns a job, if it exists. A finished job exists only while it is retained. */
   async get(id: JobSelector, options: CallOptions = {}): Promise<JobDetails<T, R> | undefined> {
     const { rpc } = this.#leases;
-    rpc.options.check("queue.get", options, knownOptions.call);
+    checkOptions("queue.get", options, knownOptions.call);
     const { job } = await rpc
       .call(QueueService.method.getJob, select(this.name, id), callOptions(options))
       .catch((error) => {
         if (hasReason(error, "JOB_NOT_FOUND", "QUEUE_NOT_FOUND")) return { job: undefined };
         throw error;
       });
-    return job && toDetails(rpc, this.#codec, job);
+    return job && toDetails(this.#codec, job);
   }
 
   /** Waits for a job to end, across failovers. A job that did not succeed is no error, so check the outcome. */
   async wait(id: JobSelector, options: WaitOptions = {}): Promise<JobEnd<T, R>> {
     const { rpc } = this.#leases;
-    rpc.options.check("queue.wait", options, knownOptions.wait);
+    checkOptions("queue.wait", options, knownOptions.wait);
     using signal = new WaitScope(checkSignal(options.signal));
-    return toEnd(rpc, this.#codec, await waitForJob(rpc, select(this.name, id), options, signal));
+    return toEnd(this.#codec, await waitForJob(rpc, select(this.name, id), options, signal));
   }
 
   /**
@@ -124,7 +124,7 @@ export class Queue<T, R = unknown> {
    */
   async cancel(id: JobSelector, options: CancelOptions = {}): Promise<boolean> {
     const { rpc } = this.#leases;
-    rpc.options.check("queue.cancel", options, knownOptions.cancel);
+    checkOptions("queue.cancel", options, knownOptions.cancel);
     try {
       await rpc.call(
         QueueService.method.cancelJob,
@@ -159,12 +159,12 @@ export class Queue<T, R = unknown> {
 
   /** Returns the limits and the pause. */
   async flow(options: CallOptions = {}): Promise<QueueFlow> {
-    this.#leases.rpc.options.check("queue.flow", options, knownOptions.call);
+    checkOptions("queue.flow", options, knownOptions.call);
     return toFlow(await this.#read(options));
   }
 
   async stats(options: CallOptions = {}): Promise<QueueStats> {
-    this.#leases.rpc.options.check("stats", options, knownOptions.call);
+    checkOptions("stats", options, knownOptions.call);
     const stats = await this.#read(options);
     const count = (state: keyof QueueStats): number => Number(stats?.[state] ?? 0);
     return {

@@ -5,7 +5,7 @@ import { type RateSchema, RateService, type TakeRateResponse } from "./gen/concl
 import { RateWaitService } from "./gen/conclave/v1/ratewait_pb.js";
 import { WaitScope } from "./lease/enclosing.js";
 import type { Leases } from "./lease/leases.js";
-import { knownOptions } from "./options.js";
+import { checkOptions, knownOptions } from "./options.js";
 import { pause, Scope, settles } from "./util/abort.js";
 import { checkCount, checkMs, checkName, checkSignal, defined, optionalDuration } from "./util/arguments.js";
 
@@ -52,14 +52,14 @@ export class RateLimit {
   }
 
   /** Takes tokens, and resolves when the caller may proceed. Waiters are served in order. */
-  take(options: TakeOptions = {}): Promise<void> {
-    this.#leases.rpc.options.check("take", options, knownOptions.take);
-    return this.#leases.delayClose(this.#take(options));
+  async take(options: TakeOptions = {}): Promise<void> {
+    checkOptions("take", options, knownOptions.take);
+    return await this.#leases.delayClose(this.#take(options));
   }
 
   /** Takes tokens if they are available now. */
   async tryTake(options: Omit<TakeOptions, "timeoutMs"> = {}): Promise<boolean> {
-    this.#leases.rpc.options.check("tryTake", options, knownOptions.tryTake);
+    checkOptions("tryTake", options, knownOptions.tryTake);
     try {
       await this.#leases.delayClose(this.#take({ ...defined(options), timeoutMs: 0 }));
       return true;

@@ -9,7 +9,7 @@ import { type Check, keepChecked, toCheck } from "./health.js";
 import type { Lease } from "./lease/lease.js";
 import type { Leases } from "./lease/leases.js";
 import type { LeaseSettings } from "./lease/settings.js";
-import { knownOptions } from "./options.js";
+import { checkOptions, knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import type { SessionOptions } from "./session.js";
 import { pause, Scope, settles } from "./util/abort.js";
@@ -128,8 +128,8 @@ export class Registration implements AsyncDisposable {
 
   /** Changes the instance. During an outage, it waits for the new registration. */
   async update(changes: InstanceUpdate, options: CallOptions = {}): Promise<Instance> {
-    this.#leases.rpc.options.check("an instance update", changes, knownOptions.update);
-    this.#leases.rpc.options.check("update", options, knownOptions.call);
+    checkOptions("an instance update", changes, knownOptions.update);
+    checkOptions("update", options, knownOptions.call);
     const { signal, timeoutMs = this.#leases.rpc.timeoutMs } = options;
     return this.#inTurn(async (earlier) => {
       if (this.#lease) await settles(Promise.all([this.#restored, earlier]), timeoutMs, { signal });

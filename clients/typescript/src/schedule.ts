@@ -2,7 +2,7 @@ import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { hasReason } from "./errors.js";
 import { Missed, ScheduleService } from "./gen/conclave/v1/schedule_pb.js";
 import { type NewJob, toRequest } from "./new-job.js";
-import { knownOptions } from "./options.js";
+import { checkOptions, knownOptions } from "./options.js";
 import { type CallOptions, callOptions, type Rpc } from "./rpc/rpc.js";
 import { checkName, invalid } from "./util/arguments.js";
 
@@ -47,7 +47,7 @@ export class Schedule {
 
   /** Creates or replaces the schedule, and returns its next times. */
   async set(definition: ScheduleDefinition): Promise<Date[]> {
-    this.#rpc.options.check("schedule.set", definition, knownOptions.schedule);
+    checkOptions("schedule.set", definition, knownOptions.schedule);
     const { cron, timeZone, job, noOverlap } = definition;
     const missed = policies[definition.missed ?? "one"];
     if (missed === undefined) throw invalid('missed must be "one", "all" or "none"');
@@ -66,7 +66,7 @@ export class Schedule {
 
   /** Returns the schedule, if it exists. */
   async get(options: CallOptions = {}): Promise<ScheduleInfo | undefined> {
-    this.#rpc.options.check("schedule.get", options, knownOptions.call);
+    checkOptions("schedule.get", options, knownOptions.call);
     const found = await ifExists(this.#rpc.call(method.getSchedule, { name: this.name }, callOptions(options)));
     if (!found?.schedule) return undefined;
     const { cron, timeZone, job, paused, next, last, problem } = found.schedule;
@@ -75,24 +75,24 @@ export class Schedule {
   }
 
   async pause(options: CallOptions = {}): Promise<void> {
-    this.#rpc.options.check("schedule.pause", options, knownOptions.call);
+    checkOptions("schedule.pause", options, knownOptions.call);
     await this.#rpc.call(method.pauseSchedule, { name: this.name }, callOptions(options));
   }
 
   async resume(options: CallOptions = {}): Promise<void> {
-    this.#rpc.options.check("schedule.resume", options, knownOptions.call);
+    checkOptions("schedule.resume", options, knownOptions.call);
     await this.#rpc.call(method.pauseSchedule, { name: this.name, resume: true }, callOptions(options));
   }
 
   /** Enqueues the job now, and returns its ID. */
   async trigger(options: CallOptions = {}): Promise<bigint> {
-    this.#rpc.options.check("schedule.trigger", options, knownOptions.call);
+    checkOptions("schedule.trigger", options, knownOptions.call);
     return (await this.#rpc.call(method.runSchedule, { name: this.name }, callOptions(options))).jobId;
   }
 
   /** Deletes the schedule but not its jobs, and reports whether it existed. */
   async delete(options: CallOptions = {}): Promise<boolean> {
-    this.#rpc.options.check("schedule.delete", options, knownOptions.call);
+    checkOptions("schedule.delete", options, knownOptions.call);
     const deleted = await ifExists(this.#rpc.call(method.deleteSchedule, { name: this.name }, callOptions(options)));
     return deleted !== undefined;
   }

@@ -2,7 +2,7 @@ import type { Lease } from "./lease/lease.js";
 import type { Leases } from "./lease/leases.js";
 import { Wait } from "./lease/wait.js";
 import { checkLock, type Hold, type LockCallback, type LockOptions, runLocked, takeLock, unlessHeld } from "./lock.js";
-import { knownOptions } from "./options.js";
+import { checkOptions, knownOptions } from "./options.js";
 import { defined } from "./util/arguments.js";
 
 export interface SessionOptions {
@@ -42,9 +42,9 @@ export class Session implements AsyncDisposable {
   }
 
   /** Waits for a lock in this session. The caller must release it. */
-  lock(name: string, options: LockOptions = {}): Promise<Hold> {
-    this.#lease.rpc.options.check("session.lock", options, knownOptions.sessionLock);
-    return this.#lock(name, options);
+  async lock(name: string, options: LockOptions = {}): Promise<Hold> {
+    checkOptions("session.lock", options, knownOptions.sessionLock);
+    return await this.#lock(name, options);
   }
 
   async #lock(name: string, options: LockOptions): Promise<Hold> {
@@ -54,9 +54,9 @@ export class Session implements AsyncDisposable {
   }
 
   /** Takes a lock in this session if it is free. */
-  tryLock(name: string, options: Omit<LockOptions, "timeoutMs"> = {}): Promise<Hold | undefined> {
-    this.#lease.rpc.options.check("session.tryLock", options, knownOptions.sessionTryLock);
-    return unlessHeld(this.#lock(name, { ...defined(options), timeoutMs: 0 }));
+  async tryLock(name: string, options: Omit<LockOptions, "timeoutMs"> = {}): Promise<Hold | undefined> {
+    checkOptions("session.tryLock", options, knownOptions.sessionTryLock);
+    return await unlessHeld(this.#lock(name, { ...defined(options), timeoutMs: 0 }));
   }
 
   /** Runs `callback` under a lock in this session. It rejects with a `LostError` if the lock was lost. */

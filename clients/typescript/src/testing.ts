@@ -131,7 +131,7 @@ export class Sandbox implements AsyncDisposable {
    * row is not a valid job, or if the table belongs to a real relay.
    */
   async drainOutbox(databaseUrl: string): Promise<number> {
-    const args = ["outbox", "relay", "--once", "--rebind", "--name=sandbox", "--write-out=json"];
+    const args = ["outbox", "relay", "--once", "--rebind", "--keep=0", "--name=sandbox", "--write-out=json"];
     const env = { ...process.env, ...this.environment, DATABASE_URL: databaseUrl };
     const { stdout, stderr } = await promisify(execFile)(this.server.binary, args, { env });
     process.stderr.write(stderr);

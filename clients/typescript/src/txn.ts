@@ -12,6 +12,7 @@ import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { Job, type JobClaim } from "./job.js";
 import { Entry, leaseOf, type SpanOptions, toGuards, toSpan, type WriteOptions } from "./keys.js";
 import { type JobHeaders, type NewJob, withHeaders } from "./new-job.js";
+import { checkOptions } from "./options.js";
 import { callOptions, type Rpc } from "./rpc/rpc.js";
 import type { Session } from "./session.js";
 import { type Fence, Tenure } from "./tenure.js";
@@ -101,10 +102,10 @@ export async function txn(rpc: Rpc, transaction: Transaction): Promise<Transacti
   // A misspelled field would make the transaction unconditional.
   const unknown = Object.keys(transaction).find((field) => !fields.includes(field));
   if (unknown) throw invalid(`a transaction has no field "${unknown}"; it has ${fields.join(", ")}`);
-  for (const compare of transaction.compare ?? []) rpc.options.check("a comparison", compare, compareFields);
+  for (const compare of transaction.compare ?? []) checkOptions("a comparison", compare, compareFields);
   for (const operation of [transaction.success ?? [], transaction.failure ?? []].flat()) {
     const [kind, known] = Object.entries(operationFields).find(([name]) => name in operation) ?? [];
-    if (known) rpc.options.check(`a transaction's ${kind}`, operation, known);
+    if (known) checkOptions(`a transaction's ${kind}`, operation, known);
   }
   const { release = [] } = transaction;
   const ends = release.map(toRelease);

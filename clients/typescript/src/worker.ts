@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { isGeneratorFunction } from "node:util/types";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
@@ -30,6 +31,8 @@ const maxAcksPerClaim = 127;
 /** A job that waits for its turn for this part of its time limit is returned. */
 const maxTurnPart = 0.1;
 const maxWaitMs = 240_000;
+/** Distinguishes this process from containers that have the same host name and PID. */
+const processId: string = randomBytes(6).toString("hex");
 /** Numbers the requests that no cancellation can hit, so that each has a wait queue of its own. */
 let acks = 0;
 
@@ -73,7 +76,6 @@ export class Worker<T> {
   #lease: Lease | undefined;
   /** The error with which the worker ends. */
   #failure: unknown;
-  #warnedOfRounding = false;
 
   constructor(leases: Leases, queue: string, codec: Codec, handler: JobHandler<T>, options: WorkOptions) {
     checkFunction("the handler", handler);
@@ -156,7 +158,8 @@ export class Worker<T> {
 
   #request(lease: Lease, max: number): Omit<MessageInitShape<typeof ClaimJobsRequestSchema>, "$typeName"> {
     const claimFor = durationFromMs(this.#options.claimMs);
-    return { queue: this.#queue, leaseId: lease.id, max, claimFor, card: lease.card, confirms: true };
+    const card = { ...lease.card, labels: { process: processId } };
+    return { queue: this.#queue, leaseId: lease.id, max, claimFor, card, confirms: true };
   }
 
   #keys(jobs: ClaimedJob[]): GrantKey[] {
@@ -268,8 +271,12 @@ export class Worker<T> {
     const { log } = this.#leases.rpc;
     let data: T;
     try {
-      data = this.#codec.decode(claim.job.body, () => this.#warnOfRounding(claim)) as T;
-    } catch {
+      data = this.#codec.decode(claim.job.body) as T;
+    } catch (error) {
+      if (hasReason(error, "INVALID_ARGUMENT")) {
+        log.warn(`burying ${claim.description}: ${messageOf(error)}`);
+        return { type: "buried", reason: messageOf(error) };
+      }
       log.warn(`burying ${claim.description}, which is not JSON; for other data, set the queue's format`);
       return { type: "buried", reason: "the job's body is not valid JSON" };
     }
@@ -316,14 +323,6 @@ export class Worker<T> {
     if (!this.#slots.tooManyAbandoned || this.#stop.aborted) return;
     const message = `${this.#slots.abandoned} handlers of queue "${this.#queue}" ignore their signals; restart the process`;
     this.#fail(createError("HANDLERS_ABANDONED", message));
-  }
-
-  #warnOfRounding(claim: Claim): void {
-    if (this.#warnedOfRounding) return;
-    this.#warnedOfRounding = true;
-    this.#leases.rpc.log.warn(
-      `${claim.description} has an integer that is too large for a number, and may be rounded; send it as a string, or set the queue's format to "text"; later jobs are not reported`,
-    );
   }
 
   async #shutDown(graceMs: number): Promise<void> {

@@ -28,12 +28,11 @@ test("guards fences every write, alone and with guard", async () => {
   await c.put("k", "v", { guards: [held] });
 });
 
-/** Passes `extra` to every method that has options, and returns how many objects have it. */
-async function callAll(c: Conclave, extra: object): Promise<number> {
+/** Calls every method that has options, with a typo in one of those objects. It returns their number. */
+async function callAll(c: Conclave, misspelled: number): Promise<number> {
   let uses = 0;
   const plus = <T extends object>(options: T): T => {
-    uses++;
-    return { ...options, ...extra };
+    return uses++ === misspelled ? { ...options, gaurd: "secret" } : options;
   };
   const stopped = { signal: AbortSignal.abort() };
   const queue = c.queue("q", plus({}));
@@ -46,54 +45,52 @@ async function callAll(c: Conclave, extra: object): Promise<number> {
   await (await c.tryLock("a", plus({})))?.release();
   await (await session.tryLock("b", plus({})))?.release();
   await schedule.set(plus({ cron: "@daily", job: queue.job(1, plus({})) }));
-  await Promise.all([
-    ...(["get", "delete", "list", "instances"] as const).map((method) => c[method]("k", plus({}))),
-    ...(["get", "pause", "resume", "trigger"] as const).map((method) => schedule[method](plus({}))),
-    ...(["add", "set", "takeIds"] as const).map((method) => c.counter(method)[method](1, plus({}))),
-    ...[c.watch("k", plus(stopped)), c.watchInstances("web", plus(stopped)), election.observe(plus(stopped))].map(
-      (stream) => assert.rejects(stream.next(), { name: "AbortError" }),
-    ),
-    c.put("k", "v", plus({})),
-    c.range("k", plus({})).next(),
-    c.txn({ compare: [plus({ key: "k", version: 0 })], failure: [plus({ get: "k" })] }),
-    c.api(KVService).txn(plus({ guards: [] }), plus({})),
-    counter.get(plus({})),
-    election.leader(plus({})),
-    election.run(() => {}, plus(stopped)),
-    term.proclaim("v", plus({})),
-    queue.enqueue(1, plus({ delayMs: 1, backoff: plus({ maxMs: 5000 }) })),
-    queue.work(() => {}, plus(stopped)),
-    queue.stats(plus({})),
-    rate.take(plus({})),
-    rate.tryTake(plus({})),
-    registration.update(plus({ weight: 2 }), plus({})),
-  ]);
+  for (const method of ["get", "delete", "list", "instances"] as const) await c[method]("k", plus({}));
+  for (const method of ["get", "pause", "resume", "trigger"] as const) await schedule[method](plus({}));
+  for (const method of ["add", "set", "takeIds"] as const) await c.counter(method)[method](1, plus({}));
+  const aborted = (error: Error): void => {
+    if (error.name !== "AbortError") throw error;
+  };
+  await c.watch("k", plus(stopped)).next().catch(aborted);
+  await c.watchInstances("web", plus(stopped)).next().catch(aborted);
+  await election.observe(plus(stopped)).next().catch(aborted);
+  await c.put("k", "v", plus({}));
+  await c.range("k", plus({})).next();
+  await c.txn({ compare: [plus({ key: "k", version: 0 })], failure: [plus({ get: "k" })] });
+  await c.api(KVService).txn(plus({ guards: [] }), plus({}));
+  await counter.get(plus({}));
+  await election.leader(plus({}));
+  await election.run(() => {}, plus(stopped));
+  await term.proclaim("v", plus({}));
+  await queue.enqueue(1, plus({ delayMs: 1, backoff: plus({ maxMs: 5000 }) }));
+  await queue.work(() => {}, plus(stopped));
+  await queue.stats(plus({}));
+  await rate.take(plus({}));
+  await rate.tryTake(plus({}));
+  await registration.update(plus({ weight: 2 }), plus({}));
   await schedule.delete(plus({}));
   return uses;
 }
 
-test("each unknown option causes one warning", async () => {
-  const warnings: string[] = [];
-  const logger = { debug() {}, warn: (line: string) => warnings.push(line) };
-  const typo = { gaurd: "secret" };
-  await using c = node.connect({ logger, ...typo });
-  assert.match(warnings.splice(0).join("\n"), /^Conclave ignores the unknown option "gaurd"; its options are .*$/);
-  await callAll(c, {});
-  assert.equal(warnings.join("\n"), "");
-  const uses = await callAll(c, typo);
-  await callAll(c, typo);
-  assert.equal(warnings.filter((line) => line.includes('"gaurd"')).length, uses, warnings.join("\n"));
-  assert.doesNotMatch(warnings.join(), /secret/);
+test("each unknown option is an error, which does not show its value", async () => {
+  assert.throws(() => node.connect({ gaurd: 1 } as never), /^InvalidArgumentError: Conclave has no option "gaurd"/);
+  await using c = node.connect();
+  const uses = await callAll(c, -1);
+  for (let misspelled = 0; misspelled < uses; misspelled++)
+    await assert.rejects(
+      callAll(c, misspelled),
+      /has no option "gaurd"; its options are (?!.*secret)/,
+      `${misspelled}`,
+    );
 });
 
-test("misplaced and inherited options cause a warning, and Connect's callbacks do not", async () => {
-  const warnings: string[] = [];
-  await using c = node.connect({ logger: { debug() {}, warn: (line) => warnings.push(line) } });
+test("misplaced and inherited options are errors, and Connect's callbacks are not", async () => {
+  await using c = node.connect();
   let called = false;
   await c.api(KVService).txn({}, { onHeader: () => (called = true) } as never);
   assert.ok(called);
-  await using _hold = await c.lock("misplaced", 5000 as never);
-  await c.get("k", new AbortController().signal as never);
-  await c.put("k", "v", Object.create({ gaurd: 1 }));
-  assert.match(warnings.join("\n"), /^lock ignores an argument .*\nget ignores an argument .*\nput .*"gaurd".*$/);
+  await assert.rejects(c.lock("misplaced", 5000 as never), /lock takes an object of options/);
+  await assert.rejects(c.get("k", new AbortController().signal as never), /get takes an object of options/);
+  await assert.rejects(c.put("unfenced", "v", Object.create({ gaurd: 1 })), /put has no option "gaurd"/);
+  assert.equal(await c.get("unfenced"), undefined);
 });

@@ -47,10 +47,29 @@ test("a generator function is not a handler", async () => {
   }
 });
 
-test("a worker warns once about large integers", async () => {
-  const { data, warnings } = await workOff("large", ["1", '{"id":9007199254740993}', "[-9007199254740993]"]);
-  assert.equal(data.length, 3);
-  assert.equal(warnings.filter((line) => /too large for a number/.test(line)).length, 1, warnings.join("\n"));
+test("a job with an integer that a number cannot represent is dead-lettered", async () => {
+  await using c = node.connect();
+  const [json, text] = [c.queue("large"), c.queue("large", { format: "text" })];
+  const [{ id }, small] = [await text.enqueue('{"id":9007199254740993}'), await json.enqueue(1)];
+  const seen: unknown[] = [];
+  const stop = new AbortController();
+  const worker = json.work(
+    (job) => {
+      seen.push(job.data);
+      job.setResult("[-9007199254740993]");
+    },
+    { signal: stop.signal },
+  );
+  const [dead, done] = [await json.wait(id), await json.wait(small.id)];
+  stop.abort();
+  await worker;
+  assert.deepEqual([seen, dead.outcome, done.outcome, done.result], [[1], "dead", "done", "[-9007199254740993]"]);
+  assert.match(dead.error, /too large for a number/);
+  assert.equal((await text.get(id))?.data, '{"id":9007199254740993}');
+  await c.put("large", "9007199254740993");
+  const kv = await c.get("large");
+  for (const read of [() => dead.job?.data, () => done.value, () => done.job?.value, () => kv?.json()])
+    assert.throws(read, /too large for a number/);
 });
 
 test("only integers outside strings count as rounded", () => {
@@ -63,11 +82,9 @@ test("only integers outside strings count as rounded", () => {
     [`[0.${big},${big}.5,1e21]`, false],
   ];
   for (const [json, expected] of cases) {
-    let rounded = false;
-    codecs.json.decode(toValue(json) as never, () => {
-      rounded = true;
-    });
-    assert.equal(rounded, expected, json);
+    const decode = (): unknown => codecs.json.decode(toValue(json) as never);
+    if (expected) assert.throws(decode, /too large for a number/, json);
+    else assert.deepEqual(decode(), JSON.parse(json));
   }
 });
 

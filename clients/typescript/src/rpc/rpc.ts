@@ -4,7 +4,6 @@ import type { Config } from "../config.js";
 import { type ConclaveError, createError, hasReason } from "../errors.js";
 import { NamespaceService } from "../gen/conclave/v1/namespace_pb.js";
 import { Log } from "../log.js";
-import { OptionChecker } from "../options.js";
 import { pause, Scope, type Signal } from "../util/abort.js";
 import { checkMs, checkSignal } from "../util/arguments.js";
 import { Watchdog } from "../watchdog.js";
@@ -67,7 +66,6 @@ export class Rpc {
   readonly log: Log;
   /** It exists with `exitOnLoss`. */
   readonly watchdog: Watchdog | undefined;
-  readonly options: OptionChecker;
   readonly jobHeaders: Config["jobHeaders"];
   readonly timeoutMs: number;
   readonly attemptTimeoutMs: number;
@@ -88,7 +86,6 @@ export class Rpc {
     const tls = certificates && (() => certificates.current((message) => this.log.warn(message)));
     this.endpoints = new Endpoints(config.endpoints, tls);
     this.watchdog = config.exitOnLoss ? new Watchdog() : undefined;
-    this.options = new OptionChecker(config.log.warn); // at once, because it runs within the application's call
     this.credentials = new Credentials(config.login, this.endpoints, this.log, this.#stopped);
     this.jobHeaders = config.jobHeaders;
     this.timeoutMs = config.timeoutMs;

@@ -4,7 +4,7 @@ import { afterStart, ConclaveError, LostError, StaleFenceError } from "../errors
 import { Lost_Kind } from "../gen/conclave/v1/types_pb.js";
 import { describeGrant } from "../lease/grants.js";
 import type { Hold } from "../lock.js";
-import { processOptions } from "../options.js";
+import { checkOptions } from "../options.js";
 import { Tenure } from "../tenure.js";
 import { checkFunction, checkMs, invalid } from "../util/arguments.js";
 import {
@@ -61,7 +61,7 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
     if (!orm) checkDatabase(database as SqlDatabase);
     else if (isTransaction(orm)) throw invalid("pass the database, not a transaction; `check` fences an open one");
     this.#database = database;
-    processOptions.check("SqlFence", options, ["idleTimeoutMs"]);
+    checkOptions("SqlFence", options, ["idleTimeoutMs"]);
     const { idleTimeoutMs } = options;
     if (idleTimeoutMs !== undefined) this.#idleMs = Math.min(checkMs("idleTimeoutMs", idleTimeoutMs, 1), maxIdleMs);
   }

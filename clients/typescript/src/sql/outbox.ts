@@ -3,7 +3,7 @@ import { codecFor, type QueueFormat } from "../codecs.js";
 import { EnqueueRequestSchema } from "../gen/conclave/v1/queue_pb.js";
 import { checkJob } from "../job-limits.js";
 import { checkHook, type JobHeaders, type JobOptions, newJob, withHeaders } from "../new-job.js";
-import { knownOptions, processOptions } from "../options.js";
+import { checkOptions, knownOptions } from "../options.js";
 import { checkName, invalid } from "../util/arguments.js";
 import { bytesOf } from "../values.js";
 import type { SqlDatabase, SqlOrm } from "./connection.js";
@@ -35,7 +35,7 @@ export class SqlOutbox {
   /** The dialect is "postgres" for pg, and "mysql" for mysql2/promise and mariadb. */
   constructor(dialect: "postgres" | "mysql", options: SqlOutboxOptions = {}) {
     this.#dialect = dialectNamed(dialect);
-    processOptions.check("SqlOutbox", options, knownOptions.outbox);
+    checkOptions("SqlOutbox", options, knownOptions.outbox);
     this.#jobHeaders = checkHook(options.jobHeaders);
   }
 
@@ -47,14 +47,8 @@ export class SqlOutbox {
     options: OutboxJobOptions = {},
   ): Promise<void> {
     const query = queryOf(connection, this.#dialect);
-    processOptions.check("outbox.add", options, knownOptions.outboxJob);
-    const job = newJob(
-      processOptions,
-      checkName("the name of a queue", queue),
-      codecFor(options.format),
-      data,
-      options,
-    );
+    checkOptions("outbox.add", options, knownOptions.outboxJob);
+    const job = newJob(checkName("the name of a queue", queue), codecFor(options.format), data, options);
     const request = create(EnqueueRequestSchema, withHeaders(job, this.#jobHeaders));
     checkJob(request);
     const body = bytesOf(request.body);
