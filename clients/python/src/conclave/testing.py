@@ -125,7 +125,15 @@ class Sandbox:
         """
         if not isinstance(database_url, str):
             raise TypeError("database_url must be a string such as postgres://app@localhost/test")
-        arguments = ["outbox", "relay", "--once", "--rebind", "--keep=0", "--name=sandbox", "--write-out=json"]
+        arguments = [
+            "outbox",
+            "relay",
+            "--once",
+            "--rebind",
+            "--keep=0",
+            "--name=sandbox",
+            "--write-out=json",
+        ]
         env = {**os.environ, **self.environment, "DATABASE_URL": database_url}
         done = subprocess.run([self.server._binary, *arguments], env=env, capture_output=True, check=False)
         log = done.stderr.decode(errors="replace")

@@ -79,7 +79,14 @@ public final class Sandbox implements AutoCloseable {
     /** Moves an outbox's committed rows from a URL like postgres://app@localhost/test, and returns their number. */
     public long drainOutbox(String databaseUrl) throws IOException {
         ProcessBuilder command = new ProcessBuilder(
-                server.binary, "outbox", "relay", "--once", "--rebind", "--keep=0", "--name=sandbox", "--write-out=json");
+                server.binary,
+                "outbox",
+                "relay",
+                "--once",
+                "--rebind",
+                "--keep=0",
+                "--name=sandbox",
+                "--write-out=json");
         command.environment().keySet().removeIf(name -> name.startsWith("CONCLAVE_"));
         command.environment().putAll(environment());
         command.environment().put("DATABASE_URL", databaseUrl);
