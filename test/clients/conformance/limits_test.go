@@ -7,7 +7,7 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// exceedQuota sets a size quota that any data exceeds, and enqueues jobs until one is rejected.
+// exceedQuota sets a size quota that any data exceeds, and waits until a put is rejected.
 func (r *rig) exceedQuota() {
 	maxBytes := int64(1)
 	_, err := r.root.SetQuota(r.brief(), r.namespace, conclave.QuotaChange{MaxBytes: &maxBytes})
@@ -15,9 +15,9 @@ func (r *rig) exceedQuota() {
 	r.until("the namespace to exceed its quota", r.overQuota)
 }
 
-// overQuota enqueues a job, and reports whether the size quota has rejected it.
+// overQuota puts a key, and reports whether the size quota has rejected it.
 func (r *rig) overQuota() bool {
-	_, err := r.root.Queue("q").Enqueue(r.brief(), []byte("backlog"))
+	_, err := r.root.Put(r.brief(), "probe", "")
 	r.require(err == nil || errors.Is(err, conclave.ErrQuotaExceeded), "%v", err)
 	return err != nil
 }
@@ -33,8 +33,7 @@ var limitCases = map[string]func(*rig){
 			r.do("finish", fields{"of": work, "job": work.event("job").Job})
 			r.jobIn(id, conclave.JobDone)
 		}
-		_, err := r.root.Put(r.brief(), "k", "v") // a new job would replace the done ones
-		r.require(errors.Is(err, conclave.ErrQuotaExceeded), "the namespace is no longer over its quota: %v", err)
+		r.require(r.overQuota(), "the namespace is no longer over its quota")
 	},
 
 	// The server trims the report, so clients need no rule for this.
