@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
@@ -107,6 +108,12 @@ func TestRecipeRules(t *testing.T) {
 		{"many headers", func(c *check) {
 			c.enqueue(&conclavev1.EnqueueRequest{Queue: "q", Headers: labels(65, 0)})
 		}, "headers must have at most 64 entries, not 65"},
+		{"a key beside all other headers", func(c *check) {
+			c.enqueue(&conclavev1.EnqueueRequest{Queue: "q", Headers: jobmeta.WithKey(labels(64, 0), "outbox/1")})
+		}, ""},
+		{"a replayed job without a key", func(c *check) {
+			c.enqueue(&conclavev1.EnqueueRequest{Queue: "q", DedupByKey: true})
+		}, "dedup_by_key requires the header conclave-key"},
 		{"ack without receipt", func(c *check) {
 			c.ackJob(&conclavev1.AckJobRequest{Queue: "q", JobId: 1})
 		}, "receipt must be the positive number from the grant, not 0"},

@@ -25,7 +25,7 @@ func (b *batch) checkJobs(c *candidate, tenant *quota.Tenant) (err error) {
 	if !b.nodes.near && !b.nodes.nearing && !tenant.HasSizeQuota() {
 		return nil
 	}
-	command, jobs := c.decode(), 0
+	command, jobs, acks := c.decode(), 0, false
 	if command.GetRunSchedule() != nil {
 		jobs++
 	}
@@ -33,10 +33,11 @@ func (b *batch) checkJobs(c *candidate, tenant *quota.Tenant) (err error) {
 		if op.GetEnqueue() != nil {
 			jobs++
 		}
+		acks = acks || op.GetAckJob() != nil
 	})
 	c.size = int64(len(c.encoded) + jobs*jobOverhead)
 	if jobs > 0 {
-		if err := b.rejectJobs(tenant, c.size); err != nil && !b.resent(c) {
+		if err := b.rejectJobs(tenant, c.size, acks); err != nil && !b.resent(c) {
 			return err
 		}
 	}
@@ -53,15 +54,16 @@ func (b *batch) checkJobs(c *candidate, tenant *quota.Tenant) (err error) {
 	return err
 }
 
-// rejectJobs returns why new jobs of a size are rejected, or nil.
-func (b *batch) rejectJobs(tenant *quota.Tenant, size int64) error {
+// rejectJobs returns why new jobs of a size are rejected, or nil. Those that come with an ack are the next steps
+// of a backlog, which could not drain without them, so they fit for as long as results do.
+func (b *batch) rejectJobs(tenant *quota.Tenant, size int64, nextSteps bool) error {
 	switch {
-	case b.nodes.near:
+	case b.nodes.resultsAtLimit, b.nodes.near && !nextSteps:
 		return api.ErrNoSpace
 	case b.nodes.nearing:
 		return errReclaiming
 	}
-	return tenant.CheckJobs(size)
+	return tenant.CheckJobs(size, nextSteps)
 }
 
 func (g *Gate) resultsAtLimit(of nodes, tenant *quota.Tenant, size int64) bool {

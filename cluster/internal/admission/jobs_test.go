@@ -34,6 +34,17 @@ func TestJobsAreRejectedNearALimit(t *testing.T) {
 	}
 }
 
+// Guarantee Q23: a backlog that has reached the limit of new jobs can still run its next steps.
+func TestNextStepsNearALimit(t *testing.T) {
+	for of, want := range map[nodes]error{{near: true}: nil, {near: true, resultsAtLimit: true}: api.ErrNoSpace} {
+		r := newRig(t)
+		step := candidate{encoded: encode(t, `txn{success{ack_job{queue:"x"}} success{enqueue{queue:"y"}}}`)}
+		if err := (&batch{gate: r.Gate, to: r, nodes: of}).check(&step); !errors.Is(err, want) {
+			t.Errorf("with %+v: %v", of, err)
+		}
+	}
+}
+
 // Guarantee Q23: a result is stored at every limit. One that uses the reserve stops the queue's grants.
 func TestResultsAtALimit(t *testing.T) {
 	for _, c := range []struct {

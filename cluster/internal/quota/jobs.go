@@ -35,15 +35,20 @@ func (t *Tenant) exceeds(size int64, part func(quota int64) int64) bool {
 }
 
 // CheckJobs returns why new jobs of a size do not fit, or nil. The estimate includes deleted records, so the error
-// is an overload, which clients retry, until a reclaim has shown that it is right. The tenant may be nil.
-func (t *Tenant) CheckJobs(bytes int64) error {
-	if !t.HasSizeQuota() || !t.exceeds(t.size.estimate()+bytes, jobsLimit) {
+// is an overload, which clients retry, until a reclaim has shown that it is right. The next steps of acked jobs
+// have the limit of results. The tenant may be nil.
+func (t *Tenant) CheckJobs(bytes int64, nextSteps bool) error {
+	limit := jobsLimit
+	if nextSteps {
+		limit = resultsLimit
+	}
+	if !t.HasSizeQuota() || !t.exceeds(t.size.estimate()+bytes, limit) {
 		return nil
 	}
 	t.size.wanted.Store(bytes)
 	t.monitor.wanting.Store(t, nil)
 	name := t.record.Load().GetName()
-	if !t.exceeds(t.size.settled.Load()+bytes, jobsLimit) {
+	if !t.exceeds(t.size.settled.Load()+bytes, limit) {
 		return &api.QuotaError{RetryAfter: measurePause + 50*time.Millisecond, Message: fmt.Sprintf(
 			"namespace %q is near its size quota, and the space of its deleted data is being reclaimed; try again", name)}
 	}
