@@ -101,10 +101,12 @@ func TestWrongUses(t *testing.T) {
 	}
 }
 
-func TestManualNamesOnlyExistingCommands(t *testing.T) {
+func TestManualNamesOnlyExistingCommands(t *testing.T) { manual.EachVersion(t, checkCommandNames) }
+
+func checkCommandNames(t *testing.T, v manual.Version) {
 	root := newRootCommand(cli.New(nil, nil, nil, nil))
 	for _, pattern := range []string{"README.md", "SECURITY.md", "CHANGELOG.md", "clients/*/README.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md"} {
-		pages, err := filepath.Glob(filepath.Join(manual.Root(t), pattern))
+		pages, err := filepath.Glob(filepath.Join(v.Root, pattern))
 		if err != nil || len(pages) == 0 {
 			t.Fatalf("no page matches %s (%v)", pattern, err)
 		}
@@ -114,7 +116,9 @@ func TestManualNamesOnlyExistingCommands(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, why := range wrongUses(root, string(text), !slices.Contains(testPages, filepath.Base(page))) {
-				t.Errorf("%s: %s", page, why)
+				if !v.Excepts(why) {
+					t.Errorf("%s: %s", page, why)
+				}
 			}
 		}
 	}

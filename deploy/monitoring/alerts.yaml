@@ -240,24 +240,20 @@ groups:
           description: "Restore the node's access to the issuer before logins expire. Its log has the cause."
           manual: docs/identity.md#outages-of-the-issuer
       - alert: ConclaveBackupOverdue
-        # The newest backup decides. The range covers a node that is down or replaced. Nodes before 0.6.0 report no
-        # deadline. Without any backup, the age is counted from the earliest start of a voter, which a restart does not reset.
+        # The newest backup decides. The range covers a node that is down or replaced.
+        # Without any backup, the age is counted from the earliest start of a voter, which a restart does not reset.
         expr: |
           time() - max by (job) (
             topk by (job) (1, max_over_time(conclave_backup_last_success_timestamp_seconds{scope="cluster"}[7d]))
             and on (job, instance) last_over_time(conclave_backup_overdue_timestamp_seconds[7d]) < time()
           )
           or
-          time() - (
-            max by (job) (max_over_time(conclave_backup_last_success_timestamp_seconds{scope="cluster"}[7d]))
-            or min by (job) (
-              min_over_time(process_start_time_seconds{job=~".*conclave.*"}[7d])
-              unless on (job, instance) last_over_time(conclave_learner_lag_seconds[1h])
-            ) and on (job) last_over_time(conclave_shard_has_leader{shard="1"}[1h])
-          ) > 26 * 3600 unless on (job) (
-            topk by (job) (1, max_over_time(conclave_backup_last_success_timestamp_seconds{scope="cluster"}[7d]))
-            and on (job, instance) last_over_time(conclave_backup_overdue_timestamp_seconds[7d])
-          )
+          time() - min by (job) (
+            min_over_time(process_start_time_seconds{job=~".*conclave.*"}[7d])
+            unless on (job, instance) last_over_time(conclave_learner_lag_seconds[1h])
+          ) > 26 * 3600
+          and on (job) last_over_time(conclave_shard_has_leader{shard="1"}[1h])
+          unless on (job) last_over_time(conclave_backup_last_success_timestamp_seconds{scope="cluster"}[7d])
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -27,7 +27,7 @@ func (c *cluster) save(cli string, flags ...string) string {
 	return file
 }
 
-// pausedBackup returns the backup of a namespace with a timer of format 14, from a new cluster of a binary.
+// pausedBackup returns the backup of a namespace with a paused queue, from a new cluster of a binary.
 func pausedBackup(t *testing.T, binary string) string {
 	c := startCluster(t, 1, binary)
 	defer c.nodes[0].Kill()
@@ -48,8 +48,7 @@ func restoreDuringUpgrade(t *testing.T, c *profile.Cluster, later, namespace str
 		t.Fatal(err)
 	}
 	defer target.Close()
-	// A node that is not upgraded rejects the version of the file.
-	if _, err := target.RestoreNamespace(t.Context(), bytes.NewReader(data), 1); !errors.Is(err, conclave.ErrNotUpgraded) && !errors.Is(err, conclave.ErrInvalid) {
+	if _, err := target.RestoreNamespace(t.Context(), bytes.NewReader(data), 1); !errors.Is(err, conclave.ErrNotUpgraded) {
 		t.Fatalf("the restore of a later backup: %v", err)
 	}
 	var own bytes.Buffer
@@ -61,61 +60,48 @@ func restoreDuringUpgrade(t *testing.T, c *profile.Cluster, later, namespace str
 	}
 }
 
-// A backup that does not state its format is judged by its records, by a new node and by the new CLI.
+// A backup that does not state its format is restored before an upgrade is finalized.
 //
-// Promises S4, U2.
+// Promises U1, U2.
 func TestUnstatedBackupDuringUpgrade(t *testing.T) {
 	testtier.Full(t)
 	t.Parallel()
-	old, unstated, now := launch.Release(t, "c0d23033"), launch.Release(t, lastUnstatedRelease), launch.Conclave.Path(t)
-	source := startCluster(t, 1, unstated)
-	source.must(unstated, "put", "k", "first")
-	source.must(unstated, "del", "--prefix", "k") // adds to RevisionTimes
-	source.must(unstated, "put", "k", "second")
-	plain, paused := source.save(unstated), pausedBackup(t, unstated)
-
-	c := startCluster(t, 1, old)
-	c.reject("command format 14", "snapshot", "restore", paused, "-n", "paused")
-	c.nodes[0].Kill()
-	c.start(0, now)
-	if out, err := c.command(unstated, "snapshot", "restore", paused, "-n", "paused").CombinedOutput(); err == nil || !strings.Contains(string(out), "command format 14") {
-		t.Fatalf("%v: %s", err, out)
-	}
-	c.must(now, "snapshot", "restore", plain, "-n", "plain")
-	c.wantOutput(c.must(now, "get", "k", "-n", "plain"), "second")
-	c.must(now, "upgrade", "finalize")
+	now, paused := launch.Conclave.Path(t), pausedBackup(t, launch.Release(t, lastUnstatedRelease))
+	c := startCluster(t, 1, launch.Release(t, launch.LastRelease()))
+	c.restartAll(now)
 	c.must(now, "snapshot", "restore", paused, "-n", "paused")
+	c.wantOutput(c.must(now, "queue", "peek", "mail", "-n", "paused"), "hello")
+	c.wantOutput(c.upgradeStatus(), "a rollback is possible")
 }
 
-// A release restores the backups of an upgraded cluster until that is finalized. Afterwards its CLI still saves
+// The last release restores the backups of an upgraded cluster until that is finalized. Afterwards its CLI still saves
 // them, but only the new version restores them.
 //
 // Promises S4, U1, U2.
 func TestLaterBackupInARelease(t *testing.T) {
 	testtier.Full(t)
-	eachRollbackRelease(t, func(t *testing.T, release string) {
-		old, now := launch.Release(t, release), launch.Conclave.Path(t)
-		c, released := startCluster(t, 1, old), startCluster(t, 1, old)
-		restore := func(file string) []string {
-			return slices.Concat([]string{"snapshot", "restore", file}, newCluster(t, 1).nodes[0].Identity())
-		}
-		c.nodes[0].Kill()
-		c.start(0, now)
-		c.must(now, "put", "k", "v")
-		c.must(old, restore(c.save(now, "--all"))...)
+	t.Parallel()
+	old, now := launch.Release(t, launch.LastRelease()), launch.Conclave.Path(t)
+	c, released := startCluster(t, 1, old), startCluster(t, 1, old)
+	restore := func(file string) []string {
+		return slices.Concat([]string{"snapshot", "restore", file}, newCluster(t, 1).nodes[0].Identity())
+	}
+	c.nodes[0].Kill()
+	c.start(0, now)
+	c.must(now, "put", "k", "v")
+	c.must(old, restore(c.save(now, "--all"))...)
 
-		c.must(now, "upgrade", "finalize")
-		for name, cli := range map[string]string{"old": old, "new": now} {
-			for _, args := range [][]string{restore(c.save(cli, "--all")), {"snapshot", "restore", c.save(cli), "-n", name}} {
-				if out, err := released.command(old, args...).CombinedOutput(); err == nil {
-					t.Errorf("the release restored a file of the %s CLI: %s", name, out)
-				}
-				c.must(now, args...)
+	c.must(now, "upgrade", "finalize")
+	for name, cli := range map[string]string{"old": old, "new": now} {
+		for _, args := range [][]string{restore(c.save(cli, "--all")), {"snapshot", "restore", c.save(cli), "-n", name}} {
+			if out, err := released.command(old, args...).CombinedOutput(); err == nil {
+				t.Errorf("the release restored a file of the %s CLI: %s", name, out)
 			}
-			c.wantOutput(c.must(now, "get", "k", "-n", name), "v")
+			c.must(now, args...)
 		}
-		released.must(old, "put", "k", "v")
-	})
+		c.wantOutput(c.must(now, "get", "k", "-n", name), "v")
+	}
+	released.must(old, "put", "k", "v")
 }
 
 // A node that was rolled back after the finalization gets no state to rebuild from.
@@ -124,7 +110,7 @@ func TestLaterBackupInARelease(t *testing.T) {
 func TestRebuildByAnOlderRelease(t *testing.T) {
 	testtier.Full(t)
 	t.Parallel()
-	old, now := launch.Release(t, lastUnstatedRelease), launch.Conclave.Path(t)
+	old, now := launch.Release(t, launch.LastRelease()), launch.Conclave.Path(t)
 	c := startCluster(t, 3, now)
 	c.nodes[0].Kill()
 	if err := os.RemoveAll(filepath.Join(c.nodes[0].Dir, "sm", "1-1")); err != nil {

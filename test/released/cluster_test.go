@@ -3,6 +3,7 @@ package released
 import (
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,6 +15,11 @@ import (
 // firstRelease has no authentication, cluster backups, shared locks, counters, barriers,
 // partitions, rate limiters or schedules.
 const firstRelease = "8621430"
+
+// hasRetention reports whether a release can store retained jobs, lanes and presence.
+func hasRetention(release string) bool {
+	return slices.Index(launch.Releases(), release) >= slices.Index(launch.Releases(), "431b9a69")
+}
 
 // eachRelease runs a parallel subtest for each release.
 func eachRelease(t *testing.T, test func(t *testing.T, release string)) {
@@ -61,6 +67,20 @@ func (c *cluster) spawn(node int, binary string, flags ...string) {
 	n := c.nodes[node]
 	n.Binary, n.Flags = binary, flags
 	testkit.Must(c, n.Start())
+}
+
+// restartAll kills all nodes, and only then starts them with a binary.
+func (c *cluster) restartAll(binary string) {
+	c.Helper()
+	for _, node := range c.nodes {
+		node.Kill()
+	}
+	for node := range c.nodes {
+		c.spawn(node, binary)
+	}
+	for node := range c.nodes {
+		c.ready(node)
+	}
 }
 
 func (c *cluster) ready(node int) {

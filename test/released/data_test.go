@@ -53,13 +53,14 @@ func TestBackupsRestore(t *testing.T) {
 		restore(save(), "complete", namespaceLooks)
 		restore(save("--all"), "extracted", namespaceLooks, "--from-namespace", "default")
 
-		// This binary's CLI works with the release's server.
-		file := filepath.Join(t.TempDir(), "backup")
-		if out := source.must(now, "snapshot", "save", "--all", file); strings.Contains(out, "warning") {
-			t.Errorf("the save prints %q", out)
+		if release == launch.LastRelease() { // this binary's CLI works with its server
+			file := filepath.Join(t.TempDir(), "backup")
+			if out := source.must(now, "snapshot", "save", "--all", file); strings.Contains(out, "warning") {
+				t.Errorf("the save prints %q", out)
+			}
+			source.must(now, "snapshot", "restore", file, "--from-namespace", "default", "-n", "extracted")
+			source.unchanged(source.record(old, keyLooks), source.record(old, keyLooks, "-n", "extracted"))
 		}
-		source.must(now, "snapshot", "restore", file, "--from-namespace", "default", "-n", "extracted")
-		source.unchanged(source.record(old, keyLooks), source.record(old, keyLooks, "-n", "extracted"))
 
 		source.must(old, "role", "add", "auditor")
 		restored := newCluster(t, 1)

@@ -1,3 +1,3 @@
-// Package released tests compatibility with every release in test/rig/launch/releases.txt: the
-// exported API, old clients, data directories, backups, and clusters of mixed versions.
+// Package released tests compatibility with the releases in test/rig/launch/releases.txt: the data
+// directories and backups of all of them, and the programs, mixed clusters and rollback of the last.
 package released

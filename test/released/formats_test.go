@@ -12,9 +12,6 @@ import (
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
-// formats has the newest command format of each release.
-var formats = map[string]int{firstRelease: 3, "f6274449": 5, "c0d23033": 13, "0a7823b5": 14, "431b9a69": 15, "27a87827": 16}
-
 var sinceMark = regexp.MustCompile(`(\w+ = \d+) \[[^\]]*since = (\d+)`)
 
 // markedUpTo returns the fields of a checkout's commands that belong to a format or an older one.
@@ -39,9 +36,8 @@ func markedUpTo(t *testing.T, root string, format int) (marked []string) {
 
 // Promise S4: a released format gets no new commands or fields, because the release would stop at them.
 func TestReleasedFormatsAreClosed(t *testing.T) {
-	last := launch.LastRelease()
-	format := formats[last]
-	if format == 0 || entry.Format <= format {
+	last, format := launch.LastRelease(), entry.MinFormat // TestFinalize compares it with the release's binary
+	if entry.Format <= format {
 		t.Fatalf("release %s has format %d, and the tree has %d", last, format, entry.Format)
 	}
 	released := markedUpTo(t, launch.Source(t, last), format)

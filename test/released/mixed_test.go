@@ -6,7 +6,6 @@ import (
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
-	"github.com/conclavehq/conclave/statemachine/entry"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -17,22 +16,17 @@ import (
 // Promises U1, S4.
 func TestMixedVersionsHaveEqualHashes(t *testing.T) {
 	testtier.Full(t)
-	eachRelease(t, func(t *testing.T, release string) {
-		t.Run("anonymous", func(t *testing.T) { mixVersions(t, release, false) })
-		if release != firstRelease && release != launch.LastRelease() {
-			t.Run("authenticated", func(t *testing.T) { mixVersions(t, release, true) })
-		}
-	})
+	mixVersions(t, false)
 }
 
-// This case of TestMixedVersionsHaveEqualHashes runs for every commit.
+// This is TestMixedVersionsHaveEqualHashes with authentication. It runs for every commit.
 //
 // Promises U1, S4.
-func TestUpgradeFromTheLastRelease(t *testing.T) { mixVersions(t, launch.LastRelease(), true) }
+func TestUpgradeFromTheLastRelease(t *testing.T) { mixVersions(t, true) }
 
-func mixVersions(t *testing.T, release string, auth bool) {
+func mixVersions(t *testing.T, auth bool) {
 	t.Parallel()
-	old, now := launch.Release(t, release), launch.Conclave.Path(t)
+	old, now := launch.Release(t, launch.LastRelease()), launch.Conclave.Path(t)
 	c := startCluster(t, 3, old)
 	const first, last = 0, 2
 	// A release can be ready before its member table has the node itself.
@@ -54,9 +48,8 @@ func mixVersions(t *testing.T, release string, auth bool) {
 		}
 		client.ok("ClusterService/MoveLeader", `"to":%q`, nodeName(leader))
 		w := newWorkload(client)
-		w.run(release)
-		// A leader of f6274449 fires no schedules while authentication is enabled.
-		if release != firstRelease && leader == via && (!auth || leader < upgraded) {
+		w.run(launch.LastRelease())
+		if leader == via {
 			w.fireSchedule()
 		}
 		client.compareHashes(stage)
@@ -72,9 +65,6 @@ func mixVersions(t *testing.T, release string, auth bool) {
 		check(first, first)
 		if node == first && !auth {
 			c.client(first).bulkOperations()
-			if formats[release] < entry.AutomaticFormat { // later ones have these conditions
-				c.client(first).inspectMixed(now)
-			}
 		}
 		if node != last {
 			check(first, last)

@@ -8,8 +8,8 @@ import (
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
-// The data of each release moves to a node that never ran it. That release's CLI then finds the same
-// records, also through a node without replicas.
+// The data of each release moves to a node that never ran it. The same records are then
+// found, also through a node without replicas.
 //
 // Promise U1
 func TestOldDataIsPlaced(t *testing.T) {
@@ -19,19 +19,16 @@ func TestOldDataIsPlaced(t *testing.T) {
 		c := startCluster(t, 4, old)
 		c.populate(old)
 		before := c.record(old, looks)
-		for i, node := range c.nodes {
-			node.Kill()
-			c.start(i, now)
-		}
+		c.restartAll(now)
 		testkit.Until(c, launch.Patience, "placement", func() bool { return c.command(now, "placement", "set", "--replicas", "3").Run() == nil })
 		c.must(now, "member", "drain", "n2")
 		c.must(now, "member", "drain", "n2", "--undo")
 		c.must(now, "member", "drain", "n1") // so n2 receives a snapshot of every shard
-		c.must(old, "endpoint", "hash")
+		c.must(now, "endpoint", "hash")
 		for _, url := range c.urls[:2] {
 			via := *c
 			via.urls = []string{url}
-			c.unchanged(before, via.record(old, looks))
+			c.unchanged(before, via.record(now, looks))
 		}
 	})
 }

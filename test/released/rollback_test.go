@@ -18,31 +18,14 @@ import (
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
-// rollbackReleases has the releases that a cluster can return to, with the versions that they print.
-var rollbackReleases = map[string]string{"c0d23033": "0.3.0-dev", "0a7823b5": "0.4.0-dev", "431b9a69": "0.5.0-dev"}
-
-// eachRollbackRelease runs a parallel subtest for each of them.
-func eachRollbackRelease(t *testing.T, test func(t *testing.T, release string)) {
-	t.Parallel()
-	for release := range rollbackReleases {
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			test(t, release)
-		})
-	}
-}
-
 // A cluster in the production profile is upgraded on all nodes and rolled back, under load. It loses
 // no write and no lock, also where an old node receives the snapshot of a new one.
 //
 // Promises U1, U2.
 func TestRollback(t *testing.T) {
 	testtier.Full(t)
-	eachRollbackRelease(t, testRollback)
-}
-
-func testRollback(t *testing.T, release string) {
-	old, now := launch.Release(t, release), launch.Conclave.Path(t)
+	t.Parallel()
+	old, now := launch.Release(t, launch.LastRelease()), launch.Conclave.Path(t)
 	later := pausedBackup(t, now)
 	c := profile.ForTest(t, profile.Config{Binary: old, Flags: []string{"--snapshot-count=50", "--snapshot-catchup-entries=10"}})
 	ctx, app := t.Context(), c.Client(t, profile.ClientPort, profile.Lock, profile.ReadMutexes, profile.ReadKeys, profile.WriteKeys)
@@ -77,8 +60,7 @@ func testRollback(t *testing.T, release string) {
 			t.Fatalf("%s: %v", stage, err)
 		}
 	}
-	// Format 14 changes what these commands store.
-	useChangedCommands := func() {
+	useCommands := func() {
 		t.Helper()
 		_, err := c.Root.CreateNamespace(ctx, "blue")
 		check(errors.Join(err, c.Root.DeleteNamespace(ctx, "blue")))
@@ -89,10 +71,10 @@ func testRollback(t *testing.T, release string) {
 		n.Binary = now
 		check(n.Restart())
 		restoreDuringUpgrade(t, c, later, "restored-"+n.Name)
-		useChangedCommands()
+		useCommands()
 		equalHashes(n.Name + " is upgraded")
 	}
-	if state, err := c.Root.Upgrade(ctx); err != nil || state.Finalized || state.ActiveFormat != formats[release] || state.FinalizeIn == nil || *state.FinalizeIn < 23*time.Hour {
+	if state, err := c.Root.Upgrade(ctx); err != nil || state.Finalized || state.ActiveFormat != entry.MinFormat || state.FinalizeIn == nil || *state.FinalizeIn < 23*time.Hour {
 		t.Fatalf("after the upgrade of all nodes: %+v, %v", state, err)
 	}
 	queue := c.Root.Queue("newer")
@@ -100,13 +82,11 @@ func testRollback(t *testing.T, release string) {
 	_, laned := queue.Enqueue(ctx, nil, conclave.WithLane("a"))
 	_, limited := queue.Enqueue(ctx, nil, conclave.WithJobTimeout(time.Minute))
 	_, _, kicked := queue.KickClaimedJobs(ctx, []conclave.JobID{1})
-	for i, err := range []error{protected, laned, limited, kicked, queue.Set(ctx, conclave.MaxRunning(1)), queue.Pause(ctx, "", 0), releaseInTransaction(t, c.Root)} {
-		if formats[release] < 14 && !errors.Is(err, conclave.ErrNotUpgraded) || formats[release] >= 14 && err != nil {
-			t.Fatalf("request %d of format 14 before the upgrade is finalized: %v", i, err)
-		}
+	if err := errors.Join(protected, laned, limited, kicked, queue.Set(ctx, conclave.MaxRunning(1)), queue.Pause(ctx, "", 0), releaseInTransaction(t, c.Root)); err != nil {
+		t.Fatalf("the release's features before the upgrade is finalized: %v", err)
 	}
 	releaseWithoutPermission(t, c)
-	present := holdWithPresence(t, app, release)
+	present := holdWithPresence(t, app)
 	if _, err := app.FinalizeUpgrade(ctx); !errors.Is(err, conclave.ErrPermissionDenied) {
 		t.Fatalf("an application finalizes the upgrade: %v", err)
 	}
@@ -122,7 +102,7 @@ func testRollback(t *testing.T, release string) {
 		}
 		n.Binary = old
 		check(n.Restart())
-		useChangedCommands()
+		useCommands()
 		equalHashes(n.Name + " is rolled back")
 	}
 
@@ -136,19 +116,16 @@ func testRollback(t *testing.T, release string) {
 	if found != keys || keys < 20 || !hold.Held() {
 		t.Errorf("%d of %d keys exist, and the lock is held: %t", found, keys, hold.Held())
 	}
-	check(errors.Join(hold.Unlock(ctx), present.Unlock(ctx), holdWithPresence(t, app, release).Unlock(ctx)))
+	check(errors.Join(hold.Unlock(ctx), present.Unlock(ctx), holdWithPresence(t, app).Unlock(ctx)))
 }
 
-// holdWithPresence takes a lock with release_on_disconnect. Before format 15, its session must fall back to the TTL.
-func holdWithPresence(t *testing.T, app *conclave.Client, release string) *conclave.Hold {
+// holdWithPresence takes a lock with release_on_disconnect.
+func holdWithPresence(t *testing.T, app *conclave.Client) *conclave.Hold {
 	t.Helper()
 	grace := time.Second
 	s, err := app.NewSession(t.Context(), conclave.WithTTL(30*time.Second), conclave.WithReleaseOnDisconnect(grace))
 	if err != nil {
 		t.Fatal(err)
-	}
-	if formats[release] < 15 {
-		grace = 0
 	}
 	if lease, err := app.GetLease(t.Context(), s.ID()); err != nil || lease.ReleaseOnDisconnect != grace {
 		t.Fatalf("before the upgrade is finalized, the session is %+v, %v", lease, err)
@@ -160,8 +137,7 @@ func holdWithPresence(t *testing.T, app *conclave.Client, release string) *concl
 	return hold
 }
 
-// releaseWithoutPermission checks that a user whose role was revoked can release its lock. That needs no
-// new command format.
+// releaseWithoutPermission checks that a user whose role was revoked can release its lock.
 func releaseWithoutPermission(t *testing.T, c *profile.Cluster) {
 	t.Helper()
 	ctx := t.Context()
@@ -209,20 +185,17 @@ func (c *cluster) wantOutput(out string, wants ...string) {
 // Promises U2, S4.
 func TestFinalize(t *testing.T) {
 	testtier.Full(t)
-	eachRollbackRelease(t, testFinalize)
-}
-
-func testFinalize(t *testing.T, release string) {
-	old, now := launch.Release(t, release), launch.Conclave.Path(t)
+	t.Parallel()
+	old, now := launch.Release(t, launch.LastRelease()), launch.Conclave.Path(t)
 	c := startCluster(t, 3, old)
 	c.must(now, "namespace", "create", "billing")
-	c.wantOutput(c.must(now, "status"), "version "+rollbackReleases[release], "namespaces billing, default: ", "last backup: unknown")
+	c.wantOutput(c.must(now, "status"), "version "+launch.LastVersion, "namespaces billing, default: ")
 	for node := range 2 {
 		c.nodes[node].Kill()
 		c.start(node, now)
 	}
 	c.wantOutput(c.upgradeStatus(), "a rollback is possible", "n1: version "+version.Version,
-		fmt.Sprintf("n3: version %s, supports format %d", rollbackReleases[release], formats[release]))
+		fmt.Sprintf("n3: version %s, supports format %d", launch.LastVersion, entry.MinFormat))
 	c.reject(`node "n3" runs an older version`, "upgrade", "finalize")
 	c.nodes[2].Kill()
 	c.reject(`node "n3" is unreachable`, "upgrade", "finalize")
@@ -230,7 +203,7 @@ func testFinalize(t *testing.T, release string) {
 	testkit.Until(c, launch.Patience, "all nodes to be ready", func() bool {
 		return strings.Contains(c.upgradeStatus(), fmt.Sprintf("format %d becomes active in 2", entry.Format))
 	})
-	c.wantOutput(c.must(now, "status"), fmt.Sprintf("not finalized, format %d is active; a rollback is possible", formats[release]), "conclave upgrade finalize")
+	c.wantOutput(c.must(now, "status"), fmt.Sprintf("not finalized, format %d is active; a rollback is possible", entry.MinFormat), "conclave upgrade finalize")
 
 	for range 2 {
 		c.wantOutput(c.must(now, "upgrade", "finalize"), fmt.Sprintf("finalized, format %d is active; a rollback is not possible", entry.Format))
@@ -242,15 +215,7 @@ func testFinalize(t *testing.T, release string) {
 		t.Fatalf("an old node exited with %d, %v", code, err)
 	}
 	c.start(0, now)
-	for _, node := range c.nodes {
-		node.Kill()
-	}
-	for node := range c.nodes {
-		c.spawn(node, now)
-	}
-	for node := range c.nodes {
-		c.ready(node)
-	}
+	c.restartAll(now)
 	c.wantOutput(c.upgradeStatus(), "a rollback is not possible")
 	c.client(0).compareHashes("after the finalization")
 }
@@ -260,11 +225,8 @@ func testFinalize(t *testing.T, release string) {
 // Promise U2.
 func TestFinalizeAfter(t *testing.T) {
 	testtier.Full(t)
-	eachRollbackRelease(t, testFinalizeAfter)
-}
-
-func testFinalizeAfter(t *testing.T, release string) {
-	old, now := launch.Release(t, release), launch.Conclave.Path(t)
+	t.Parallel()
+	old, now := launch.Release(t, launch.LastRelease()), launch.Conclave.Path(t)
 	c := startCluster(t, 3, old)
 	restart := func(node int, binary string, flags ...string) {
 		c.nodes[node].Kill()
@@ -309,11 +271,8 @@ func testFinalizeAfter(t *testing.T, release string) {
 // Promise U2.
 func TestNothingElseFinalizes(t *testing.T) {
 	testtier.Full(t)
-	eachRollbackRelease(t, testNothingElseFinalizes)
-}
-
-func testNothingElseFinalizes(t *testing.T, release string) {
-	old, now := launch.Release(t, release), launch.Conclave.Path(t)
+	t.Parallel()
+	old, now := launch.Release(t, launch.LastRelease()), launch.Conclave.Path(t)
 	c := newCluster(t, 2)
 	c.nodes[0].InitialCluster = "n1=" + c.nodes[0].PeerURL
 	c.start(0, old)

@@ -135,40 +135,20 @@ func TestStoredScheduleFiresByCrontab(t *testing.T) {
 	}
 }
 
-// The meaning changes when the last node is upgraded, and the warning is logged once.
+// A cluster logs the warning for a schedule once.
 //
 // Promises U1, S4. Guarantee P9.
-func TestSchedulesInRollingUpgrade(t *testing.T) {
+func TestSchedulesAreConvertedOnce(t *testing.T) {
 	testtier.Full(t)
 	t.Parallel()
 	old, now, f := launch.Release(t, bothDaysRelease), launch.Conclave.Path(t), newFriday13()
 	c := startCluster(t, 3, old)
 	f.store(c, old)
-	upgrade := func(node int) {
-		c.nodes[node].Kill()
-		c.start(node, now)
-	}
-	upgrade(0)
-	upgrade(1)
-	client, first := c.client(0), []string{"--endpoints", c.urls[0]}
+	c.restartAll(now)
+	c.awaitWarnings("paused", "report")
+	c.expectNext(now, f.times(10, true))
+	client := c.client(0)
 	client.ok("ClusterService/MoveLeader", `"to":%q`, nodeName(0))
-	const create = `"replace":true,"schedule":{"name":%q,"cron":%q,"timeZone":%q,"missed":"MISSED_ALL","job":{"queue":"reports"}}`
-	client.apply("ScheduleService/CreateSchedule", create, "report", f, "")
-	client.apply("ScheduleService/CreateSchedule", create, "mixed", f, "utc")
-	if r := client.call("ScheduleService/CreateSchedule", create, "last", "0 0 L * *", ""); !strings.Contains(r.text("message"), "upgrad") {
-		t.Errorf("an expression that the old node cannot evaluate: %v", r)
-	}
-	c.expectNext(now, f.times(10, false), first...)
-	if next := c.client(2).ok("ScheduleService/GetSchedule", `"name":"mixed"`).object("schedule")["next"]; next == nil {
-		t.Error("the old node cannot evaluate the time zone")
-	}
-	client.compareHashes("with an old node")
-	c.awaitWarnings()
-
-	upgrade(2)
-	c.awaitWarnings("mixed", "paused", "report")
-	client.apply("ScheduleService/CreateSchedule", create, "last", "0 0 L * *", "")
-	c.expectNext(now, f.times(10, true), first...)
 
 	// The next leader warns only of what a backup brings.
 	client.ok("ClusterService/MoveLeader", `"to":%q`, nodeName(1))
@@ -177,7 +157,7 @@ func TestSchedulesInRollingUpgrade(t *testing.T) {
 	source.must(old, "snapshot", "save", backup)
 	c.must(now, "namespace", "create", "restored")
 	c.must(now, "snapshot", "restore", backup, "-n", "restored")
-	c.awaitWarnings("mixed", "paused", "report", "restored")
+	c.awaitWarnings("paused", "report", "restored")
 	client.compareHashes("after the conversion")
 }
 

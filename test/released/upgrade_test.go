@@ -11,9 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
-	"github.com/conclavehq/conclave/statemachine/entry"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -44,47 +42,41 @@ func (c *cluster) write(stop <-chan struct{}) (keys int, err error) {
 	}
 }
 
-// A cluster of each release is upgraded node by node while it is written to. No write is lost,
+// A cluster of the last release is upgraded node by node while it is written to. No write is lost,
 // holders keep their holds, and both the old and the new CLI show the same records as before.
 //
 // Promise U1
 func TestUpgradeNodeByNode(t *testing.T) {
 	testtier.Full(t)
-	eachRelease(t, func(t *testing.T, release string) {
-		old, now := launch.Release(t, release), launch.Conclave.Path(t)
-		c := startCluster(t, 3, old)
-		c.populate(old)
-		before := c.record(old, looks)
+	t.Parallel()
+	old, now := launch.Release(t, launch.LastRelease()), launch.Conclave.Path(t)
+	c := startCluster(t, 3, old)
+	c.populate(old)
+	before := c.record(old, looks)
 
-		var writer sync.WaitGroup
-		defer writer.Wait()
-		ctx, stop := context.WithCancel(t.Context())
-		defer stop()
-		var keys int
-		writer.Go(func() {
-			var err error
-			if keys, err = c.write(ctx.Done()); err != nil {
-				t.Error(err)
-			}
-		})
-		for i, node := range c.nodes {
-			if code, err := node.End(syscall.SIGTERM); err != nil || code != 0 {
-				t.Fatalf("node %d exited with %d, %v", i, code, err)
-			}
-			c.start(i, now)
-		}
-		stop()
-		writer.Wait()
-		if count := c.must(now, "get", "--prefix", "load/", "--count-only"); keys < 20 || count != fmt.Sprint(keys) {
-			c.Errorf("%s keys are there of %d that were written", count, keys)
-		}
-		c.unchanged(before, c.record(now, looks))
-		c.unchanged(before, c.record(old, looks))
-		c.client(0).compareHashes("after the upgrade")
-		if formats[release] < entry.AutomaticFormat {
-			testkit.Until(c, launch.Patience, "the limit of a rollback", func() bool {
-				return strings.Contains(c.upgradeStatus(), "but not to a version before 0.3.0")
-			})
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var keys int
+	writer.Go(func() {
+		var err error
+		if keys, err = c.write(ctx.Done()); err != nil {
+			t.Error(err)
 		}
 	})
+	for i, node := range c.nodes {
+		if code, err := node.End(syscall.SIGTERM); err != nil || code != 0 {
+			t.Fatalf("node %d exited with %d, %v", i, code, err)
+		}
+		c.start(i, now)
+	}
+	stop()
+	writer.Wait()
+	if count := c.must(now, "get", "--prefix", "load/", "--count-only"); keys < 20 || count != fmt.Sprint(keys) {
+		c.Errorf("%s keys are there of %d that were written", count, keys)
+	}
+	c.unchanged(before, c.record(now, looks))
+	c.unchanged(before, c.record(old, looks))
+	c.client(0).compareHashes("after the upgrade")
 }

@@ -38,8 +38,11 @@ func (w *workload) run(release string) {
 	if release != firstRelease {
 		steps = append(steps, w.sharedLocks, w.barrier, w.partitions, w.counters, w.schedule)
 	}
-	if formats[release] >= 15 {
+	if hasRetention(release) {
 		steps = append(steps, w.retention, w.lanes, w.presence)
+	}
+	if release == launch.LastRelease() {
+		steps = append(steps, w.deleteCounters, w.suspects, w.deadDuplicate)
 	}
 	for _, step := range steps {
 		step()
@@ -238,6 +241,37 @@ func (w *workload) counters() {
 	w.reject("CounterService/AddCounter", add)
 	w.apply("RateService/TakeRate", take)
 	w.reject("RateService/TakeRate", take)
+}
+
+func (w *workload) deleteCounters() {
+	for _, name := range []string{"a", "b", "c"} {
+		w.apply("CounterService/AddCounter", `"name":"$name/%s","delta":1`, name)
+	}
+	w.apply("CounterAdminService/DeleteCounters", `"name":"$name/a"`)
+	if deleted := w.apply("CounterAdminService/DeleteCounters", `"name":"$name/","prefix":true`).text("deleted"); deleted != "2" {
+		w.Errorf("%q counters were deleted, want 2", deleted)
+	}
+}
+
+// suspects lets the claims of two jobs expire repeatedly, as if one of them crashed its workers.
+func (w *workload) suspects() {
+	const queue = `"queue":"$name-suspects"`
+	for range 2 {
+		w.apply("QueueService/Enqueue", queue+`,"maxAttempts":3,"backoff":{"initial":"0.001s"}`)
+	}
+	testkit.Until(w, launch.Patience, "the jobs to die", func() bool {
+		w.apply("QueueService/ClaimJobs", queue+`,"leaseId":%q,"max":2,"claimFor":"0.1s"`, w.holder)
+		return w.ok("QueueService/GetQueue", queue).object("stats").text("dead") == "2"
+	})
+}
+
+// deadDuplicate enqueues a job with the deduplication ID of a dead one, and revives that.
+func (w *workload) deadDuplicate() {
+	const queue = `"queue":"$name-dedup"`
+	job := w.apply("QueueService/Enqueue", queue+`,"dedupId":"d"`).text("jobId")
+	w.apply("QueueService/BuryJob", queue+`,"jobId":%q,"reason":"obsolete"`, job)
+	w.apply("QueueService/Enqueue", queue+`,"dedupId":"d"`)
+	w.apply("QueueService/KickJobs", queue+`,"limit":1`)
 }
 
 const scheduleFields = `"schedule":{"name":%q,"cron":%q,"job":{"queue":"$name-scheduled"}}`

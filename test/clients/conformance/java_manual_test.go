@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -81,26 +80,29 @@ func runWith(t *testing.T, dir string, env []string, script string) {
 func TestMavenProject(t *testing.T) {
 	testtier.Full(t)
 	t.Parallel()
+	env := installMaven(t, manual.Blocks(t, "install.md", "Java", 2)[0])
+	manual.EachVersion(t, func(t *testing.T, v manual.Version) { runMavenProject(t, v, env) })
+}
+
+// runMavenProject takes the dependencies from the current manual, and the code from that of a version.
+func runMavenProject(t *testing.T, v manual.Version, env []string) {
 	install, junitPage := manual.Blocks(t, "install.md", "Java", 2), manual.Blocks(t, "testing-applications.md", "JUnit", 2)
-	env, project := installMaven(t, install[0]), javaInstallation(t.TempDir(), "target/classes:target/dependency/*")
+	project := javaInstallation(t.TempDir(), "target/classes:target/dependency/*")
 	for _, dir := range []string{"src/main/java", "src/test/java"} {
 		testkit.Must(t, os.MkdirAll(filepath.Join(project.dir, dir), 0o700))
 	}
 	var all []snippet
 	for page, file := range map[string]string{"readme": "README.md", "readme_java": "clients/java/README.md", "java": "docs/java.md"} {
-		text, err := os.ReadFile(filepath.Join(checkout, file))
-		testkit.Must(t, err)
-		blocks := regexp.MustCompile("(?ms)^```java\n(.*?)^```").FindAllStringSubmatch(string(text), -1)
+		blocks := blocksOf(t, v, page, file, "java")
 		if len(blocks) == 0 {
 			t.Fatalf("%s has no example", file)
 		}
-		for i, block := range blocks {
-			s := snippet{fmt.Sprintf("%s_%d", page, i+1), page, block[1]}
+		for _, s := range blocks {
 			project.write(t, "src/main/java/"+s.name+".java", manual.JavaProgram(s.name, "", javaNames+s.text))
 			all = append(all, s)
 		}
 	}
-	project.write(t, "src/test/java/ReportTest.java", junitPage[1])
+	project.write(t, "src/test/java/ReportTest.java", manual.BlocksIn(t, v.Root, "testing-applications.md", "JUnit", 2)[1])
 	for _, junit := range []string{"5.12.2", "6.1.3"} {
 		project.write(t, "pom.xml", fmt.Sprintf(freshPOM, install[1]+junitPage[0], junit))
 		runWith(t, project.dir, env, "mvn --batch-mode --quiet test dependency:copy-dependencies -DincludeScope=runtime")

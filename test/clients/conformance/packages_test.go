@@ -126,7 +126,7 @@ func TestPackages(t *testing.T) {
 	for name, install := range installers {
 		t.Run(name, func(t *testing.T) {
 			installed := install(t, checkout, checkout)
-			runExamples(t, c, installed)
+			runExamples(t, c, installed, examples)
 			t.Run("README", func(t *testing.T) { runReadme(t, c, installed, name == "npm") })
 		})
 	}
@@ -167,7 +167,7 @@ func runReadme(t *testing.T, c *cluster, installed installation, typeScript bool
 	}
 }
 
-func runExamples(t *testing.T, c *cluster, installed installation) {
+func runExamples(t *testing.T, c *cluster, installed installation, examples map[string]func(*rig) bool) {
 	for example, done := range examples {
 		t.Run(example, func(t *testing.T) {
 			namespace := newNamespace(t, c)

@@ -30,19 +30,26 @@ var recipePages = strings.Fields("barrier counter election flow jobs kv lease lo
 // endless marks a block that passes when it has printed a line. Any other must exit with code 0.
 const endless = "runs until it is stopped"
 
-type snippet struct{ name, page, text string }
+// snippet is a block of a page. place is its file and line.
+type snippet struct{ name, page, text, place string }
 
-func snippets(t *testing.T, language string) (all []snippet) {
-	fenced := regexp.MustCompile("(?ms)^```" + language + "\n(.*?)^```")
+// blocksOf returns the blocks of a file in a language, without the exceptions.
+func blocksOf(t *testing.T, v manual.Version, page, file, language string) (all []snippet) {
+	text := string(testkit.Value(os.ReadFile(filepath.Join(v.Root, file)))(t))
+	for i, m := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatchIndex(text, -1) {
+		if place := fmt.Sprint(file, ":", 1+strings.Count(text[:m[2]], "\n")); !v.Excepts(place) {
+			all = append(all, snippet{fmt.Sprintf("%s_%d", page, i+1), page, text[m[2]:m[3]], place})
+		}
+	}
+	return all
+}
+
+func snippets(t *testing.T, v manual.Version, language string) (all []snippet) {
 	for _, page := range recipePages {
 		if page == "jobs" && language == "python" {
 			continue // they depend on each other; clients/python/tests/test_follow.py runs them
 		}
-		text, err := os.ReadFile(filepath.Join(checkout, "docs/recipes", page+".md"))
-		testkit.Must(t, err)
-		for i, match := range fenced.FindAllStringSubmatch(string(text), -1) {
-			all = append(all, snippet{fmt.Sprintf("%s_%d", page, i+1), page, match[1]})
-		}
+		all = append(all, blocksOf(t, v, page, "docs/recipes/"+page+".md", language)...)
 	}
 	return all
 }
@@ -122,13 +129,17 @@ func buildGoSnippets(t *testing.T, all []snippet) installation {
 
 func TestRecipePages(t *testing.T) {
 	testtier.Full(t)
+	manual.EachVersion(t, runRecipePages)
+}
+
+func runRecipePages(t *testing.T, v manual.Version) {
 	c := openCluster(t)
 	users := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(users.Close)
 	for language, build := range builders {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
-			all, namespaces := snippets(t, language), map[string]string{}
+			all, namespaces := snippets(t, v, language), map[string]string{}
 			programs := build(t, all)
 			for _, s := range all {
 				if namespaces[s.page] == "" {
@@ -170,6 +181,6 @@ func (s snippet) run(t *testing.T, cmd *exec.Cmd) {
 		err = cmp.Or(err, cmd.Wait())
 	}
 	if err != nil {
-		t.Errorf("%s\n%v\n%s", s.text, err, &problems)
+		t.Errorf("%s\n%s\n%v\n%s", s.place, s.text, err, &problems)
 	}
 }

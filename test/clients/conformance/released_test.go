@@ -3,6 +3,7 @@ package conformance
 import (
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,20 +15,13 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/manual"
 )
-
-// clientsReleases has the releases with Python and TypeScript clients, from 0.3.0 on. The values are a name
-// in each language that the release lacks, if there is one. They test the comparison itself.
-var clientsReleases = map[string]struct{ python, typeScript string }{
-	"c0d23033": {"conclave.Hold.namespace", `"namespace"`},
-	"0a7823b5": {"exit_on_loss", `"exitOnLoss"`},
-	"431b9a69": {"result_loss", `"resultLoss"`},
-}
 
 // releasedSource returns a copy of what the release's packages are built from. It uses the checkout's
 // node_modules.
-func releasedSource(t *testing.T, commit string) string {
-	source, root := launch.Source(t, commit), t.TempDir()
+func releasedSource(t *testing.T) string {
+	source, root := launch.Source(t, launch.LastRelease()), t.TempDir()
 	for _, dir := range []string{"clients", "proto"} {
 		testkit.Must(t, os.CopyFS(filepath.Join(root, dir), os.DirFS(filepath.Join(source, dir))))
 	}
@@ -36,31 +30,29 @@ func releasedSource(t *testing.T, commit string) string {
 	return root
 }
 
-// The release's examples run against the current server with the released packages and with the
+// The last release's examples run against the current server with the released packages and with the
 // current ones, which have all of the released public names.
 func TestReleasedClients(t *testing.T) {
 	testtier.Full(t)
-	for commit := range clientsReleases {
-		t.Run(commit, func(t *testing.T) { testReleasedClients(t, commit) })
-	}
-}
-
-func testReleasedClients(t *testing.T, commit string) {
-	release := releasedSource(t, commit)
+	release := releasedSource(t)
 	c, _ := productionCluster(t)
 	for name, language := range map[string]struct {
 		install           func(t *testing.T, source, examples string) installation
 		incompatibilities func(t *testing.T, old, current installation) string
-		// added is a name that the release lacks.
-		added string
+		// addName adds the public function "planted" to an installation, to test the comparison itself.
+		addName func(t *testing.T, to installation)
 	}{
-		"python":     {installWheel, pythonIncompatibilities, clientsReleases[commit].python},
-		"typescript": {installNPM, typeScriptIncompatibilities, clientsReleases[commit].typeScript},
+		"python":     {installWheel, pythonIncompatibilities, addPythonName},
+		"typescript": {installNPM, typeScriptIncompatibilities, addTypeScriptName},
 	} {
 		t.Run(name, func(t *testing.T) {
 			old, current := language.install(t, release, release), language.install(t, checkout, release)
-			t.Run("released package", func(t *testing.T) { runExamples(t, c, old) })
-			t.Run("current package", func(t *testing.T) { runExamples(t, c, current) })
+			working := maps.Clone(examples)
+			maps.DeleteFunc(working, func(example string, _ func(*rig) bool) bool {
+				return manual.IsException("clients/" + name + "/examples/" + example)
+			})
+			t.Run("released package", func(t *testing.T) { runExamples(t, c, old, working) })
+			t.Run("current package", func(t *testing.T) { runExamples(t, c, current, working) })
 			t.Run("flow control and limits", func(t *testing.T) {
 				like := clients[slices.IndexFunc(clients, func(c *client) bool { return c.name == name })]
 				released := &client{dir: filepath.Join(release, "clients", name), build: like.build, run: like.run}
@@ -73,14 +65,29 @@ func testReleasedClients(t *testing.T, commit string) {
 			})
 			t.Run("public names", func(t *testing.T) {
 				if found := language.incompatibilities(t, old, current); found != "" {
-					t.Errorf("programs for release %s would break:\n%s", commit, found)
+					t.Errorf("programs for the release would break:\n%s", found)
 				}
-				if found := language.incompatibilities(t, current, old); !strings.Contains(found, language.added) {
-					t.Errorf("the check misses that the release lacks %s:\n%s", language.added, found)
+				language.addName(t, current)
+				if found := language.incompatibilities(t, current, old); !strings.Contains(found, "planted") {
+					t.Errorf("the check misses a name that the release lacks:\n%s", found)
 				}
 			})
 		})
 	}
+}
+
+func (i installation) extend(t *testing.T, name, text string) {
+	i.write(t, name, string(testkit.Value(os.ReadFile(filepath.Join(i.dir, name)))(t))+text)
+}
+
+func addPythonName(t *testing.T, to installation) {
+	to.extend(t, "site/conclave/__init__.py", "\ndef planted() -> None: ...\n__all__ = [*__all__, \"planted\"]\n")
+}
+
+func addTypeScriptName(t *testing.T, to installation) {
+	const dist = "node_modules/@conclavehq/client/dist/"
+	to.write(t, dist+"planted.d.ts", "export declare function planted(): void;\n")
+	to.extend(t, dist+"index.d.ts", "\nexport { planted } from \"./planted.js\";\n")
 }
 
 func pythonIncompatibilities(t *testing.T, old, current installation) string {

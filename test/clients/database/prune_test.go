@@ -23,18 +23,21 @@ import (
 // pruner runs the command fence on a database.
 type pruner struct {
 	*scene
-	env []string
+	env    []string
+	binary string
 }
 
-func newPruner(t *testing.T, db *schema) *pruner {
-	p := &pruner{scene: &scene{T: t, db: db, cluster: sharedCluster(t), name: unique()}}
+func newPruner(t *testing.T, db *schema) *pruner { return newPrunerOf(t, db, conclaveBinary(t)) }
+
+func newPrunerOf(t *testing.T, db *schema, binary string) *pruner {
+	p := &pruner{binary: binary, scene: &scene{T: t, db: db, cluster: sharedCluster(t), name: unique()}}
 	p.env = environment(t, p.cluster, profile.ReadMutexes, profile.ReadElections)
 	p.says("can be pruned", "tables", "--create")
 	return p
 }
 
 func (p *pruner) fence(args ...string) (string, error) {
-	cmd := exec.CommandContext(p.Context(), conclaveBinary(p), append([]string{"fence"}, args...)...)
+	cmd := exec.CommandContext(p.Context(), p.binary, append([]string{"fence"}, args...)...)
 	cmd.Env = append(append(launch.Environment(), p.env...), "DATABASE_URL="+(&postbox{db: p.db}).databaseURL())
 	out, err := cmd.CombinedOutput()
 	return string(out), err
@@ -236,16 +239,14 @@ func TestClientsAfterPrune(t *testing.T) {
 // Promises R8, U1.
 func TestReleasedClientAfterPrune(t *testing.T) {
 	testtier.Full(t)
-	for release, dir := range tablesReleases {
-		source := launch.Source(t, release)
-		for _, s := range servers {
-			t.Run(release+"/"+s.name, func(t *testing.T) {
-				p, cmd := newPruner(t, newSchemaOf(t, s, source)), command(t, "python")
-				cmd.Dir = filepath.Join(source, dir)
-				d := driver{"python", pick(s, "psycopg", "pymysql"), s}
-				p.worksAndIsFenced(startCommand(t, p.cluster, d, cmd, "PYTHONPATH="+filepath.Join(source, "clients/python/src")))
-			})
-		}
+	source := launch.Source(t, launch.LastRelease())
+	for _, s := range servers {
+		t.Run(s.name, func(t *testing.T) {
+			p, cmd := newPruner(t, newSchemaOf(t, s, source)), command(t, "python")
+			cmd.Dir = filepath.Join(source, tablesReleases[launch.LastRelease()])
+			d := driver{"python", pick(s, "psycopg", "pymysql"), s}
+			p.worksAndIsFenced(startCommand(t, p.cluster, d, cmd, "PYTHONPATH="+filepath.Join(source, "clients/python/src")))
+		})
 	}
 }
 

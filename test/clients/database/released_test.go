@@ -3,15 +3,19 @@ package database
 import (
 	"encoding/hex"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/manual"
 )
 
-// tablesReleases has the releases with the fence and the outbox, from 0.4.0 on, and the directory of each one's driver.py.
-var tablesReleases = map[string]string{"0a7823b5": "test/database", "431b9a69": "test/clients/database"}
+// tablesReleases has the releases with the fence and the outbox, and the directory of each one's driver.py.
+var tablesReleases = map[string]string{"0a7823b5": "test/database", "431b9a69": "test/clients/database", "27a87827": "test/clients/database"}
 
 // Promise U1: the tables of the release's manual work with the current clients, as do the rows that its
 // Python client has written. That client then continues with their rows.
@@ -57,5 +61,61 @@ func testReleasedTables(t *testing.T, release string) {
 				}
 			}
 		})
+	}
+}
+
+// floorReleases has the releases whose CLI stores a floor for the fence, and keeps relayed rows.
+var floorReleases = []string{"27a87827"}
+
+// Promises U1, R8: a floor that a release has stored still fences, and the current CLI raises it.
+func TestReleasedFloor(t *testing.T) {
+	eachFloorRelease(t, func(t *testing.T, db *schema, old string) {
+		p := newPrunerOf(t, db, old)
+		session := newSession(p)
+		former := p.useOnce(session, p.name)
+		p.says("deleted 1 row", "prune")
+
+		p.binary = conclaveBinary(t)
+		p.says("can be pruned", "tables", "--create")
+		p.wantFenced(former)
+		later := p.useOnce(session, p.name)
+		p.says("deleted 1 row", "prune")
+		p.wantFenced(later)
+	})
+}
+
+// Promise U1: the rows that a release's relay has kept are replayed with the same keys.
+func TestReleasedKeptRows(t *testing.T) {
+	eachFloorRelease(t, func(t *testing.T, db *schema, old string) {
+		p := newPostbox(t, db, sharedCluster(t))
+		once := append(strings.Fields(manual.BlocksIn(t, db.checkout, outboxPage, "Replay jobs after a restore", 2)[0])[1:], "--once")
+		p.add("a", "b")
+		for _, args := range [][]string{{"outbox", "tables", "--create"}, once} {
+			cmd := p.conclave(args...)
+			cmd.Path = old
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Fatalf("%q: %v\n%s", args, err, out)
+			}
+		}
+		first := p.keys()
+
+		p.says(0, "added 2 rows", "outbox", "replay", "--since", time.Now().Add(-time.Hour).Format(time.RFC3339))
+		p.says(0, "relayed 2 rows", "outbox", "relay", "--once")
+		p.want("a", "b", "a", "b")
+		if keys := p.keys(); !slices.Equal(keys, slices.Concat(first, first)) {
+			t.Errorf("the jobs have the keys %q, and the first two had %q", keys, first)
+		}
+	})
+}
+
+// eachFloorRelease runs a subtest with the fence table and the binary of each such release, on each server.
+func eachFloorRelease(t *testing.T, test func(t *testing.T, db *schema, old string)) {
+	testtier.Full(t)
+	for _, release := range floorReleases {
+		for _, s := range servers {
+			t.Run(release+"/"+s.name, func(t *testing.T) {
+				test(t, newSchemaOf(t, s, launch.Source(t, release)), launch.Release(t, release))
+			})
+		}
 	}
 }

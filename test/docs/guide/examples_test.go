@@ -83,6 +83,10 @@ func compiled(t *testing.T, fset *token.FileSet) types.Importer {
 
 func TestGoExamplesCompile(t *testing.T) {
 	testtier.Slow(t)
+	manual.EachVersion(t, compileGoExamples)
+}
+
+func compileGoExamples(t *testing.T, v manual.Version) {
 	fset := token.NewFileSet()
 	imports := compiled(t, fset)
 	check := func(page string, b block) {
@@ -101,14 +105,14 @@ func TestGoExamplesCompile(t *testing.T) {
 		_, _ = config.Check("example", fset, []*ast.File{file}, nil) // config.Error reports every error
 	}
 	for _, pattern := range pages {
-		matches, err := filepath.Glob(filepath.Join(manual.Root(t), pattern))
+		matches, err := filepath.Glob(filepath.Join(v.Root, pattern))
 		if err != nil {
 			t.Fatal(err)
 		}
 		checked := 0
 		for _, page := range matches {
 			for _, b := range readBlocks(t, page) {
-				if b.language == "go" {
+				if b.language == "go" && !v.Excepts(fmt.Sprint(strings.TrimPrefix(page, v.Root+"/"), ":", b.line)) {
 					check(page, b)
 					checked++
 				}

@@ -35,9 +35,9 @@ var (
 	jobNotice = regexp.MustCompile(`(?m)^bash: line \d+: +\d+ Killed.*\n`)
 )
 
-func tutorialSteps(t *testing.T) (steps []step) {
+func tutorialSteps(t *testing.T, root string) (steps []step) {
 	previous := ""
-	for _, b := range readBlocks(t, filepath.Join(manual.Root(t), "docs", "tutorial.md")) {
+	for _, b := range readBlocks(t, filepath.Join(root, "docs", "tutorial.md")) {
 		switch {
 		case b.language == "sh":
 			steps = append(steps, step{block: b})
@@ -80,7 +80,12 @@ func runInClone(t *testing.T, script string) (string, error) {
 // of each step with the page.
 func TestTutorial(t *testing.T) {
 	testtier.Slow(t)
-	steps := tutorialSteps(t)
+	manual.EachVersion(t, followTutorial)
+}
+
+// followTutorial also runs the steps that are exceptions, because later ones depend on them.
+func followTutorial(t *testing.T, v manual.Version) {
+	steps := tutorialSteps(t, v.Root)
 	var script strings.Builder
 	for _, s := range steps {
 		fmt.Fprintf(&script, "%secho '%s'\n", s.text, endOfStep)
@@ -94,7 +99,8 @@ func TestTutorial(t *testing.T) {
 	rest := jobNotice.ReplaceAllString(out, "")
 	for _, s := range steps {
 		got, after, finished := strings.Cut(rest, endOfStep+"\n")
-		if !finished || volatile.ReplaceAllString(got, "…") != volatile.ReplaceAllString(s.want, "…") {
+		differs := volatile.ReplaceAllString(got, "…") != volatile.ReplaceAllString(s.want, "…")
+		if !finished || differs && !v.Excepts(fmt.Sprint("docs/tutorial.md:", s.line)) {
 			t.Fatalf("docs/tutorial.md:%d (finished: %t, shell error: %v)\n%s\ngot:\n%s\nwant:\n%s", s.line, finished, err, s.text, got, s.want)
 		}
 		rest = after

@@ -15,7 +15,7 @@ func TestUndo(t *testing.T) {
 	s.Nodes[0].Run(`conclave namespace create billing --max-size 1GiB
 conclave user add worker:password; conclave role add worker; conclave user grant-role worker worker
 export CONCLAVE_NAMESPACE=billing
-conclave role grant worker read,write queue --prefix emails
+conclave role grant worker read,write queue --prefix emails -n '*'
 conclave put config/a one; conclave put config/b two
 conclave queue put emails purged; conclave queue put emails survivor --delay 1h
 unset CONCLAVE_NAMESPACE`)

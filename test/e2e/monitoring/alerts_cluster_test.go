@@ -194,18 +194,17 @@ func wantWarnings(t *testing.T, c *profile.Cluster, parts ...string) {
 	})
 }
 
-// One node of 0.4.0 is upgraded.
+// One node of the last release is upgraded.
 func TestUpgradeAlerts(t *testing.T) {
 	testtier.Full(t)
 	t.Parallel()
-	const withoutClocks = "0a7823b5"
-	c := profile.ForTest(t, profile.Config{Binary: launch.Release(t, withoutClocks)})
+	c := profile.ForTest(t, profile.Config{Binary: launch.Release(t, launch.LastRelease())})
 	c.Nodes[0].Binary = launch.Conclave.Path(t)
 	testkit.Must(t, c.Nodes[0].Restart())
 	p := startPrometheus(t, c)
 	p.fires("ConclaveMixedVersions")
 
-	// Promise T7 holds for that node, although its peers may report no clocks.
+	// Promise T7 holds in a mixed cluster.
 	if err := wallclock.Supported(); err != nil {
 		t.Skip(err)
 	}

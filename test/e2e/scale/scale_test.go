@@ -41,13 +41,9 @@ func TestGrowAndShrink(t *testing.T) {
 
 // Promise U1.
 func TestUpgradeAndSpread(t *testing.T) {
-	const beforePlacement = "f6274449"
-	r := newRig(t, profile.Config{Binary: launch.Release(t, beforePlacement)})
+	r := newRig(t, profile.Config{Binary: launch.Release(t, launch.LastRelease())})
 	end := r.load(r.namespaces(2))
 	for i, n := range r.Nodes {
-		if out, err := r.try("placement", "set", "--replicas", "3"); err == nil {
-			t.Fatalf("placement was enabled with %d old nodes: %s", len(r.Nodes)-i, out)
-		}
 		n.Binary, n.Flags = launch.Conclave.Path(t), zoneFlags(i)
 		if err := n.Restart(); err != nil {
 			t.Fatal(err)

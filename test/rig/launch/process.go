@@ -57,7 +57,7 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 // conclave or for etcd is not what is tested.
 func Environment() []string {
 	return slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "CONCLAVE_") || strings.HasPrefix(v, "ETCD")
+		return strings.HasPrefix(v, "CONCLAVE_") || strings.HasPrefix(v, "ETCD") || strings.HasPrefix(v, "ALLOW_NONE_AUTHENTICATION=")
 	})
 }
 

@@ -20,6 +20,9 @@ var releases string
 // Releases returns the commits of all releases, oldest first.
 func Releases() []string { return strings.Fields(releases) }
 
+// LastVersion is the version that [LastRelease] reports.
+const LastVersion = "0.6.0"
+
 // LastRelease returns the commit of the newest release.
 func LastRelease() string {
 	all := Releases()

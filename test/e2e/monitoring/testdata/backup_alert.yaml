@@ -14,10 +14,12 @@ tests:
       - {series: 'conclave_shard_has_leader{job="conclave-replaced", shard="1"}', values: '1+0x50'}
       - {series: 'process_start_time_seconds{job="conclave-replaced"}', values: '0+0x21 79200+0x28'}
       - {series: 'conclave_backup_last_success_timestamp_seconds{job="conclave-replaced", scope="cluster"}', values: '_x20 72000 stale'}
+      - {series: 'conclave_backup_overdue_timestamp_seconds{job="conclave-replaced"}', values: '_x20 165600 stale'}
       # Regular backups.
       - {series: 'conclave_shard_has_leader{job="conclave-hourly", shard="1"}', values: '1+0x50'}
       - {series: 'process_start_time_seconds{job="conclave-hourly"}', values: '0+0x50'}
       - {series: 'conclave_backup_last_success_timestamp_seconds{job="conclave-hourly", scope="cluster"}', values: '0+3600x50'}
+      - {series: 'conclave_backup_overdue_timestamp_seconds{job="conclave-hourly"}', values: '93600+3600x50'}
       # Hourly backups that report their period, and stop at 20h.
       - {series: 'conclave_backup_last_success_timestamp_seconds{job="conclave-stopped", scope="cluster"}', values: '0+3600x20 72000+0x29'}
       - {series: 'conclave_backup_overdue_timestamp_seconds{job="conclave-stopped"}', values: '8100+3600x20 80100+0x29'}
