@@ -99,6 +99,10 @@ build: ## Build the static binary bin/conclave
 	go build -pgo=$(PGO) -o $(PROGRAM) \
 		-ldflags='-s -w -funcalign=16 -X $(INFO).Version=$(VERSION) -X $(INFO).built=$(COMMIT)' ./cmd/conclave
 
+# Releases contain Go's runtime and its TLS, so they need its latest fixes. The go command downloads this version.
+RELEASE_TOOLCHAIN := go1.27.3
+
+packages image: export GOTOOLCHAIN := $(RELEASE_TOOLCHAIN)
 packages image: export PGO := $(PROFILE)
 packages: build $(TSC) ## Build the archives, .deb, .rpm, clients, Helm chart and SBOMs in dist/
 	$(MAVEN) package -Prelease -DskipTests
@@ -176,7 +180,7 @@ $(SUITES): build
 
 test/e2e: $(E2E) ## Test real processes: failures, permissions, scaling, the console; needs root
 test/docs: ## Run the commands of the manual; needs root
-test/released: ## Test against every release; needs the git history
+test/released: ## Test against the releases; needs the git history
 test/e2e/console: $(VITE)
 test/e2e/site: docs
 test/e2e/shop: $(TSC)
@@ -309,7 +313,7 @@ check-generated: generate console
 	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/api/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md console/dist); \
 		[ -z "$$changed" ] || { printf 'Commit the output of `make generate console`:\n%s\n' "$$changed"; exit 1; }
 
-# Check that the protos are compatible with every release.
+# Check that the protos are compatible with the releases.
 check-breaking: $(BUF)
 	.ci/breaking
 

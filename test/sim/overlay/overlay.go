@@ -12,28 +12,30 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"go/version"
 	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
 //go:embed added
 var added embed.FS
 
-// release is the Go release for which the edits were written. Each of its patch releases is accepted if
+// releases are the Go releases with which the edits were tested. Each of their patch releases is accepted if
 // it has all anchors.
-const release = "go1.26"
+var releases = []string{"go1.26", "go1.27"}
 
 // Go runs `go VERB ARGS` with the overlay and the build tag sim. more has further replacements, in the
 // form that `go build -overlay` takes; it may be nil.
 func Go(ctx context.Context, more map[string]string, verb string, args ...string) (err error) {
-	source, err := standardLibrary(ctx)
+	installed, err := goRoot(ctx)
 	if err != nil {
 		return err
 	}
-	files, err := generate(source, edits)
+	files, err := generate(filepath.Join(installed, "src"), edits)
 	if err != nil {
 		return err
 	}
@@ -42,6 +44,11 @@ func Go(ctx context.Context, more map[string]string, verb string, args ...string
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	// The go command rejects overlays below the module cache, which is where it downloads toolchains.
+	root := filepath.Join(dir, "goroot")
+	if err := os.Symlink(installed, root); err != nil {
+		return err
+	}
 	replace := make(map[string]string)
 	maps.Copy(replace, more)
 	for name, text := range files {
@@ -49,7 +56,7 @@ func Go(ctx context.Context, more map[string]string, verb string, args ...string
 		if err := os.WriteFile(edited, []byte(text), 0o600); err != nil {
 			return err
 		}
-		replace[filepath.Join(source, name)] = edited
+		replace[filepath.Join(root, "src", name)] = edited
 	}
 	index := filepath.Join(dir, "overlay.json")
 	text, err := json.Marshal(map[string]any{"Replace": replace})
@@ -58,8 +65,8 @@ func Go(ctx context.Context, more map[string]string, verb string, args ...string
 	}
 	// Without paths and version control data, equal sources give equal binaries, and so equal runs.
 	flags := []string{verb, "-trimpath", "-buildvcs=false", "-tags=sim", "-gcflags=all=-dwarf=false", "-ldflags=-w", "-overlay=" + index}
-	cmd := exec.CommandContext(ctx, "go", append(flags, args...)...)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	cmd := exec.CommandContext(ctx, filepath.Join(root, "bin", "go"), append(flags, args...)...)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOROOT="+root, "GOTOOLCHAIN=local")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go %s with the simulation's overlay: %w\n%s", verb, errors.Join(ctx.Err(), err), out)
 	}
@@ -67,22 +74,20 @@ func Go(ctx context.Context, more map[string]string, verb string, args ...string
 }
 
 // toolchain has the variables of `go env` that decide whether the overlay applies.
-type toolchain struct{ GOROOT, GOVERSION, GOMODCACHE, GOOS, GOARCH string }
+type toolchain struct{ GOROOT, GOVERSION, GOOS, GOARCH string }
 
 func (t toolchain) check() error {
 	switch {
 	case t.GOOS != "linux" || t.GOARCH != "amd64":
 		return fmt.Errorf("simulation needs linux/amd64, not %s/%s", t.GOOS, t.GOARCH)
-	case !strings.HasPrefix(t.GOVERSION, release+"."):
-		return fmt.Errorf("simulation needs %s, not %s: install it, or port test/sim/overlay/edits.go and update the constant release", release, t.GOVERSION)
-	case strings.HasPrefix(t.GOROOT, t.GOMODCACHE+"/"):
-		return fmt.Errorf("the go command has downloaded %s, and cannot overlay files in the module cache: install that version", t.GOVERSION)
+	case !slices.Contains(releases, version.Lang(t.GOVERSION)):
+		return fmt.Errorf("simulation needs %s, not %s: set GOTOOLCHAIN, or port test/sim/overlay/edits.go and add the release to releases", strings.Join(releases, " or "), t.GOVERSION)
 	}
 	return nil
 }
 
-// standardLibrary returns the source directory of the installed toolchain.
-func standardLibrary(ctx context.Context) (string, error) {
+// goRoot returns the directory of the selected toolchain.
+func goRoot(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "go", "env", "-json").Output()
 	if err != nil {
 		return "", fmt.Errorf("go env: %w", err)
@@ -91,7 +96,7 @@ func standardLibrary(ctx context.Context) (string, error) {
 	if err := json.Unmarshal(out, &t); err != nil {
 		return "", fmt.Errorf("go env: %w", err)
 	}
-	return filepath.Join(t.GOROOT, "src"), t.check()
+	return t.GOROOT, t.check()
 }
 
 // generate returns the edited and the added files, by their paths below source. The error lists every

@@ -1,15 +1,17 @@
 package overlay
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 )
 
 func TestEditsApply(t *testing.T) {
-	source, err := standardLibrary(t.Context())
+	root, err := goRoot(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
+	source := filepath.Join(root, "src")
 	if _, err := generate(source, edits); err != nil {
 		t.Fatal(err)
 	}
@@ -23,10 +25,9 @@ func TestEditsApply(t *testing.T) {
 
 func TestToolchains(t *testing.T) {
 	for want, tools := range map[string]toolchain{
-		"":                     {"/go", release + ".99", "/mod", "linux", "amd64"},
-		"edits.go":             {"/go", "go1.99.0", "/mod", "linux", "amd64"},
-		"needs linux/amd64":    {"/go", release + ".0", "/mod", "darwin", "arm64"},
-		"install that version": {"/mod/toolchain", release + ".0", "/mod", "linux", "amd64"},
+		"":                  {"/go", "go1.27.99", "linux", "amd64"},
+		"edits.go":          {"/go", "go1.99.0", "linux", "amd64"},
+		"needs linux/amd64": {"/go", "go1.26.0", "darwin", "arm64"},
 	} {
 		if err := tools.check(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want %q", tools, err, want)
