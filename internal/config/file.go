@@ -20,6 +20,9 @@ func (g *given) readFile(flags *pflag.FlagSet, file string, asEtcd bool) error {
 	if err != nil {
 		return fmt.Errorf("cannot read --config-file: %w", err)
 	}
+	if slices.Contains(raw, 0) {
+		return fmt.Errorf("--config-file %s %s", file, fileutil.NotText)
+	}
 	settings, err := parseYAML(raw)
 	if errors.Is(err, errSecondDocument) {
 		return fmt.Errorf("--config-file %s %w", file, err)

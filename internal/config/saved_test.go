@@ -24,7 +24,6 @@ func TestSavedConfigFiles(t *testing.T) {
 		"byte order mark":    "\ufeff" + text,
 		"UTF-16":             wide(binary.LittleEndian),
 		"UTF-16, big-endian": wide(binary.BigEndian),
-		"UTF-16, no mark":    wide(binary.LittleEndian)[2:],
 		"Windows line ends":  strings.ReplaceAll(text, "\n", "\r\n"),
 		"old line ends":      strings.ReplaceAll(text, "\n", "\r"),
 		"no last line end":   strings.TrimSuffix(text, "\n"),
@@ -34,7 +33,11 @@ func TestSavedConfigFiles(t *testing.T) {
 			t.Errorf("%s: directory %q, snapshot count %d, %v", name, s.DataDir, s.SnapshotCount, err)
 		}
 	}
-	_, err := load(t, nil, "--config-file", savedFile(t, strings.ReplaceAll(text, "count: ", "count:\u00a0")))
+	_, err := load(t, nil, "--config-file", savedFile(t, wide(binary.LittleEndian)[2:]))
+	if err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
+		t.Errorf("UTF-16 without a mark: %v", err)
+	}
+	_, err = load(t, nil, "--config-file", savedFile(t, strings.ReplaceAll(text, "count: ", "count:\u00a0")))
 	if err == nil || !strings.Contains(err.Error(), "line 2 has a non-breaking space") {
 		t.Errorf("a non-breaking space: %v", err)
 	}

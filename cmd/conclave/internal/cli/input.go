@@ -107,6 +107,9 @@ func (a *App) password(ctx context.Context, prompt string) (string, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("cannot read the password: %w", err)
 	}
+	if strings.Contains(line, "\x00") {
+		return "", UsageErrorf("the password %s", fileutil.NotText)
+	}
 	return strings.TrimRight(line, "\r\n"), nil
 }
 

@@ -101,35 +101,35 @@ func TestTablesAsPeopleSaveThem(t *testing.T) {
 
 func TestInvalidTables(t *testing.T) {
 	checkFiles(t, map[string]example{
-		"cut off":              {"a.csv", "a,b,c\n1,2,3\n4,5", "error: line 3: has only 2 of the 3 columns in line 1"},
-		"cut off in quotes":    {"a.csv", "sep=,\na,b\n1,x\n2,\"y\nz", "error: line 4: a quoted value is not terminated"},
-		"short row":            {"a.tsv", "a\tb\tc\n1\n2\ty\tz\n", "error: line 2: has only 1 of the 3 columns"},
-		"long row":             {"a.csv", "\na,b\n1,x\n2,y,z\n", "error: line 4: column 3 has a value, but no name in line 2"},
-		"late long row":        {"a.csv", "a, EUR;b\n1;x\n2;y;z\n", "error: line 3: column 3 has a value"},
-		"unnamed column":       {"a.csv", ",a\nAda,1\n", "error: line 2: column 1 has a value, but no name in line 1"},
-		"unnamed ZIP codes":    {"a.csv", ",a\n90210,x\n02134,y\n", "error: line 3: column 1 has a value, but no name in line 1"},
-		"duplicate":            {"a.csv", "\na,b, a\n1,2,3\n", `error: line 2: two columns have the name "a"`},
-		"concatenated":         {"a.csv", "\ufeffa,b\n1,x\n\ufeffa,b\n2,y\n", "error: line 3: repeats the column names"},
-		"no header":            {"a.csv", "1,ada@example.com\n2,bo@example.com\n", `error: line 1: "1" looks like a value`},
-		"bare quote":           {"a.csv", "a,b\n1,27\" wide\n", "error: line 2: a value that is not quoted contains a quote"},
-		"Latin-1":              {"a.csv", "a\nK\xf6ln\n", "error: line 2: not UTF-8"},
-		"Latin-1 name":         {"a.csv", "Stra\xdfe\nx\n", "error: line 1: not UTF-8"},
-		"cut off UTF-16":       {"a.csv", utf16le("a\nx\nyz")[:13], "error: line 3: invalid UTF-16"},
-		"UTF-32":               {"a.csv", "\xff\xfe\x00\x00a\x00\x00\x00\n\x00\x00\x00", "error: line 1: contains a NUL byte"},
-		"workbook":             {"a.csv", "PK\x03\x04\x14", "error: it is a workbook"},
-		"large":                {"a.csv", "a\n" + strings.Repeat("x", maxBody), "error: line 2: the job has 1048584 bytes"},
-		"endless value":        {"a.csv", "a\n\"" + strings.Repeat("x\n", maxSource), "error: line 2: too long"},
-		"commas in a TSV":      {"a.tsv", "a, b\n1, x\n", "error: line 2: contains ','"},
-		"comment":              {"a.tsv", "# exported\nid\temail\n1\ta@b.c\n", "error: line 2: column 2 has a value, but no name in line 1; if the column names are in another line, set --header-line"},
-		"padded title":         {"a.csv", "Orders,\n,\na,b\n1,x\n", "error: line 3: column 2 has a value, but no name in line 1"},
-		"title, semicolons":    {"a.csv", "Orders\na;b\n1;x\n", "error: line 3: contains ';'"},
-		"title with a comma":   {"a.csv", "Orders, May\na;b\n1;x\n", "error: line 2: has only 1 of the 2 columns"},
-		"title of equal width": {"a.csv", "Orders, May\na,b\n1,x\n2,y\n", "error: line 1: looks like a title, with the column names in line 2"},
-		"preamble":             {"a.csv", "Report,Orders\nYear,2027\n\na,b\n1,x\n", "error: line 1: looks like a title, with the column names in line 4"},
-		"title, one column":    {"a.csv", "Guests\n\nname\nAda\n", "error: line 1: looks like a title"},
-		"code fence":           {"a.csv", "```csv\nemail\na@b.c\n```\n", "error: line 1: looks like a title"},
-		"totals":               {"a.csv", "a,b\n1,2\n2,3\nTotal,5\n", "error: line 4: looks like a row of totals"},
-		"comment, one column":  {"a.tsv", "# guests\nname\nAda\n", "error: line 1: looks like a title"},
+		"cut off":               {"a.csv", "a,b,c\n1,2,3\n4,5", "error: line 3: has only 2 of the 3 columns in line 1"},
+		"cut off in quotes":     {"a.csv", "sep=,\na,b\n1,x\n2,\"y\nz", "error: line 4: a quoted value is not terminated"},
+		"short row":             {"a.tsv", "a\tb\tc\n1\n2\ty\tz\n", "error: line 2: has only 1 of the 3 columns"},
+		"long row":              {"a.csv", "\na,b\n1,x\n2,y,z\n", "error: line 4: column 3 has a value, but no name in line 2"},
+		"late long row":         {"a.csv", "a, EUR;b\n1;x\n2;y;z\n", "error: line 3: column 3 has a value"},
+		"unnamed column":        {"a.csv", ",a\nAda,1\n", "error: line 2: column 1 has a value, but no name in line 1"},
+		"unnamed ZIP codes":     {"a.csv", ",a\n90210,x\n02134,y\n", "error: line 3: column 1 has a value, but no name in line 1"},
+		"duplicate":             {"a.csv", "\na,b, a\n1,2,3\n", `error: line 2: two columns have the name "a"`},
+		"concatenated":          {"a.csv", "\ufeffa,b\n1,x\n\ufeffa,b\n2,y\n", "error: line 3: repeats the column names"},
+		"no header":             {"a.csv", "1,ada@example.com\n2,bo@example.com\n", `error: line 1: "1" looks like a value`},
+		"bare quote":            {"a.csv", "a,b\n1,27\" wide\n", "error: line 2: a value that is not quoted contains a quote"},
+		"Latin-1":               {"a.csv", "a\nK\xf6ln\n", "error: line 2: not UTF-8"},
+		"Latin-1 name":          {"a.csv", "Stra\xdfe\nx\n", "error: line 1: not UTF-8"},
+		"UTF-16 without a mark": {"a.csv", utf16le("a\nx\n")[2:], "error: line 1: contains a NUL byte"},
+		"UTF-32":                {"a.csv", "\xff\xfe\x00\x00a\x00\x00\x00\n\x00\x00\x00", "error: line 1: contains a NUL byte"},
+		"workbook":              {"a.csv", "PK\x03\x04\x14", "error: it is a workbook"},
+		"large":                 {"a.csv", "a\n" + strings.Repeat("x", maxBody), "error: line 2: the job has 1048584 bytes"},
+		"endless value":         {"a.csv", "a\n\"" + strings.Repeat("x\n", maxSource), "error: line 2: too long"},
+		"commas in a TSV":       {"a.tsv", "a, b\n1, x\n", "error: line 2: contains ','"},
+		"comment":               {"a.tsv", "# exported\nid\temail\n1\ta@b.c\n", "error: line 2: column 2 has a value, but no name in line 1; if the column names are in another line, set --header-line"},
+		"padded title":          {"a.csv", "Orders,\n,\na,b\n1,x\n", "error: line 3: column 2 has a value, but no name in line 1"},
+		"title, semicolons":     {"a.csv", "Orders\na;b\n1;x\n", "error: line 3: contains ';'"},
+		"title with a comma":    {"a.csv", "Orders, May\na;b\n1;x\n", "error: line 2: has only 1 of the 2 columns"},
+		"title of equal width":  {"a.csv", "Orders, May\na,b\n1,x\n2,y\n", "error: line 1: looks like a title, with the column names in line 2"},
+		"preamble":              {"a.csv", "Report,Orders\nYear,2027\n\na,b\n1,x\n", "error: line 1: looks like a title, with the column names in line 4"},
+		"title, one column":     {"a.csv", "Guests\n\nname\nAda\n", "error: line 1: looks like a title"},
+		"code fence":            {"a.csv", "```csv\nemail\na@b.c\n```\n", "error: line 1: looks like a title"},
+		"totals":                {"a.csv", "a,b\n1,2\n2,3\nTotal,5\n", "error: line 4: looks like a row of totals"},
+		"comment, one column":   {"a.tsv", "# guests\nname\nAda\n", "error: line 1: looks like a title"},
 	})
 }
 
@@ -179,7 +179,7 @@ func TestLayout(t *testing.T) {
 func TestLinesAndJSON(t *testing.T) {
 	checkFiles(t, map[string]example{
 		"lines":        {"a.txt", "\ufeffone\r\n \r\n\ttwo \r\r\n\ufeffthree", "one \ttwo  three"},
-		"CR":           {"a.txt", "one\rtwo\r", "one two"},
+		"CR":           {"a.txt", "one\rtwo\r", "error: line 1: contains a carriage return"},
 		"P":            {"a.txt", "P", "P"},
 		"NUL":          {"a.txt", "one\ntwo\x00three\x00", "error: line 2: contains a NUL byte"},
 		"long line":    {"a.txt", "a\n" + strings.Repeat("x", 5<<20), "error: line 2: too long"},
@@ -194,7 +194,7 @@ func TestLinesAndJSON(t *testing.T) {
 		"open list":    {"a.json", "[{\"n\":1}", "error: line 1: unterminated JSON value or array"},
 		"two lists":    {"a.json", "[{\"n\":1}]\n[{\"n\":2}]", "error: line 2: unexpected data after the JSON array"},
 		"cut off tail": {"a.json", "[1]\n\"x", "error: line 2: unterminated JSON value or array"},
-		"Latin-1":      {"a.json", "[\r1,\r\"K\xf6ln\"]", "error: line 3: not UTF-8"},
+		"Latin-1":      {"a.json", "[\r\n1,\r\n\"K\xf6ln\"]", "error: line 3: not UTF-8"},
 		"invalid":      {"a.json", "[{\"n\":1},\n{n:2}]", "error: line 2: invalid JSON"},
 	})
 }
@@ -202,7 +202,7 @@ func TestLinesAndJSON(t *testing.T) {
 // A pipe yields each job before more arrives.
 func TestPipesAreNotHeldBack(t *testing.T) {
 	for _, e := range []example{
-		{"-", "P\n", "P"}, {"-", utf16le("x\r\n"), "x"}, {"a.jsonl", "{}\n", "{}"}, {"a.json", "[{},", "{}"},
+		{"-", "PK\n", "PK"}, {"-", utf16le("x\r\n"), "x"}, {"a.jsonl", "{}\n", "{}"}, {"a.json", "[{},", "{}"},
 		{"a.csv", "a;b\r1;x\r", `{"a":"1","b":"x"}`}, {"a.tsv", "a\tb\n1\t2\"\n", `{"a":"1","b":"2\""}`},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -22,7 +22,7 @@ type jsonFile struct {
 
 // jsonValues returns a function that returns the next value.
 func jsonValues(in io.Reader) (func() (Job, error), error) {
-	f := &jsonFile{source: &limited{in: &withNewlines{in: fileutil.Text(in)}}, lines: &lineCounter{line: 1}}
+	f := &jsonFile{source: &limited{in: fileutil.Text(in)}, lines: &lineCounter{line: 1}}
 	text := bufio.NewReader(f.source)
 	for {
 		first, err := text.Peek(1)

@@ -110,7 +110,6 @@ func (r *records) findHeader() error {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return atLine(n, "%w", err)
 		}
-		line = strings.TrimPrefix(line, bom)
 		blank := strings.Trim(line, separators+string(r.layout.Separator)+"\" \n") == ""
 		switch named := sepLine.FindStringSubmatch(line); {
 		case line == "" && err != nil && wanted > 0:
@@ -190,4 +189,27 @@ func (r *records) nextCSV() (record, error) {
 	row.quoted = len(cells) == 1 && size > len(cells[0])+1
 	r.line = row.lastLine()
 	return row, nil
+}
+
+// withNewlines ends all rows with \n. Spreadsheets also end them with \r\n or \r, and some exports with \r\r\n.
+type withNewlines struct {
+	in      io.Reader
+	afterCR bool
+}
+
+func (r *withNewlines) Read(p []byte) (n int, err error) {
+	for n == 0 && err == nil && len(p) > 0 {
+		var read int
+		read, err = r.in.Read(p)
+		for _, c := range p[:read] {
+			skip := c == '\n' && r.afterCR
+			if r.afterCR = c == '\r'; r.afterCR {
+				c = '\n'
+			}
+			if !skip {
+				p[n], n = c, n+1
+			}
+		}
+	}
+	return n, err
 }

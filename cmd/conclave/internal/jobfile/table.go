@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // headerHint ends the errors that a title above the header causes.
@@ -67,7 +69,7 @@ func openTable(kind string, layout Layout, in io.Reader) (*table, error) {
 func checkText(row record) error {
 	for _, cell := range row.cells {
 		if strings.ContainsRune(cell, 0) {
-			return atLine(row.line, nulProblem)
+			return atLine(row.line, fileutil.NotText)
 		}
 		if !utf8.ValidString(cell) {
 			return atLine(row.line, `not UTF-8: save the table as "CSV UTF-8"`)

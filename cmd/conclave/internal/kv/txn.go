@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/fileutil"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -66,7 +67,11 @@ func newTxnCommand(a *cli.App) *cobra.Command {
 					fmt.Fprintf(a.Stderr(), "%s:\n", section)
 				}
 			}
-			written, err := parseTxn(cli.Interruptible(cmd.Context(), a.Stdin()), prompt)
+			in := cli.Interruptible(cmd.Context(), a.Stdin())
+			if !output.IsTerminal(a.Stdin()) {
+				in = fileutil.Text(in)
+			}
+			written, err := parseTxn(in, prompt)
 			if err != nil {
 				return err
 			}

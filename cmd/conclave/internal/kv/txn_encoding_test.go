@@ -8,6 +8,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
 // inUTF16 encodes a text as Windows does.
@@ -35,14 +37,12 @@ func TestParseTxnAsSaved(t *testing.T) {
 		"byte order mark":     "\ufeff" + text,
 		"UTF-16":              inUTF16("\ufeff"+text, binary.LittleEndian),
 		"UTF-16, big-endian":  inUTF16("\ufeff"+text, binary.BigEndian),
-		"UTF-16 without mark": inUTF16(text, binary.LittleEndian),
 		"Windows":             strings.ReplaceAll(text, "\n", "\r\n"),
-		"old Mac":             strings.ReplaceAll(text, "\n", "\r"),
 		"no end":              strings.TrimSpace(text),
 		"non-breaking spaces": strings.NewReplacer(" = ", "\u00a0=\u00a0", "put ", "put\u00a0", " --", "\u202f--", "get ", "get\u2007").Replace(text),
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := parseTxn(strings.NewReader(saved), func(string) {})
+			got, err := parseTxn(fileutil.Text(strings.NewReader(saved)), func(string) {})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -50,6 +50,9 @@ func TestParseTxnAsSaved(t *testing.T) {
 				t.Errorf("parsed (-want +got):\n%s", diff)
 			}
 		})
+	}
+	if _, err := parseTxn(strings.NewReader(inUTF16(text, binary.LittleEndian)), func(string) {}); err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
+		t.Errorf("UTF-16 without a mark: %v", err)
 	}
 }
 

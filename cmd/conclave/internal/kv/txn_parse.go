@@ -45,6 +45,9 @@ func parseTxn(in io.Reader, prompt func(section string)) (txnText, error) {
 	for section < len(sections) && lines.Scan() {
 		number++
 		line := lines.Text()
+		if number == 1 && strings.Contains(line, "\x00") {
+			return text, cli.UsageErrorf("the transaction %s", fileutil.NotText)
+		}
 		if strings.TrimSpace(line) == "" {
 			if section++; section < len(sections) {
 				prompt(sections[section])

@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
 )
@@ -166,11 +167,11 @@ func (d *database) password(fallback string) (string, error) {
 		return "", fmt.Errorf("--database-password-file: %w", err)
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, maxPasswordBytes+1))
+	text, err := io.ReadAll(io.LimitReader(fileutil.Text(file), maxPasswordBytes+1))
 	if err != nil {
 		return "", fmt.Errorf("--database-password-file: %w", err)
 	}
-	password := strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n")
+	password := strings.TrimRight(string(text), "\r\n")
 	if password == "" || len(text) > maxPasswordBytes || strings.ContainsAny(password, "\n\x00") {
 		return "", fmt.Errorf("--database-password-file must have only the password, as one line of at most %d bytes of UTF-8", maxPasswordBytes)
 	}

@@ -76,12 +76,14 @@ func readIdentities(paths []string) (all []age.Identity, err error) {
 	return all, nil
 }
 
-// parseIdentities parses an identity file in any encoding that an editor or a shell saves, and ignores
-// the spaces around a pasted key.
+// parseIdentities parses an identity file, and ignores the spaces around a pasted key.
 func parseIdentities(file io.Reader) ([]age.Identity, error) {
 	var text strings.Builder
-	lines := fileutil.Lines(io.LimitReader(file, maxIdentityBytes))
+	lines := fileutil.Lines(fileutil.Text(io.LimitReader(file, maxIdentityBytes)))
 	for lines.Scan() {
+		if strings.Contains(lines.Text(), "\x00") {
+			return nil, errors.New("the file " + fileutil.NotText)
+		}
 		fmt.Fprintln(&text, strings.TrimSpace(lines.Text()))
 	}
 	if err := lines.Err(); err != nil {

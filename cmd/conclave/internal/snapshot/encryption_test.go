@@ -32,7 +32,6 @@ func TestIdentityFilesAsEditorsSaveThem(t *testing.T) {
 	}
 	for name, saved := range map[string]string{
 		"CRLF":            windows,
-		"CR":              strings.ReplaceAll(text, "\n", "\r"),
 		"byte order mark": "\ufeff" + text,
 		"UTF-16":          string(wide),
 		"spaces":          strings.ReplaceAll(text, "\n", " \t\n  "),
