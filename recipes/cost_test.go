@@ -43,7 +43,7 @@ func TestCostDoesNotGrowWithTheLine(t *testing.T) {
 		_, spent["join mutex"] = measure(t, s, recipes.AcquireMutex, &logv1.AcquireMutex{Name: "m", LeaseId: newcomer, WaitMs: 60_000})
 		_, spent["leave mutex"] = measure(t, s, recipes.CancelAcquire, &logv1.CancelAcquire{Name: "m", LeaseId: newcomer})
 		_, spent["hand off"] = measure(t, s, recipes.ReleaseMutex, &logv1.ReleaseMutex{Name: "m", Token: 2})
-		_, spent["break"] = measure(t, s, recipes.BreakMutex, &logv1.BreakMutex{Name: "m"})
+		_, spent["break"] = measure(t, s, recipes.BreakMutex, &logv1.BreakMutex{Name: "m", Now: true})
 		_, spent["join election"] = measure(t, s, recipes.Campaign, &logv1.Campaign{Name: "e", LeaseId: newcomer, WaitMs: 60_000})
 		_, spent["leave election"] = measure(t, s, recipes.CancelCampaign, &logv1.CancelCampaign{Name: "e", LeaseId: newcomer})
 		_, spent["proclaim"] = measure(t, s, recipes.Proclaim, &logv1.Proclaim{Name: "e", Term: term})

@@ -5,9 +5,6 @@ import (
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
-// handOverMemory is how long a hand-over is kept on record.
-const handOverMemory Clock = 24 * 60 * 60 * 1000
-
 // Campaign wins an election without a leader, or joins its candidates, who are served
 // by priority and then in order of arrival. A term ends with its leader's resignation,
 // a hand-over or the end of the leader's session, but never because of a candidate,
@@ -42,7 +39,13 @@ func Campaign(tx Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Refusal
 		Card:    sessionCard(tx, leaseID, cmd.GetCard()),
 	}
 	switch {
-	case nobodyLeads(e):
+	case e.Pending != nil && cmd.GetWaitMs() == 0:
+		return nil, &logv1.Refusal{
+			Reason:       logv1.Reason_REASON_HELD,
+			Detail:       "the last term was ended by force, and its leader has not resigned yet",
+			RetryAfterMs: max(0, e.Pending.UntilMs-int64(tx.Clock())),
+		}
+	case nobodyLeads(e) && e.Pending == nil:
 		beginTerm(tx, name, e, &candidate{priority: cmd.GetPriority(), waiter: who})
 		saveElection(tx, name, e)
 		emitElection(tx, name, e)
@@ -84,6 +87,10 @@ func Proclaim(tx Tx, cmd *logv1.Proclaim) (*logv1.ProclaimResult, *logv1.Refusal
 // leader in the same commit. If the named one is not a candidate, the term continues.
 func Resign(tx Tx, cmd *logv1.Resign) (*logv1.ResignResult, *logv1.Refusal) {
 	e := loadElection(tx, cmd.GetName())
+	if e.Pending != nil && e.Pending.Term == cmd.GetTerm() && checkHolder(tx, e.Pending.LeaseId) == nil {
+		finishHandOver(tx, cmd.GetName(), e)
+		return &logv1.ResignResult{NextTerm: e.Term, Refusal: noLeader()}, nil
+	}
 	if refusal := checkTerm(tx, e, cmd.GetTerm()); refusal != nil {
 		return nil, refusal
 	}
@@ -125,31 +132,6 @@ func CancelCampaign(tx Tx, cmd *logv1.CancelCampaign) (*logv1.CancelCampaignResu
 	return &logv1.CancelCampaignResult{}, nil
 }
 
-// HandOver ends the leader's term on behalf of an administrator (promise R6). The named
-// candidate, or the first in line if there is one, becomes the leader.
-func HandOver(tx Tx, cmd *logv1.HandOver) (*logv1.HandOverResult, *logv1.Refusal) {
-	name := cmd.GetName()
-	e := loadElection(tx, name)
-	if nobodyLeads(e) {
-		return nil, noLeader()
-	}
-	if cmd.GetTerm() != 0 {
-		if refusal := checkTerm(tx, e, cmd.GetTerm()); refusal != nil {
-			return nil, refusal
-		}
-	}
-	next, refusal := successor(tx, name, e, cmd.GetTo())
-	if refusal != nil {
-		return nil, refusal
-	}
-
-	ended := e.Term
-	recordHandOver(tx, name, e, cmd)
-	emitLostTerm(tx, name, e, "handed over", cmd.GetReason(), cmd.GetActor())
-	endTerm(tx, name, e, next)
-	return &logv1.HandOverResult{EndedTerm: ended, NextTerm: e.Term}, nil
-}
-
 // checkTerm refuses a term that is not the current one.
 func checkTerm(r Reader, e *storagev1.ElectionRecord, term int64) *logv1.Refusal {
 	if nobodyLeads(e) || sessionEnding(r, e.LeaseId) {
@@ -165,27 +147,4 @@ func checkTerm(r Reader, e *storagev1.ElectionRecord, term int64) *logv1.Refusal
 
 func noLeader() *logv1.Refusal {
 	return refuse(logv1.Reason_REASON_NO_LEADER, "nobody leads")
-}
-
-// recordHandOver records who handed over and why.
-func recordHandOver(tx Tx, name string, e *storagev1.ElectionRecord, cmd *logv1.HandOver) {
-	if e.HandOverForgetMs != 0 {
-		clearTimer(tx, Clock(e.HandOverForgetMs), timerHandOver, nameColumn(name))
-	}
-	e.HandOverReason, e.HandOverActor = cmd.GetReason(), cmd.GetActor()
-	e.HandOverForgetMs = int64(tx.Clock() + handOverMemory)
-	if user := tx.Caller().Name; user != "" {
-		e.HandOverUser, e.HandOverUserForgetMs = user, e.HandOverForgetMs
-	}
-	setTimer(tx, Clock(e.HandOverForgetMs), timerHandOver, nameColumn(name))
-}
-
-// forgetHandOver drops the record of a hand-over that is a day old.
-func forgetHandOver(tx Tx, name string, due Clock) {
-	e := loadElection(tx, name)
-	if e.HandOverForgetMs == 0 || Clock(e.HandOverForgetMs) != due {
-		return
-	}
-	e.HandOverReason, e.HandOverActor, e.HandOverForgetMs = "", "", 0
-	saveElection(tx, name, e)
 }

@@ -38,7 +38,7 @@ func loadElection(r Reader, name string) *storagev1.ElectionRecord {
 
 // saveElection writes the record of an election, or removes it if it is empty.
 func saveElection(tx Tx, name string, e *storagev1.ElectionRecord) {
-	if nobodyLeads(e) && e.Waiting == 0 && e.HandOverForgetMs == 0 {
+	if nobodyLeads(e) && e.Waiting == 0 && e.HandOverForgetMs == 0 && e.Pending == nil {
 		tx.Delete(electionKey(tx, name))
 		return
 	}
@@ -84,16 +84,21 @@ func endTerm(tx Tx, name string, e *storagev1.ElectionRecord, next *candidate) {
 	e.LeaseId, e.Term, e.Value, e.Card, e.Priority, e.Ticket = 0, 0, nil, nil, 0, 0
 
 	if next != nil {
-		electionLine.remove(tx, name, next)
-		e.Waiting--
-		beginTerm(tx, name, e, next)
-		closeTicket(tx, next.ticket, &storagev1.TicketRecord{
-			Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED,
-			Token:   e.Term,
-		})
+		elect(tx, name, e, next)
 	}
 	saveElection(tx, name, e)
 	emitElection(tx, name, e)
+}
+
+// elect makes a waiting candidate the leader.
+func elect(tx Tx, name string, e *storagev1.ElectionRecord, c *candidate) {
+	electionLine.remove(tx, name, c)
+	e.Waiting--
+	beginTerm(tx, name, e, c)
+	closeTicket(tx, c.ticket, &storagev1.TicketRecord{
+		Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED,
+		Token:   e.Term,
+	})
 }
 
 // loseTerm ends the term of a session that ends.
@@ -112,19 +117,24 @@ func successor(r Reader, name string, e *storagev1.ElectionRecord, to string) (*
 	if to == "" {
 		return firstCandidate(r, name, e), nil
 	}
-	var found *candidate
-	left := candidateSearch
-	electionLine.scan(r, name, func(c *candidate) bool {
-		if c.waiter.Card.GetIdentity() == to && leaseExists(r, c.waiter.LeaseId) {
-			found = c
-		}
-		left--
-		return found == nil && left > 0
-	})
+	found := candidatesCalled(r, name, to, 1)
 	if found == nil {
 		return nil, refuse(logv1.Reason_REASON_CANDIDATE_NOT_FOUND, "no candidate is called %q", to)
 	}
-	return found, nil
+	return found[0], nil
+}
+
+// candidatesCalled returns the first candidates with an identity, up to limit.
+func candidatesCalled(r Reader, name, identity string, limit int) (found []*candidate) {
+	left := candidateSearch
+	electionLine.scan(r, name, func(c *candidate) bool {
+		if c.waiter.Card.GetIdentity() == identity && leaseExists(r, c.waiter.LeaseId) {
+			found = append(found, c)
+		}
+		left--
+		return len(found) < limit && left > 0
+	})
+	return found
 }
 
 // firstCandidate returns the first candidate whose session is alive, nil if there is

@@ -102,7 +102,9 @@ func listGrants(r Reader, leaseID int64, from []byte) (grants []*queryv1.Grant, 
 			p := readPossession(entry)
 			g := &queryv1.Grant{Thing: ownedKinds[kind].grant, Name: p.name, Token: p.ticket, JobId: p.job, Slot: p.slot}
 			g.Token = heldToken(r, leaseID, g)
-			grants = append(grants, g)
+			if g.Token != 0 || kind != ownedMember { // a broken membership is no grant
+				grants = append(grants, g)
+			}
 		}
 		return true
 	})

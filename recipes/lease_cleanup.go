@@ -34,6 +34,7 @@ var cleanupOrder = [...]ownedKind{
 	ownedMutexWait, ownedAsk, ownedShare,
 	ownedCandidacy, ownedWait, ownedParty,
 	ownedQueueWait, ownedClaim,
+	ownedBrokenMutex, ownedBrokenShare, ownedBrokenTerm,
 }
 
 func endingKey(r Reader, leaseID int64) []byte {

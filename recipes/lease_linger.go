@@ -30,7 +30,9 @@ func lingers(r Reader, leaseID int64) bool {
 }
 
 // lingers reports whether a possession keeps others out, and so outlasts a restore.
-func (k ownedKind) lingers() bool { return ownedKinds[k].grant != 0 && k != ownedParty }
+func (k ownedKind) lingers() bool {
+	return ownedKinds[k].grant != 0 && k != ownedParty || ownedKinds[k].broken
+}
 
 // releaseAllButGrants releases the possessions of a session that do not linger, and returns their
 // number. Only a restore runs it, outside the log, so its work need not be bounded.

@@ -31,7 +31,7 @@ func ListPossessions(r Reader, q *queryv1.ListPossessions) (*queryv1.ListPossess
 	}
 	prefix := keys.I64(keys.Prefix(r.Namespace(), keys.LeaseOwns), leaseID)
 	r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
-		if !ownedKind(key[len(prefix)]).known() {
+		if kind := ownedKind(key[len(prefix)]); !kind.known() || ownedKinds[kind].broken {
 			return true
 		}
 		p := readPossession(key[len(prefix):])
@@ -71,7 +71,7 @@ func countPossessions(r Reader, leaseID int64) *queryv1.PossessionCounts {
 	counts := &queryv1.PossessionCounts{}
 	for _, entry := range ownedBy(r, leaseID, maxCountedPossessions) {
 		switch kind := ownedKind(entry[0]); {
-		case !kind.known():
+		case !kind.known() || ownedKinds[kind].broken:
 		case kind == ownedInstance:
 			counts.Instances++
 		case ownedKinds[kind].drop != nil:

@@ -1,6 +1,8 @@
 package recipes
 
 import (
+	"cmp"
+
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
@@ -65,6 +67,9 @@ func ReleaseMutex(tx Tx, cmd *logv1.ReleaseMutex) (*logv1.ReleaseMutexResult, *l
 		m = &storagev1.MutexRecord{} // rejected as after its step
 	}
 	if refusal := checkMutexToken(m, cmd.GetToken()); refusal != nil {
+		if m.Broken != nil && releaseBroken(tx, m, &logv1.HoldRef{Name: name, Token: cmd.GetToken()}) {
+			return &logv1.ReleaseMutexResult{NextToken: m.Token, Refusal: refusal}, nil
+		}
 		return nil, refusal
 	}
 	if refusal := checkHolder(tx, m.LeaseId); refusal != nil {
@@ -105,14 +110,22 @@ func CancelAcquire(tx Tx, cmd *logv1.CancelAcquire) (*logv1.CancelAcquireResult,
 	return &logv1.CancelAcquireResult{}, nil
 }
 
-// BreakMutex takes a mutex from its holder, or from those who share it, by force. A holder's
-// lock-delay applies, since the holder goes on until it learns of the break. Breaking a
-// mutex that is free in its lock-delay ends the delay.
+// BreakMutex takes a mutex from its holder, or from those who share it, by force. The next holder
+// waits for their release, or with Now only for their lock-delay. Breaking a mutex that is free in
+// its lock-delay ends the delay.
 func BreakMutex(tx Tx, cmd *logv1.BreakMutex) (*logv1.BreakMutexResult, *logv1.Refusal) {
 	name := cmd.GetName()
 	m := loadMutex(tx, name)
 	if m.Used > 0 {
 		return breakShares(tx, cmd, m)
+	}
+	if m.Broken != nil && (cmd.GetToken() == 0 || cmd.GetToken() == m.Broken.Token) {
+		if !cmd.GetNow() {
+			return nil, stillStopping()
+		}
+		tx.NextRevision()
+		endDelay(tx, name, m)
+		return &logv1.BreakMutexResult{NextToken: m.Token}, nil
 	}
 	if mutexIsFree(m) && m.DelayedUntilMs != 0 && cmd.GetToken() == 0 {
 		recordBreak(tx, name, m, cmd, m.Token, m.Card)
@@ -130,6 +143,9 @@ func BreakMutex(tx Tx, cmd *logv1.BreakMutex) (*logv1.BreakMutexResult, *logv1.R
 	victim := m.Card
 	recordBreak(tx, name, m, cmd, m.Token, m.Card)
 	emitLostMutex(tx, name, mutexHold(tx, m), "broken", cmd.GetReason(), cmd.GetActor())
+	if awaitsRelease(tx, m.LeaseId, cmd.GetNow()) {
+		delayHold(tx, name, m)
+	}
 	endHold(tx, name, m, false)
 	return &logv1.BreakMutexResult{BrokenToken: token, Holder: victim, NextToken: m.Token}, nil
 }
@@ -152,24 +168,35 @@ func reenterMutex(tx Tx, name string, m *storagev1.MutexRecord, counted bool) (*
 func breakShares(tx Tx, cmd *logv1.BreakMutex, m *storagev1.MutexRecord) (*logv1.BreakMutexResult, *logv1.Refusal) {
 	name, result := cmd.GetName(), &logv1.BreakMutexResult{}
 	slots, shares := []uint32{}, []*storagev1.MutexShareRecord{}
+	stopping := false
 	scanShares(tx, name, func(slot uint32, share *storagev1.MutexShareRecord) bool {
-		if (cmd.GetToken() == 0 || cmd.GetToken() == share.Token) && (cmd.Slot == nil || cmd.GetSlot() == slot) {
+		token := cmp.Or(share.Token, share.GetBroken().GetToken())
+		switch {
+		case cmd.GetToken() != 0 && cmd.GetToken() != token, cmd.Slot != nil && cmd.GetSlot() != slot:
+		case share.Broken != nil && !cmd.GetNow():
+			stopping = true
+		default:
 			slots, shares = append(slots, slot), append(shares, share)
 		}
 		return true
 	})
+	if len(shares) == 0 && stopping {
+		return nil, stillStopping()
+	}
 	if len(shares) == 0 {
 		return nil, refuse(logv1.Reason_REASON_NOT_HELD, "nobody shares the mutex with that token and slot")
 	}
 	recordBreak(tx, name, m, cmd, shares[0].Token, shares[0].Card)
 	result.BrokenToken, result.Holder = shares[0].Token, shares[0].Card
 	for i, share := range shares {
-		if share.LeaseId == 0 { // its lock-delay ends
-			clearTimer(tx, Clock(share.DelayedUntilMs), timerShareDelay, shareColumns(name, slots[i]))
-			removeShare(tx, name, m, slots[i], share.Units)
+		if share.LeaseId == 0 {
+			stopShareDelay(tx, name, m, slots[i], share)
 			continue
 		}
 		emitLostMutex(tx, name, shareHold(tx, slots[i], share), "broken", cmd.GetReason(), cmd.GetActor())
+		if awaitsRelease(tx, share.LeaseId, cmd.GetNow()) {
+			delayShare(tx, name, slots[i], share)
+		}
 		freeShare(tx, name, m, slots[i], share, false)
 	}
 	handOn(tx, handOver(tx, name, m)...)
@@ -195,6 +222,13 @@ func mutexIsTaken(r Reader, name string, m *storagev1.MutexRecord) *logv1.Refusa
 			refusal.Token, refusal.Holder, refusal.RetryAfterMs = hold.Token, hold.Card, hold.ExpiresInMs
 		}
 		return refusal
+	}
+	if m.Broken != nil {
+		return &logv1.Refusal{
+			Reason:       logv1.Reason_REASON_LOCK_DELAY,
+			Detail:       "the last hold was broken, and its holder has not released it yet",
+			RetryAfterMs: max(0, m.DelayedUntilMs-int64(r.Clock())),
+		}
 	}
 	if mutexIsFree(m) {
 		return &logv1.Refusal{

@@ -159,10 +159,12 @@ func ReleaseLocks(tx Tx, cmd *logv1.ReleaseLocks) (*logv1.ReleaseLocksResult, *l
 	}
 	result := &logv1.ReleaseLocksResult{}
 	var first *logv1.Refusal
+	broken := false
 	for _, hold := range cmd.GetHolds() {
 		m := loadMutex(tx, hold.GetName())
 		if refusal := checkHold(tx, m, hold); refusal != nil {
 			result.Lost = append(result.Lost, hold)
+			broken = releaseBroken(tx, m, hold) || broken
 			if first == nil {
 				first = refusal
 			}
@@ -174,7 +176,10 @@ func ReleaseLocks(tx Tx, cmd *logv1.ReleaseLocks) (*logv1.ReleaseLocksResult, *l
 		endOneHold(tx, m, hold)
 	}
 	if len(result.Lost) == len(cmd.GetHolds()) {
-		return nil, first
+		if !broken {
+			return nil, first
+		}
+		result.Refusal = first
 	}
 	return result, nil
 }

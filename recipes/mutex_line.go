@@ -261,4 +261,8 @@ func stopDelay(tx Tx, name string, m *storagev1.MutexRecord) {
 		clearTimer(tx, Clock(m.DelayedUntilMs), timerMutexDelay, nameColumn(name))
 		m.DelayedUntilMs, m.KeptFor = 0, 0
 	}
+	if m.Broken != nil {
+		disown(tx, m.Broken.LeaseId, ownedBrokenMutex, nameColumn(name))
+		m.Broken = nil
+	}
 }

@@ -90,8 +90,17 @@ func freeShare(tx Tx, name string, m *storagev1.MutexRecord, slot uint32, share 
 	until := later(tx, share.LockDelayMs)
 	setTimer(tx, until, timerShareDelay, shareColumns(name, slot))
 	save(tx, shareKey(tx, name, slot), &storagev1.MutexShareRecord{
-		Units: share.Units, Card: share.Card, DelayedUntilMs: int64(until),
+		Units: share.Units, Card: share.Card, DelayedUntilMs: int64(until), Broken: share.Broken,
 	})
+}
+
+// stopShareDelay frees the slot of a share that is in its delay. The caller saves the mutex and hands it on.
+func stopShareDelay(tx Tx, name string, m *storagev1.MutexRecord, slot uint32, share *storagev1.MutexShareRecord) {
+	clearTimer(tx, Clock(share.DelayedUntilMs), timerShareDelay, shareColumns(name, slot))
+	if share.Broken != nil {
+		disown(tx, share.Broken.LeaseId, ownedBrokenShare, brokenShareColumns(name, slot))
+	}
+	removeShare(tx, name, m, slot, share.Units)
 }
 
 func removeShare(tx Tx, name string, m *storagev1.MutexRecord, slot uint32, units int64) {
@@ -126,7 +135,7 @@ func endShareDelay(tx Tx, columns []byte) {
 		return
 	}
 	m := loadMutex(tx, name)
-	removeShare(tx, name, m, slot, share.Units)
+	stopShareDelay(tx, name, m, slot, share)
 	handOn(tx, handOver(tx, name, m)...)
 }
 

@@ -13,18 +13,21 @@ import (
 type ownedKind byte
 
 const (
-	ownedMutex     ownedKind = 1
-	ownedTerm      ownedKind = 2
-	ownedClaim     ownedKind = 3
-	ownedMutexWait ownedKind = 4
-	ownedCandidacy ownedKind = 5
-	ownedQueueWait ownedKind = 6
-	ownedInstance  ownedKind = 7
-	ownedShare     ownedKind = 8
-	ownedAsk       ownedKind = 9
-	ownedWait      ownedKind = 28
-	ownedParty     ownedKind = 29
-	ownedMember    ownedKind = 30
+	ownedMutex       ownedKind = 1
+	ownedTerm        ownedKind = 2
+	ownedClaim       ownedKind = 3
+	ownedMutexWait   ownedKind = 4
+	ownedCandidacy   ownedKind = 5
+	ownedQueueWait   ownedKind = 6
+	ownedInstance    ownedKind = 7
+	ownedShare       ownedKind = 8
+	ownedAsk         ownedKind = 9
+	ownedBrokenMutex ownedKind = 10
+	ownedBrokenShare ownedKind = 11
+	ownedBrokenTerm  ownedKind = 12
+	ownedWait        ownedKind = 28
+	ownedParty       ownedKind = 29
+	ownedMember      ownedKind = 30
 )
 
 // ownedKinds has, for each kind, the column after the name in its key, its format for
@@ -36,6 +39,7 @@ var ownedKinds = [...]struct {
 	drop   func(tx Tx, name string, ticket int64, outcome logv1.TicketOutcome, detail string)
 	lose   func(tx Tx, p possession, end sessionEnd)
 	grant  logv1.Thing // the resource type, if the possession is a grant
+	broken bool        // it is no grant any more, but others wait for its release
 }{
 	ownedMutex:     {called: "mutex/%[1]s", lose: loseMutex, grant: logv1.Thing_THING_MUTEX},
 	ownedTerm:      {called: "election/%[1]s", lose: loseTerm, grant: logv1.Thing_THING_ELECTION},
@@ -49,6 +53,10 @@ var ownedKinds = [...]struct {
 	ownedMember:    {called: "member of partitions/%[1]s", lose: loseMembership, grant: logv1.Thing_THING_PARTITION},
 	ownedShare:     {column: askColumn, called: "shares mutex/%[1]s", lose: loseShare, grant: logv1.Thing_THING_MUTEX},
 	ownedAsk:       {column: askColumn, called: "waits for mutex/%[1]s", drop: dropMutexWaiter},
+
+	ownedBrokenMutex: {called: "has not released the broken mutex/%[1]s", lose: loseBrokenMutex, broken: true},
+	ownedBrokenShare: {column: askColumn, called: "has not released the broken mutex/%[1]s", lose: loseBrokenShare, broken: true},
+	ownedBrokenTerm:  {called: "has not resigned from election/%[1]s", lose: loseBrokenTerm, broken: true},
 }
 
 // ownedColumn is the column after the name in the key of a possession.

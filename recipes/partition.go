@@ -33,6 +33,10 @@ func JoinGroup(tx Tx, cmd *logv1.JoinGroup) (*logv1.JoinGroupResult, *logv1.Refu
 		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "%d partitions and a weight of %d are not between 1 and %d and 1 and %d", of, weight, maxPartitions, maxWeight)
 	}
 	g := loadGroup(tx, name)
+	if g.broken(tx, leaseID) { // a session has one membership, so the broken one has stopped
+		g.dismiss(tx, leaseID)
+		g = loadGroup(tx, name)
+	}
 	if g.GetMembers() > 0 && g.GetOf() != of {
 		refusal := refuse(logv1.Reason_REASON_PARTITIONS_DIFFER, "the members divide %d partitions, not %d", g.GetOf(), of)
 		refusal.Value = int64(g.GetOf())
@@ -62,6 +66,10 @@ func JoinGroup(tx Tx, cmd *logv1.JoinGroup) (*logv1.JoinGroupResult, *logv1.Refu
 func LeaveGroup(tx Tx, cmd *logv1.LeaveGroup) (*logv1.LeaveGroupResult, *logv1.Refusal) {
 	g, refusal := groupOf(tx, cmd.GetName(), cmd.GetLeaseId())
 	if refusal != nil {
+		if g = loadGroup(tx, cmd.GetName()); g.broken(tx, cmd.GetLeaseId()) && checkHolder(tx, cmd.GetLeaseId()) == nil {
+			g.dismiss(tx, cmd.GetLeaseId())
+			return &logv1.LeaveGroupResult{Refusal: refusal}, nil
+		}
 		return nil, refusal
 	}
 	g.dismiss(tx, cmd.GetLeaseId())
@@ -89,9 +97,14 @@ func YieldPartitions(tx Tx, cmd *logv1.YieldPartitions) (*logv1.YieldPartitionsR
 	return &logv1.YieldPartitionsResult{}, nil
 }
 
-// BreakMembership ends a membership on behalf of an administrator, and reassigns its partitions.
+// BreakMembership ends a membership on behalf of an administrator. Its partitions are reassigned when the
+// member leaves, or after one TTL of its session (promise R6).
 func BreakMembership(tx Tx, cmd *logv1.BreakMembership) (*logv1.BreakMembershipResult, *logv1.Refusal) {
 	g := loadGroup(tx, cmd.GetName())
+	if cmd.GetNow() && g.broken(tx, cmd.GetLeaseId()) {
+		g.dismiss(tx, cmd.GetLeaseId())
+		return &logv1.BreakMembershipResult{}, nil
+	}
 	m := g.member(tx, cmd.GetLeaseId())
 	if m == nil {
 		return nil, noMember(cmd.GetLeaseId())
@@ -99,7 +112,14 @@ func BreakMembership(tx Tx, cmd *logv1.BreakMembership) (*logv1.BreakMembershipR
 	emitShare(tx, &queryv1.LostEvent{
 		Name: g.name, LeaseId: cmd.GetLeaseId(), Token: m.GetChangedRevision(), Cause: "broken", Reason: cmd.GetReason(), Actor: cmd.GetActor(),
 	})
-	g.dismiss(tx, cmd.GetLeaseId())
+	if !awaitsRelease(tx, cmd.GetLeaseId(), cmd.GetNow()) {
+		g.dismiss(tx, cmd.GetLeaseId())
+		return &logv1.BreakMembershipResult{}, nil
+	}
+	tx.NextRevision()
+	m.BrokenUntilMs = int64(later(tx, stopTime(tx, cmd.GetLeaseId())))
+	setTimer(tx, Clock(m.BrokenUntilMs), timerBrokenMember, g.timerColumns(cmd.GetLeaseId()))
+	save(tx, g.memberKey(tx, cmd.GetLeaseId()), m)
 	return &logv1.BreakMembershipResult{}, nil
 }
 
@@ -162,14 +182,27 @@ func loadGroup(r Reader, name string) *group {
 	return g
 }
 
-// member returns the record of a member, nil if the session is none.
-func (g *group) member(r Reader, leaseID int64) *storagev1.GroupMemberRecord {
+// record returns the record of a membership, which is empty if there is none.
+func (g *group) record(r Reader, leaseID int64) *storagev1.GroupMemberRecord {
 	m := &storagev1.GroupMemberRecord{}
-	if !load(r, g.memberKey(r, leaseID), m) {
-		return nil
-	}
+	load(r, g.memberKey(r, leaseID), m)
 	return m
 }
+
+// member returns the record of a member, nil if the session is none.
+func (g *group) member(r Reader, leaseID int64) *storagev1.GroupMemberRecord {
+	if m := g.record(r, leaseID); m.GetTicket() != 0 && m.GetBrokenUntilMs() == 0 {
+		return m
+	}
+	return nil
+}
+
+// broken reports whether a session's membership was broken, and still keeps its partitions from others.
+func (g *group) broken(r Reader, leaseID int64) bool {
+	return g.record(r, leaseID).GetBrokenUntilMs() != 0
+}
+
+func (g *group) timerColumns(leaseID int64) []byte { return keys.I64(nameColumn(g.name), leaseID) }
 
 // groupOf returns a group to the owner of a member.
 func groupOf(r Reader, name string, leaseID int64) (*group, *logv1.Refusal) {
@@ -220,6 +253,9 @@ func (g *group) postpone(tx Tx) bool {
 // remove takes a member off the record, and with the last one the whole group. The partitions
 // of the others stay as they are until divide.
 func (g *group) remove(tx Tx, leaseID int64) {
+	if until := g.record(tx, leaseID).GetBrokenUntilMs(); until != 0 {
+		clearTimer(tx, Clock(until), timerBrokenMember, g.timerColumns(leaseID))
+	}
 	tx.Delete(g.memberKey(tx, leaseID))
 	if g.Members--; g.GetMembers() > 0 {
 		save(tx, g.key(tx), &g.GroupRecord)

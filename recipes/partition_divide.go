@@ -31,7 +31,7 @@ func (m *groupMember) surplus() int64 { return max(0, int64(len(m.has))-m.GetQuo
 func (g *group) divide(tx Tx) {
 	all, free := g.read(tx)
 	members := slices.DeleteFunc(all, func(m *groupMember) bool {
-		return m.GetTicket() > g.GetSettled() || !leaseExists(tx, m.leaseID)
+		return m.GetTicket() > g.GetSettled() || m.GetBrokenUntilMs() != 0 || !leaseExists(tx, m.leaseID)
 	})
 	if len(members) == 0 {
 		return
@@ -134,7 +134,7 @@ func (g *group) read(r Reader) (members []*groupMember, free []uint32) {
 // unless an earlier format wrote its record.
 func (g *group) readMember(r Reader, leaseID int64) *groupMember {
 	m := &groupMember{leaseID: leaseID}
-	if !load(r, g.memberKey(r, leaseID), &m.GroupMemberRecord) {
+	if !load(r, g.memberKey(r, leaseID), &m.GroupMemberRecord) || m.GetBrokenUntilMs() != 0 {
 		return nil
 	}
 	spans := m.GetSpans()

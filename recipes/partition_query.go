@@ -1,6 +1,8 @@
 package recipes
 
 import (
+	"slices"
+
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -12,6 +14,7 @@ func GetGroup(r Reader, q *queryv1.GetGroup) (*queryv1.GetGroupResult, *logv1.Re
 	var members []*groupMember
 	if q.GetLeaseId() == 0 {
 		members, _ = g.read(r)
+		members = slices.DeleteFunc(members, func(m *groupMember) bool { return m.GetBrokenUntilMs() != 0 })
 	} else if m := g.readMember(r, q.GetLeaseId()); m != nil && !sessionEnding(r, m.leaseID) {
 		members = append(members, m)
 	} else {

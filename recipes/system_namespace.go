@@ -45,6 +45,8 @@ func CreateNamespace(tx Tx, cmd *logv1.CreateNamespace) (*logv1.CreateNamespaceR
 		State:     logv1.Namespace_STATE_ACTIVE,
 		CreatedMs: tx.WallMS(),
 		Quota:     quotaOrNone(cmd.GetQuota()),
+
+		DefaultRetention: since(tx, format17),
 	}
 	if shard := new(logv1.Shard); load(tx, shardKey(tx, rec.GetShardId()), shard) {
 		saveShard(tx, shard) // with a new version, so that a drop of the empty shard is rejected
@@ -207,6 +209,7 @@ func namespaceInfo(name string, rec *storagev1.PlacementRecord) *logv1.Namespace
 		OwnShard:  rec.GetOwnShard(),
 		Protected: rec.GetProtected(),
 
-		FirstRevision: rec.GetFirstRevision(),
+		FirstRevision:    rec.GetFirstRevision(),
+		DefaultRetention: rec.GetDefaultRetention(),
 	}
 }

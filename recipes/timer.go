@@ -25,6 +25,8 @@ const (
 	timerRate         timerKind = 32 // name: the bucket may be full
 	timerShareDelay   timerKind = 12 // name, slot u32: the lock-delay ends
 	timerQueueWake    timerKind = 13 // queue name: a pause ends, or waiting workers can be served
+	timerNextTerm     timerKind = 14 // name: a handover stops waiting for the former leader
+	timerBrokenMember timerKind = 35 // name, lease i64: a break stops waiting for the member
 	timerCleanup      timerKind = 31 // lease i64: a session that has ended still owns something
 	timerPlace        timerKind = 33 // name, ticket i64
 	timerSettle       timerKind = 34 // name: members of a group have come or gone
@@ -198,6 +200,11 @@ func fire(tx Tx, timer dueTimer) {
 		cleanUp(tx, columnI64(columns))
 	case timerHandOver:
 		forgetHandOver(tx, timerName(columns), timer.due)
+	case timerNextTerm:
+		finishHandOver(tx, timerName(columns), loadElection(tx, timerName(columns)))
+	case timerBrokenMember:
+		name, leaseID := timerNumber(columns)
+		loadGroup(tx, name).dismiss(tx, leaseID)
 	case timerPlace:
 		timeOut(tx, columns, dropPlace)
 	case timerSettle:
@@ -221,15 +228,17 @@ func timerName(columns []byte) string {
 
 // timeOut ends a wait whose bound has passed.
 func timeOut(tx Tx, columns []byte, drop func(Tx, string, int64, logv1.TicketOutcome, string)) {
+	name, ticket := timerNumber(columns)
+	drop(tx, name, ticket, logv1.TicketOutcome_TICKET_OUTCOME_TIMED_OUT, "")
+}
+
+// timerNumber decodes a name, and a ticket or a lease.
+func timerNumber(columns []byte) (string, int64) {
 	name, rest, err := keys.ReadName(columns)
 	if err != nil {
 		panic(fmt.Sprintf("recipes: timer columns %x: %v", columns, err))
 	}
-	ticket, _, err := keys.ReadI64(rest)
-	if err != nil {
-		panic(fmt.Sprintf("recipes: timer columns %x: %v", columns, err))
-	}
-	drop(tx, name, ticket, logv1.TicketOutcome_TICKET_OUTCOME_TIMED_OUT, "")
+	return name, columnI64(rest)
 }
 
 func timerJob(columns []byte) (string, uint64) {

@@ -1,6 +1,8 @@
 package recipes
 
 import (
+	"cmp"
+
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -176,10 +178,10 @@ func (p *txnPlan) runOp(tx Tx, i int, op *logv1.TxnOp, left *int) (*logv1.TxnOpR
 		return &logv1.TxnOpResult{Result: &logv1.TxnOpResult_NackJob{NackJob: done}}, refusal
 	case *logv1.TxnOp_ReleaseLocks:
 		done, refusal := ReleaseLocks(tx, body.ReleaseLocks)
-		return &logv1.TxnOpResult{Result: &logv1.TxnOpResult_ReleaseLocks{ReleaseLocks: done}}, refusal
+		return &logv1.TxnOpResult{Result: &logv1.TxnOpResult_ReleaseLocks{ReleaseLocks: done}}, cmp.Or(refusal, done.GetRefusal())
 	case *logv1.TxnOp_Resign:
 		done, refusal := Resign(tx, body.Resign)
-		return &logv1.TxnOpResult{Result: &logv1.TxnOpResult_Resign{Resign: done}}, refusal
+		return &logv1.TxnOpResult{Result: &logv1.TxnOpResult_Resign{Resign: done}}, cmp.Or(refusal, done.GetRefusal())
 	}
 	panic("recipes: an operation of a transaction was not checked")
 }

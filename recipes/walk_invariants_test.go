@@ -48,6 +48,9 @@ func (w *walker) checkMutexes() {
 		if m.GetLeaseId() != 0 && m.GetDelayedUntilMs() != 0 {
 			w.Fatalf("mutex %s is held within its lock-delay", name)
 		}
+		if m.GetBroken() != nil && (m.GetDelayedUntilMs() == 0 || m.GetLeaseId() != 0 || m.GetUsed() != 0) {
+			w.Fatalf("mutex %s does not wait for the release of its broken hold", name)
+		}
 	}
 }
 
@@ -75,6 +78,9 @@ func (w *walker) checkElections() {
 		if e.GetWaiting() != waiting[name] {
 			w.Fatalf("election %s counts %d candidates and has %d", name, e.GetWaiting(), waiting[name])
 		}
+		if e.GetPending() != nil && e.GetLeaseId() != 0 {
+			w.Fatalf("election %s does not wait for its former leader", name)
+		}
 		delete(waiting, name)
 	}
 	if len(waiting) > 0 {
@@ -89,19 +95,19 @@ func (w *walker) checkPossessions() {
 	var things int
 	for _, rec := range w.state.Records(walkNamespace, keys.Mutex) {
 		var m storagev1.MutexRecord
-		if w.decode(rec, &m); m.GetLeaseId() != 0 {
+		if w.decode(rec, &m); m.GetLeaseId() != 0 || m.GetBroken() != nil {
 			things++
 		}
 	}
 	for _, rec := range w.state.Records(walkNamespace, keys.Election) {
 		var e storagev1.ElectionRecord
-		if w.decode(rec, &e); e.GetLeaseId() != 0 {
+		if w.decode(rec, &e); e.GetLeaseId() != 0 || e.GetPending() != nil {
 			things++
 		}
 	}
 	for _, rec := range w.state.Records(walkNamespace, keys.MutexShare) {
 		var share storagev1.MutexShareRecord
-		if w.decode(rec, &share); share.GetLeaseId() != 0 {
+		if w.decode(rec, &share); share.GetLeaseId() != 0 || share.GetBroken() != nil {
 			things++
 		}
 	}

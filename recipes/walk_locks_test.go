@@ -34,7 +34,7 @@ func (w *walker) lockCommand() *logv1.Command {
 	case 18:
 		return w.command()
 	case 19, 20:
-		cmd.Body = &logv1.Command_BreakMutex{BreakMutex: &logv1.BreakMutex{Name: name, Token: w.pick(w.tokens) * w.rand.Int64N(2)}}
+		cmd.Body = &logv1.Command_BreakMutex{BreakMutex: &logv1.BreakMutex{Name: name, Token: w.pick(w.tokens) * w.rand.Int64N(2), Now: w.rand.IntN(2) == 0}}
 	case 21, 22:
 		cmd.Body = &logv1.Command_CancelAcquire{CancelAcquire: &logv1.CancelAcquire{Name: name, LeaseId: lease}}
 	case 0, 1, 2, 3, 4:

@@ -93,7 +93,7 @@ func (w *walker) command() *logv1.Command {
 	case 18, 19:
 		cmd.Body = &logv1.Command_CancelAcquire{CancelAcquire: &logv1.CancelAcquire{Name: name, Ticket: w.pick(w.tickets), LeaseId: lease}}
 	case 20:
-		cmd.Body = &logv1.Command_BreakMutex{BreakMutex: &logv1.BreakMutex{Name: name, Token: w.pick(w.tokens) * w.rand.Int64N(2)}}
+		cmd.Body = &logv1.Command_BreakMutex{BreakMutex: &logv1.BreakMutex{Name: name, Token: w.pick(w.tokens) * w.rand.Int64N(2), Now: w.rand.IntN(2) == 0}}
 	case 21, 22, 23, 24, 25:
 		cmd.Body = &logv1.Command_Campaign{Campaign: &logv1.Campaign{
 			Name: name, LeaseId: lease, WaitMs: wait, Priority: int32(w.rand.IntN(3)) - 1,
@@ -104,7 +104,7 @@ func (w *walker) command() *logv1.Command {
 	case 28, 29:
 		cmd.Body = &logv1.Command_CancelCampaign{CancelCampaign: &logv1.CancelCampaign{Name: name, Ticket: w.pick(w.tickets), LeaseId: lease}}
 	case 30:
-		cmd.Body = &logv1.Command_HandOver{HandOver: &logv1.HandOver{Name: name, Reason: "walk", Actor: "test"}}
+		cmd.Body = &logv1.Command_HandOver{HandOver: &logv1.HandOver{Name: name, Reason: "walk", Actor: "test", Now: w.rand.IntN(2) == 0}}
 	case 31:
 		cmd.Body = &logv1.Command_Proclaim{Proclaim: &logv1.Proclaim{Name: name, Term: w.pick(w.tokens), Value: []byte("v")}}
 	}

@@ -77,7 +77,7 @@ func planBreakMembership(req *conclavev1.BreakMembershipRequest) (out change[*co
 		c.reason("reason", req.GetReason())
 		c.optionalName("actor", req.GetActor())
 	})
-	broken := &logv1.BreakMembership{Name: req.GetName(), LeaseId: req.GetLeaseId(), Reason: req.GetReason(), Actor: req.GetActor()}
+	broken := &logv1.BreakMembership{Name: req.GetName(), LeaseId: req.GetLeaseId(), Reason: req.GetReason(), Actor: req.GetActor(), Now: req.GetNow()}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_BreakMembership{BreakMembership: broken}}
 	out.respond = func(*logv1.Result) *conclavev1.BreakMembershipResponse { return &conclavev1.BreakMembershipResponse{} }
 	return out, err

@@ -93,11 +93,20 @@ func (c *Client) Groups(ctx context.Context, prefix string) iter.Seq2[*GroupInfo
 	}, (*conclavev1.ListGroupsResponse).GetGroups, groupFrom, "list groups")
 }
 
-// Break removes a session from the group. Its partitions are reassigned immediately, so only a guard
-// stops its late writes. Reason and actor are part of the cause of its context.
+// Break removes a session from the group. Its guards fail at once, and its partitions are reassigned when
+// it has left, or after one TTL. Reason and actor are part of the cause of its context.
 func (g *GroupAdmin) Break(ctx context.Context, member LeaseID, reason, actor string) error {
+	return g.breakMember(ctx, member, reason, actor, false)
+}
+
+// BreakNow is Break without waiting for the member, who may still be running.
+func (g *GroupAdmin) BreakNow(ctx context.Context, member LeaseID, reason, actor string) error {
+	return g.breakMember(ctx, member, reason, actor, true)
+}
+
+func (g *GroupAdmin) breakMember(ctx context.Context, member LeaseID, reason, actor string, now bool) error {
 	req := &conclavev1.BreakMembershipRequest{
-		Namespace: g.client.namespaceAddress(), Name: g.name, LeaseId: int64(member), Reason: reason, Actor: actor,
+		Namespace: g.client.namespaceAddress(), Name: g.name, LeaseId: int64(member), Reason: reason, Actor: actor, Now: now,
 	}
 	_, err := mutate(ctx, g.client, procedures.BreakMembership, req, &req.RequestId)
 	return withOp(err, "break a membership of group %q", g.name)

@@ -50,7 +50,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 		c.Body = &logv1.Command_CancelAcquire{CancelAcquire: &logv1.CancelAcquire{Name: g.mutex(), Ticket: g.token()}}
 	},
 	"break_mutex": func(g *generator, c *logv1.Command) {
-		c.Body = &logv1.Command_BreakMutex{BreakMutex: &logv1.BreakMutex{Name: g.mutex(), Reason: "stuck", Actor: "me"}}
+		c.Body = &logv1.Command_BreakMutex{BreakMutex: &logv1.BreakMutex{Name: g.mutex(), Reason: "stuck", Actor: "me", Now: g.chance()}}
 	},
 	"add_counter": func(g *generator, c *logv1.Command) {
 		most := int64(20)
@@ -134,7 +134,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 			Name: g.queue(), LeaseId: g.lease(), Partitions: []*logv1.PartitionRange{{First: partition, Last: partition, Token: g.token()}}}}
 	},
 	"break_membership": func(g *generator, c *logv1.Command) {
-		c.Body = &logv1.Command_BreakMembership{BreakMembership: &logv1.BreakMembership{Name: g.queue(), LeaseId: g.lease(), Reason: "stuck"}}
+		c.Body = &logv1.Command_BreakMembership{BreakMembership: &logv1.BreakMembership{Name: g.queue(), LeaseId: g.lease(), Reason: "stuck", Now: g.chance()}}
 	},
 	"acquire_locks": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_AcquireLocks{AcquireLocks: &logv1.AcquireLocks{
@@ -173,7 +173,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	},
 	"hand_over": func(g *generator, c *logv1.Command) {
 		name := g.vote()
-		c.Body = &logv1.Command_HandOver{HandOver: &logv1.HandOver{Name: name, Reason: "upgrade", Actor: "me", Term: g.sometimes(g.hold(name))}}
+		c.Body = &logv1.Command_HandOver{HandOver: &logv1.HandOver{Name: name, Reason: "upgrade", Actor: "me", Term: g.sometimes(g.hold(name)), Now: g.chance()}}
 	},
 	"enqueue": func(g *generator, c *logv1.Command) {
 		job := g.enqueue()

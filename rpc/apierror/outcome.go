@@ -1,6 +1,7 @@
 package apierror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,10 @@ func Decided(ctx context.Context, result *logv1.Result, err error) (*logv1.Resul
 	if err != nil {
 		return nil, Undecided(ctx, err)
 	}
-	if refusal := result.GetRefusal(); refusal != nil {
+	// The release of a broken grant lets the successor in, but its caller must learn of the loss.
+	refusal := cmp.Or(result.GetRefusal(), result.GetReleaseMutex().GetRefusal(), result.GetReleaseLocks().GetRefusal(),
+		result.GetResign().GetRefusal(), result.GetLeaveGroup().GetRefusal())
+	if refusal != nil {
 		return nil, &api.RefusedError{Refusal: refusal}
 	}
 	return result, nil

@@ -123,7 +123,7 @@ export class Sandbox implements AsyncDisposable {
 
   /** Takes a lock from its holders, as an administrator would. */
   async breakLock(name: string): Promise<void> {
-    await this.#admin.api(MutexService).breakMutex({ name, reason: "test" });
+    await this.#admin.api(MutexService).breakMutex({ name, reason: "test", now: true });
   }
 
   /**

@@ -41,6 +41,7 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 		if id := cmd.GetNamespaceId(); id > api.DefaultNamespaceID {
 			cmd.FirstRevision = r.catalog.NamespaceByID(id).GetFirstRevision()
 		}
+		r.omitNow(cmd)
 		size += cmd.SizeVT()
 	}
 	encoded := make([]byte, size)
@@ -65,6 +66,22 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 	began := time.Now()
 	all.run(ctx)
 	r.proposals.Latency.Observe(time.Since(began))
+}
+
+// omitNow lets a break or a handover with Now succeed before format 17 is active, where none of them waits.
+func (r *Router) omitNow(cmd *logv1.Command) {
+	var now *bool
+	switch body := cmd.GetBody().(type) {
+	case *logv1.Command_BreakMutex:
+		now = &body.BreakMutex.Now
+	case *logv1.Command_HandOver:
+		now = &body.HandOver.Now
+	case *logv1.Command_BreakMembership:
+		now = &body.BreakMembership.Now
+	default:
+		return
+	}
+	*now = *now && r.catalog.Format() >= 17
 }
 
 // ProposeSystem proposes a command to the system shard and returns a rejection as an

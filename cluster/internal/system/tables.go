@@ -40,7 +40,8 @@ func (t *Tables) finishPending(ctx context.Context) bool {
 	for _, ns := range t.catalog.Deleting() {
 		settled = t.finishDeletion(ctx, ns) == nil && settled
 	}
-	if t.catalog.NamespaceByID(api.DefaultNamespaceID) == nil {
+	// Until this node has registered, it assumes the oldest command format, which gives a namespace other defaults.
+	if t.catalog.NamespaceByID(api.DefaultNamespaceID) == nil && t.catalog.Node(t.catalog.Identity().Name).GetFormat() != 0 {
 		err := t.createDefault(ctx)
 		var refusal *api.RefusedError
 		settled = settled && (err == nil || errors.As(err, &refusal))

@@ -10,10 +10,14 @@ import { Badge, Card, Command, Empty, Facts, MissingPage, More, ownerFacts, Tag,
 import { type Column, Table } from "../ui/table";
 import { age, identity, optional, SessionLink, Text, textOf, ValueBlock, When } from "../ui/text";
 
-/** Ends a term. Without a candidate's identity, the first one leads. */
-function handOver({ term, card, leaseId }: Leader, hasCandidates: boolean, to?: string): Action {
+/** Ends a term. Without a chosen candidate, the first one leads. */
+function handOver({ term, card, leaseId }: Leader, hasCandidates: boolean, chosen?: Candidate, all: Candidate[] = []): Action {
   const { namespace, name } = route.value;
-  const next = to ? <><Text of={to} chip /> leads next.</> : hasCandidates ? "The first candidate leads next." : "There is no candidate, so the election will have no leader.";
+  const unique = all.filter((c) => c.card?.identity === chosen?.card?.identity).length === 1;
+  const to = (unique && chosen?.card?.identity) || undefined;
+  const toLeaseId = to ? undefined : chosen?.leaseId;
+  const successor = chosen ? <Text of={identity(chosen.card, chosen.leaseId)} chip /> : "The first candidate";
+  const next = hasCandidates ? <>{successor} leads once it has stopped, or after one TTL.</> : "There is no candidate, so the election will have no leader.";
   return {
     title: <>Hand over <Text of={name} chip /></>,
     body: (
@@ -24,10 +28,10 @@ function handOver({ term, card, leaseId }: Leader, hasCandidates: boolean, to?: 
     confirm: "Hand over",
     destructive: true,
     reason: "required",
-    command: (reason) => commandLine(namespace, "election resign", [name], { term, to, reason }),
+    command: (reason) => commandLine(namespace, "election resign", [name], { term, to, "to-session": toLeaseId, reason }),
     run: async (steps, reason) => {
-      const { nextTerm } = await steps.run((requestId) => elections.handOver({ namespace, requestId, name, term, to, reason, actor: actor() }));
-      return nextTerm ? `Term ${nextTerm} has begun.` : "The term has ended, and there is no leader.";
+      const { nextTerm } = await steps.run((requestId) => elections.handOver({ namespace, requestId, name, term, to, toLeaseId, reason, actor: actor() }));
+      return nextTerm ? `Term ${nextTerm} has begun.` : "The term has ended.";
     },
   };
 }
@@ -49,7 +53,7 @@ export function ElectionScreen(): JSX.Element {
       class: "number",
       cell: (c) =>
         leader && (
-          <ActionButton needs={["admin", "election", name]} unless={!c.card?.identity && "Only a candidate with an identity can be chosen."} action={() => handOver(leader, true, c.card?.identity)}>
+          <ActionButton needs={["admin", "election", name]} action={() => handOver(leader, true, c, election.candidates)}>
             Make leader…
           </ActionButton>
         ),

@@ -21,8 +21,8 @@ function breakHold(mutex: Mutex, hold: MutexHold): Action {
     title: <>Break the hold of <Text of={name} chip /></>,
     body: (
       <p>
-        <Text of={identity(hold.card, hold.leaseId)} chip /> loses the lock, and writes that are guarded by token {String(token)} are rejected. Work that it does without
-        that guard may go on. If this hold has already ended, nothing is broken.
+        <Text of={identity(hold.card, hold.leaseId)} chip /> loses the lock, and writes that are guarded by token {String(token)} are rejected. The next holder waits until it
+        has stopped, or for one TTL. If this hold has already ended, nothing is broken.
       </p>
     ),
     confirm: "Break lock",

@@ -12,7 +12,7 @@ import (
 //
 //   - every hold has a valid token, and the service accepts it as a guard while its holder
 //     believes in it, unless it was broken;
-//   - nobody gets a hold during a conflicting one, unless one of them was broken;
+//   - nobody gets a hold during a conflicting one, unless one of them was a claim that was canceled;
 //   - a later conflicting hold of another session has a higher token, unless it was broken;
 //   - a guarded write that starts after a break was acknowledged is rejected;
 //   - no holder believes in a hold one TTL after its break was acknowledged, even if the
@@ -104,6 +104,8 @@ func (c *contest) hold(i int) {
 				c.violation([]int{o, i}, "the %s %q was held with the token %d after %d", g.Recipe, g.Name, other.Grant.Token, g.Token)
 			}
 		case !other.Succeeded && other.Grant.Token < g.Token: // a late response, already known to be lost
+		case g.Recipe != "claim":
+			c.violation([]int{o, i}, "the %s %q had two holders, with the tokens %d and %d", g.Recipe, g.Name, g.Token, other.Grant.Token)
 		case !c.mayBeBroken(r, other.Call) && !c.mayBeBroken(other, other.Call):
 			c.violation([]int{o, i}, "the %s %q had two holders without a break, with the tokens %d and %d", g.Recipe, g.Name, g.Token, other.Grant.Token)
 		}

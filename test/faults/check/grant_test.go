@@ -23,17 +23,18 @@ func TestGrants(t *testing.T) {
 		records records
 		want    string
 	}{
-		"bounded overlap":       {records{held(1, 0, 119), accepted(1, 1, 2), broken(1, 10, 20), rejected(1, 21, 22), held(2, 30, 200)}, ""},
-		"unacknowledged break":  {records{held(1, 0, 500), maybeBroken(1, 10, 20), accepted(1, 21, 22), held(2, 30, 200)}, ""},
-		"late and known lost":   {records{held(2, 30, 200), held(1, 150, 150)}, ""},
-		"overlap of a TTL":      {records{held(1, 0, 120), broken(1, 10, 20)}, "still held"},
-		"grant after its break": {records{broken(1, 10, 20), held(1, 110, 130)}, "still held"},
-		"write after a break":   {records{broken(1, 10, 20), accepted(1, 21, 22)}, "accepted after the break"},
-		"repeated token":        {records{held(2, 0, 10), held(2, 20, 30)}, "token 2 after 2"},
-		"zero token":            {records{held(0, 5, 5)}, "token 0"},
-		"no grant":              {records{held(1, 0, 50), rejected(1, 10, 20)}, "without a grant"},
-		"two holders":           {records{held(1, 0, 50), held(2, 40, 40)}, "two holders"},
-		"overlap, then a break": {records{held(1, 0, 50), held(2, 10, 60), broken(1, 30, 40)}, "two holders"},
+		"a successor that waits": {records{held(1, 0, 119), accepted(1, 1, 2), broken(1, 10, 20), rejected(1, 21, 22), held(2, 120, 200)}, ""},
+		"overlap after a break":  {records{held(1, 0, 119), broken(1, 10, 20), held(2, 30, 200)}, "two holders"},
+		"unacknowledged break":   {records{held(1, 0, 500), maybeBroken(1, 10, 20), accepted(1, 21, 22), held(2, 501, 600)}, ""},
+		"late and known lost":    {records{held(2, 30, 200), held(1, 150, 150)}, ""},
+		"overlap of a TTL":       {records{held(1, 0, 120), broken(1, 10, 20)}, "still held"},
+		"grant after its break":  {records{broken(1, 10, 20), held(1, 110, 130)}, "still held"},
+		"write after a break":    {records{broken(1, 10, 20), accepted(1, 21, 22)}, "accepted after the break"},
+		"repeated token":         {records{held(2, 0, 10), held(2, 20, 30)}, "token 2 after 2"},
+		"zero token":             {records{held(0, 5, 5)}, "token 0"},
+		"no grant":               {records{held(1, 0, 50), rejected(1, 10, 20)}, "without a grant"},
+		"two holders":            {records{held(1, 0, 50), held(2, 40, 40)}, "two holders"},
+		"overlap, then a break":  {records{held(1, 0, 50), held(2, 10, 60), broken(1, 30, 40)}, "two holders"},
 	} {
 		tally := newTally("grant", test.records)
 		checkGrants(open(test.records, Options{}), tally)

@@ -13,7 +13,7 @@ import (
 const (
 	breakRounds = 4 // per second
 	// breakHold is how long a victim keeps a broken hold unless the SDK ends it: longer than
-	// the overlap that a break allows.
+	// its successor waits.
 	breakHold = contestTTL + 500*time.Millisecond
 )
 
@@ -30,7 +30,7 @@ const (
 )
 
 // breaks: an administrator breaks the holds of every recipe in every situation, and tries their
-// tokens before and after. A rival takes over while the victim keeps its hold as long as it can.
+// tokens before and after. A rival waits to take over, while the victim keeps its hold as long as it can.
 func breaks(l *Load) finish {
 	for i, c := range l.hire(history.Breaks, mix{clients: len(recipes), rate: breakRounds}) {
 		l.clients.Go(func() {

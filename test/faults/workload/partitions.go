@@ -158,5 +158,5 @@ func (s *sharer) oust(group string) {
 	victim := info.Members[s.rand.IntN(len(info.Members))].Lease
 	r := s.begin(history.MembershipBroken)
 	r.Key, r.Lease = group, int64(victim)
-	s.changed(&r, admin.Group(group).Break(ctx, victim, "somebody else has its turn", "the load"))
+	s.changed(&r, admin.Group(group).BreakNow(ctx, victim, "somebody else has its turn", "the load"))
 }

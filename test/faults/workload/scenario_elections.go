@@ -59,7 +59,7 @@ func electionOrder(t *trial) {
 	t.Equal("K6", "the revision of a write with a resignation", last.Revision, before+1)
 	t.Equal("R1", "the revision that began the next term", must(terms["c"]()).Number(), last.Revision)
 
-	must(e.HandOver(ctx, "f", "maintenance", "operator"))
+	must(e.HandOverWith(ctx, conclave.HandOverOptions{To: "f", Reason: "maintenance", Actor: "operator", Now: true}))
 	t.Equal("E8", "the order after a handover", line(), "f:eb")
 	info := must(e.Info(ctx))
 	t.Equal("R6", "the record of the handover", info.HandOverActor+" "+info.HandOverReason, "operator maintenance")

@@ -60,7 +60,7 @@ func mutexRules(t *trial) {
 	began := time.Now()
 	must(admin.Break(ctx, "stuck", "operator", conclave.OnlyToken(next.Token())))
 	info := must(admin.Info(ctx))
-	must(admin.Break(ctx, "it has exited", "operator"))
+	must(admin.Break(ctx, "it has exited", "operator", conclave.Immediately()))
 	if time.Since(began) > 50*time.Second {
 		t.OK(errAbandoned)
 	}

@@ -144,7 +144,7 @@ func (w *lockWalk) release() {
 	case 0:
 		w.OK(r.session.Close(w.ctx))
 	case 1:
-		only := []conclave.BreakOption{conclave.OnlyToken(hold.Token())}
+		only := []conclave.BreakOption{conclave.OnlyToken(hold.Token()), conclave.Immediately()}
 		if r.units > 0 {
 			only = append(only, conclave.OnlySlot(hold.Slot()))
 		}

@@ -54,7 +54,9 @@ func (t *timing) lockDelay(lock func(*conclave.Session, string, ...conclave.Mute
 	}
 	t.OK(context.Cause(holder.Context())) // the SDK revokes a lost session, which starts no delay
 	if !expires {
-		t.during(func() error { return errOf(t.sdk.BreakMutex(t.ctx, t.name, "measured", "timers")) })
+		t.during(func() error {
+			return errOf(t.sdk.BreakMutex(t.ctx, t.name, "measured", "timers", conclave.Immediately()))
+		})
 		return pending
 	}
 	for holder.Detach(); ; pause.For(t.ctx, 100*time.Millisecond) {
@@ -90,7 +92,9 @@ func (t *timing) otherLockDelay() (pending func() bool) {
 	default:
 		must(holder.All(holder.Mutex(t.name, delay), holder.Mutex(t.name+"/b", delay)).Lock(t.ctx))
 	}
-	t.during(func() error { return errOf(t.sdk.BreakMutex(t.ctx, t.name, "measured", "timers")) })
+	t.during(func() error {
+		return errOf(t.sdk.BreakMutex(t.ctx, t.name, "measured", "timers", conclave.Immediately()))
+	})
 	return t.unavailable(next)
 }
 

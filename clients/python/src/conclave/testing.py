@@ -116,7 +116,7 @@ class Sandbox:
 
     def break_lock(self, name: str) -> None:
         """Takes a lock from its holders, as an administrator would."""
-        self._admin.call(api.BREAK_MUTEX, api.BreakMutexRequest(name=name, reason="test"))
+        self._admin.call(api.BREAK_MUTEX, api.BreakMutexRequest(name=name, reason="test", now=True))
 
     def drain_outbox(self, database_url: str) -> int:
         """Moves the committed rows of a database's outbox to this namespace, and returns their number.

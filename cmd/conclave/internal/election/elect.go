@@ -64,7 +64,7 @@ func newElectCommand(a *cli.App) *cobra.Command {
 func elect(ctx context.Context, a *cli.App, name, value string, command []string, flags runner.SessionFlags, wait runner.WaitFlags, priority int) error {
 	var grace runner.Grace
 	if command != nil {
-		grace = flags.ReserveGrace(flags.TTL(), 0)
+		grace = flags.ReserveGrace(flags.TTL(), flags.TTL())
 	}
 	s, err := flags.Open(ctx, a)
 	if err != nil {

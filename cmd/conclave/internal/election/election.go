@@ -91,13 +91,15 @@ func observe(ctx context.Context, a *cli.App, name string, count int) error {
 
 func newElectionResignCommand(a *cli.App) *cobra.Command {
 	var to, reason, actor string
-	var term int64
+	var term, session int64
+	var now bool
 	cmd := &cobra.Command{
 		Use:   "resign NAME --reason TEXT [--to IDENTITY] [--term TERM]",
 		Short: "Force the leader to resign",
 		Long: `Force the current leader to resign. The next leader is the first candidate in the wait
-queue, or the candidate with the identity in --to. The old leader's command is
-terminated, and the reason is recorded.`,
+queue, or the candidate in --to or --to-session. The old leader's command is terminated,
+its guards fail, and the reason is recorded. The next term begins when that leader has
+stopped, or after one TTL.`,
 		Args:              cli.Args("NAME"),
 		ValidArgsFunction: a.Complete(elections.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -107,14 +109,21 @@ terminated, and the reason is recorded.`,
 			if cmd.Flags().Changed("term") && term < 1 {
 				return cli.UsageErrorf("--term %d: must be 1 or more", term)
 			}
+			if cmd.Flags().Changed("to") && to == "" || cmd.Flags().Changed("to-session") && session < 1 {
+				return cli.UsageErrorf("--to and --to-session must name a candidate that conclave election show prints")
+			}
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
-				next, err := c.Election(args[0]).HandOverTerm(ctx, conclave.Token(term), to, reason, cli.Actor(actor))
+				next, err := c.Election(args[0]).HandOverWith(ctx, conclave.HandOverOptions{
+					Term: conclave.Token(term), To: to, ToLease: conclave.LeaseID(session), Reason: reason, Actor: cli.Actor(actor), Now: now,
+				})
 				if err != nil {
 					return err
 				}
-				text := "the term has ended; there are no other candidates"
+				text := "the term has ended; the next candidate leads once the old leader has stopped"
 				if next != 0 {
 					text = fmt.Sprintf("the term has ended; term %d begins", next)
+				} else if now {
+					text = "the term has ended; there are no other candidates"
 				}
 				return a.PrintOne(map[string]any{"name": args[0], "next_term": next}, text,
 					[]string{"NAME", "NEXT TERM"}, args[0], next.String())
@@ -122,6 +131,8 @@ terminated, and the reason is recorded.`,
 		},
 	}
 	cmd.Flags().Int64Var(&term, "term", 0, "end only this term (default: any)")
+	cmd.Flags().BoolVar(&now, "now", false, "do not wait for the leader, who may then run beside the next one")
+	cmd.Flags().Int64Var(&session, "to-session", 0, "session of the next leader, for candidates with equal identities")
 	cmd.Flags().StringVar(&to, "to", "", "identity of the next leader (default: the first candidate)")
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for this action (required)")
 	cmd.Flags().StringVar(&actor, "actor", "", "name to record for this action (default: USER@HOST)")
@@ -156,7 +167,7 @@ func printElection(w io.Writer, e *conclave.ElectionInfo) {
 	}
 	fmt.Fprintf(w, "waiting:  %d\n", e.Waiting)
 	for _, c := range e.Candidates {
-		fmt.Fprintf(w, "  %d. %s, priority %d, value %s\n", c.Position, c.Card, c.Priority, output.Printable(string(c.Value)))
+		fmt.Fprintf(w, "  %d. %s, priority %d, value %s, session %d\n", c.Position, c.Card, c.Priority, output.Printable(string(c.Value)), c.Lease)
 	}
 	if e.HandOverReason != "" {
 		fmt.Fprintf(w, "handed over: by %s: %s\n", e.HandOverActor, e.HandOverReason)

@@ -107,7 +107,7 @@ func newLockCommand(a *cli.App) *cobra.Command {
 func lock(ctx context.Context, a *cli.App, names, command []string, flags lockFlags) error {
 	var grace runner.Grace
 	if command != nil {
-		grace = flags.session.ReserveGrace(flags.session.TTL(), flags.delay)
+		grace = flags.session.ReserveGrace(flags.session.TTL(), max(flags.session.TTL(), flags.delay))
 	}
 	s, err := flags.session.Open(ctx, a)
 	if err != nil {

@@ -42,12 +42,14 @@ func newMutexBreakCommand(a *cli.App) *cobra.Command {
 		reason, actor string
 		token         int64
 		slot          int
+		now           bool
 	)
 	cmd := &cobra.Command{
 		Use:   "break NAME --reason TEXT [--token TOKEN] [--slot SLOT]",
 		Short: "Force the release of a mutex",
-		Long: `Force the release of a mutex. The holder's command is terminated, the next waiter
-acquires the mutex after any --lock-delay, and the reason is recorded.
+		Long: `Force the release of a mutex. The holder's command is terminated, its guards fail, and
+the reason is recorded. The next waiter acquires the mutex when the holder has stopped, or
+after one TTL or any longer --lock-delay.
 
 --token breaks only that hold, in case the holder has changed. A shared mutex is taken
 from all its holders unless --slot selects one.`,
@@ -58,6 +60,9 @@ from all its holders unless --slot selects one.`,
 				return cli.UsageErrorf("--reason is missing: set a reason to record and show to the holder")
 			}
 			var options []conclave.BreakOption
+			if now {
+				options = append(options, conclave.Immediately())
+			}
 			if cmd.Flags().Changed("token") {
 				if token < 1 {
 					return cli.UsageErrorf("--token %d: must be the token that conclave mutex show prints", token)
@@ -77,7 +82,7 @@ from all its holders unless --slot selects one.`,
 				}
 				text := fmt.Sprintf("broke mutex %s, token %d, held by %s", args[0], broken.Token, broken.Holder)
 				if broken.Token == 0 {
-					text = "ended the lock-delay of mutex " + args[0]
+					text = "ended the delay of mutex " + args[0]
 				}
 				return a.PrintOne(
 					map[string]any{"name": args[0], "broken_token": broken.Token, "holder": output.NewCard(&broken.Holder)}, text,
@@ -87,6 +92,7 @@ from all its holders unless --slot selects one.`,
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for this action (required)")
 	cmd.Flags().StringVar(&actor, "actor", "", "name to record for this action (default: USER@HOST)")
+	cmd.Flags().BoolVar(&now, "now", false, "do not wait for the holder, who may then run beside the next one")
 	cmd.Flags().Int64Var(&token, "token", 0, "break only the hold with this token (default: any)")
 	cmd.Flags().IntVar(&slot, "slot", 0, "break only the shared hold with this slot (default: all)")
 	return cmd

@@ -86,7 +86,7 @@ func newPartitionsJoinCommand(a *cli.App) *cobra.Command {
 func joinGroup(ctx context.Context, a *cli.App, name string, command []string, flags runner.SessionFlags, of, weight int) error {
 	var grace runner.Grace
 	if command != nil {
-		grace = flags.ReserveGrace(flags.TTL(), 0)
+		grace = flags.ReserveGrace(flags.TTL(), flags.TTL())
 		if err := runner.CheckCommand(command); err != nil { // fail before causing a rebalance
 			return err
 		}
@@ -160,10 +160,12 @@ func tokensOf(all conclave.Partitions) string {
 
 func newPartitionsBreakCommand(a *cli.App) *cobra.Command {
 	var reason, actor string
+	var now bool
 	cmd := &cobra.Command{
 		Use: "break NAME SESSION --reason TEXT", Short: "Evict a member from a group",
 		Long: `Evict a member from a group. "conclave partitions show" prints its SESSION. The member's
-command is terminated with exit code 4, and its partitions are reassigned immediately.`,
+command is terminated with exit code 4, and its guards fail. Its partitions are reassigned
+when it has stopped, or after one TTL.`,
 		Args: cli.Args("NAME", "SESSION"), ValidArgsFunction: a.Complete(groups.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if reason == "" {
@@ -174,13 +176,18 @@ command is terminated with exit code 4, and its partitions are reassigned immedi
 				return err
 			}
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
-				if err := c.Group(args[0]).Break(ctx, conclave.LeaseID(session), reason, cli.Actor(actor)); err != nil {
+				evict := c.Group(args[0]).Break
+				if now {
+					evict = c.Group(args[0]).BreakNow
+				}
+				if err := evict(ctx, conclave.LeaseID(session), reason, cli.Actor(actor)); err != nil {
 					return err
 				}
 				return a.PrintOne(map[string]any{"name": args[0], "lease_id": conclave.LeaseID(session)}, "OK", []string{"NAME", "SESSION"}, args...)
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&now, "now", false, "do not wait for the member, who may then run beside the next owners")
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for this action (required)")
 	cmd.Flags().StringVar(&actor, "actor", "", "name to record for this action (default: USER@HOST)")
 	return cmd

@@ -32,7 +32,7 @@ type session interface {
 type Grace struct {
 	// period is how long the command may run after the session's hold-until.
 	period time.Duration
-	// delay is the hold's lock-delay. If the hold is broken right after a renewal has confirmed it,
+	// delay is how long the next holder waits after a break. If the hold is broken right after a renewal has confirmed it,
 	// the delay ends delayEnd after that renewal's hold-until; delayEnd may be negative.
 	delay, delayEnd time.Duration
 
@@ -44,7 +44,8 @@ type Grace struct {
 
 // ReserveGrace makes the session expire early enough for a child process to stop before another
 // client can acquire its hold. The grace period is most of the reserved time; the remainder is a margin
-// for signal delivery. ttl is the TTL of the session, or of a claim in it if that is shorter.
+// for signal delivery. ttl is the TTL of the session, or of a claim in it if that is shorter. delay is how
+// long the next holder waits after a break: the TTL or a longer lock-delay, or 0 for a job or a barrier.
 //
 // Only the part of the lock-delay that exceeds the TTL extends the period. A holder that gets no
 // response cannot rule out a break, which would have started the delay up to one TTL earlier.
@@ -80,7 +81,7 @@ func (g Grace) watch(hold context.Context) (over context.Context, stop func()) {
 }
 
 // whenOverlapping calls report if hold is lost, and stop has not been called by the time that a successor
-// may be running. After an expiry, that is later than the grace period. Otherwise the cluster has already
+// may be running. After an expiry or a break, that is later than the grace period. Otherwise the cluster has already
 // ended the hold, and the command gets a twentieth of the TTL.
 func (g Grace) whenOverlapping(hold context.Context, report func()) (stop func()) {
 	if g.session == nil {
@@ -91,6 +92,8 @@ func (g Grace) whenOverlapping(hold context.Context, report func()) (stop func()
 		cause, wait := context.Cause(hold), g.session.TTL()/20
 		if errors.Is(cause, conclave.ErrSessionExpired) {
 			wait = g.period * 5 / 4
+		} else if errors.Is(cause, conclave.ErrBroken) {
+			wait = max(wait, g.delay)
 		}
 		if (errors.Is(cause, conclave.ErrLost) || errors.Is(cause, conclave.ErrJobTimeout)) && pause.For(running, wait) {
 			report()

@@ -556,7 +556,11 @@ type HandOverRequest struct {
 	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	Actor  string `protobuf:"bytes,6,opt,name=actor,proto3" json:"actor,omitempty"`
 	// The term to end. If another one has begun, the call fails with STALE_TOKEN. 0 ends any.
-	Term          int64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
+	Term int64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
+	// Begin the next term without waiting for the leader, who may still be running.
+	Now bool `protobuf:"varint,8,opt,name=now,proto3" json:"now,omitempty"`
+	// The session of the next leader. It is required if several candidates have the identity in to.
+	ToLeaseId     int64 `protobuf:"varint,9,opt,name=to_lease_id,json=toLeaseId,proto3" json:"to_lease_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -640,11 +644,26 @@ func (x *HandOverRequest) GetTerm() int64 {
 	return 0
 }
 
+func (x *HandOverRequest) GetNow() bool {
+	if x != nil {
+		return x.Now
+	}
+	return false
+}
+
+func (x *HandOverRequest) GetToLeaseId() int64 {
+	if x != nil {
+		return x.ToLeaseId
+	}
+	return 0
+}
+
 type HandOverResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	EndedTerm     int64                  `protobuf:"varint,2,opt,name=ended_term,json=endedTerm,proto3" json:"ended_term,omitempty"`
-	NextTerm      int64                  `protobuf:"varint,3,opt,name=next_term,json=nextTerm,proto3" json:"next_term,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Revision  int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	EndedTerm int64                  `protobuf:"varint,2,opt,name=ended_term,json=endedTerm,proto3" json:"ended_term,omitempty"`
+	// 0 unless the next term has begun.
+	NextTerm      int64 `protobuf:"varint,3,opt,name=next_term,json=nextTerm,proto3" json:"next_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1381,7 +1400,7 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x04 \x01(\x03R\aleaseId\"4\n" +
 	"\x16CancelCampaignResponse\x12\x1a\n" +
-	"\bresigned\x18\x01 \x01(\bR\bresigned\"\xcc\x01\n" +
+	"\bresigned\x18\x01 \x01(\bR\bresigned\"\xfe\x01\n" +
 	"\x0fHandOverRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1390,7 +1409,9 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05actor\x18\x06 \x01(\tR\x05actor\x12\x12\n" +
-	"\x04term\x18\a \x01(\x03R\x04term\"j\n" +
+	"\x04term\x18\a \x01(\x03R\x04term\x12\x10\n" +
+	"\x03now\x18\b \x01(\bR\x03now\x12\x1e\n" +
+	"\vto_lease_id\x18\t \x01(\x03R\ttoLeaseId\"j\n" +
 	"\x10HandOverResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1d\n" +
 	"\n" +

@@ -454,7 +454,9 @@ type BreakMutexRequest struct {
 	// The hold to break; 0 breaks any, and all that share the mutex.
 	Token int64 `protobuf:"varint,6,opt,name=token,proto3" json:"token,omitempty"`
 	// Of the holds that share the mutex, only the one with this slot.
-	Slot          *uint32 `protobuf:"varint,7,opt,name=slot,proto3,oneof" json:"slot,omitempty"`
+	Slot *uint32 `protobuf:"varint,7,opt,name=slot,proto3,oneof" json:"slot,omitempty"`
+	// Grant the mutex again without waiting for the holder, who may still be running. A lock-delay applies.
+	Now           bool `protobuf:"varint,8,opt,name=now,proto3" json:"now,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -536,6 +538,13 @@ func (x *BreakMutexRequest) GetSlot() uint32 {
 		return *x.Slot
 	}
 	return 0
+}
+
+func (x *BreakMutexRequest) GetNow() bool {
+	if x != nil {
+		return x.Now
+	}
+	return false
 }
 
 type BreakMutexResponse struct {
@@ -2029,7 +2038,7 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x04 \x01(\x03R\aleaseId\"3\n" +
 	"\x15CancelAcquireResponse\x12\x1a\n" +
-	"\breleased\x18\x01 \x01(\bR\breleased\"\xe2\x01\n" +
+	"\breleased\x18\x01 \x01(\bR\breleased\"\xf4\x01\n" +
 	"\x11BreakMutexRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2038,7 +2047,8 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05actor\x18\x05 \x01(\tR\x05actor\x12\x14\n" +
 	"\x05token\x18\x06 \x01(\x03R\x05token\x12\x17\n" +
-	"\x04slot\x18\a \x01(\rH\x00R\x04slot\x88\x01\x01B\a\n" +
+	"\x04slot\x18\a \x01(\rH\x00R\x04slot\x88\x01\x01\x12\x10\n" +
+	"\x03now\x18\b \x01(\bR\x03nowB\a\n" +
 	"\x05_slot\"~\n" +
 	"\x12BreakMutexResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12!\n" +

@@ -441,8 +441,10 @@ type BreakMembershipRequest struct {
 	// The member's session.
 	LeaseId int64 `protobuf:"varint,4,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// Shown to the member.
-	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	Actor         string `protobuf:"bytes,6,opt,name=actor,proto3" json:"actor,omitempty"`
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	Actor  string `protobuf:"bytes,6,opt,name=actor,proto3" json:"actor,omitempty"`
+	// Reassign the partitions without waiting for the member, who may still be running.
+	Now           bool `protobuf:"varint,7,opt,name=now,proto3" json:"now,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -517,6 +519,13 @@ func (x *BreakMembershipRequest) GetActor() string {
 		return x.Actor
 	}
 	return ""
+}
+
+func (x *BreakMembershipRequest) GetNow() bool {
+	if x != nil {
+		return x.Now
+	}
+	return false
 }
 
 type BreakMembershipResponse struct {
@@ -992,7 +1001,7 @@ const file_conclave_v1_partition_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x05 \x03(\v2\x1b.conclave.v1.PartitionRangeR\n" +
 	"partitions\"\x19\n" +
-	"\x17YieldPartitionsResponse\"\xca\x01\n" +
+	"\x17YieldPartitionsResponse\"\xdc\x01\n" +
 	"\x16BreakMembershipRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1000,7 +1009,8 @@ const file_conclave_v1_partition_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x04 \x01(\x03R\aleaseId\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05actor\x18\x06 \x01(\tR\x05actor\"\x19\n" +
+	"\x05actor\x18\x06 \x01(\tR\x05actor\x12\x10\n" +
+	"\x03now\x18\a \x01(\bR\x03now\"\x19\n" +
 	"\x17BreakMembershipResponse\"\xbf\x02\n" +
 	"\vGroupMember\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x16\n" +

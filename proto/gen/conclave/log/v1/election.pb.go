@@ -330,8 +330,10 @@ func (x *Resign) GetTo() string {
 }
 
 type ResignResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	NextTerm      int64                  `protobuf:"varint,1,opt,name=next_term,json=nextTerm,proto3" json:"next_term,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	NextTerm int64                  `protobuf:"varint,1,opt,name=next_term,json=nextTerm,proto3" json:"next_term,omitempty"`
+	// Set if the grant had been broken. The command has ended the wait for its release.
+	Refusal       *Refusal `protobuf:"bytes,2,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -371,6 +373,13 @@ func (x *ResignResult) GetNextTerm() int64 {
 		return x.NextTerm
 	}
 	return 0
+}
+
+func (x *ResignResult) GetRefusal() *Refusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
 }
 
 // CancelCampaign withdraws a candidacy. If it had won already, it resigns.
@@ -488,7 +497,11 @@ type HandOver struct {
 	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	Actor  string                 `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
 	// Above 0: only this term.
-	Term          int64 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	Term int64 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	// Do not wait for the leader's resignation.
+	Now bool `protobuf:"varint,6,opt,name=now,proto3" json:"now,omitempty"`
+	// The session of the next leader.
+	ToLeaseId     int64 `protobuf:"varint,7,opt,name=to_lease_id,json=toLeaseId,proto3" json:"to_lease_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -554,6 +567,20 @@ func (x *HandOver) GetActor() string {
 func (x *HandOver) GetTerm() int64 {
 	if x != nil {
 		return x.Term
+	}
+	return 0
+}
+
+func (x *HandOver) GetNow() bool {
+	if x != nil {
+		return x.Now
+	}
+	return false
+}
+
+func (x *HandOver) GetToLeaseId() int64 {
+	if x != nil {
+		return x.ToLeaseId
 	}
 	return 0
 }
@@ -634,21 +661,24 @@ const file_conclave_log_v1_election_proto_rawDesc = "" +
 	"\x06Resign\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x03R\x04term\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\tR\x02to\"+\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\"_\n" +
 	"\fResignResult\x12\x1b\n" +
-	"\tnext_term\x18\x01 \x01(\x03R\bnextTerm\"W\n" +
+	"\tnext_term\x18\x01 \x01(\x03R\bnextTerm\x122\n" +
+	"\arefusal\x18\x02 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\"W\n" +
 	"\x0eCancelCampaign\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x19\n" +
 	"\blease_id\x18\x03 \x01(\x03R\aleaseId\"2\n" +
 	"\x14CancelCampaignResult\x12\x1a\n" +
-	"\bresigned\x18\x01 \x01(\bR\bresigned\"p\n" +
+	"\bresigned\x18\x01 \x01(\bR\bresigned\"\xb6\x01\n" +
 	"\bHandOver\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05actor\x18\x04 \x01(\tR\x05actor\x12\x12\n" +
-	"\x04term\x18\x05 \x01(\x03R\x04term\"L\n" +
+	"\x04term\x18\x05 \x01(\x03R\x04term\x12\x1a\n" +
+	"\x03now\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\x03now\x12(\n" +
+	"\vto_lease_id\x18\a \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\ttoLeaseId\"L\n" +
 	"\x0eHandOverResult\x12\x1d\n" +
 	"\n" +
 	"ended_term\x18\x01 \x01(\x03R\tendedTerm\x12\x1b\n" +
@@ -680,14 +710,16 @@ var file_conclave_log_v1_election_proto_goTypes = []any{
 	(*HandOver)(nil),             // 8: conclave.log.v1.HandOver
 	(*HandOverResult)(nil),       // 9: conclave.log.v1.HandOverResult
 	(*Card)(nil),                 // 10: conclave.log.v1.Card
+	(*Refusal)(nil),              // 11: conclave.log.v1.Refusal
 }
 var file_conclave_log_v1_election_proto_depIdxs = []int32{
 	10, // 0: conclave.log.v1.Campaign.card:type_name -> conclave.log.v1.Card
-	1,  // [1:1] is the sub-list for method output_type
-	1,  // [1:1] is the sub-list for method input_type
-	1,  // [1:1] is the sub-list for extension type_name
-	1,  // [1:1] is the sub-list for extension extendee
-	0,  // [0:1] is the sub-list for field type_name
+	11, // 1: conclave.log.v1.ResignResult.refusal:type_name -> conclave.log.v1.Refusal
+	2,  // [2:2] is the sub-list for method output_type
+	2,  // [2:2] is the sub-list for method input_type
+	2,  // [2:2] is the sub-list for extension type_name
+	2,  // [2:2] is the sub-list for extension extendee
+	0,  // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_election_proto_init() }

@@ -250,7 +250,9 @@ type ReleaseMutexResult struct {
 	// The remaining count.
 	Count int64 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
 	// The token of the next holder, if somebody waited.
-	NextToken     int64 `protobuf:"varint,2,opt,name=next_token,json=nextToken,proto3" json:"next_token,omitempty"`
+	NextToken int64 `protobuf:"varint,2,opt,name=next_token,json=nextToken,proto3" json:"next_token,omitempty"`
+	// Set if the grant had been broken. The command has ended the wait for its release.
+	Refusal       *Refusal `protobuf:"bytes,3,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -297,6 +299,13 @@ func (x *ReleaseMutexResult) GetNextToken() int64 {
 		return x.NextToken
 	}
 	return 0
+}
+
+func (x *ReleaseMutexResult) GetRefusal() *Refusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
 }
 
 // CancelAcquire leaves the line. If the grant came first, it releases it.
@@ -416,7 +425,9 @@ type BreakMutex struct {
 	// 0: whoever holds it, or all who share it.
 	Token int64 `protobuf:"varint,4,opt,name=token,proto3" json:"token,omitempty"`
 	// Of those who share it with this token, only the one with this slot.
-	Slot          *uint32 `protobuf:"varint,5,opt,name=slot,proto3,oneof" json:"slot,omitempty"`
+	Slot *uint32 `protobuf:"varint,5,opt,name=slot,proto3,oneof" json:"slot,omitempty"`
+	// Do not wait for the holder's release.
+	Now           bool `protobuf:"varint,6,opt,name=now,proto3" json:"now,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -484,6 +495,13 @@ func (x *BreakMutex) GetSlot() uint32 {
 		return *x.Slot
 	}
 	return 0
+}
+
+func (x *BreakMutex) GetNow() bool {
+	if x != nil {
+		return x.Now
+	}
+	return false
 }
 
 type BreakMutexResult struct {
@@ -981,7 +999,9 @@ func (x *ReleaseLocks) GetHolds() []*HoldRef {
 type ReleaseLocksResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The holds that had ended before.
-	Lost          []*HoldRef `protobuf:"bytes,1,rep,name=lost,proto3" json:"lost,omitempty"`
+	Lost []*HoldRef `protobuf:"bytes,1,rep,name=lost,proto3" json:"lost,omitempty"`
+	// Set if all had ended, and the command has ended the wait for the release of a broken one.
+	Refusal       *Refusal `protobuf:"bytes,2,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1019,6 +1039,13 @@ func (*ReleaseLocksResult) Descriptor() ([]byte, []int) {
 func (x *ReleaseLocksResult) GetLost() []*HoldRef {
 	if x != nil {
 		return x.Lost
+	}
+	return nil
+}
+
+func (x *ReleaseLocksResult) GetRefusal() *Refusal {
+	if x != nil {
+		return x.Refusal
 	}
 	return nil
 }
@@ -1381,24 +1408,26 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\x05count\x18\x04 \x01(\x03R\x05count\"8\n" +
 	"\fReleaseMutex\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\x03R\x05token\"I\n" +
+	"\x05token\x18\x02 \x01(\x03R\x05token\"}\n" +
 	"\x12ReleaseMutexResult\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x03R\x05count\x12\x1d\n" +
 	"\n" +
-	"next_token\x18\x02 \x01(\x03R\tnextToken\"V\n" +
+	"next_token\x18\x02 \x01(\x03R\tnextToken\x122\n" +
+	"\arefusal\x18\x03 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\"V\n" +
 	"\rCancelAcquire\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x19\n" +
 	"\blease_id\x18\x03 \x01(\x03R\aleaseId\"1\n" +
 	"\x13CancelAcquireResult\x12\x1a\n" +
-	"\breleased\x18\x01 \x01(\bR\breleased\"\x86\x01\n" +
+	"\breleased\x18\x01 \x01(\bR\breleased\"\xa2\x01\n" +
 	"\n" +
 	"BreakMutex\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x14\n" +
 	"\x05token\x18\x04 \x01(\x03R\x05token\x12\x17\n" +
-	"\x04slot\x18\x05 \x01(\rH\x00R\x04slot\x88\x01\x01B\a\n" +
+	"\x04slot\x18\x05 \x01(\rH\x00R\x04slot\x88\x01\x01\x12\x1a\n" +
+	"\x03now\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\x03nowB\a\n" +
 	"\x05_slot\"\x83\x01\n" +
 	"\x10BreakMutexResult\x12!\n" +
 	"\fbroken_token\x18\x01 \x01(\x03R\vbrokenToken\x12-\n" +
@@ -1438,9 +1467,10 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\x06ticket\x18\x03 \x01(\x03R\x06ticket\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\x03R\bposition\"H\n" +
 	"\fReleaseLocks\x128\n" +
-	"\x05holds\x18\x01 \x03(\v2\x18.conclave.log.v1.HoldRefB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\x05holds\"B\n" +
+	"\x05holds\x18\x01 \x03(\v2\x18.conclave.log.v1.HoldRefB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\x05holds\"v\n" +
 	"\x12ReleaseLocksResult\x12,\n" +
-	"\x04lost\x18\x01 \x03(\v2\x18.conclave.log.v1.HoldRefR\x04lost\"u\n" +
+	"\x04lost\x18\x01 \x03(\v2\x18.conclave.log.v1.HoldRefR\x04lost\x122\n" +
+	"\arefusal\x18\x02 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\"u\n" +
 	"\vCancelLocks\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x10\n" +
 	"\x03ask\x18\x02 \x01(\x04R\x03ask\x129\n" +
@@ -1501,25 +1531,28 @@ var file_conclave_log_v1_mutex_proto_goTypes = []any{
 	(*SetMutexLimit)(nil),       // 19: conclave.log.v1.SetMutexLimit
 	(*SetMutexLimitResult)(nil), // 20: conclave.log.v1.SetMutexLimitResult
 	(*Card)(nil),                // 21: conclave.log.v1.Card
+	(*Refusal)(nil),             // 22: conclave.log.v1.Refusal
 }
 var file_conclave_log_v1_mutex_proto_depIdxs = []int32{
 	21, // 0: conclave.log.v1.AcquireMutex.card:type_name -> conclave.log.v1.Card
 	10, // 1: conclave.log.v1.AcquireMutex.keeps:type_name -> conclave.log.v1.HoldRef
-	21, // 2: conclave.log.v1.BreakMutexResult.holder:type_name -> conclave.log.v1.Card
-	21, // 3: conclave.log.v1.MutexBreak.holder:type_name -> conclave.log.v1.Card
-	9,  // 4: conclave.log.v1.AcquireLocks.parts:type_name -> conclave.log.v1.LockPart
-	21, // 5: conclave.log.v1.AcquireLocks.card:type_name -> conclave.log.v1.Card
-	10, // 6: conclave.log.v1.AcquireLocks.keeps:type_name -> conclave.log.v1.HoldRef
-	10, // 7: conclave.log.v1.ReleaseLocks.holds:type_name -> conclave.log.v1.HoldRef
-	10, // 8: conclave.log.v1.ReleaseLocksResult.lost:type_name -> conclave.log.v1.HoldRef
-	9,  // 9: conclave.log.v1.CancelLocks.parts:type_name -> conclave.log.v1.LockPart
-	10, // 10: conclave.log.v1.ChangeLock.hold:type_name -> conclave.log.v1.HoldRef
-	10, // 11: conclave.log.v1.ChangeLock.keeps:type_name -> conclave.log.v1.HoldRef
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	22, // 2: conclave.log.v1.ReleaseMutexResult.refusal:type_name -> conclave.log.v1.Refusal
+	21, // 3: conclave.log.v1.BreakMutexResult.holder:type_name -> conclave.log.v1.Card
+	21, // 4: conclave.log.v1.MutexBreak.holder:type_name -> conclave.log.v1.Card
+	9,  // 5: conclave.log.v1.AcquireLocks.parts:type_name -> conclave.log.v1.LockPart
+	21, // 6: conclave.log.v1.AcquireLocks.card:type_name -> conclave.log.v1.Card
+	10, // 7: conclave.log.v1.AcquireLocks.keeps:type_name -> conclave.log.v1.HoldRef
+	10, // 8: conclave.log.v1.ReleaseLocks.holds:type_name -> conclave.log.v1.HoldRef
+	10, // 9: conclave.log.v1.ReleaseLocksResult.lost:type_name -> conclave.log.v1.HoldRef
+	22, // 10: conclave.log.v1.ReleaseLocksResult.refusal:type_name -> conclave.log.v1.Refusal
+	9,  // 11: conclave.log.v1.CancelLocks.parts:type_name -> conclave.log.v1.LockPart
+	10, // 12: conclave.log.v1.ChangeLock.hold:type_name -> conclave.log.v1.HoldRef
+	10, // 13: conclave.log.v1.ChangeLock.keeps:type_name -> conclave.log.v1.HoldRef
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_mutex_proto_init() }

@@ -251,7 +251,9 @@ func (x *LeaveGroup) GetLeaseId() int64 {
 }
 
 type LeaveGroupResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set if the grant had been broken. The command has ended the wait for its release.
+	Refusal       *Refusal `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -284,6 +286,13 @@ func (x *LeaveGroupResult) ProtoReflect() protoreflect.Message {
 // Deprecated: Use LeaveGroupResult.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResult) Descriptor() ([]byte, []int) {
 	return file_conclave_log_v1_partition_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *LeaveGroupResult) GetRefusal() *Refusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
 }
 
 // YieldPartitions lets go of some of a member's partitions.
@@ -385,11 +394,13 @@ func (*YieldPartitionsResult) Descriptor() ([]byte, []int) {
 
 // BreakMembership ends a membership on behalf of an administrator.
 type BreakMembership struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	LeaseId       int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Actor         string                 `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	LeaseId int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	Reason  string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Actor   string                 `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
+	// Do not wait for the member to leave.
+	Now           bool `protobuf:"varint,5,opt,name=now,proto3" json:"now,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -452,6 +463,13 @@ func (x *BreakMembership) GetActor() string {
 	return ""
 }
 
+func (x *BreakMembership) GetNow() bool {
+	if x != nil {
+		return x.Now
+	}
+	return false
+}
+
 type BreakMembershipResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -492,7 +510,7 @@ var File_conclave_log_v1_partition_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_partition_proto_rawDesc = "" +
 	"\n" +
-	"\x1fconclave/log/v1/partition.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/types.proto\"P\n" +
+	"\x1fconclave/log/v1/partition.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"P\n" +
 	"\x0ePartitionRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x14\n" +
@@ -507,20 +525,22 @@ const file_conclave_log_v1_partition_proto_rawDesc = "" +
 	"\n" +
 	"LeaveGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\blease_id\x18\x02 \x01(\x03R\aleaseId\"\x12\n" +
-	"\x10LeaveGroupResult\"\x81\x01\n" +
+	"\blease_id\x18\x02 \x01(\x03R\aleaseId\"F\n" +
+	"\x10LeaveGroupResult\x122\n" +
+	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\"\x81\x01\n" +
 	"\x0fYieldPartitions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12?\n" +
 	"\n" +
 	"partitions\x18\x03 \x03(\v2\x1f.conclave.log.v1.PartitionRangeR\n" +
 	"partitions\"\x17\n" +
-	"\x15YieldPartitionsResult\"n\n" +
+	"\x15YieldPartitionsResult\"\x8a\x01\n" +
 	"\x0fBreakMembership\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05actor\x18\x04 \x01(\tR\x05actor\"\x17\n" +
+	"\x05actor\x18\x04 \x01(\tR\x05actor\x12\x1a\n" +
+	"\x03now\x18\x05 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\x03now\"\x17\n" +
 	"\x15BreakMembershipResultB\xc3\x01\n" +
 	"\x13com.conclave.log.v1B\x0ePartitionProtoP\x01Z>github.com/conclavehq/conclave/proto/gen/conclave/log/v1;logv1\xa2\x02\x03CLX\xaa\x02\x0fConclave.Log.V1\xca\x02\x0fConclave\\Log\\V1\xe2\x02\x1bConclave\\Log\\V1\\GPBMetadata\xea\x02\x11Conclave::Log::V1b\x06proto3"
 
@@ -548,15 +568,17 @@ var file_conclave_log_v1_partition_proto_goTypes = []any{
 	(*BreakMembership)(nil),       // 7: conclave.log.v1.BreakMembership
 	(*BreakMembershipResult)(nil), // 8: conclave.log.v1.BreakMembershipResult
 	(*Card)(nil),                  // 9: conclave.log.v1.Card
+	(*Refusal)(nil),               // 10: conclave.log.v1.Refusal
 }
 var file_conclave_log_v1_partition_proto_depIdxs = []int32{
-	9, // 0: conclave.log.v1.JoinGroup.card:type_name -> conclave.log.v1.Card
-	0, // 1: conclave.log.v1.YieldPartitions.partitions:type_name -> conclave.log.v1.PartitionRange
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	9,  // 0: conclave.log.v1.JoinGroup.card:type_name -> conclave.log.v1.Card
+	10, // 1: conclave.log.v1.LeaveGroupResult.refusal:type_name -> conclave.log.v1.Refusal
+	0,  // 2: conclave.log.v1.YieldPartitions.partitions:type_name -> conclave.log.v1.PartitionRange
+	3,  // [3:3] is the sub-list for method output_type
+	3,  // [3:3] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_partition_proto_init() }
@@ -564,6 +586,7 @@ func file_conclave_log_v1_partition_proto_init() {
 	if File_conclave_log_v1_partition_proto != nil {
 		return
 	}
+	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_types_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -1301,9 +1301,12 @@ type Namespace struct {
 	// If the name may have been used before: the revision above which its writes and job IDs begin.
 	FirstRevision int64 `protobuf:"varint,8,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
 	// Its deletion is rejected.
-	Protected     bool `protobuf:"varint,9,opt,name=protected,proto3" json:"protected,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Protected bool `protobuf:"varint,9,opt,name=protected,proto3" json:"protected,omitempty"`
+	// The default retention of the history applies. Namespaces from before format 17 keep all history
+	// unless a retention is set.
+	DefaultRetention bool `protobuf:"varint,10,opt,name=default_retention,json=defaultRetention,proto3" json:"default_retention,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Namespace) Reset() {
@@ -1395,6 +1398,13 @@ func (x *Namespace) GetFirstRevision() int64 {
 func (x *Namespace) GetProtected() bool {
 	if x != nil {
 		return x.Protected
+	}
+	return false
+}
+
+func (x *Namespace) GetDefaultRetention() bool {
+	if x != nil {
+		return x.DefaultRetention
 	}
 	return false
 }
@@ -2114,7 +2124,7 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\x06linger\x18\x06 \x01(\bR\x06linger\x12\x1b\n" +
 	"\ttoken_key\x18\a \x01(\fR\btokenKey\"%\n" +
 	"\rRefoundResult\x12\x14\n" +
-	"\x05ended\x18\x01 \x01(\x03R\x05ended\"\x8b\x03\n" +
+	"\x05ended\x18\x01 \x01(\x03R\x05ended\"\xb8\x03\n" +
 	"\tNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x19\n" +
@@ -2125,7 +2135,9 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\x05quota\x18\x06 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12\x1b\n" +
 	"\town_shard\x18\a \x01(\bR\bownShard\x12%\n" +
 	"\x0efirst_revision\x18\b \x01(\x03R\rfirstRevision\x12\x1c\n" +
-	"\tprotected\x18\t \x01(\bR\tprotected\"X\n" +
+	"\tprotected\x18\t \x01(\bR\tprotected\x12+\n" +
+	"\x11default_retention\x18\n" +
+	" \x01(\bR\x10defaultRetention\"X\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTATE_ACTIVE\x10\x01\x12\x12\n" +

@@ -146,6 +146,57 @@ func (Outcome_Status) EnumDescriptor() ([]byte, []int) {
 	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{6, 0}
 }
 
+// Policy is the value of ALLOW_NONE_AUTHENTICATION, or its default.
+type OpenPorts_Policy int32
+
+const (
+	// Ports may be open while clients need no credentials. This is the default of etcd mode.
+	OpenPorts_POLICY_UNSPECIFIED OpenPorts_Policy = 0
+	OpenPorts_POLICY_ALLOWED     OpenPorts_Policy = 1
+	OpenPorts_POLICY_FORBIDDEN   OpenPorts_Policy = 2
+)
+
+// Enum value maps for OpenPorts_Policy.
+var (
+	OpenPorts_Policy_name = map[int32]string{
+		0: "POLICY_UNSPECIFIED",
+		1: "POLICY_ALLOWED",
+		2: "POLICY_FORBIDDEN",
+	}
+	OpenPorts_Policy_value = map[string]int32{
+		"POLICY_UNSPECIFIED": 0,
+		"POLICY_ALLOWED":     1,
+		"POLICY_FORBIDDEN":   2,
+	}
+)
+
+func (x OpenPorts_Policy) Enum() *OpenPorts_Policy {
+	p := new(OpenPorts_Policy)
+	*p = x
+	return p
+}
+
+func (x OpenPorts_Policy) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (OpenPorts_Policy) Descriptor() protoreflect.EnumDescriptor {
+	return file_conclave_peer_v1_peer_proto_enumTypes[2].Descriptor()
+}
+
+func (OpenPorts_Policy) Type() protoreflect.EnumType {
+	return &file_conclave_peer_v1_peer_proto_enumTypes[2]
+}
+
+func (x OpenPorts_Policy) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use OpenPorts_Policy.Descriptor instead.
+func (OpenPorts_Policy) EnumDescriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{24, 0}
+}
+
 type PollRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the node to check.
@@ -1159,6 +1210,8 @@ type StatusResponse struct {
 	// The node has used a quarter of the disk space that must stay free.
 	ReserveUsed bool     `protobuf:"varint,57,opt,name=reserve_used,json=reserveUsed,proto3" json:"reserve_used,omitempty"`
 	Fitness     *Fitness `protobuf:"bytes,58,opt,name=fitness,proto3" json:"fitness,omitempty"`
+	// Absent in 0.6.0.
+	OpenPorts *OpenPorts `protobuf:"bytes,60,opt,name=open_ports,json=openPorts,proto3" json:"open_ports,omitempty"`
 	// The node is at least halfway from near_no_space to no_space.
 	ResultsAtLimit bool `protobuf:"varint,59,opt,name=results_at_limit,json=resultsAtLimit,proto3" json:"results_at_limit,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -1394,6 +1447,13 @@ func (x *StatusResponse) GetReserveUsed() bool {
 func (x *StatusResponse) GetFitness() *Fitness {
 	if x != nil {
 		return x.Fitness
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetOpenPorts() *OpenPorts {
+	if x != nil {
+		return x.OpenPorts
 	}
 	return nil
 }
@@ -2099,6 +2159,68 @@ func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
 	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
+// OpenPorts has the ports of a node that other machines can reach without a certificate.
+type OpenPorts struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Policy OpenPorts_Policy       `protobuf:"varint,1,opt,name=policy,proto3,enum=conclave.peer.v1.OpenPorts_Policy" json:"policy,omitempty"`
+	// These are open only while authentication is disabled.
+	ClientUrls    []string `protobuf:"bytes,2,rep,name=client_urls,json=clientUrls,proto3" json:"client_urls,omitempty"`
+	PeerUrls      []string `protobuf:"bytes,3,rep,name=peer_urls,json=peerUrls,proto3" json:"peer_urls,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenPorts) Reset() {
+	*x = OpenPorts{}
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenPorts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenPorts) ProtoMessage() {}
+
+func (x *OpenPorts) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenPorts.ProtoReflect.Descriptor instead.
+func (*OpenPorts) Descriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *OpenPorts) GetPolicy() OpenPorts_Policy {
+	if x != nil {
+		return x.Policy
+	}
+	return OpenPorts_POLICY_UNSPECIFIED
+}
+
+func (x *OpenPorts) GetClientUrls() []string {
+	if x != nil {
+		return x.ClientUrls
+	}
+	return nil
+}
+
+func (x *OpenPorts) GetPeerUrls() []string {
+	if x != nil {
+		return x.PeerUrls
+	}
+	return nil
+}
+
 var File_conclave_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_conclave_peer_v1_peer_proto_rawDesc = "" +
@@ -2199,7 +2321,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xcc\v\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\x88\f\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -2234,7 +2356,9 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"mostMemory\x12\"\n" +
 	"\rnear_no_space\x188 \x01(\bR\vnearNoSpace\x12!\n" +
 	"\freserve_used\x189 \x01(\bR\vreserveUsed\x123\n" +
-	"\afitness\x18: \x01(\v2\x19.conclave.peer.v1.FitnessR\afitness\x12(\n" +
+	"\afitness\x18: \x01(\v2\x19.conclave.peer.v1.FitnessR\afitness\x12:\n" +
+	"\n" +
+	"open_ports\x18< \x01(\v2\x1b.conclave.peer.v1.OpenPortsR\topenPorts\x12(\n" +
 	"\x10results_at_limit\x18; \x01(\bR\x0eresultsAtLimit\x1a?\n" +
 	"\x11DiskReservesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -2301,7 +2425,16 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\"\n" +
 	"\rto_replica_id\x18\x02 \x01(\x04R\vtoReplicaId\x12\x18\n" +
 	"\abalance\x18\x03 \x01(\bR\abalance\"\x18\n" +
-	"\x16TransferLeaderResponse*i\n" +
+	"\x16TransferLeaderResponse\"\xd1\x01\n" +
+	"\tOpenPorts\x12:\n" +
+	"\x06policy\x18\x01 \x01(\x0e2\".conclave.peer.v1.OpenPorts.PolicyR\x06policy\x12\x1f\n" +
+	"\vclient_urls\x18\x02 \x03(\tR\n" +
+	"clientUrls\x12\x1b\n" +
+	"\tpeer_urls\x18\x03 \x03(\tR\bpeerUrls\"J\n" +
+	"\x06Policy\x12\x16\n" +
+	"\x12POLICY_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0ePOLICY_ALLOWED\x10\x01\x12\x14\n" +
+	"\x10POLICY_FORBIDDEN\x10\x02*i\n" +
 	"\x0eMemoryPressure\x12\x1f\n" +
 	"\x1bMEMORY_PRESSURE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14MEMORY_PRESSURE_FULL\x10\x01\x12\x1c\n" +
@@ -2328,74 +2461,78 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_conclave_peer_v1_peer_proto_rawDescData
 }
 
-var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
 	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
-	(*PollRequest)(nil),            // 2: conclave.peer.v1.PollRequest
-	(*PollResponse)(nil),           // 3: conclave.peer.v1.PollResponse
-	(*LogPosition)(nil),            // 4: conclave.peer.v1.LogPosition
-	(*ProposeRequest)(nil),         // 5: conclave.peer.v1.ProposeRequest
-	(*Proposal)(nil),               // 6: conclave.peer.v1.Proposal
-	(*ProposeResponse)(nil),        // 7: conclave.peer.v1.ProposeResponse
-	(*Outcome)(nil),                // 8: conclave.peer.v1.Outcome
-	(*IdentifyRequest)(nil),        // 9: conclave.peer.v1.IdentifyRequest
-	(*IdentifyResponse)(nil),       // 10: conclave.peer.v1.IdentifyResponse
-	(*IdentifiedNode)(nil),         // 11: conclave.peer.v1.IdentifiedNode
-	(*HashRequest)(nil),            // 12: conclave.peer.v1.HashRequest
-	(*HashResponse)(nil),           // 13: conclave.peer.v1.HashResponse
-	(*StatusRequest)(nil),          // 14: conclave.peer.v1.StatusRequest
-	(*StatusResponse)(nil),         // 15: conclave.peer.v1.StatusResponse
-	(*Fitness)(nil),                // 16: conclave.peer.v1.Fitness
-	(*MemoryUse)(nil),              // 17: conclave.peer.v1.MemoryUse
-	(*ClientCertificate)(nil),      // 18: conclave.peer.v1.ClientCertificate
-	(*Clocks)(nil),                 // 19: conclave.peer.v1.Clocks
-	(*Damage)(nil),                 // 20: conclave.peer.v1.Damage
-	(*QuotaAlarm)(nil),             // 21: conclave.peer.v1.QuotaAlarm
-	(*Binary)(nil),                 // 22: conclave.peer.v1.Binary
-	(*ShardStatus)(nil),            // 23: conclave.peer.v1.ShardStatus
-	(*TransferLeaderRequest)(nil),  // 24: conclave.peer.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil), // 25: conclave.peer.v1.TransferLeaderResponse
-	nil,                            // 26: conclave.peer.v1.StatusResponse.DiskReservesEntry
-	nil,                            // 27: conclave.peer.v1.Fitness.RoundTripsUsEntry
+	(OpenPorts_Policy)(0),          // 2: conclave.peer.v1.OpenPorts.Policy
+	(*PollRequest)(nil),            // 3: conclave.peer.v1.PollRequest
+	(*PollResponse)(nil),           // 4: conclave.peer.v1.PollResponse
+	(*LogPosition)(nil),            // 5: conclave.peer.v1.LogPosition
+	(*ProposeRequest)(nil),         // 6: conclave.peer.v1.ProposeRequest
+	(*Proposal)(nil),               // 7: conclave.peer.v1.Proposal
+	(*ProposeResponse)(nil),        // 8: conclave.peer.v1.ProposeResponse
+	(*Outcome)(nil),                // 9: conclave.peer.v1.Outcome
+	(*IdentifyRequest)(nil),        // 10: conclave.peer.v1.IdentifyRequest
+	(*IdentifyResponse)(nil),       // 11: conclave.peer.v1.IdentifyResponse
+	(*IdentifiedNode)(nil),         // 12: conclave.peer.v1.IdentifiedNode
+	(*HashRequest)(nil),            // 13: conclave.peer.v1.HashRequest
+	(*HashResponse)(nil),           // 14: conclave.peer.v1.HashResponse
+	(*StatusRequest)(nil),          // 15: conclave.peer.v1.StatusRequest
+	(*StatusResponse)(nil),         // 16: conclave.peer.v1.StatusResponse
+	(*Fitness)(nil),                // 17: conclave.peer.v1.Fitness
+	(*MemoryUse)(nil),              // 18: conclave.peer.v1.MemoryUse
+	(*ClientCertificate)(nil),      // 19: conclave.peer.v1.ClientCertificate
+	(*Clocks)(nil),                 // 20: conclave.peer.v1.Clocks
+	(*Damage)(nil),                 // 21: conclave.peer.v1.Damage
+	(*QuotaAlarm)(nil),             // 22: conclave.peer.v1.QuotaAlarm
+	(*Binary)(nil),                 // 23: conclave.peer.v1.Binary
+	(*ShardStatus)(nil),            // 24: conclave.peer.v1.ShardStatus
+	(*TransferLeaderRequest)(nil),  // 25: conclave.peer.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil), // 26: conclave.peer.v1.TransferLeaderResponse
+	(*OpenPorts)(nil),              // 27: conclave.peer.v1.OpenPorts
+	nil,                            // 28: conclave.peer.v1.StatusResponse.DiskReservesEntry
+	nil,                            // 29: conclave.peer.v1.Fitness.RoundTripsUsEntry
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
-	4,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
-	6,  // 1: conclave.peer.v1.ProposeRequest.proposals:type_name -> conclave.peer.v1.Proposal
-	8,  // 2: conclave.peer.v1.ProposeResponse.outcomes:type_name -> conclave.peer.v1.Outcome
+	5,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
+	7,  // 1: conclave.peer.v1.ProposeRequest.proposals:type_name -> conclave.peer.v1.Proposal
+	9,  // 2: conclave.peer.v1.ProposeResponse.outcomes:type_name -> conclave.peer.v1.Outcome
 	1,  // 3: conclave.peer.v1.Outcome.status:type_name -> conclave.peer.v1.Outcome.Status
-	17, // 4: conclave.peer.v1.Outcome.most_memory:type_name -> conclave.peer.v1.MemoryUse
-	11, // 5: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
-	11, // 6: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
-	23, // 7: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
+	18, // 4: conclave.peer.v1.Outcome.most_memory:type_name -> conclave.peer.v1.MemoryUse
+	12, // 5: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
+	12, // 6: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
+	24, // 7: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
 	0,  // 8: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
-	22, // 9: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
-	21, // 10: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
-	26, // 11: conclave.peer.v1.StatusResponse.disk_reserves:type_name -> conclave.peer.v1.StatusResponse.DiskReservesEntry
-	18, // 12: conclave.peer.v1.StatusResponse.client_certificates:type_name -> conclave.peer.v1.ClientCertificate
-	20, // 13: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
-	19, // 14: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
-	17, // 15: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
-	16, // 16: conclave.peer.v1.StatusResponse.fitness:type_name -> conclave.peer.v1.Fitness
-	27, // 17: conclave.peer.v1.Fitness.round_trips_us:type_name -> conclave.peer.v1.Fitness.RoundTripsUsEntry
-	5,  // 18: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	9,  // 19: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	12, // 20: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	14, // 21: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	24, // 22: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	2,  // 23: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
-	7,  // 24: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	10, // 25: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	13, // 26: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	15, // 27: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	25, // 28: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	3,  // 29: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
-	24, // [24:30] is the sub-list for method output_type
-	18, // [18:24] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	23, // 9: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
+	22, // 10: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
+	28, // 11: conclave.peer.v1.StatusResponse.disk_reserves:type_name -> conclave.peer.v1.StatusResponse.DiskReservesEntry
+	19, // 12: conclave.peer.v1.StatusResponse.client_certificates:type_name -> conclave.peer.v1.ClientCertificate
+	21, // 13: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
+	20, // 14: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
+	18, // 15: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
+	17, // 16: conclave.peer.v1.StatusResponse.fitness:type_name -> conclave.peer.v1.Fitness
+	27, // 17: conclave.peer.v1.StatusResponse.open_ports:type_name -> conclave.peer.v1.OpenPorts
+	29, // 18: conclave.peer.v1.Fitness.round_trips_us:type_name -> conclave.peer.v1.Fitness.RoundTripsUsEntry
+	2,  // 19: conclave.peer.v1.OpenPorts.policy:type_name -> conclave.peer.v1.OpenPorts.Policy
+	6,  // 20: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	10, // 21: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	13, // 22: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	15, // 23: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	25, // 24: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	3,  // 25: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
+	8,  // 26: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	11, // 27: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	14, // 28: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	16, // 29: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	26, // 30: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	4,  // 31: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
+	26, // [26:32] is the sub-list for method output_type
+	20, // [20:26] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -2411,8 +2548,8 @@ func file_conclave_peer_v1_peer_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   26,
+			NumEnums:      3,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

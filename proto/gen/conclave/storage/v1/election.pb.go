@@ -48,8 +48,10 @@ type ElectionRecord struct {
 	// identical on replicas that do not know them.
 	HandOverUser         string `protobuf:"bytes,12,opt,name=hand_over_user,json=handOverUser,proto3" json:"hand_over_user,omitempty"`
 	HandOverUserForgetMs int64  `protobuf:"varint,13,opt,name=hand_over_user_forget_ms,json=handOverUserForgetMs,proto3" json:"hand_over_user_forget_ms,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// Set while the next term waits for the resignation of a leader whose term was ended by force.
+	Pending       *PendingHandOver `protobuf:"bytes,14,opt,name=pending,proto3" json:"pending,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ElectionRecord) Reset() {
@@ -173,6 +175,84 @@ func (x *ElectionRecord) GetHandOverUserForgetMs() int64 {
 	return 0
 }
 
+func (x *ElectionRecord) GetPending() *PendingHandOver {
+	if x != nil {
+		return x.Pending
+	}
+	return nil
+}
+
+// PendingHandOver is a term that was ended by force, and whose leader may still be running.
+type PendingHandOver struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	LeaseId int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	Term    int64                  `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	// Log clock at which the next term begins in any case.
+	UntilMs int64 `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	// The session of the chosen candidate, 0 for the first.
+	ToLeaseId     int64 `protobuf:"varint,4,opt,name=to_lease_id,json=toLeaseId,proto3" json:"to_lease_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PendingHandOver) Reset() {
+	*x = PendingHandOver{}
+	mi := &file_conclave_storage_v1_election_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PendingHandOver) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PendingHandOver) ProtoMessage() {}
+
+func (x *PendingHandOver) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_storage_v1_election_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PendingHandOver.ProtoReflect.Descriptor instead.
+func (*PendingHandOver) Descriptor() ([]byte, []int) {
+	return file_conclave_storage_v1_election_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PendingHandOver) GetLeaseId() int64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *PendingHandOver) GetTerm() int64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *PendingHandOver) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
+func (x *PendingHandOver) GetToLeaseId() int64 {
+	if x != nil {
+		return x.ToLeaseId
+	}
+	return 0
+}
+
 // CandidateRecord is one place in the line of an election.
 type CandidateRecord struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -187,7 +267,7 @@ type CandidateRecord struct {
 
 func (x *CandidateRecord) Reset() {
 	*x = CandidateRecord{}
-	mi := &file_conclave_storage_v1_election_proto_msgTypes[1]
+	mi := &file_conclave_storage_v1_election_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -199,7 +279,7 @@ func (x *CandidateRecord) String() string {
 func (*CandidateRecord) ProtoMessage() {}
 
 func (x *CandidateRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_election_proto_msgTypes[1]
+	mi := &file_conclave_storage_v1_election_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -212,7 +292,7 @@ func (x *CandidateRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CandidateRecord.ProtoReflect.Descriptor instead.
 func (*CandidateRecord) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_election_proto_rawDescGZIP(), []int{1}
+	return file_conclave_storage_v1_election_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *CandidateRecord) GetLeaseId() int64 {
@@ -247,7 +327,7 @@ var File_conclave_storage_v1_election_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_election_proto_rawDesc = "" +
 	"\n" +
-	"\"conclave/storage/v1/election.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\xd8\x03\n" +
+	"\"conclave/storage/v1/election.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\x98\x04\n" +
 	"\x0eElectionRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x03R\x04term\x12\x14\n" +
@@ -262,7 +342,13 @@ const file_conclave_storage_v1_election_proto_rawDesc = "" +
 	" \x01(\tR\rhandOverActor\x12-\n" +
 	"\x13hand_over_forget_ms\x18\v \x01(\x03R\x10handOverForgetMs\x12$\n" +
 	"\x0ehand_over_user\x18\f \x01(\tR\fhandOverUser\x126\n" +
-	"\x18hand_over_user_forget_ms\x18\r \x01(\x03R\x14handOverUserForgetMs\"\x88\x01\n" +
+	"\x18hand_over_user_forget_ms\x18\r \x01(\x03R\x14handOverUserForgetMs\x12>\n" +
+	"\apending\x18\x0e \x01(\v2$.conclave.storage.v1.PendingHandOverR\apending\"{\n" +
+	"\x0fPendingHandOver\x12\x19\n" +
+	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x03R\x04term\x12\x19\n" +
+	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs\x12\x1e\n" +
+	"\vto_lease_id\x18\x04 \x01(\x03R\ttoLeaseId\"\x88\x01\n" +
 	"\x0fCandidateRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12)\n" +
@@ -282,20 +368,22 @@ func file_conclave_storage_v1_election_proto_rawDescGZIP() []byte {
 	return file_conclave_storage_v1_election_proto_rawDescData
 }
 
-var file_conclave_storage_v1_election_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_conclave_storage_v1_election_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_conclave_storage_v1_election_proto_goTypes = []any{
 	(*ElectionRecord)(nil),  // 0: conclave.storage.v1.ElectionRecord
-	(*CandidateRecord)(nil), // 1: conclave.storage.v1.CandidateRecord
-	(*v1.Card)(nil),         // 2: conclave.log.v1.Card
+	(*PendingHandOver)(nil), // 1: conclave.storage.v1.PendingHandOver
+	(*CandidateRecord)(nil), // 2: conclave.storage.v1.CandidateRecord
+	(*v1.Card)(nil),         // 3: conclave.log.v1.Card
 }
 var file_conclave_storage_v1_election_proto_depIdxs = []int32{
-	2, // 0: conclave.storage.v1.ElectionRecord.card:type_name -> conclave.log.v1.Card
-	2, // 1: conclave.storage.v1.CandidateRecord.card:type_name -> conclave.log.v1.Card
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 0: conclave.storage.v1.ElectionRecord.card:type_name -> conclave.log.v1.Card
+	1, // 1: conclave.storage.v1.ElectionRecord.pending:type_name -> conclave.storage.v1.PendingHandOver
+	3, // 2: conclave.storage.v1.CandidateRecord.card:type_name -> conclave.log.v1.Card
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_conclave_storage_v1_election_proto_init() }
@@ -309,7 +397,7 @@ func file_conclave_storage_v1_election_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_storage_v1_election_proto_rawDesc), len(file_conclave_storage_v1_election_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -53,7 +53,9 @@ type MutexRecord struct {
 	// delayed_until_ms is no lock-delay, but keeps the mutex for this ticket.
 	KeptFor int64 `protobuf:"varint,17,opt,name=kept_for,json=keptFor,proto3" json:"kept_for,omitempty"`
 	// The request that the hold came from, if it was one for several mutexes.
-	Ask           uint64 `protobuf:"varint,18,opt,name=ask,proto3" json:"ask,omitempty"`
+	Ask uint64 `protobuf:"varint,18,opt,name=ask,proto3" json:"ask,omitempty"`
+	// Set while delayed_until_ms waits for the release of a broken hold.
+	Broken        *BrokenHold `protobuf:"bytes,19,opt,name=broken,proto3" json:"broken,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -214,6 +216,13 @@ func (x *MutexRecord) GetAsk() uint64 {
 	return 0
 }
 
+func (x *MutexRecord) GetBroken() *BrokenHold {
+	if x != nil {
+		return x.Broken
+	}
+	return nil
+}
+
 // MutexShareRecord is the hold of one who shares a mutex.
 type MutexShareRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -227,8 +236,10 @@ type MutexShareRecord struct {
 	Ask         uint64   `protobuf:"varint,7,opt,name=ask,proto3" json:"ask,omitempty"`
 	// Log clock until which the slot of a lost hold is not granted.
 	DelayedUntilMs int64 `protobuf:"varint,8,opt,name=delayed_until_ms,json=delayedUntilMs,proto3" json:"delayed_until_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Set while delayed_until_ms waits for the release of a broken hold.
+	Broken        *BrokenHold `protobuf:"bytes,9,opt,name=broken,proto3" json:"broken,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MutexShareRecord) Reset() {
@@ -317,6 +328,75 @@ func (x *MutexShareRecord) GetDelayedUntilMs() int64 {
 	return 0
 }
 
+func (x *MutexShareRecord) GetBroken() *BrokenHold {
+	if x != nil {
+		return x.Broken
+	}
+	return nil
+}
+
+// BrokenHold is a hold that was broken, and whose holder may still be running.
+type BrokenHold struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	LeaseId int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	Token   int64                  `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
+	// The number of releases that a reentrant holder still sends.
+	Count         int64 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BrokenHold) Reset() {
+	*x = BrokenHold{}
+	mi := &file_conclave_storage_v1_mutex_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BrokenHold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BrokenHold) ProtoMessage() {}
+
+func (x *BrokenHold) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_storage_v1_mutex_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BrokenHold.ProtoReflect.Descriptor instead.
+func (*BrokenHold) Descriptor() ([]byte, []int) {
+	return file_conclave_storage_v1_mutex_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BrokenHold) GetLeaseId() int64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *BrokenHold) GetToken() int64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *BrokenHold) GetCount() int64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 // MutexWaiterRecord is one place in the line for a mutex.
 type MutexWaiterRecord struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -340,7 +420,7 @@ type MutexWaiterRecord struct {
 
 func (x *MutexWaiterRecord) Reset() {
 	*x = MutexWaiterRecord{}
-	mi := &file_conclave_storage_v1_mutex_proto_msgTypes[2]
+	mi := &file_conclave_storage_v1_mutex_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -352,7 +432,7 @@ func (x *MutexWaiterRecord) String() string {
 func (*MutexWaiterRecord) ProtoMessage() {}
 
 func (x *MutexWaiterRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_storage_v1_mutex_proto_msgTypes[2]
+	mi := &file_conclave_storage_v1_mutex_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -365,7 +445,7 @@ func (x *MutexWaiterRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MutexWaiterRecord.ProtoReflect.Descriptor instead.
 func (*MutexWaiterRecord) Descriptor() ([]byte, []int) {
-	return file_conclave_storage_v1_mutex_proto_rawDescGZIP(), []int{2}
+	return file_conclave_storage_v1_mutex_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MutexWaiterRecord) GetLeaseId() int64 {
@@ -435,7 +515,7 @@ var File_conclave_storage_v1_mutex_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_mutex_proto_rawDesc = "" +
 	"\n" +
-	"\x1fconclave/storage/v1/mutex.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/mutex.proto\x1a\x1bconclave/log/v1/types.proto\"\xa4\x04\n" +
+	"\x1fconclave/storage/v1/mutex.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/mutex.proto\x1a\x1bconclave/log/v1/types.proto\"\xdd\x04\n" +
 	"\vMutexRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x03R\x05token\x12\x14\n" +
@@ -458,7 +538,8 @@ const file_conclave_storage_v1_mutex_proto_rawDesc = "" +
 	"\alimited\x18\x0f \x01(\bR\alimited\x12\x14\n" +
 	"\x05limit\x18\x10 \x01(\x03R\x05limit\x12\x19\n" +
 	"\bkept_for\x18\x11 \x01(\x03R\akeptFor\x12\x10\n" +
-	"\x03ask\x18\x12 \x01(\x04R\x03ask\"\xfc\x01\n" +
+	"\x03ask\x18\x12 \x01(\x04R\x03ask\x127\n" +
+	"\x06broken\x18\x13 \x01(\v2\x1f.conclave.storage.v1.BrokenHoldR\x06broken\"\xb5\x02\n" +
 	"\x10MutexShareRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x03R\x05token\x12\x14\n" +
@@ -467,7 +548,13 @@ const file_conclave_storage_v1_mutex_proto_rawDesc = "" +
 	"\rlock_delay_ms\x18\x05 \x01(\x03R\vlockDelayMs\x12\x16\n" +
 	"\x06ticket\x18\x06 \x01(\x03R\x06ticket\x12\x10\n" +
 	"\x03ask\x18\a \x01(\x04R\x03ask\x12(\n" +
-	"\x10delayed_until_ms\x18\b \x01(\x03R\x0edelayedUntilMs\"\xc8\x02\n" +
+	"\x10delayed_until_ms\x18\b \x01(\x03R\x0edelayedUntilMs\x127\n" +
+	"\x06broken\x18\t \x01(\v2\x1f.conclave.storage.v1.BrokenHoldR\x06broken\"S\n" +
+	"\n" +
+	"BrokenHold\x12\x19\n" +
+	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
+	"\x05token\x18\x02 \x01(\x03R\x05token\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05count\"\xc8\x02\n" +
 	"\x11MutexWaiterRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12)\n" +
 	"\x04card\x18\x02 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\"\n" +
@@ -494,28 +581,31 @@ func file_conclave_storage_v1_mutex_proto_rawDescGZIP() []byte {
 	return file_conclave_storage_v1_mutex_proto_rawDescData
 }
 
-var file_conclave_storage_v1_mutex_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_conclave_storage_v1_mutex_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_conclave_storage_v1_mutex_proto_goTypes = []any{
 	(*MutexRecord)(nil),       // 0: conclave.storage.v1.MutexRecord
 	(*MutexShareRecord)(nil),  // 1: conclave.storage.v1.MutexShareRecord
-	(*MutexWaiterRecord)(nil), // 2: conclave.storage.v1.MutexWaiterRecord
-	(*v1.Card)(nil),           // 3: conclave.log.v1.Card
-	(*v1.MutexBreak)(nil),     // 4: conclave.log.v1.MutexBreak
-	(*v1.LockPart)(nil),       // 5: conclave.log.v1.LockPart
-	(*v1.HoldRef)(nil),        // 6: conclave.log.v1.HoldRef
+	(*BrokenHold)(nil),        // 2: conclave.storage.v1.BrokenHold
+	(*MutexWaiterRecord)(nil), // 3: conclave.storage.v1.MutexWaiterRecord
+	(*v1.Card)(nil),           // 4: conclave.log.v1.Card
+	(*v1.MutexBreak)(nil),     // 5: conclave.log.v1.MutexBreak
+	(*v1.LockPart)(nil),       // 6: conclave.log.v1.LockPart
+	(*v1.HoldRef)(nil),        // 7: conclave.log.v1.HoldRef
 }
 var file_conclave_storage_v1_mutex_proto_depIdxs = []int32{
-	3, // 0: conclave.storage.v1.MutexRecord.card:type_name -> conclave.log.v1.Card
-	4, // 1: conclave.storage.v1.MutexRecord.last_break:type_name -> conclave.log.v1.MutexBreak
-	3, // 2: conclave.storage.v1.MutexShareRecord.card:type_name -> conclave.log.v1.Card
-	3, // 3: conclave.storage.v1.MutexWaiterRecord.card:type_name -> conclave.log.v1.Card
-	5, // 4: conclave.storage.v1.MutexWaiterRecord.parts:type_name -> conclave.log.v1.LockPart
-	6, // 5: conclave.storage.v1.MutexWaiterRecord.keeps:type_name -> conclave.log.v1.HoldRef
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	4, // 0: conclave.storage.v1.MutexRecord.card:type_name -> conclave.log.v1.Card
+	5, // 1: conclave.storage.v1.MutexRecord.last_break:type_name -> conclave.log.v1.MutexBreak
+	2, // 2: conclave.storage.v1.MutexRecord.broken:type_name -> conclave.storage.v1.BrokenHold
+	4, // 3: conclave.storage.v1.MutexShareRecord.card:type_name -> conclave.log.v1.Card
+	2, // 4: conclave.storage.v1.MutexShareRecord.broken:type_name -> conclave.storage.v1.BrokenHold
+	4, // 5: conclave.storage.v1.MutexWaiterRecord.card:type_name -> conclave.log.v1.Card
+	6, // 6: conclave.storage.v1.MutexWaiterRecord.parts:type_name -> conclave.log.v1.LockPart
+	7, // 7: conclave.storage.v1.MutexWaiterRecord.keeps:type_name -> conclave.log.v1.HoldRef
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_conclave_storage_v1_mutex_proto_init() }
@@ -529,7 +619,7 @@ func file_conclave_storage_v1_mutex_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_storage_v1_mutex_proto_rawDesc), len(file_conclave_storage_v1_mutex_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

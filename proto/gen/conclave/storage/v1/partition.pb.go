@@ -118,7 +118,9 @@ type GroupMemberRecord struct {
 	AskedMs int64 `protobuf:"varint,6,opt,name=asked_ms,json=askedMs,proto3" json:"asked_ms,omitempty"`
 	// Its partitions at changed_revision, including those that it has yielded since. Empty if that
 	// change had a command format below 9.
-	Spans         []*PartitionSpan `protobuf:"bytes,7,rep,name=spans,proto3" json:"spans,omitempty"`
+	Spans []*PartitionSpan `protobuf:"bytes,7,rep,name=spans,proto3" json:"spans,omitempty"`
+	// If the membership was broken: the log clock until which others do not get its partitions.
+	BrokenUntilMs int64 `protobuf:"varint,8,opt,name=broken_until_ms,json=brokenUntilMs,proto3" json:"broken_until_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -200,6 +202,13 @@ func (x *GroupMemberRecord) GetSpans() []*PartitionSpan {
 		return x.Spans
 	}
 	return nil
+}
+
+func (x *GroupMemberRecord) GetBrokenUntilMs() int64 {
+	if x != nil {
+		return x.BrokenUntilMs
+	}
+	return 0
 }
 
 // PartitionSpan is the partitions from first to last.
@@ -319,7 +328,7 @@ const file_conclave_storage_v1_partition_proto_rawDesc = "" +
 	"\amembers\x18\x02 \x01(\x03R\amembers\x12\x18\n" +
 	"\asettled\x18\x03 \x01(\x03R\asettled\x12\x1b\n" +
 	"\tsettle_ms\x18\x04 \x01(\x03R\bsettleMs\x12\x1b\n" +
-	"\tdivide_ms\x18\x05 \x01(\x03R\bdivideMs\"\x84\x02\n" +
+	"\tdivide_ms\x18\x05 \x01(\x03R\bdivideMs\"\xac\x02\n" +
 	"\x11GroupMemberRecord\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\x03R\x06ticket\x12\x16\n" +
 	"\x06weight\x18\x02 \x01(\rR\x06weight\x12)\n" +
@@ -327,7 +336,8 @@ const file_conclave_storage_v1_partition_proto_rawDesc = "" +
 	"\x05quota\x18\x04 \x01(\x03R\x05quota\x12)\n" +
 	"\x10changed_revision\x18\x05 \x01(\x03R\x0fchangedRevision\x12\x19\n" +
 	"\basked_ms\x18\x06 \x01(\x03R\aaskedMs\x128\n" +
-	"\x05spans\x18\a \x03(\v2\".conclave.storage.v1.PartitionSpanR\x05spans\"9\n" +
+	"\x05spans\x18\a \x03(\v2\".conclave.storage.v1.PartitionSpanR\x05spans\x12&\n" +
+	"\x0fbroken_until_ms\x18\b \x01(\x03R\rbrokenUntilMs\"9\n" +
 	"\rPartitionSpan\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\"B\n" +

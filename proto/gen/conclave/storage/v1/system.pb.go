@@ -278,17 +278,18 @@ func (x *NodeRecord) GetDraining() bool {
 
 // PlacementRecord records which shard a namespace lives in; its name is in the key.
 type PlacementRecord struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint32                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	ShardId       uint64                 `protobuf:"varint,2,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
-	State         v1.Namespace_State     `protobuf:"varint,3,opt,name=state,proto3,enum=conclave.log.v1.Namespace_State" json:"state,omitempty"`
-	CreatedMs     int64                  `protobuf:"varint,4,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
-	Quota         *v1.Quota              `protobuf:"bytes,5,opt,name=quota,proto3" json:"quota,omitempty"`
-	OwnShard      bool                   `protobuf:"varint,6,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
-	FirstRevision int64                  `protobuf:"varint,7,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
-	Protected     bool                   `protobuf:"varint,8,opt,name=protected,proto3" json:"protected,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Id               uint32                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	ShardId          uint64                 `protobuf:"varint,2,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
+	State            v1.Namespace_State     `protobuf:"varint,3,opt,name=state,proto3,enum=conclave.log.v1.Namespace_State" json:"state,omitempty"`
+	CreatedMs        int64                  `protobuf:"varint,4,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
+	Quota            *v1.Quota              `protobuf:"bytes,5,opt,name=quota,proto3" json:"quota,omitempty"`
+	OwnShard         bool                   `protobuf:"varint,6,opt,name=own_shard,json=ownShard,proto3" json:"own_shard,omitempty"`
+	FirstRevision    int64                  `protobuf:"varint,7,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
+	Protected        bool                   `protobuf:"varint,8,opt,name=protected,proto3" json:"protected,omitempty"`
+	DefaultRetention bool                   `protobuf:"varint,9,opt,name=default_retention,json=defaultRetention,proto3" json:"default_retention,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *PlacementRecord) Reset() {
@@ -377,6 +378,13 @@ func (x *PlacementRecord) GetProtected() bool {
 	return false
 }
 
+func (x *PlacementRecord) GetDefaultRetention() bool {
+	if x != nil {
+		return x.DefaultRetention
+	}
+	return false
+}
+
 // DeletedNameRecord remembers the name of a deleted namespace, which is in the key.
 type DeletedNameRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -457,7 +465,7 @@ const file_conclave_storage_v1_system_proto_rawDesc = "" +
 	"\alearner\x18\r \x01(\bR\alearner\x12(\n" +
 	"\x10joins_as_learner\x18\x0e \x01(\bR\x0ejoinsAsLearner\x12\x12\n" +
 	"\x04zone\x18\x0f \x01(\tR\x04zone\x12\x1a\n" +
-	"\bdraining\x18\x10 \x01(\bR\bdraining\"\xa3\x02\n" +
+	"\bdraining\x18\x10 \x01(\bR\bdraining\"\xd0\x02\n" +
 	"\x0fPlacementRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x19\n" +
 	"\bshard_id\x18\x02 \x01(\x04R\ashardId\x126\n" +
@@ -467,7 +475,8 @@ const file_conclave_storage_v1_system_proto_rawDesc = "" +
 	"\x05quota\x18\x05 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12\x1b\n" +
 	"\town_shard\x18\x06 \x01(\bR\bownShard\x12%\n" +
 	"\x0efirst_revision\x18\a \x01(\x03R\rfirstRevision\x12\x1c\n" +
-	"\tprotected\x18\b \x01(\bR\tprotected\"/\n" +
+	"\tprotected\x18\b \x01(\bR\tprotected\x12+\n" +
+	"\x11default_retention\x18\t \x01(\bR\x10defaultRetention\"/\n" +
 	"\x11DeletedNameRecord\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevisionB\xdc\x01\n" +
 	"\x17com.conclave.storage.v1B\vSystemProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"

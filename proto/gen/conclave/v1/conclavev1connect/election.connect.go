@@ -68,7 +68,8 @@ type ElectionServiceClient interface {
 	Resign(context.Context, *v1.ResignRequest) (*v1.ResignResponse, error)
 	// CancelCampaign withdraws a candidacy.
 	CancelCampaign(context.Context, *v1.CancelCampaignRequest) (*v1.CancelCampaignResponse, error)
-	// HandOver lets an administrator end a term, with a reason.
+	// HandOver lets an administrator end a term, with a reason. Its guards fail at once. The next term
+	// begins when the leader resigns, or after one TTL of its session.
 	HandOver(context.Context, *v1.HandOverRequest) (*v1.HandOverResponse, error)
 	// GetElection returns the leader and the candidates. With wait and after_revision
 	// it waits for the next change of leader or value.
@@ -233,7 +234,8 @@ type ElectionServiceHandler interface {
 	Resign(context.Context, *v1.ResignRequest) (*v1.ResignResponse, error)
 	// CancelCampaign withdraws a candidacy.
 	CancelCampaign(context.Context, *v1.CancelCampaignRequest) (*v1.CancelCampaignResponse, error)
-	// HandOver lets an administrator end a term, with a reason.
+	// HandOver lets an administrator end a term, with a reason. Its guards fail at once. The next term
+	// begins when the leader resigns, or after one TTL of its session.
 	HandOver(context.Context, *v1.HandOverRequest) (*v1.HandOverResponse, error)
 	// GetElection returns the leader and the candidates. With wait and after_revision
 	// it waits for the next change of leader or value.

@@ -73,7 +73,8 @@ type MutexServiceClient interface {
 	ReleaseMutex(context.Context, *v1.ReleaseMutexRequest) (*v1.ReleaseMutexResponse, error)
 	// CancelAcquire leaves the line.
 	CancelAcquire(context.Context, *v1.CancelAcquireRequest) (*v1.CancelAcquireResponse, error)
-	// BreakMutex forcibly ends a hold, with a reason.
+	// BreakMutex forcibly ends a hold, with a reason. Its guards fail at once. The next holder waits until
+	// it is released, or for one TTL of its session.
 	BreakMutex(context.Context, *v1.BreakMutexRequest) (*v1.BreakMutexResponse, error)
 	// AcquireLocks acquires several mutexes, or shares of them, in one commit, or waits in
 	// line for all of them without holding any meanwhile.
@@ -297,7 +298,8 @@ type MutexServiceHandler interface {
 	ReleaseMutex(context.Context, *v1.ReleaseMutexRequest) (*v1.ReleaseMutexResponse, error)
 	// CancelAcquire leaves the line.
 	CancelAcquire(context.Context, *v1.CancelAcquireRequest) (*v1.CancelAcquireResponse, error)
-	// BreakMutex forcibly ends a hold, with a reason.
+	// BreakMutex forcibly ends a hold, with a reason. Its guards fail at once. The next holder waits until
+	// it is released, or for one TTL of its session.
 	BreakMutex(context.Context, *v1.BreakMutexRequest) (*v1.BreakMutexResponse, error)
 	// AcquireLocks acquires several mutexes, or shares of them, in one commit, or waits in
 	// line for all of them without holding any meanwhile.

@@ -61,7 +61,8 @@ type PartitionServiceClient interface {
 	LeaveGroup(context.Context, *v1.LeaveGroupRequest) (*v1.LeaveGroupResponse, error)
 	// YieldPartitions lets go of partitions. The member must have stopped to work on them.
 	YieldPartitions(context.Context, *v1.YieldPartitionsRequest) (*v1.YieldPartitionsResponse, error)
-	// BreakMembership takes a member out of its group. Others get its partitions at once.
+	// BreakMembership takes a member out of its group. Its guards fail at once. Others get its
+	// partitions when it leaves, or after one TTL of its session.
 	BreakMembership(context.Context, *v1.BreakMembershipRequest) (*v1.BreakMembershipResponse, error)
 	// GetGroup returns a group and who has which partitions.
 	GetGroup(context.Context, *v1.GetGroupRequest) (*v1.GetGroupResponse, error)
@@ -193,7 +194,8 @@ type PartitionServiceHandler interface {
 	LeaveGroup(context.Context, *v1.LeaveGroupRequest) (*v1.LeaveGroupResponse, error)
 	// YieldPartitions lets go of partitions. The member must have stopped to work on them.
 	YieldPartitions(context.Context, *v1.YieldPartitionsRequest) (*v1.YieldPartitionsResponse, error)
-	// BreakMembership takes a member out of its group. Others get its partitions at once.
+	// BreakMembership takes a member out of its group. Its guards fail at once. Others get its
+	// partitions when it leaves, or after one TTL of its session.
 	BreakMembership(context.Context, *v1.BreakMembershipRequest) (*v1.BreakMembershipResponse, error)
 	// GetGroup returns a group and who has which partitions.
 	GetGroup(context.Context, *v1.GetGroupRequest) (*v1.GetGroupResponse, error)

@@ -55,7 +55,7 @@ public final class Sandbox implements AutoCloseable {
 
     /** Takes a lock from its holders, as an administrator would. */
     public void breakLock(String name) {
-        admin.call("MutexService/BreakMutex", "{\"name\":" + quote(name) + ",\"reason\":\"test\"}");
+        admin.call("MutexService/BreakMutex", "{\"name\":" + quote(name) + ",\"reason\":\"test\",\"now\":true}");
     }
 
     /** Ends all sessions in the namespace, with their locks, terms, jobs and instances. */

@@ -1,0 +1,136 @@
+package recipes
+
+import (
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
+)
+
+// handOverMemory is how long a hand-over is kept on record.
+const handOverMemory Clock = 24 * 60 * 60 * 1000
+
+// HandOver ends the leader's term on behalf of an administrator (promise R6). The chosen candidate, or
+// else the first, becomes the leader once the former one has resigned, or after one TTL of its session.
+func HandOver(tx Tx, cmd *logv1.HandOver) (*logv1.HandOverResult, *logv1.Refusal) {
+	name := cmd.GetName()
+	e := loadElection(tx, name)
+	if e.Pending != nil && (cmd.GetTerm() == 0 || cmd.GetTerm() == e.Pending.Term) {
+		return hurryHandOver(tx, e, cmd)
+	}
+	if nobodyLeads(e) {
+		return nil, noLeader()
+	}
+	if cmd.GetTerm() != 0 {
+		if refusal := checkTerm(tx, e, cmd.GetTerm()); refusal != nil {
+			return nil, refusal
+		}
+	}
+	next, refusal := chosenCandidate(tx, e, cmd)
+	if refusal != nil {
+		return nil, refusal
+	}
+
+	ended := e.Term
+	recordHandOver(tx, name, e, cmd)
+	emitLostTerm(tx, name, e, "handed over", cmd.GetReason(), cmd.GetActor())
+	switch {
+	case awaitsRelease(tx, e.LeaseId, cmd.GetNow()):
+		e.Pending = &storagev1.PendingHandOver{LeaseId: e.LeaseId, Term: e.Term, UntilMs: int64(later(tx, stopTime(tx, e.LeaseId)))}
+		if next != nil {
+			e.Pending.ToLeaseId, next = next.waiter.LeaseId, nil
+		}
+		own(tx, e.LeaseId, ownedBrokenTerm, nameColumn(name))
+		setTimer(tx, Clock(e.Pending.UntilMs), timerNextTerm, nameColumn(name))
+	case next == nil:
+		next = firstCandidate(tx, name, e)
+	}
+	endTerm(tx, name, e, next)
+	return &logv1.HandOverResult{EndedTerm: ended, NextTerm: e.Term}, nil
+}
+
+// chosenCandidate returns the candidate that a handover names, or nil if it names none.
+func chosenCandidate(tx Tx, e *storagev1.ElectionRecord, cmd *logv1.HandOver) (*candidate, *logv1.Refusal) {
+	name, to := cmd.GetName(), cmd.GetTo()
+	switch {
+	case cmd.GetToLeaseId() != 0:
+		c := candidateOf(tx, name, cmd.GetToLeaseId())
+		if c == nil || to != "" && c.waiter.Card.GetIdentity() != to {
+			return nil, refuse(logv1.Reason_REASON_CANDIDATE_NOT_FOUND, "session %d is not such a candidate", cmd.GetToLeaseId())
+		}
+		return c, nil
+	case to == "":
+		return nil, nil
+	case since(tx, format17) && len(candidatesCalled(tx, name, to, 2)) > 1:
+		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "several candidates are called %q: choose one by its session", to)
+	}
+	return successor(tx, name, e, to)
+}
+
+// candidateOf returns the candidacy of a session that is alive, or nil.
+func candidateOf(r Reader, name string, leaseID int64) *candidate {
+	ticket := electionLine.ticketOf(r, name, leaseID)
+	if ticket == 0 || !leaseExists(r, leaseID) {
+		return nil
+	}
+	return electionLine.find(r, name, ticket)
+}
+
+// hurryHandOver takes a handover while an earlier one waits for the former leader.
+func hurryHandOver(tx Tx, e *storagev1.ElectionRecord, cmd *logv1.HandOver) (*logv1.HandOverResult, *logv1.Refusal) {
+	if !cmd.GetNow() {
+		return nil, refuse(logv1.Reason_REASON_NO_LEADER, "the term has ended already, and the election waits for its leader to stop; --now ends that wait")
+	}
+	next, refusal := chosenCandidate(tx, e, cmd)
+	if refusal != nil {
+		return nil, refusal
+	}
+	if next != nil {
+		e.Pending.ToLeaseId = next.waiter.LeaseId
+	}
+	ended := e.Pending.Term
+	finishHandOver(tx, cmd.GetName(), e)
+	return &logv1.HandOverResult{EndedTerm: ended, NextTerm: e.Term}, nil
+}
+
+// finishHandOver ends the wait for a former leader, and begins the next term if there is a candidate.
+func finishHandOver(tx Tx, name string, e *storagev1.ElectionRecord) {
+	tx.NextRevision()
+	clearTimer(tx, Clock(e.Pending.UntilMs), timerNextTerm, nameColumn(name))
+	disown(tx, e.Pending.LeaseId, ownedBrokenTerm, nameColumn(name))
+	next := candidateOf(tx, name, e.Pending.ToLeaseId)
+	if e.Pending = nil; next == nil {
+		next = firstCandidate(tx, name, e)
+	}
+	if next != nil {
+		elect(tx, name, e, next)
+		emitElection(tx, name, e)
+	}
+	saveElection(tx, name, e)
+}
+
+// loseBrokenTerm finishes a handover when the former leader's session ends, as that would have ended its term.
+func loseBrokenTerm(tx Tx, p possession, _ sessionEnd) {
+	finishHandOver(tx, p.name, loadElection(tx, p.name))
+}
+
+// recordHandOver records who handed over and why.
+func recordHandOver(tx Tx, name string, e *storagev1.ElectionRecord, cmd *logv1.HandOver) {
+	if e.HandOverForgetMs != 0 {
+		clearTimer(tx, Clock(e.HandOverForgetMs), timerHandOver, nameColumn(name))
+	}
+	e.HandOverReason, e.HandOverActor = cmd.GetReason(), cmd.GetActor()
+	e.HandOverForgetMs = int64(tx.Clock() + handOverMemory)
+	if user := tx.Caller().Name; user != "" {
+		e.HandOverUser, e.HandOverUserForgetMs = user, e.HandOverForgetMs
+	}
+	setTimer(tx, Clock(e.HandOverForgetMs), timerHandOver, nameColumn(name))
+}
+
+// forgetHandOver drops the record of a hand-over that is a day old.
+func forgetHandOver(tx Tx, name string, due Clock) {
+	e := loadElection(tx, name)
+	if e.HandOverForgetMs == 0 || Clock(e.HandOverForgetMs) != due {
+		return
+	}
+	e.HandOverReason, e.HandOverActor, e.HandOverForgetMs = "", "", 0
+	saveElection(tx, name, e)
+}

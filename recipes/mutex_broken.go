@@ -1,0 +1,88 @@
+package recipes
+
+import (
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
+)
+
+// The holder of a broken hold runs until it learns of the break. The hold ends at once, so its guards
+// fail, but it leaves a delay of one TTL, after which the holder has stopped (promise R6). The holder's
+// release, or the close of its session, ends that delay early.
+
+// awaitsRelease reports whether a break or a handover waits for a holder, whose session has not ended.
+func awaitsRelease(tx Tx, leaseID int64, now bool) bool {
+	return !now && since(tx, format17) && leaseExists(tx, leaseID)
+}
+
+// stopTime returns the milliseconds within which a session's holder stops after it has lost a grant.
+func stopTime(r Reader, leaseID int64) int64 { return loadLease(r, leaseID).GetTtlMs() }
+
+// delayHold makes the end of an exclusive hold wait for its release.
+func delayHold(tx Tx, name string, m *storagev1.MutexRecord) {
+	m.Broken = &storagev1.BrokenHold{LeaseId: m.LeaseId, Token: m.Token, Count: m.Count}
+	m.LockDelayMs = max(m.LockDelayMs, stopTime(tx, m.LeaseId))
+	own(tx, m.LeaseId, ownedBrokenMutex, nameColumn(name))
+}
+
+// delayShare is delayHold for a share.
+func delayShare(tx Tx, name string, slot uint32, share *storagev1.MutexShareRecord) {
+	share.Broken = &storagev1.BrokenHold{LeaseId: share.LeaseId, Token: share.Token, Count: 1}
+	share.LockDelayMs = max(share.LockDelayMs, stopTime(tx, share.LeaseId))
+	own(tx, share.LeaseId, ownedBrokenShare, brokenShareColumns(name, slot))
+}
+
+func brokenShareColumns(name string, slot uint32) []byte { return askColumns(name, 0, int64(slot)) }
+
+// releaseBroken takes the release of a hold that was broken, and reports whether its mutex waited for that.
+func releaseBroken(tx Tx, m *storagev1.MutexRecord, hold *logv1.HoldRef) bool {
+	name, slot := hold.GetName(), hold.GetSlot()
+	releases := func(b *storagev1.BrokenHold) bool {
+		return b != nil && b.Token == hold.GetToken() && checkHolder(tx, b.LeaseId) == nil
+	}
+	if slot == 0 && releases(m.Broken) {
+		tx.NextRevision()
+		if m.Broken.Count--; m.Broken.Count > 0 {
+			saveMutex(tx, name, m)
+		} else {
+			endDelay(tx, name, m)
+		}
+		return true
+	}
+	share := loadShare(tx, name, slot)
+	if !releases(share.GetBroken()) {
+		return false
+	}
+	tx.NextRevision()
+	stopShareDelay(tx, name, m, slot, share)
+	handOn(tx, handOver(tx, name, m)...)
+	return true
+}
+
+// loseBrokenMutex ends the delay of a broken hold if its session was closed. After an expiry, the delay
+// continues, because it includes the lock-delay.
+func loseBrokenMutex(tx Tx, p possession, end sessionEnd) {
+	m := loadMutex(tx, p.name)
+	if end.clean {
+		endDelay(tx, p.name, m)
+		return
+	}
+	m.Broken = nil
+	saveMutex(tx, p.name, m)
+}
+
+// loseBrokenShare is loseBrokenMutex for a share.
+func loseBrokenShare(tx Tx, p possession, end sessionEnd) {
+	m, share := loadMutex(tx, p.name), loadShare(tx, p.name, p.slot)
+	if end.clean {
+		stopShareDelay(tx, p.name, m, p.slot, share)
+		handOn(tx, handOver(tx, p.name, m)...)
+		return
+	}
+	share.Broken = nil
+	save(tx, shareKey(tx, p.name, p.slot), share)
+}
+
+// stillStopping rejects a break that finds only holds that are broken already.
+func stillStopping() *logv1.Refusal {
+	return refuse(logv1.Reason_REASON_NOT_HELD, "the mutex was broken already, and waits for its holder to stop; --now ends that wait")
+}
