@@ -146,9 +146,66 @@ func TestForcedNodeGoesOn(t *testing.T) {
 	}
 }
 
-// The nodes that were taken for lost come back, alone and together. They run, and say that
-// there is another cluster; the new one goes on. Then they join it, while the flag is still
-// there.
+// wantReplaced starts nodes together, and requires that each refuses to serve.
+func wantReplaced(t *testing.T, nodes ...*node) {
+	ctx, stop := context.WithCancel(within(t))
+	var starting, waiting sync.WaitGroup
+	for _, n := range nodes {
+		config := n.config
+		config.PeerListeners = []net.Listener{testkit.Value(net.Listen("tcp", n.address))(t)}
+		waiting.Add(1)
+		done := sync.OnceFunc(waiting.Done)
+		config.Rebuilding = done
+		starting.Go(func() {
+			defer done()
+			if started, err := cluster.Start(ctx, config); err == nil {
+				started.Kill()
+				t.Errorf("node %s has started", config.Name)
+			} else if !strings.Contains(err.Error(), "its cluster was replaced") {
+				t.Error(err)
+			}
+		})
+	}
+	waiting.Wait()
+	stop()
+	starting.Wait()
+}
+
+// rearm starts a stopped node once without --force-new-cluster.
+func (n *node) rearm() {
+	n.config.ForceNewCluster = false
+	n.start()
+	n.kill()
+	n.config.ForceNewCluster = true
+}
+
+// A standby whose voters have become another cluster is outdated, also once they are down. Promise H2
+func TestStandbyOfVotersThatHaveMoved(t *testing.T) {
+	testtier.Timed(t)
+	r := newRig(t, 1)
+	voter, standby := r.nodes[0], r.addLearner("standby")
+	voter.wipe()
+	standby.kill()
+	voter.config.ClusterToken = "restored"
+	voter.start()
+	voter.ready()
+	standby.config.ForceNewCluster = true
+	wantParts(t, standby.try(), `node "a" is running`, "another cluster")
+
+	standby.config.ForceNewCluster = false
+	standby.start()
+	testkit.Until(t, patience, "the conflict", func() bool { return len(standby.Status().Conflicts) > 0 })
+	voter.kill()
+	standby.kill()
+	standby.config.ForceNewCluster = true
+	wantParts(t, standby.try(), "node a was last seen in another cluster", "--accept-data-loss")
+	standby.config.AcceptDataLoss = true
+	standby.start()
+	standby.ready()
+}
+
+// A rejected flag does not apply later. The nodes that were taken for lost come back, and do not serve. Then
+// they join the new cluster, while the flag is still there. Promise H2
 func TestLostNodesComeBack(t *testing.T) {
 	testtier.Timed(t)
 	r := newRig(t, 3)
@@ -162,31 +219,15 @@ func TestLostNodesComeBack(t *testing.T) {
 	}
 	a.kill()
 	b.kill()
+	wantParts(t, c.try(), "rejected at the last start", "a, b can be reached")
+	c.rearm()
 	c.start()
 	c.ready()
 	c.wantValue("k", "before", api.ReadOptions{})
 	c.put("k", "after")
 	own := c.Status().ClusterID
 
-	warned := func(n *node) {
-		testkit.Eventually(t, patience, func(context.Context) error {
-			if got := n.Status().Successor; got != own {
-				return fmt.Errorf("node %s knows of cluster %x, not of %x", n.config.Name, got, own)
-			}
-			return nil
-		})
-	}
-	a.start()
-	warned(a)
-	b.start()
-	warned(b)
-	a.ready()
-	b.ready()
-	a.put("k", "in the old cluster")
-	c.wantValue("k", "after", api.ReadOptions{})
-
-	a.kill()
-	b.kill()
+	wantReplaced(t, a, b)
 	for _, n := range []*node{a, b} {
 		if err := os.RemoveAll(n.config.Dir); err != nil {
 			t.Fatal(err)

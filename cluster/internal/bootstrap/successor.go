@@ -3,7 +3,6 @@ package bootstrap
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,12 +19,12 @@ import (
 // successorTimeout is how long a start waits for silent members. It allows for a handshake with another region.
 const successorTimeout = 2 * time.Second
 
-// CheckSuccessor keeps a cluster from starting again after its standby was promoted with --force-new-cluster. In that
+// CheckSuccessor keeps a cluster from starting again after a member has replaced it with --force-new-cluster. In that
 // case it calls waiting, and blocks until the old cluster has a leader without this node, which shows that the
-// promotion was a mistake. The successor may be down at any time, so its later absence shows nothing.
+// recovery was a mistake. The successor may be down at any time, so its later absence shows nothing.
 func CheckSuccessor(ctx context.Context, opts *Options, id datadir.Identity, client *peers.Client, waiting func()) error {
 	members := opts.Dir.Peers(id.ClusterID)
-	if members == nil || len(members.Learners) == 0 {
+	if members == nil {
 		return nil
 	}
 	log := opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute})
@@ -41,17 +40,17 @@ func CheckSuccessor(ctx context.Context, opts *Options, id datadir.Identity, cli
 	return nil
 }
 
-// askMembers returns the response of a learner that has replaced the cluster, and whether a member leads the cluster.
+// askMembers returns the response of a member that has replaced the cluster, and whether a member leads the cluster.
 func askMembers(ctx context.Context, id datadir.Identity, client *peers.Client, members *datadir.Peers) (*peerv1.IdentifyResponse, bool) {
 	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
 	defer cancel()
 	var successor atomic.Pointer[peerv1.IdentifyResponse]
 	var led atomic.Bool
 	var asking sync.WaitGroup
-	for name, url := range members.URLs {
+	for _, url := range members.URLs {
 		asking.Go(func() {
 			response, _ := client.IdentifyWithin(ctx, url, successorTimeout) // an absent member is no obstacle
-			if response.GetFormerClusterId() == id.ClusterID && slices.Contains(members.Learners, name) {
+			if response.GetFormerClusterId() == id.ClusterID {
 				successor.Store(response)
 			} else if response.GetClusterId() == id.ClusterID {
 				status, _ := client.Status(ctx, url)

@@ -54,8 +54,6 @@ type Peers struct {
 	Incarnation uint64 `json:"incarnation"`
 	// URLs has the peer URLs by name.
 	URLs map[string]string `json:"urls"`
-	// Learners has the names of those that were added as learners, and have not been promoted.
-	Learners []string `json:"learners,omitempty"`
 }
 
 // Peers returns the stored members of a cluster, or nil if there is no intact record of them.

@@ -19,9 +19,14 @@ const replicaSkip = 1000
 
 // Force applies --force-new-cluster to a data directory with an identity, and returns the identity
 // that it has afterwards. With the flag, this node becomes a cluster of its own after a permanent
-// quorum loss. The flag applies once, because it tends to stay in the configuration; a start
-// without it arms it again. client has the identity id.
+// quorum loss. The flag applies once, also if it is rejected, because it tends to stay in the
+// configuration; a start without it arms it again. client has the identity id.
 func Force(ctx context.Context, opts *Options, id datadir.Identity, client *peers.Client) (datadir.Identity, error) {
+	if !opts.ForceNewCluster {
+		if err := opts.Dir.ForgetRejectedForce(); err != nil {
+			return id, err
+		}
+	}
 	switch {
 	case opts.ForceNewCluster && id.Forced:
 		opts.Log.Warn().Msg("--force-new-cluster has no effect, because it was already set at the last start: remove it. To apply it again, first start this node once without it")
@@ -36,7 +41,7 @@ func Force(ctx context.Context, opts *Options, id datadir.Identity, client *peer
 	if !id.Complete {
 		return id, rejectForce("--force-new-cluster: the data directory %s is incomplete, so there is nothing to recover", opts.Dir)
 	}
-	losses, err := (&forcing{opts: opts, id: id, client: client}).stage(ctx)
+	losses, err := (&forcing{opts: opts, id: id, client: client}).stageOnce(ctx)
 	if err != nil {
 		return id, err
 	}
@@ -67,6 +72,24 @@ type forcing struct {
 	opts   *Options
 	id     datadir.Identity
 	client *peers.Client
+}
+
+// stageOnce is stage, unless the same settings were rejected at the last start. They would otherwise take
+// effect at some later start, such as after a power failure, when the other members are merely slower.
+func (f *forcing) stageOnce(ctx context.Context) (losses []string, err error) {
+	earlier, err := f.opts.Dir.RejectedForce()
+	if err != nil {
+		return nil, err
+	}
+	if earlier != nil && (earlier.AcceptDataLoss || !f.opts.AcceptDataLoss) {
+		return nil, rejectForce("--force-new-cluster was rejected at the last start, and is not tried again by itself: remove it. "+
+			"To try again, first start this node once without it. The reason was: %s", earlier.Reason)
+	}
+	losses, err = f.stage(ctx)
+	if rejected, ok := errors.AsType[*api.ForceRejectedError](err); ok {
+		return nil, errors.Join(err, f.opts.Dir.SaveRejectedForce(datadir.RejectedForce{AcceptDataLoss: f.opts.AcceptDataLoss, Reason: rejected.Reason}))
+	}
+	return losses, err
 }
 
 // stage builds the data of the new cluster in the staging directory, and returns what each shard may have lost.
@@ -108,7 +131,7 @@ func (f *forcing) stage(ctx context.Context) (losses []string, err error) {
 	if missing := slices.DeleteFunc(slices.Clone(shards), func(id uint64) bool { return sources[id] != nil }); len(missing) > 0 {
 		return nil, rejectForce("--force-new-cluster: this node lacks %s: %s", last.describe(missing), combineAdvice)
 	}
-	if err := f.checkLoss(append(logs, f.behind(ctx, reached, sources)...)); err != nil {
+	if err := f.checkLoss(slices.Concat(logs, f.moved(last), f.behind(ctx, reached, sources))); err != nil {
 		return nil, err
 	}
 	for _, id := range shards {

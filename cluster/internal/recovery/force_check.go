@@ -40,6 +40,20 @@ func (f *forcing) checkLoss(problems []string) error {
 		"To recover from this node nevertheless, also set --accept-data-loss", text, combineAdvice)
 }
 
+// moved lists the members that this node last saw in another cluster, which may have newer data.
+func (f *forcing) moved(last tables) (problems []string) {
+	names, err := f.opts.Dir.Moved(f.id.ClusterID)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	for _, node := range last.nodes {
+		if slices.Contains(names, node.GetName()) && node.GetStage() != logv1.Node_STAGE_REMOVED {
+			problems = append(problems, fmt.Sprintf("node %s was last seen in another cluster, which may have been restored from this one", node.GetName()))
+		}
+	}
+	return problems
+}
+
 // behind lists the shards in which a reachable peer may have entries that this node lacks. reached has the peers' URLs.
 func (f *forcing) behind(ctx context.Context, reached map[string]string, sources map[uint64]*source) (problems []string) {
 	for _, name := range slices.Sorted(maps.Keys(reached)) {
@@ -95,6 +109,10 @@ func (f *forcing) checkLost(ctx context.Context, last tables) (running map[strin
 		if answer.GetFormerClusterId() == f.id.ClusterID {
 			return nil, false, rejectForce("--force-new-cluster: node %q has already created a new cluster from this one: "+
 				"join that one with an empty data directory, using the flags that `conclave member add` prints", answer.GetName())
+		}
+		if other := answer.GetClusterId(); answer.GetName() == name && other != 0 && other != f.id.ClusterID {
+			return nil, false, rejectForce("--force-new-cluster: node %q is running at %s as a member of another cluster, %s, which may have been restored from this one: "+
+				"join that one with an empty data directory, or stop it first", name, url, api.FormatID(other))
 		}
 		here := answer.GetClusterId() == f.id.ClusterID && answer.GetName() == name
 		if here && name != f.id.Name {

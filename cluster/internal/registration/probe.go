@@ -80,6 +80,7 @@ func (r *Registrar) probePeer(ctx context.Context, name string) bool {
 		if response.GetFormerClusterId() == r.id.ClusterID {
 			r.noteSuccessor(response)
 		}
+		r.noteCluster(name, response)
 		mismatch := r.mismatch(name, url, response)
 		if mismatch == "" {
 			if r.confirmsRemoval(response) {

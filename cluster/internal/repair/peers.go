@@ -43,9 +43,6 @@ func (r *Repairer) recordPeers(ctx context.Context) {
 			if p := r.Peers.Get(name); p != nil {
 				now.URLs[name] = p.URL()
 			}
-			if r.Catalog.Node(name).GetLearner() {
-				now.Learners = append(now.Learners, name)
-			}
 		}
 		if reflect.DeepEqual(recorded, &now) {
 			continue

@@ -17,7 +17,7 @@ import (
 var Recovery = []Drill{
 	{Name: "restore-cluster", Proves: []string{"C4", "D4", "R2", "R3", "R7"}, nodes: 3, production: true, run: restoreCluster},
 	{Name: "save-stopped", Proves: []string{"C4", "D1", "R2"}, nodes: 3, run: saveStopped},
-	{Name: "force-cluster", Proves: []string{"C4", "R2", "R7"}, nodes: 3, run: forceCluster},
+	{Name: "force-cluster", Proves: []string{"C4", "H2", "R2", "R7"}, nodes: 3, run: forceCluster},
 	{Name: "standby", Proves: []string{"H1", "H2"}, nodes: 3, run: standby},
 }
 
@@ -102,12 +102,17 @@ func forceCluster(s *site) {
 	s.crash(survivor)
 	must(s.root.Put(s.ctx, "ledger/lost", ""))
 	lost := s.issue(s.root)
-	for _, other := range others {
+	reject := func(why string) {
 		s.OK(survivor.StartWith(s.ctx, force))
 		survivor.Doom()
-		s.exits(survivor, "which was forced although it has a quorum")
-		s.wipe(other)
+		s.exits(survivor, why)
 	}
+	reject("which was forced although it has a quorum")
+	s.wipe(others...)
+	reject("whose rejected flag was left in place")
+	s.OK(survivor.Start(s.ctx))
+	s.sleep(10 * time.Second)
+	s.crash(survivor)
 	cancel := survivor.Disk().(rig.SimulatedDisk).PowerLossAt(1+s.rand.IntN(600), func(string) { survivor.Doom() })
 	s.OK(survivor.StartWith(s.ctx, force))
 	pause.Unless(s.ctx, survivor.Exited(), 5*time.Second)

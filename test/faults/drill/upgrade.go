@@ -9,15 +9,12 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/authpb"
-	"google.golang.org/protobuf/proto"
-
 	"github.com/conclavehq/conclave/internal/fileutil"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/rig"
 )
 
-// previousData is the data directory of a single node of release 0.4.0. testdata/previous.sh writes it.
+// previousData is the data directory of a single node of the last release. testdata/previous.sh writes it.
 //
 //go:embed testdata/previous.zip
 var previousData []byte
@@ -68,20 +65,14 @@ func finalizeUpgrade(s *site) {
 	s.OK(job.Ack(ctx))
 
 	keys, hold := s.write(c, ledger{}), s.hold(c, 2*time.Minute)
-	newCommand := func() error { return c.Queue("previous").PauseLane(ctx, "lane") }
-	s.Rejected("S4", "the restore of a newer backup", s.restoreNamespace("copy", newer), conclave.ErrNotUpgraded)
-	role := &authpb.Role{Name: []byte("app"), KeyPermission: []*authpb.Permission{{Key: []byte("a")}, {Key: []byte("b")}}}
 	s.OK(s.Healthy(ctx))
-	s.Accepted("S4", "an import of a role in the former format", errOf(c.ImportAuth(ctx, conclave.EtcdAuth{Roles: [][]byte{must(proto.Marshal(role))}})))
-	s.Require("S4", slices.ContainsFunc(must(c.Roles(ctx)), func(r conclave.RoleInfo) bool { return r.Name == "app" && len(r.Permissions) == 2 }),
-		"the imported role is incomplete")
 	down := oneOf(s, s.Nodes()...)
 	s.crash(down)
 	running := s.at(s.except(down)[0])
 	must(running.Namespaces(ctx)) // waits for a leader
 	s.Rejected(manual, "a finalization while a node is down", errOf(running.FinalizeUpgrade(ctx)), conclave.ErrWrongState)
 	s.start(down)
-	s.Rejected("S4", "a command of the new format", newCommand(), conclave.ErrNotUpgraded)
+	s.Rejected("S4", "the restore of a newer backup", s.restoreNamespace("rejected", newer), conclave.ErrNotUpgraded)
 	s.writing(c, keys, func() {
 		if s.rand.IntN(2) == 0 {
 			s.disturbed(s.Nodes(), func() { s.OK(s.retry(func() error { return errOf(c.FinalizeUpgrade(ctx)) })) })
@@ -99,7 +90,7 @@ func finalizeUpgrade(s *site) {
 		at := s.at(n)
 		s.await(manual, "whether the upgrade is finalized", func() any { return must(at.Upgrade(ctx)).Finalized }, true)
 	}
-	s.Accepted("S4", "a command of the new format after the finalization", newCommand())
+	s.Accepted("S4", "the restore of a newer backup after the finalization", s.restoreNamespace("copy", newer))
 	s.crash(s.Nodes()...) // they apply entries of both formats again
 	s.start(s.Nodes()...)
 	s.verify("U1", c, keys)
