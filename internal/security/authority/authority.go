@@ -3,6 +3,7 @@
 package authority
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -99,14 +100,14 @@ func (ca Pair) Issue(template *x509.Certificate) (Pair, error) {
 	return ca.Sign(template, key)
 }
 
-// Sign is Issue with a given key.
+// Sign is Issue with a given key. It keeps the serial number of a template that has one.
 func (ca Pair) Sign(template *x509.Certificate, key crypto.Signer) (Pair, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
 		return Pair{}, err
 	}
 	whole := *template
-	whole.SerialNumber = serial
+	whole.SerialNumber = cmp.Or(template.SerialNumber, serial)
 	if whole.NotBefore.IsZero() {
 		whole.NotBefore = time.Now().Add(-startEarly)
 	}

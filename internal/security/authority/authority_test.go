@@ -105,7 +105,8 @@ func TestRenewChangesOnlyTheValidity(t *testing.T) {
 	testkit.Value(ca.Renew(cert, key, list, time.Hour))(t)
 	renewed := testkit.Value(authority.Load(cert, key))(t).Cert
 	testkit.Must(t, renewed.CheckSignatureFrom(ca.Cert))
-	if renewed.Subject.CommonName != "n1" || !reflect.DeepEqual(renewed.Extensions, old.Cert.Extensions) || renewed.NotAfter.Before(time.Now()) {
+	if renewed.Subject.CommonName != "n1" || !reflect.DeepEqual(renewed.Extensions, old.Cert.Extensions) || renewed.NotAfter.Before(time.Now()) ||
+		renewed.SerialNumber.Cmp(old.Cert.SerialNumber) != 0 { // a revocation names the serial number
 		t.Errorf("the renewed certificate is %+v", renewed)
 	}
 	testkit.Must(t, ca.Revoke(list, cert))

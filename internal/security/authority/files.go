@@ -134,7 +134,7 @@ func (ca Pair) readRevoked(list string) ([]x509.RevocationListEntry, error) {
 var ErrRevoked = errors.New("the certificate is revoked")
 
 // Renew replaces a certificate's file atomically, unless the revocation list has it. The key, names and
-// uses stay the same.
+// uses stay the same. So does the serial number, so that a revocation covers all certificates for the key.
 func (ca Pair) Renew(certFile, keyFile, list string, validFor time.Duration) (Pair, error) {
 	old, err := Load(certFile, keyFile)
 	if err != nil {
