@@ -5,9 +5,11 @@ COPY ca-certificates.crt /etc/ssl/certs/
 COPY --chown=65532:65532 data/ /var/lib/
 USER 65532:65532
 WORKDIR /var/lib/conclave
+VOLUME /var/lib/conclave
 # Port 2379 is open with both commands, `conclave server` and `etcd`.
 ENV CONCLAVE_ENDPOINTS=http://127.0.0.1:2379
 EXPOSE 7400 7401 2379
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["conclave", "endpoint", "health"]
-CMD ["conclave", "server", "--data-dir", "/var/lib/conclave", "--auto-compaction-retention", "1h", \
+# This needs CONCLAVE_AUTH_REQUIRED=true, or ALLOW_NONE_AUTHENTICATION=yes, which no image may set.
+CMD ["conclave", "server", "--data-dir", "/var/lib/conclave", \
      "--listen-client-urls", "http://0.0.0.0:7400", "--listen-etcd-urls", "http://0.0.0.0:2379"]

@@ -1,5 +1,5 @@
-# A three-node cluster with mTLS and an hourly backup. Follow docs/kubernetes.md, which creates the
-# Secrets conclave-nodes and conclave-backup. Rendered from deploy/helm by `make manifest`.
+# A three-node cluster with TLS, authentication and an hourly backup. Follow docs/kubernetes.md, which creates the
+# Secrets conclave-nodes, conclave-root and conclave-backup. Rendered from deploy/helm by `make manifest`.
 apiVersion: v1
 kind: Service
 metadata:
@@ -51,7 +51,7 @@ metadata:
   name: conclave
   labels: {app.kubernetes.io/name: conclave}
   annotations:
-    conclave/template: "7fdfb060ae1e9a07"
+    conclave/template: "1c60b55fb1c49146"
 spec:
   serviceName: conclave-nodes
   replicas: 3
@@ -103,7 +103,9 @@ spec:
             - --cert-file=/etc/conclave/$(NAME).pem
             - --key-file=/etc/conclave/$(NAME)-key.pem
             - --trusted-ca-file=/etc/conclave/ca.pem
-            - --client-cert-auth
+            - --auth-required
+            - --client-cert-optional
+            - "--auth-issuers=name=k8s,audience=conclave.default.svc,jwks-url=https://kubernetes.default.svc/openid/v1/jwks,ca-file=/etc/conclave-issuer/ca.crt,token-file=/etc/conclave-issuer/token"
             - --listen-metrics-urls=http://0.0.0.0:7403
             - --auto-compaction-retention=1h
           envFrom:
@@ -157,9 +159,16 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/conclave}
             - {name: certificates, mountPath: /etc/conclave, readOnly: true}
+            - {name: issuer, mountPath: /etc/conclave-issuer, readOnly: true}
       volumes:
         - name: certificates
           secret: {secretName: conclave-nodes, defaultMode: 0440}
+        # For fetching the keys that sign service account tokens.
+        - name: issuer
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
@@ -230,3 +239,75 @@ spec:
               persistentVolumeClaim: {claimName: conclave-backup}
             - name: certificates
               secret: {secretName: conclave-backup, defaultMode: 0440}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: conclave-config-a73325ba # so that a kubelet's cache cannot give a new Job the old file
+  labels: {app.kubernetes.io/name: conclave-config}
+data:
+  config.yaml: |
+    roles:
+      backup:
+      - namespace: '*'
+        resource: backup
+        rights:
+        - read
+    users:
+      backup:
+        roles:
+        - backup
+      exec:
+        roles:
+        - root
+    version: 1
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: conclave-config-ee266a28 # a Job cannot change, so a new one replaces it
+  labels: {app.kubernetes.io/name: conclave-config}
+spec:
+  backoffLimit: 10 # it fails until the nodes are ready
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: conclave-config}
+    spec:
+      restartPolicy: Never
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: apply
+          image: conclave:0.7.0-dev
+          command: [conclave, apply, --timeout=1m, -f, /etc/conclave-config/config.yaml]
+          env:
+            - {name: CONCLAVE_ENDPOINTS, value: "https://conclave:7400"}
+            - {name: CONCLAVE_CACERT, value: /etc/conclave/ca.pem}
+            - {name: CONCLAVE_CERT, value: /etc/conclave/root.pem}
+            - {name: CONCLAVE_KEY, value: /etc/conclave/root-key.pem}
+          resources:
+            limits:
+              memory: 256Mi
+            requests:
+              cpu: 100m
+              memory: 64Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: config, mountPath: /etc/conclave-config, readOnly: true}
+            - {name: certificates, mountPath: /etc/conclave, readOnly: true}
+      volumes:
+        - name: config
+          configMap: {name: conclave-config-a73325ba}
+        - name: certificates
+          secret: {secretName: conclave-root, defaultMode: 0440}

@@ -18,12 +18,13 @@ clusterState: new
 auth:
   # Require authentication from the first start, accept service account tokens with the audience
   # NAME.NAMESPACE.svc, and apply `config`. In a running cluster, this locks out clients without a user.
-  required: false
+  # It has no default. With false, every client certificate has full access until you enable authentication.
+  required:
   # Further entries of --auth-issuers, such as "name=ci,audience=conclave,url=https://issuer.example.com".
   issuers: []
 
 # The file for `conclave apply`, which a Job runs as root after each change. The chart adds the users and
-# roles "backup" and "outbox-OUTBOX", and the user "exec" with the role root, unless they are listed here.
+# roles "backup", "prometheus" and "outbox-OUTBOX", and the user "exec" with the role root, unless they are listed here.
 # Set it as text, with --set-file config=FILE or "config: |". A mapping works too, but if Helm reuses values, it
 # merges a mapping with the previous one, and so keeps what you have removed. Helm parses both forms: it keeps
 # only the last of two equal keys, and reads no, 007 and 1.10 as other values unless they are quoted.
@@ -102,11 +103,13 @@ networkPolicy:
   enabled: false
   clients: # ports 7400 and 2379, besides the chart's own pods
     - podSelector: {}
-  metrics: # port 7403
+  metrics: # port 7403, and 7400 for the PodMonitor
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
 
 # Objects of the Prometheus Operator.
 monitoring:
+  # With auth.required, it scrapes as the user "prometheus", with a certificate from cert-manager or the Secret
+  # NAME-prometheus. Port 7403 needs no login, and so shows no names.
   podMonitor: false
   rules: false # they cover all clusters, so enable them in one release per Prometheus
   labels: {} # by which Prometheus selects both

@@ -1,3 +1,9 @@
+{{/* The reference to cert-manager's issuer, as JSON. */}}
+{{- define "conclave.issuer" -}}
+{{- $issuer := .Values.tls.certManager.issuer }}
+{{- ternary (dict "name" (print (include "conclave.name" .) "-ca") "kind" "Issuer" "group" "cert-manager.io") $issuer (empty $issuer.name) | toJson }}
+{{- end }}
+
 {{/*
 A volume in which cert-manager's csi-driver keeps ca.pem, FILE.pem and FILE-key.pem. The arguments are
 the root, FILE, and the attributes of the certificate.
@@ -7,7 +13,7 @@ would either see all keys or, through a subPath, miss renewals.
 */}}
 {{- define "conclave.issued" -}}
 {{- $config := (index . 0).Values.tls.certManager }}
-{{- $issuer := ternary (dict "name" (print (include "conclave.name" (first .)) "-ca") "kind" "Issuer" "group" "cert-manager.io") $config.issuer (empty $config.issuer.name) }}
+{{- $issuer := include "conclave.issuer" (first .) | fromJson }}
 {{- $file := index . 1 -}}
 csi:
   driver: csi.cert-manager.io

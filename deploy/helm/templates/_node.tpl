@@ -33,7 +33,7 @@ spec:
         - --cert-file=/etc/conclave/{{ $node }}.pem
         - --key-file=/etc/conclave/{{ $node }}-key.pem
         - --trusted-ca-file={{ include "conclave.caFile" . }}
-        {{- if (.Values.auth).required }}
+        {{- if .Values.auth.required }}
         - --auth-required
         - --client-cert-optional
         {{- $k8s := printf "name=k8s,audience=%s.%s.svc,jwks-url=https://kubernetes.default.svc/openid/v1/jwks" $name .Release.Namespace }}
@@ -107,7 +107,7 @@ spec:
         {{- if .Values.tls.trustBundle }}
         - {name: trust, mountPath: /etc/conclave-trust, readOnly: true}
         {{- end }}
-        {{- if (.Values.auth).required }}
+        {{- if .Values.auth.required }}
         - {name: issuer, mountPath: /etc/conclave-issuer, readOnly: true}
         {{- end }}
   volumes:
@@ -123,7 +123,7 @@ spec:
     - name: trust
       configMap: {name: {{ quote . }}}
     {{- end }}
-    {{- if (.Values.auth).required }}
+    {{- if .Values.auth.required }}
     # For fetching the keys that sign service account tokens.
     - name: issuer
       projected:

@@ -1,4 +1,4 @@
-{{/* The only label of the nodes. A StatefulSet's selector cannot change, so it must remain that of 0.3.0. */}}
+{{/* The only label of the nodes. A StatefulSet's selector cannot change, so neither may this. */}}
 {{- define "conclave.labels" -}}
 {app.kubernetes.io/name: {{ include "conclave.name" . }}}
 {{- end }}

@@ -1,6 +1,6 @@
 {{/*
-`helm upgrade --reuse-values` omits the defaults that are newer than the installation. So the templates
-tolerate the absence of all values that 0.4.0 lacks, as in (.Values.auth).required.
+`helm upgrade --reuse-values` omits the defaults that are newer than the installation. So the templates must
+tolerate the absence of any value that the last release lacks.
 */}}
 
 {{/* The name of the nodes' objects, and the prefix of all others. */}}
@@ -15,7 +15,7 @@ tolerate the absence of all values that 0.4.0 lacks, as in (.Values.auth).requir
 
 {{/* Not empty if admission.yaml takes the place of the checks that need `lookup`. */}}
 {{- define "conclave.admission" -}}
-{{ if and (.Values.guards).admissionPolicy (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}{{ include "conclave.offline" . }}{{ end }}
+{{ if and .Values.guards.admissionPolicy (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}{{ include "conclave.offline" . }}{{ end }}
 {{- end }}
 
 {{/* The annotations from which admission.yaml reads the values. */}}

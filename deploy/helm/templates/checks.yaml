@@ -16,7 +16,10 @@
 {{- if eq (toString $v.enabled) "false" }}
   {{- fail "enabled=false works only through a parent chart's `condition: conclave.enabled`" }}
 {{- end }}
-{{- if and (or $v.config ($v.auth).issuers) (not ($v.auth).required) }}
+{{- if not (kindIs "bool" $v.auth.required) }}
+  {{- fail "set auth.required: true for a new cluster, or false to keep an installation that has not set it" }}
+{{- end }}
+{{- if and (or $v.config $v.auth.issuers) (not $v.auth.required) }}
   {{- fail "config and auth.issuers require auth.required=true" }}
 {{- end }}
 {{- if regexMatch ":[^/]*$" $v.image.repository }}
@@ -25,14 +28,14 @@
 {{- range $v.extraArgs }}
   {{- if regexMatch "^--(name|data-dir|config-file|initial-cluster|initial-cluster-state|force-new-cluster)(=|$)" . }}
     {{- fail (printf "extraArgs: remove %s, because the chart manages the nodes' identity and membership" .) }}
-  {{- else if and ($v.auth).required (regexMatch "^--auth-(issuers|required)(=|$)" .) }}
+  {{- else if and $v.auth.required (regexMatch "^--auth-(issuers|required)(=|$)" .) }}
     {{- fail "extraArgs: use auth.issuers and auth.required instead of their flags" }}
   {{- end }}
 {{- end }}
-{{- if has $v.storage.name (list "certificates" "exec" (and $v.tls.trustBundle "trust") (and ($v.auth).required "issuer")) }}
+{{- if has $v.storage.name (list "certificates" "exec" (and $v.tls.trustBundle "trust") (and $v.auth.required "issuer")) }}
   {{- fail "storage.name is the name of another volume: choose a different one" }}
 {{- end }}
-{{- if and $v.tls.certManager.enabled (not $v.tls.certManager.issuer.name) (not ($v.auth).required) }}
+{{- if and $v.tls.certManager.enabled (not $v.tls.certManager.issuer.name) (not $v.auth.required) }}
   {{- fail "tls.certManager.enabled requires tls.certManager.issuer.name, or auth.required=true, with which the chart creates a CA" }}
 {{- end }}
 {{- if and $v.placement.enabled (gt (int $v.placement.replicas) $replicas) }}
@@ -100,7 +103,7 @@
     {{- /* A rollout ignores unready pods with lower numbers. One that is stuck at its first pod can be corrected. */}}
     {{- $unready := sub .spec.replicas (int .status.readyReplicas) }}
     {{- $stuck := and (eq $unready 1) (eq (int .status.updatedReplicas) 1) }}
-    {{- if and (gt $unready 0) .status.readyReplicas (not $stuck) (not ($v.guards).allowUnready) }}
+    {{- if and (gt $unready 0) .status.readyReplicas (not $stuck) (not $v.guards.allowUnready) }}
       {{- fail $guards.unready }}
     {{- end }}
   {{- end }}

@@ -24,6 +24,14 @@
 {{- $own := dict
   "users" (dict "backup" (dict "roles" (list "backup")) "exec" (dict "roles" (list "root")))
   "roles" (dict "backup" (list (dict "namespace" "*" "resource" "backup" "rights" (list "read")))) }}
+{{- if .Values.monitoring.podMonitor }}
+  {{- $reads := list }}
+  {{- range list "mutex" "election" "queue" "service" "lease" }}
+    {{- $reads = append $reads (dict "namespace" "*" "resource" . "rights" (list "read")) }}
+  {{- end }}
+  {{- $_ := set $own.users "prometheus" (dict "roles" (list "prometheus")) }}
+  {{- $_ := set $own.roles "prometheus" $reads }}
+{{- end }}
 {{- range $outbox, $relay := .Values.outboxes }}
   {{- $user := print "outbox-" $outbox }}
   {{- $namespace := $relay.namespace | default "default" }}
@@ -64,7 +72,7 @@ volumes:
   {{- include "conclave.clientVolumes" (list . "root") | nindent 2 }}
 {{- end }}
 
-{{- if and (.Values.auth).required (not .Values.restore.file) }}
+{{- if and .Values.auth.required (not .Values.restore.file) }}
 {{- $name := print (include "conclave.name" .) "-config" }}
 {{- $config := include "conclave.config" . }}
 {{- $pod := include "conclave.configPod" . }}

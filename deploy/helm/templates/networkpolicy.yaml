@@ -15,7 +15,7 @@ spec:
     - ports: [{port: 7400}, {port: 2379}]
       from:
         {{- $own := list "" "-backup" "-placement" }}
-        {{- if (.Values.auth).required }}{{ $own = append $own "-config" }}{{ end }}
+        {{- if .Values.auth.required }}{{ $own = append $own "-config" }}{{ end }}
         {{- range $outbox, $_ := .Values.outboxes }}{{ $own = append $own (print "-outbox-" $outbox) }}{{ end }}
         {{- range $own }}
         - podSelector: {matchLabels: {app.kubernetes.io/name: {{ $name }}{{ . }}}}
@@ -25,7 +25,7 @@ spec:
         {{- end }}
     {{- /* A rule without peers would allow all. */}}
     {{- with .Values.networkPolicy.metrics }}
-    - ports: [{port: 7403}]
+    - ports: [{port: 7403}{{ if and $.Values.monitoring.podMonitor $.Values.auth.required }}, {port: 7400}{{ end }}]
       from:
         {{- toYaml . | nindent 8 }}
     {{- end }}

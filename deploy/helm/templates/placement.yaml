@@ -1,5 +1,5 @@
 {{- define "conclave.placementPod" -}}
-{{- $user := ternary "backup" "root" (not (.Values.auth).required) -}}
+{{- $user := ternary "backup" "root" (not .Values.auth.required) -}}
 restartPolicy: Never
 {{ include "conclave.pod" . }}
 containers:

@@ -28,6 +28,11 @@ func TestChartOptions(t *testing.T) {
 	s.eventually("kubectl get podmonitors,prometheusrules")
 	s.write("values.yaml", allOptions)
 	s.step("helm template locks deploy/helm -f values.yaml | kubectl create --dry-run=server --validate=strict -f -")
+	for _, issued := range []string{"true", "false"} {
+		s.step("helm template locks deploy/helm -f values.yaml --set auth.required=true,tls.certManager.enabled="+issued+
+			" --show-only templates/monitoring.yaml | sed '/^kind: Certificate/,/^---/c---' | grep -v cert-manager.io/v1 |"+
+			" kubectl create --dry-run=server --validate=strict -o yaml -f -", "name: locks-prometheus", "port: client")
+	}
 	s.step("helm install locks deploy/helm -f values.yaml; kubectl rollout status statefulset locks")
 	s.wantOwnKeys()
 	s.awaitLog("locks-0", `256 ?MiB|268435456`)
@@ -70,6 +75,7 @@ func TestChartOptions(t *testing.T) {
 }
 
 const allOptions = `
+auth: {required: false}
 image: {pullSecrets: [registry]}
 extraArgs: [--finalize-after=0, --initial-cluster-token=locks]
 resources: {requests: {memory: 256Mi}, limits: {memory: 256Mi}}

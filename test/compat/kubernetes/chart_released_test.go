@@ -9,27 +9,9 @@ import (
 	"github.com/conclavehq/conclave/test/rig/manual"
 )
 
-// releasedChart is the chart of a release.
-type releasedChart struct {
-	commit, appVersion string
-	// reused has the flags that give the current chart the behavior that it has with only the release's values.
-	reused string
-}
-
-var releasedCharts = []releasedChart{
-	{"0a7823b5", "0.4.0-dev", "--set guards.admissionPolicy=false"},
-	{"431b9a69", "0.5.0-dev", ""},
-}
-
-// Promise U1: the release's values are still valid, and change no field of its StatefulSet that is immutable.
+// Promise U1: the last release's values are still valid, and change no field of its StatefulSet that is immutable.
 func TestChartTakesReleasedValues(t *testing.T) {
-	for _, chart := range releasedCharts {
-		t.Run(chart.commit, chart.testValues)
-	}
-}
-
-func (chart releasedChart) testValues(t *testing.T) {
-	env := append(helmEnv(t), "OLD="+launch.Source(t, chart.commit)+"/deploy/helm", "OPTIONS="+allOptions, "REUSED="+chart.reused)
+	env := append(helmEnv(t), "OLD="+launch.Source(t, launch.LastRelease())+"/deploy/helm", "OPTIONS="+allOptions)
 	manual.Run(t, manual.Root(t), env, `
 		immutable() {
 			helm template conclave "$1" -f $OLD/values.yaml -f <(echo "$2") --show-only templates/statefulset.yaml |
@@ -43,36 +25,30 @@ func (chart releasedChart) testValues(t *testing.T) {
 		# As with --reuse-values, which omits new defaults.
 		cp -rL deploy/helm ~/reused; cp $OLD/values.yaml ~/reused
 		helm template conclave ~/reused -f <(echo "$OPTIONS") |
-			diff - <(helm template conclave deploy/helm -f <(echo "$OPTIONS") $REUSED)`)
+			diff - <(helm template conclave deploy/helm -f <(echo "$OPTIONS"))`)
 }
 
-// Promises U1, U2: an installation of the release's chart upgrades with its values unchanged, and rolls back.
+// Promises U1, U2: an installation of the last release's chart upgrades with its values and auth.required, and rolls back.
 func TestChartOfTheReleaseUpgrades(t *testing.T) {
 	t.Parallel()
-	for _, chart := range releasedCharts {
-		t.Run(chart.commit, chart.testUpgrade)
-	}
-}
-
-func (chart releasedChart) testUpgrade(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, 1, "conclave", "conclave:"+chart.appVersion)
-	released := strings.NewReplacer("deploy/helm", launch.Source(t, chart.commit)+"/deploy/helm", ",image.tag=$VERSION", "",
-		" --set guards.allowUnready=false", "")
+	s := newSite(t, 1, "conclave", releasedImage)
+	released := strings.NewReplacer("deploy/helm", launch.Source(t, launch.LastRelease())+"/deploy/helm", ",image.tag=$VERSION", "",
+		" --set auth.required=false", "", " --set guards.allowUnready=false", "")
 	s.step(released.Replace(s.openInstallation()))
 	s.step(s.blocks("Installations without auth.required", 1)[0])
-	s.wantVersion(chart.appVersion)
+	s.wantVersion(launch.LastVersion)
 
-	s.step("helm upgrade conclave deploy/helm --reset-then-reuse-values")
+	s.rejected("helm upgrade conclave deploy/helm --reset-then-reuse-values", "set auth.required")
+	s.step("helm upgrade conclave deploy/helm --reset-then-reuse-values --set auth.required=false")
 	s.healthy(3, "hello")
 	s.wantVersion(version.Version)
 	s.step(s.cli(0, "upgrade status"), "upgrade: not finalized")
 
 	s.step("helm rollback conclave")
 	s.healthy(3, "hello")
-	s.wantVersion(chart.appVersion)
+	s.wantVersion(launch.LastVersion)
 
-	s.step("change; kubectl rollout status statefulset conclave")
+	s.step("change --set auth.required=false; kubectl rollout status statefulset conclave")
 	s.eventually(s.cli(0, "upgrade finalize"))
 	s.step("change --set auth.required=true; kubectl rollout status statefulset conclave; configured")
 	s.healthy(3, "hello")

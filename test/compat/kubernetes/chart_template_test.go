@@ -10,7 +10,7 @@ func TestChartWithoutLookup(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, "conclave")
 	s.step(s.blocks("Install the chart", 3)[0])
-	s.write("values.yaml", "{}")
+	s.write("values.yaml", "auth: {required: false}")
 	sync := func(values string) string {
 		return s.blocks("Argo CD and helm template", 1)[0] + "sync --set " + values + "\n"
 	}

@@ -9,16 +9,17 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/security/authority"
 	"github.com/conclavehq/conclave/internal/version"
+	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
-// The procedures of docs/kubernetes.md work, one after the other, on a cluster that begins with 0.3.0.
+// The procedures of docs/kubernetes.md work, one after the other, on a cluster that begins with the last release.
 func TestChartLifecycle(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 1, "conclave", "conclave:0.3.0")
+	s := newSite(t, 1, "conclave", releasedImage)
 	s.step(s.openInstallation())
 	s.step(s.blocks("Installations without auth.required", 1)[0])
 	s.wantOwnKeys()
-	s.rejected("helm upgrade conclave deploy/helm --set backup.keep=5", "pass --reset-then-reuse-values")
+	s.rejected("helm upgrade conclave deploy/helm --set auth.required=false,backup.keep=5", "pass --reset-then-reuse-values")
 
 	s.upgrade()
 	s.replaceVolume()
@@ -28,7 +29,7 @@ func TestChartLifecycle(t *testing.T) {
 	s.scaleWithPlacement()
 
 	s.step("helm uninstall conclave; kubectl get pvc", "conclave-backup +Pending", "data-conclave-0 +Pending", `restored-\d+-conclave-2 +Pending`)
-	s.rejected("helm install conclave deploy/helm", "from an earlier installation")
+	s.rejected("helm install conclave deploy/helm --set auth.required=false", "from an earlier installation")
 }
 
 // wantOwnKeys checks that each container has one node key, whose certificate is for its addresses.
@@ -52,7 +53,7 @@ func (s *site) upgrade() {
 	s.wantVersion(version.Version)
 	s.step(s.cli(0, "put greeting upgraded"))
 	s.step(steps[1])
-	s.wantVersion("0.3.0")
+	s.wantVersion(launch.LastVersion)
 	s.healthy(3, "upgraded")
 	s.step(steps[0])
 	s.step(s.cli(0, "upgrade status"), "upgrade: not finalized")

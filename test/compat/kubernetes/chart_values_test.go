@@ -17,11 +17,12 @@ func helmEnv(t *testing.T) []string {
 // of deploy/kubernetes.yaml.
 func TestChartFiles(t *testing.T) {
 	manual.Run(t, manual.Root(t), append(helmEnv(t), "VERSION="+version.Version, "OPTIONS="+allOptions), `
-		helm lint --strict deploy/helm
+		helm lint --strict deploy/helm --set auth.required=true
+		(! helm template conclave deploy/helm 2>&1) | grep 'set auth.required'
 		helm lint --strict deploy/helm -f <(echo "$OPTIONS")
 		grep -x "appVersion: $VERSION" deploy/helm/Chart.yaml
 		helm package deploy/helm --destination ~
-		helm template conclave ~/conclave-$VERSION.tgz --set monitoring.rules=true | grep ConclaveNoLeader
+		helm template conclave ~/conclave-$VERSION.tgz --set auth.required=true,monitoring.rules=true | grep ConclaveNoLeader
 		deploy/render | diff deploy/kubernetes.yaml - # if they differ, run make manifest`)
 }
 
@@ -63,7 +64,7 @@ func TestChartRejectsBadValues(t *testing.T) {
 		"restore.file=f,forceNewCluster=c":        "set either",
 		"forceNewCluster=conclave-3":              "from conclave-0 to conclave-2",
 	} {
-		out, err := manual.Try(t.Context(), manual.Root(t), env, "helm template conclave deploy/helm --set '"+values+"'")
+		out, err := manual.Try(t.Context(), manual.Root(t), env, "helm template conclave deploy/helm --set auth.required=false --set '"+values+"'")
 		if err == nil || !strings.Contains(out, want) || strings.Contains(out, "SECRET-KEY") {
 			t.Errorf("%s: %v, want a failure with %q:\n%s", values, err, want, out)
 		}
@@ -87,6 +88,7 @@ func TestChartAsADependency(t *testing.T) {
 	manual.Run(t, manual.Root(t), append(helmEnv(t), "OPTIONS="+allOptions), `
 		helm create ~/shop; mkdir -p ~/shop/charts; cp -rL deploy/helm ~/shop/charts/conclave; cd
 		echo 'dependencies: [{name: conclave, version: ">0.0.0-0", condition: conclave.enabled}]' >>shop/Chart.yaml
+		echo 'conclave: {auth: {required: true}}' >>shop/values.yaml
 		(! helm template shop shop 2>&1) | grep 'set conclave.fullnameOverride=shop-conclave'
 		helm template shop shop --set conclave.enabled=false | (! grep StatefulSet)
 		helm template other shop --set conclave.enabled=true | grep 'serviceName: other-nodes'
@@ -98,5 +100,5 @@ func TestChartAsADependency(t *testing.T) {
 			helm template unused shop/charts/conclave -f <(echo "$OPTIONS") --set "fullnameOverride=$name,clusterState=existing,$values" |
 				(! grep -E "unused|name: $name[a-z0-9-]{24}")
 		done
-		(! helm template x shop/charts/conclave --set fullnameOverride=n$name 2>&1) | grep 'at most 40'`)
+		(! helm template x shop/charts/conclave --set auth.required=true,fullnameOverride=n$name 2>&1) | grep 'at most 40'`)
 }

@@ -9,18 +9,19 @@ import (
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
-// A new kubeadm cluster on Conclave runs the manifest of 0.3.0, then deploy/kubernetes.yaml, and then
+// A new kubeadm cluster on Conclave runs the manifest of the last release, then deploy/kubernetes.yaml, and then
 // the chart, all on the same volumes.
 func TestNewClusterAndManifest(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 3, "conclave", "conclave", "conclave:0.3.0")
+	s := newSite(t, 3, "conclave", releasedImage)
 	steps := s.blocks("Without Helm", 2)
 	s.step(s.blocks("Install the chart", 3)[0])
-	s.step(strings.Replace(steps[0], "deploy/", launch.Source(t, previousRelease)+"/deploy/", 1))
+	s.step(strings.Replace(steps[0], "deploy/", launch.Source(t, launch.LastRelease())+"/deploy/", 1))
 	s.step("kubectl exec conclave-0 -- conclave put greeting hello")
 	s.step(s.blocks("Installations without auth.required", 1)[0])
 
 	s.step(steps[0], "statefulset.apps/conclave configured")
+	s.step("configured")
 	s.healthy(3, "hello")
 	s.wantVersion(version.Version)
 	s.step(s.blocks("Copy backups off-site", 2)[1])

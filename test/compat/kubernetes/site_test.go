@@ -26,8 +26,8 @@ import (
 	"github.com/conclavehq/conclave/test/rig/manual"
 )
 
-// previousRelease is the commit of 0.3.0.
-const previousRelease = "c0d23033"
+// releasedImage is the image of the last release.
+const releasedImage = "conclave:" + launch.LastVersion
 
 // site is a Kubernetes cluster with real controllers, in which the test runs the pods of the
 // namespace conclave.
@@ -60,15 +60,11 @@ func deployTool(t *testing.T, name string) string {
 }
 
 // newSite creates a kubeadm cluster on Conclave, for a Helm release with the given name. It builds
-// only the old images that the test names.
+// the last release only if the test names its image.
 func newSite(t *testing.T, machines int, release string, oldImages ...string) *site {
 	images := map[string]string{"conclave:" + version.Version: rig.Conclave.Path(t), "rclone/rclone:1.73.3": deployTool(t, "rclone")}
-	commits := map[string]string{"conclave": previousRelease, "conclave:0.3.0": previousRelease}
-	for _, chart := range releasedCharts {
-		commits["conclave:"+chart.appVersion] = chart.commit
-	}
 	for _, image := range oldImages {
-		images[image] = launch.Release(t, commits[image])
+		images[image] = launch.Release(t, launch.LastRelease())
 	}
 	helm := deployTool(t, "helm")
 	all := newMachines(t, machines, manual.Blocks(t, "kubeadm.md", "Creating a cluster", 1)[0])
@@ -81,7 +77,7 @@ func newSite(t *testing.T, machines int, release string, oldImages ...string) *s
 		machine: m, release: release, server: m.localize("https://10.0.0.1:6443"),
 		images: images,
 		variables: append(m.env(), strings.Replace(m.path, "=", "="+filepath.Dir(helm)+":", 1),
-			"IMAGE=conclave", "VERSION=0.3.0", "NEW_VERSION="+version.Version),
+			"IMAGE=conclave", "VERSION="+launch.LastVersion, "NEW_VERSION="+version.Version),
 		addresses: regexp.MustCompile(fmt.Sprintf(
 			`//(?:(%[1]s-\d)\.%[1]s-nodes(?:\.conclave\.svc)?|(%[1]s)|0\.0\.0\.0|127\.0\.0\.1):(7400|7401|7403|2379)\b`, release)),
 		podPorts: make(ports), processes: make(map[string]*launch.Process),
@@ -204,9 +200,9 @@ func (s *site) blocks(heading string, want int) []string {
 	return slices.Delete(blocks, output, output+1)
 }
 
-// openInstallation is the manual's installation without auth.required, which older releases lack.
+// openInstallation is the manual's installation with auth.required=false.
 func (s *site) openInstallation() string {
-	return strings.NewReplacer(" --set auth.required=true", "", "\nconfigured\n", "\n").Replace(strings.Join(s.blocks("Install the chart", 3), ""))
+	return strings.NewReplacer("auth.required=true", "auth.required=false", "\nconfigured\n", "\n").Replace(strings.Join(s.blocks("Install the chart", 3), ""))
 }
 
 // try executes commands with the manual's variables and its function `change`.
