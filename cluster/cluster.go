@@ -109,6 +109,11 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	if err := c.openOrRebuild(ctx); err != nil {
 		return err
 	}
+	if c.cfg.CheckAuthenticated != nil && c.Floor(api.SystemShard) > 0 {
+		if err := c.cfg.CheckAuthenticated(); err != nil {
+			return err
+		}
+	}
 	c.backups.LoadConfirmed()
 	c.started = time.Now()
 	c.time.Continue(c.replicas.LastLogged())

@@ -14,6 +14,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/security/secure"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
 // Config is the configuration of a node.
@@ -152,6 +153,13 @@ type Config struct {
 	// HistoryBounded is set if the key history has a short retention. The node then
 	// reports a large history from 1 GiB instead of 64 MiB.
 	HistoryBounded bool
+	// RetentionIsSet is set if that retention also applies to the namespaces from before there was a default.
+	RetentionIsSet bool
+	// OpenPorts is reported to the other members; it may be nil.
+	OpenPorts *peerv1.OpenPorts
+	// CheckAuthenticated, unless it is nil, can reject the start if this node's data has authentication
+	// enabled. It is called before the peer port serves any data.
+	CheckAuthenticated func() error
 
 	// DiskRoom returns the free and total bytes of a directory's disk. Nil asks the
 	// operating system.

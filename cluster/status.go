@@ -64,7 +64,7 @@ func (c *Cluster) report() *peerv1.StatusResponse {
 		MemoryPressure: c.gate.Pressure(), MemoryLimitBytes: c.cfg.StateMemory, MostMemory: c.gate.OwnMostMemory(),
 		NearNoSpace: disk.Near, ResultsAtLimit: disk.ResultsAtLimit, ReserveUsed: disk.ReserveUsed, Fitness: c.fitness.Report(),
 		Damage: c.repairer.Report(), RecentRebuilds: uint32(c.repairer.Stats().RecentRebuilds),
-		LastBackupMs: new(c.backups.Confirmed().Cluster.Load() * 1000),
+		LastBackupMs: new(c.backups.Confirmed().Cluster.Load() * 1000), OpenPorts: c.cfg.OpenPorts,
 	}
 	status.DiskReserves = c.disk.Reserves()
 	if disk.Least > 0 {

@@ -169,7 +169,7 @@ func (c *Config) network() peers.Network {
 func (c *Config) diskspace(stopping context.Context) diskspace.Options {
 	return diskspace.Options{
 		Name: c.Name, Dir: c.dir(), WALDir: c.WALDir, MinFree: c.LeastRoom, Stat: c.DiskRoom,
-		Quota: c.Quota, HistoryBounded: c.HistoryBounded, Stopping: stopping, Log: c.Log,
+		Quota: c.Quota, HistoryBounded: c.HistoryBounded, RetentionIsSet: c.RetentionIsSet, Stopping: stopping, Log: c.Log,
 	}
 }
 

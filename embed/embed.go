@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"strconv"
 	"sync"
 	"time"
@@ -17,10 +18,12 @@ import (
 
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/memory"
+	"github.com/conclavehq/conclave/internal/security/openports"
 	"github.com/conclavehq/conclave/node"
 )
 
-// Config configures a node. Only Dir is required.
+// Config configures a node. Only Dir is required. A URL on a network address needs TLS with certificates
+// for its callers, unless the environment has ALLOW_NONE_AUTHENTICATION=yes.
 type Config struct {
 	// Dir is the data directory; it is created if missing.
 	Dir string
@@ -47,6 +50,8 @@ type Config struct {
 	// node's buffers and limits its in-memory state, but does not change the program's garbage
 	// collector. Default: GOMEMLIMIT, else the limit of the cgroup, else modest buffers and no limit.
 	MemoryLimit int64
+	// History is how long past revisions are kept. Default: an hour; negative keeps all.
+	History time.Duration
 	// Logger receives the node's log. If it is nil, only a message that ends the process is
 	// logged, to slog.Default.
 	Logger *slog.Logger
@@ -128,6 +133,12 @@ func options(ctx context.Context, cfg Config) (node.Options, error) {
 	}
 	settings := config.Default()
 	settings.DataDir = cfg.Dir
+	if settings.OpenPorts, err = openports.ParsePolicy(os.Getenv(openports.Variable), settings.OpenPorts); err != nil {
+		return node.Options{}, errors.Join(err, clients.Close(), peers.Close())
+	}
+	if cfg.History != 0 {
+		settings.AutoCompactionRetention, settings.RetentionIsSet = max(cfg.History, 0).String(), true
+	}
 	settings.ListenClientURLs = clientURL
 	settings.ListenEtcdURLs = cfg.EtcdURL
 	settings.ListenPeerURLs = peerURL

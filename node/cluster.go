@@ -27,9 +27,6 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 	if err != nil {
 		return cluster.Config{}, err
 	}
-	if settings.TLS.PeerAutoTLS && defaultToken(settings.InitialClusterToken) {
-		opts.Log.Warn().Msg("--peer-auto-tls encrypts peer traffic, but the default --initial-cluster-token is public, so anyone can impersonate a node: set a secret token")
-	}
 	_, peerConnections := connlimit.Limits()
 	clients := advertised(opts, n)
 	cfg := cluster.Config{
@@ -57,8 +54,11 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		PeerConnections:    peerConnections,
 		Quota:              settings.QuotaBackendBytes,
 		HistoryBounded:     settings.Retention().For > 0 && settings.Retention().For <= compactEvery,
+		RetentionIsSet:     settings.RetentionIsSet,
 		LeastRoom:          settings.LeastRoom(),
 		ScrubInterval:      settings.ScrubInterval(),
+		OpenPorts:          n.open.OpenPorts,
+		CheckAuthenticated: func() error { return n.open.check(true) },
 		Fatal:              n.fail,
 		Log:                opts.Log,
 	}

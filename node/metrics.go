@@ -38,9 +38,9 @@ func newRegistry(n *Node) *prometheus.Registry {
 // metricsHandler serves the registry, and the recipes' metrics with the names that the caller may see.
 func (n *Node) metricsHandler(registry *prometheus.Registry) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		sees, seesUser := func(uint32) bool { return true }, func(string) bool { return true }
-		if !onMonitorPort(r.Context()) {
-			sees, seesUser = n.rights.SeesMetrics(r.Context()), n.rights.SeesUsers(r.Context())
+		sees, seesUser := n.rights.SeesMetrics(r.Context()), n.rights.SeesUsers(r.Context())
+		if n.isStranger(r) {
+			sees, seesUser = func(uint32) bool { return false }, func(string) bool { return false }
 		}
 		recipes := prometheus.NewRegistry()
 		recipes.MustRegister(recipeMetrics{n.sampler.Latest().Restrict(sees)}, tenantMetrics{n.cluster.TenantStats(), sees})

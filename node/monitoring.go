@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -51,6 +52,19 @@ type monitorPortKey struct{}
 
 // onMonitorPort reports whether a request arrived on the port for monitoring.
 func onMonitorPort(ctx context.Context) bool { return ctx.Value(monitorPortKey{}) != nil }
+
+// isStranger reports whether a request has reached the metrics port, but could not reach a client port.
+// That matters while authentication is disabled, because every client then sees everything.
+func (n *Node) isStranger(r *http.Request) bool {
+	if !onMonitorPort(r.Context()) || n.rights.Enabled() || n.open.ClientUrls != nil {
+		return false
+	}
+	if n.rights.certificates {
+		return r.TLS == nil || len(r.TLS.PeerCertificates) == 0
+	}
+	from, err := netip.ParseAddrPort(r.RemoteAddr) // a Unix socket has none
+	return err == nil && !from.Addr().Unmap().IsLoopback()
+}
 
 // probeRead is the read behind /livez and /readyz. A node that is starting or joining is alive,
 // although its replicas may not be open yet.

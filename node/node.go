@@ -57,6 +57,7 @@ type Node struct {
 	urls     []string
 	cluster  *cluster.Cluster
 	rights   rightsOf
+	open     openPorts
 	api      *rpc.Server
 	http     *http.Server
 	etcd     etcdPort
@@ -140,8 +141,12 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 	if n.etcd.sockets, err = listenEtcd(ctx, opts); err != nil {
 		return clients, err
 	}
-	n.warnOfPlain(clients, n.etcd.sockets, peers)
 	unguarded := slices.Concat(clients, n.etcd.sockets)
+	n.open = findOpenPorts(&opts.Settings, unguarded, peers)
+	if err := n.open.checkSettings(&opts.Settings); err != nil {
+		return clients, err
+	}
+	n.warnOfPlain(unguarded, peers)
 	n.guard(clients, n.etcd.sockets)
 	if n.debug, err = openDebug(ctx, opts); err != nil {
 		return clients, err
@@ -301,7 +306,6 @@ func (n *Node) Wait(ctx context.Context) error {
 			ready = nil
 			n.log.Info().Strs("client_urls", n.urls).Strs("etcd_urls", n.EtcdURLs()).Str("version", version.Version).
 				Msg("ready to serve client requests")
-			n.warnIfOpen()
 		case err := <-n.failed:
 			return errors.Join(err, n.Stop(context.WithoutCancel(ctx)))
 		case <-ctx.Done():

@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/config"
@@ -70,7 +69,8 @@ func (g *rightsOf) openAudit(path string) error {
 func (n *Node) follow(opts Options, dir string, peers *secure.Port) {
 	n.rights.cfg.IgnoreCertificates = opts.Settings.AsEtcd && !opts.Settings.TLS.ClientCertAuth && !opts.Settings.TLS.ClientCertOptional
 	n.rights.cfg.IsPeer = func(cert *x509.Certificate) bool { return peers.IsPeer(cert, n.peerHosts) }
-	n.rights.certificates = opts.Settings.TLS.ClientCertAuth || opts.Settings.TLS.TrustedCAFile != ""
+	n.rights.certificates = needsCertificates(&opts.Settings)
+	n.rights.cfg.OpenPorts, n.rights.cfg.OnlyAuthenticated = n.open.OpenPorts, n.open.needsAuthentication()
 	n.rights.cfg.Time = n.cluster.TimeRange
 	n.rights.Guard = rights.NewGuard(n.cluster, n.rights.cfg)
 	following, end := context.WithCancel(context.Background())
@@ -101,18 +101,5 @@ func (g *rightsOf) close() {
 	}
 	if g.audit != nil {
 		_ = g.audit.Close()
-	}
-}
-
-// warnIfOpen says so if anybody on other machines may do everything.
-func (n *Node) warnIfOpen() {
-	if n.rights.Enabled() || n.rights.certificates {
-		return
-	}
-	for _, url := range slices.Concat(n.urls, n.EtcdURLs()) {
-		if config.Remote(url) {
-			n.log.Warn().Msg(url + " gives every client full access: enable authentication (conclave auth enable), or require client certificates (--client-cert-auth)")
-			return
-		}
 	}
 }

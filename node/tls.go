@@ -18,8 +18,7 @@ func openSecure(opts Options, kind secure.Kind) (*secure.Port, error) {
 func (n *Node) warnOfPlain(lists ...[]socket) {
 	var open []string
 	for _, s := range slices.Concat(lists...) {
-		address, ok := s.Addr().(*net.TCPAddr)
-		if s.Plain && !s.Unix && (!ok || !address.IP.IsLoopback()) {
+		if s.Plain && s.onNetwork() {
 			open = append(open, "http://"+s.Addr().String())
 		}
 	}

@@ -31,6 +31,9 @@ func (n *Node) keepUp(ctx context.Context, s *config.Server) {
 		case <-ctx.Done():
 			return
 		}
+		if !n.checkOpenPorts(ctx) {
+			return
+		}
 		if s.InitialCorruptCheck {
 			if err := n.checkOwnState(ctx); err != nil {
 				n.fail(err)
@@ -38,7 +41,7 @@ func (n *Node) keepUp(ctx context.Context, s *config.Server) {
 			}
 		}
 		if r := newRetention(s.Retention()); r.every > 0 {
-			n.serving.Go(func() { n.compact(ctx, r) })
+			n.serving.Go(func() { n.compact(ctx, r, s.RetentionIsSet) })
 		}
 		if !n.rights.AwaitRequired(ctx) {
 			return
@@ -50,8 +53,9 @@ func (n *Node) keepUp(ctx context.Context, s *config.Server) {
 }
 
 // compact removes history that is older than the settings keep, in the namespaces whose shards this node
-// leads. It begins at once, because the node may restart before the first interval is over.
-func (n *Node) compact(ctx context.Context, keep retention) {
+// leads. It begins at once, because the node may restart before the first interval is over. Unless the
+// retention is set, it leaves out the namespaces from before there was a default.
+func (n *Node) compact(ctx context.Context, keep retention, isSet bool) {
 	var seen map[uint32]moment
 	began, _ := n.cluster.TimeRange()
 	started := time.Now()
@@ -68,7 +72,7 @@ func (n *Node) compact(ctx context.Context, keep retention) {
 		}
 		head := &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{BeforeMs: keep.cutoff(earliest).UnixMilli()}}
 		for _, ns := range namespaces {
-			if _, local := led[ns.GetShardId()]; !local || ns.GetState() != logv1.Namespace_STATE_ACTIVE {
+			if _, local := led[ns.GetShardId()]; !local || ns.GetState() != logv1.Namespace_STATE_ACTIVE || !isSet && !ns.GetDefaultRetention() {
 				continue
 			}
 			answer, err := n.cluster.Query(ctx, ns.GetShardId(), api.ReadOptions{Serializable: true}, &queryv1.Query{NamespaceId: ns.GetId(), Body: head})

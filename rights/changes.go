@@ -5,18 +5,41 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/security/openports"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
-// checkChange rejects a change of users or roles that conflicts with this node's settings.
-func (g *Guard) checkChange(cmd *logv1.Command) error {
+// checkChange rejects a change of users or roles that conflicts with the nodes' settings.
+func (g *Guard) checkChange(ctx context.Context, cmd *logv1.Command) error {
 	switch name := cmd.GetAddUser().GetName(); {
 	case cmd.GetDisableAuth() != nil && g.cfg.Required:
 		return refused(logv1.Reason_REASON_INVALID_ARGUMENT, "authentication cannot be disabled; first restart all nodes without --auth-required")
+	case cmd.GetDisableAuth() != nil && g.Enabled():
+		return g.checkOpenPorts(ctx, false)
+	case cmd.GetEnableAuth() != nil && !g.Enabled():
+		return g.checkOpenPorts(ctx, true)
 	case g.cfg.Issuers.Has(name):
 		return refused(logv1.Reason_REASON_INVALID_ARGUMENT,
 			fmt.Sprintf("%q is the name of an issuer; add its users with `conclave user add --no-password %[1]s:SUBJECT`", name))
+	}
+	return nil
+}
+
+// checkOpenPorts rejects enabling or disabling authentication if a member would then have a port that its
+// policy forbids. One that does not report its ports is judged by its peer URL, and by this node's policy.
+func (g *Guard) checkOpenPorts(ctx context.Context, enable bool) error {
+	for _, m := range g.cluster.MembersView(ctx) {
+		ports := m.Status.GetOpenPorts()
+		if url := m.Node.GetPeerUrl(); ports == nil && enable && strings.HasPrefix(url, "http://") && config.Remote(url) {
+			ports = &peerv1.OpenPorts{Policy: g.cfg.OpenPorts.GetPolicy(), PeerUrls: []string{url}}
+		}
+		if err := openports.Check(ports, enable); err != nil {
+			return refused(logv1.Reason_REASON_INVALID_ARGUMENT, fmt.Sprintf("first change the settings of node %q, where %v", m.Node.GetName(), err))
+		}
 	}
 	return nil
 }

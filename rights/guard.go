@@ -16,6 +16,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/security/oidc"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -38,6 +39,10 @@ type Config struct {
 	Issuers oidc.Issuers
 	// Required permits clients nothing while authentication is disabled; see AwaitRequired.
 	Required bool
+	// OnlyAuthenticated is Required, except that the node does not enable authentication itself.
+	OnlyAuthenticated bool
+	// OpenPorts are those of this node; may be nil.
+	OpenPorts *peerv1.OpenPorts
 	// IsPeer reports whether a client's certificate is that of a peer; may be nil.
 	IsPeer func(*x509.Certificate) bool
 	// IgnoreCertificates is set in etcd mode without --client-cert-auth, where etcd has no users
@@ -121,7 +126,7 @@ func (g *Guard) load(ctx context.Context, read api.ReadOptions) error {
 
 // publish makes a new table the current one.
 func (g *Guard) publish(t *table) {
-	t.required = g.cfg.Required
+	t.required = g.cfg.Required || g.cfg.OnlyAuthenticated
 	g.table.Store(t)
 }
 

@@ -33,7 +33,7 @@ func allowClosed(ctx context.Context) (*user, *logv1.Refusal) {
 
 // AwaitRequired enables authentication if Config.Required is set. It returns false if ctx is done first.
 func (g *Guard) AwaitRequired(ctx context.Context) bool {
-	for g.table.Load().closed() {
+	for g.cfg.Required && g.table.Load().closed() {
 		if err := g.enableRequired(Node(ctx)); err != nil {
 			if ctx.Err() == nil {
 				g.log.Warn().Err(err).Msg("cannot enable authentication for --auth-required yet; retrying")
@@ -44,6 +44,19 @@ func (g *Guard) AwaitRequired(ctx context.Context) bool {
 		}
 	}
 	return true
+}
+
+// AwaitEnabled returns whether authentication is enabled, once a quorum has confirmed that, and a channel
+// that is closed when users or roles have changed since. It fails only if ctx is done.
+func (g *Guard) AwaitEnabled(ctx context.Context) (enabled bool, changed <-chan struct{}, err error) {
+	for {
+		if t, err := g.latest(ctx); err == nil {
+			return t.GetEnabled(), t.replaced, nil
+		}
+		if !pause.For(ctx, enableRetry) {
+			return false, nil, ctx.Err()
+		}
+	}
 }
 
 // KeepRequired repeats AwaitRequired until ctx is done, because a node without the setting can disable

@@ -22,7 +22,7 @@ type table struct {
 	ids             *btree.Map[uint64, *user]
 	roles           *btree.Map[string, *queryv1.Role]
 	tenants         *btree.Map[uint64, *user] // the users with an etcd namespace, by ID
-	// required is Config.Required.
+	// required is Config.Required or Config.OnlyAuthenticated.
 	required bool
 	// replaced is closed when the node has a later one.
 	replaced chan struct{}

@@ -172,7 +172,7 @@ func (g *Guard) ResetRootPassword(ctx context.Context, hash []byte) error {
 // cluster. It returns once it counts on all shards.
 func (g *Guard) Change(ctx context.Context, what string, cmd *logv1.Command) error {
 	err := g.administer(ctx, what, func(ctx context.Context) error {
-		if err := g.checkChange(cmd); err != nil {
+		if err := g.checkChange(ctx, cmd); err != nil {
 			return err
 		}
 		return g.cluster.Tables().ChangeRights(ctx, cmd)

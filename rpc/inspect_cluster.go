@@ -73,7 +73,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	var voters, reached int32
 	aside := make(map[string]bool)
 	placement := h.cluster.Placement()
-	out.Warnings = clusterWarnings(members, placement, h.rights.QuotaAlarms(viewer), func(m cluster.Member) string {
+	out.Warnings = clusterWarnings(members, placement, h.rights.QuotaAlarms(viewer), h.rights.Enabled(), func(m cluster.Member) string {
 		return cluster.MemoryAdvice(h.rights.MemoryUse(ctx, m.Status.GetMostMemory()))
 	})
 	out.Warnings = append(out.Warnings, clientWarnings(h.rights.DueCertificates(viewer))...)

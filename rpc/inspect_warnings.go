@@ -12,6 +12,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
+	"github.com/conclavehq/conclave/internal/security/openports"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/internal/text/names"
 )
@@ -50,11 +51,14 @@ func (w *warnings) add(message string, subject any) {
 }
 
 // clusterWarnings returns what needs attention although the cluster still serves.
-func clusterWarnings(members []cluster.Member, placement api.Placement, alarms []cluster.QuotaAlarm, memoryAdvice func(cluster.Member) string) (lines []string) {
+func clusterWarnings(members []cluster.Member, placement api.Placement, alarms []cluster.QuotaAlarm, authenticated bool, memoryAdvice func(cluster.Member) string) (lines []string) {
 	w := warnings{subjects: make(map[string][]string)}
 	var versions []string
 	for _, m := range members {
 		w.addMember(m, memoryAdvice(m))
+		if open := openports.Open(m.Status.GetOpenPorts(), authenticated); len(open) > 0 {
+			w.add(fmt.Sprintf("{} gives anyone on the network full access at %s: see docs/security.md", strings.Join(open, ", ")), m.Node.GetName())
+		}
 		switch lag, known := lagOf(m); {
 		case !m.Node.GetLearner():
 		case placement.Replicas > 0:

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/net/dnsname"
+	"github.com/conclavehq/conclave/internal/security/openports"
 )
 
 // Server has the settings of `conclave server`. Start from Default, and call Validate.
@@ -108,9 +109,11 @@ type Server struct {
 	// writes that grow it. Default: no bound but the disk's.
 	QuotaBackendBytes int64 `flag:"quota-backend-bytes"`
 	// AutoCompactionRetention is how much history is kept: with AutoCompactionMode
-	// "periodic" a time, with "revision" a number of revisions. Default "0", all.
+	// "periodic" a time, with "revision" a number of revisions. Default "1h"; "0" keeps all.
 	AutoCompactionMode      string `flag:"auto-compaction-mode"`
 	AutoCompactionRetention string `flag:"auto-compaction-retention"`
+	// RetentionIsSet applies it also to namespaces from before there was a default.
+	RetentionIsSet bool `flag:"-"`
 	// FinalizeAfter is how long after the last node's upgrade that is finalized; 0 is never.
 	FinalizeAfter time.Duration `flag:"finalize-after"`
 	// CorruptCheckTime is the interval between scrubs; 0 is never.
@@ -124,6 +127,9 @@ type Server struct {
 	TLS TLS `flag:",squash"`
 	// Auth is for the logins of users.
 	Auth Auth `flag:",squash"`
+
+	// OpenPorts is whether other machines may use the node without credentials.
+	OpenPorts openports.Policy `flag:"-"`
 
 	// AuditLog is a file that gets a line of JSON for each login, refused call and change of
 	// the cluster, its users and what others hold. Default: none.
@@ -178,7 +184,7 @@ func Default() Server {
 		WatchProgressNotifyInterval: 10 * time.Minute,
 
 		AutoCompactionMode:      "periodic",
-		AutoCompactionRetention: "0",
+		AutoCompactionRetention: "1h",
 		CorruptCheckTime:        time.Hour,
 		CompactHashCheckTime:    time.Minute,
 
@@ -186,6 +192,7 @@ func Default() Server {
 		DNS:           DNS{Domain: dnsname.DefaultDomain, TTL: time.Second},
 		TLS:           TLS{SelfSignedCertValidity: 1, TLSMinVersion: "TLS1.3"},
 		Auth:          Auth{AuthToken: "simple", AuthTokenTTL: 12 * 60 * 60, BcryptCost: 10},
+		OpenPorts:     openports.Forbidden,
 		HostWhitelist: "*",
 		Console:       true,
 		Etcd: Etcd{
@@ -246,8 +253,8 @@ type Member struct {
 // Members reads --initial-cluster, sorted by name.
 func (s *Server) Members() ([]Member, error) {
 	var members []Member
-	for _, entry := range strings.Split(s.InitialCluster, ",") {
-		name, peerURL, ok := strings.Cut(strings.TrimSpace(entry), "=")
+	for _, entry := range URLs(s.InitialCluster) {
+		name, peerURL, ok := strings.Cut(entry, "=")
 		if !ok || !nodeName.MatchString(name) {
 			return nil, fmt.Errorf("--initial-cluster: %q is not NAME=URL", entry)
 		}

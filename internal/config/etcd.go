@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/conclavehq/conclave/internal/security/openports"
 )
 
 // EtcdDefault returns the settings of a program that is called etcd: a single node with
@@ -14,6 +16,8 @@ func EtcdDefault() Server {
 	d := Default()
 	d.AsEtcd = true
 	d.CorruptCheckTime = 0
+	d.AutoCompactionRetention = "0"
+	d.OpenPorts = openports.WithoutAuthentication
 	d.ListenClientURLs = "http://localhost:2379"
 	d.ListenEtcdURLs = ""
 	d.ListenPeerURLs = "http://localhost:2380"

@@ -11,6 +11,7 @@ import (
 	"github.com/go-viper/mapstructure/v2"
 	"github.com/spf13/pflag"
 
+	"github.com/conclavehq/conclave/internal/security/openports"
 	"github.com/conclavehq/conclave/internal/text/units"
 )
 
@@ -121,6 +122,14 @@ func Load(flags *pflag.FlagSet, environ []string, defaults Server) (Server, erro
 	settings := defaults
 	if err := decode(flags, g.values, &settings); err != nil {
 		return Server{}, err
+	}
+	policy, err := openports.ParsePolicy(lookup(environ, openports.Variable), defaults.OpenPorts)
+	if err != nil {
+		return Server{}, err
+	}
+	settings.OpenPorts, settings.RetentionIsSet = policy, g.has("auto-compaction-retention")
+	if !settings.RetentionIsSet && settings.AutoCompactionMode == "revision" { // the default is a time
+		settings.AutoCompactionRetention = "0"
 	}
 	g.fit(&settings)
 	if g.has("listen-client-urls") && !g.has("listen-etcd-urls") {

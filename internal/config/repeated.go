@@ -22,7 +22,7 @@ func (r *Repeatable) Set(text string) error {
 }
 
 // readFlag takes the value of a flag. Repeated issuers add up, if they are valid together. Other lists do
-// not, because that would open addresses and admit clients that an earlier release has ignored.
+// not, because that would open addresses and admit clients that etcd ignores.
 func (g *given) readFlag(f *pflag.Flag) {
 	g.values[f.Name] = f.Value.String()
 	r, ok := f.Value.(*Repeatable)

@@ -35,3 +35,26 @@ func TestRetention(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultRetention(t *testing.T) {
+	s, err := load(t, nil)
+	if err != nil || s.Retention() != (Retention{For: time.Hour}) || s.RetentionIsSet {
+		t.Errorf("the default is %+v, set: %v, %v", s.Retention(), s.RetentionIsSet, err)
+	}
+	if s, err = load(t, nil, "--auto-compaction-retention", "1h"); err != nil || !s.RetentionIsSet {
+		t.Errorf("a flag with the default value does not count as set: %v", err)
+	}
+	if s, err = load(t, nil, "--auto-compaction-mode", "revision"); err != nil || s.Retention() != (Retention{}) || len(s.Notes) > 0 {
+		t.Errorf("the mode alone gives %+v, %q, %v", s.Retention(), s.Notes, err)
+	}
+	if etcd := EtcdDefault(); etcd.Retention() != (Retention{}) {
+		t.Errorf("etcd mode has %+v", etcd.Retention())
+	}
+}
+
+func TestInitialClusterWithATrailingComma(t *testing.T) {
+	s, err := load(t, nil, "--initial-cluster", "default=http://127.0.0.1:7401, ")
+	if members, _ := s.Members(); err != nil || len(members) != 1 {
+		t.Errorf("got %v, %v", members, err)
+	}
+}

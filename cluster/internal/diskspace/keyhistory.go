@@ -2,10 +2,12 @@ package diskspace
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 const (
@@ -67,12 +69,18 @@ func (m *Monitor) watchHistory(ctx context.Context) {
 			keys, history := s.State().HistoryBytes()
 			now.Keys, now.History = now.Keys+keys, now.History+history
 		}
-		now.Large = now.isLarge(m.opts.HistoryBounded)
+		now.Large = now.isLarge(m.historyBounded())
 		if m.keyHistory.look(now) {
 			m.log.Warn().Int64("history_bytes", now.History).Int64("keys_bytes", now.Keys).
 				Msg("the key history uses several times the space of the current keys: set or shorten --auto-compaction-retention on every node, for example to 1h")
 		}
 	}
+}
+
+// historyBounded reports whether a short retention applies to all namespaces.
+func (m *Monitor) historyBounded() bool {
+	keepsAll := func(ns *logv1.Namespace) bool { return !m.opts.RetentionIsSet && !ns.GetDefaultRetention() }
+	return m.opts.HistoryBounded && !slices.ContainsFunc(m.catalog.Namespaces(), keepsAll)
 }
 
 // KeyHistory returns the size of this node's keys and of their history, as of the last measurement.

@@ -32,6 +32,8 @@ type Options struct {
 	Quota int64
 	// HistoryBounded is set if the key history has a short retention.
 	HistoryBounded bool
+	// RetentionIsSet is set if that retention also applies to the namespaces from before there was a default.
+	RetentionIsSet bool
 	// Stopping is done when the node begins to reject calls.
 	Stopping context.Context
 	Log      zerolog.Logger

@@ -91,12 +91,12 @@ func TestRightGoesDuringWait(t *testing.T) {
 			before:    []string{"MutexService/AcquireMutex", `{"name":"m","leaseId":"$holder"}`},
 			call:      []string{"MutexService/AcquireMutex", `{"name":"m","leaseId":"$session","wait":"60s"}`},
 			waiting:   []string{"MutexService/GetMutex", `{"name":"m"}`, `"waiting":"1"`},
-			happening: []string{"MutexService/BreakMutex", `{"name":"m","reason":"stuck"}`}},
+			happening: []string{"MutexService/BreakMutex", `{"name":"m","reason":"stuck","now":true}`}},
 		{name: "an election", thing: "election",
 			before:    []string{"ElectionService/Campaign", `{"name":"e","leaseId":"$holder"}`},
 			call:      []string{"ElectionService/Campaign", `{"name":"e","leaseId":"$session","wait":"60s"}`},
 			waiting:   []string{"ElectionService/GetElection", `{"name":"e"}`, `"waiting":"1"`},
-			happening: []string{"ElectionService/HandOver", `{"name":"e","reason":"stuck"}`}},
+			happening: []string{"ElectionService/HandOver", `{"name":"e","reason":"stuck","now":true}`}},
 	} {
 		for way, call := range map[string]func(*site, string, string, string) answer{"Connect": (*site).connect, "the pipeline": (*site).pipeline} {
 			name := fmt.Sprint("worker", i, way)
@@ -115,7 +115,7 @@ func TestRightGoesDuringWait(t *testing.T) {
 				t.Errorf("%s over %s, after the right to it was revoked: %s %s", test.name, way, a.code, a.body)
 			}
 			s.must("LeaseService/RevokeLease", `{"leaseId":"`+session+`"}`)
-			s.connect(s.root, "conclave.v1.MutexService/BreakMutex", `{"name":"m","reason":"the next test"}`)
+			s.connect(s.root, "conclave.v1.MutexService/BreakMutex", `{"name":"m","reason":"the next test","now":true}`)
 			s.connect(s.root, "conclave.v1.QueueService/CancelJob", `{"queue":"q","jobId":"1"}`)
 		}
 	}

@@ -53,7 +53,7 @@ func TestInspectionShowsOnlyWhatIsReadable(t *testing.T) {
 	if page := s.expect(narrow, "InspectService/ListPossessions", `{"leaseId":"`+alice+`","limit":2}`, "app/q/key"); strings.Contains(page.body, "nextOffset") {
 		t.Errorf("hidden possessions make another page: %s", page.body)
 	}
-	s.must("MutexService/BreakMutex", `{"name":"payroll","reason":"done"}`)
+	s.must("MutexService/BreakMutex", `{"name":"payroll","reason":"done","now":true}`)
 	<-ended
 }
 

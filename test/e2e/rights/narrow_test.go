@@ -38,7 +38,7 @@ func TestDeadlockErrorShowsOnlyReadableMutexes(t *testing.T) {
 			}
 		}
 		for _, name := range names[1:] {
-			s.must("MutexService/BreakMutex", fmt.Sprintf(`{"name":%q,"reason":"done"}`, name))
+			s.must("MutexService/BreakMutex", fmt.Sprintf(`{"name":%q,"reason":"done","now":true}`, name))
 			<-ended
 		}
 	}

@@ -34,27 +34,27 @@ func hasKey(c *cell) vars {
 
 func mutexOf(session func(*cell) string) func(c *cell) vars {
 	return func(c *cell) vars {
-		c.in("MutexService/BreakMutex", `"name":%q,"reason":"a test needs it"`, c.name)
+		c.in("MutexService/BreakMutex", `"name":%q,"reason":"a test needs it","now":true`, c.name)
 		a := c.surely("MutexService/AcquireMutex", `"name":%q,"leaseId":%q,"card":{"identity":"secret"}`, c.name, session(c))
 		return vars{"token": a.text("token")}
 	}
 }
 
 func freeMutex(c *cell) vars {
-	c.in("MutexService/BreakMutex", `"name":%q,"reason":"a test needs it"`, c.name)
+	c.in("MutexService/BreakMutex", `"name":%q,"reason":"a test needs it","now":true`, c.name)
 	return vars{}
 }
 
 func termOf(session func(*cell) string) func(c *cell) vars {
 	return func(c *cell) vars {
-		c.in("ElectionService/HandOver", `"name":%q,"reason":"a test needs it"`, c.name)
+		c.in("ElectionService/HandOver", `"name":%q,"reason":"a test needs it","now":true`, c.name)
 		a := c.surely("ElectionService/Campaign", `"name":%q,"leaseId":%q,"value":{"text":"secret"}`, c.name, session(c))
 		return vars{"term": a.text("term")}
 	}
 }
 
 func noTerm(c *cell) vars {
-	c.in("ElectionService/HandOver", `"name":%q,"reason":"a test needs it"`, c.name)
+	c.in("ElectionService/HandOver", `"name":%q,"reason":"a test needs it","now":true`, c.name)
 	return vars{}
 }
 

@@ -83,7 +83,7 @@ func newPlaced(t *testing.T) (near, far []*site, blue string) {
 				far = append(far, s)
 			}
 		}
-		return len(near) == 3 && len(far) == 2 && green == 3 && !slices.ContainsFunc(s.node.Cluster().Placement().Shards, func(p api.PlacedShard) bool { return len(p.Replicas) != 3 })
+		return len(near) == 3 && len(far) == 2 && green == 3 && !slices.ContainsFunc(s.node.Cluster().Governor().Placement().Shards, func(p api.PlacedShard) bool { return len(p.Replicas) != 3 })
 	})
 	return near, far, blue
 }

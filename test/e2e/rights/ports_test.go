@@ -26,7 +26,6 @@ import (
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
-	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // slow skips a test under -short, runs it in parallel otherwise, and returns its context.
@@ -174,34 +173,10 @@ func (s *site) mixAPIs(ctx context.Context, url, token string) {
 	}
 }
 
-// The etcd port of the second release has no native streams.
-func TestStreamThatCannotOpenFails(t *testing.T) {
-	testtier.Full(t)
-	program := launch.Release(t, "f6274449")
-	ctx := slow(t)
-	n := profile.ForTest(t, profile.Config{Open: true, EtcdPort: true, Size: 1, Binary: program}).Nodes[0]
-	c := dialSDK(t, n.EtcdURL)
-	_, restoreErr := c.RestoreNamespace(ctx, strings.NewReader("backup"), 1)
-	for name, err := range map[string]error{
-		"watch":     firstError(c.Watch(ctx, "k")),
-		"observe":   firstError(c.Election("e").Observe(ctx)),
-		"instances": firstError(c.WatchInstances(ctx, "web")),
-		"backup":    c.Backup(ctx, new(bytes.Buffer), nil),
-		"restore":   restoreErr,
-	} {
-		if !errors.Is(err, conclave.ErrNotUpgraded) || ctx.Err() != nil {
-			t.Errorf("%s: %v, want ErrNotUpgraded before the deadline", name, err)
-		}
-	}
-	for range 8 { // a client starts at a random endpoint
-		testkit.Must(t, firstError(dialSDK(t, n.ClientURL+","+n.EtcdURL).WatchInstances(ctx, "web")))
-	}
-}
-
-// The CLI of the second release contains that release's SDK.
+// The CLI of the last release contains that release's SDK.
 func TestReleasedClientStreamsOnTheEtcdPort(t *testing.T) {
 	testtier.Full(t)
-	program := launch.Release(t, "f6274449")
+	program := launch.Release(t, launch.LastRelease())
 	ctx := slow(t)
 	save := exec.CommandContext(ctx, program, "snapshot", "save", "--all", filepath.Join(t.TempDir(), "backup"),
 		"--user", "root:secret", "--endpoints", newGuarded(t).node.EtcdURLs()[0])

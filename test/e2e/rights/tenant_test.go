@@ -15,7 +15,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/security/authority"
@@ -242,7 +241,7 @@ func TestTenantSizeAndAlarm(t *testing.T) {
 	const quota = 1 << 20
 	s := newGuarded(t)
 	green := s.tenant("green")
-	_, err := s.node.Cluster().CreateNamespaceWith(t.Context(), "blue", api.NamespaceOptions{MaxBytes: quota})
+	_, err := s.node.Cluster().CreateNamespace(t.Context(), "blue", api.NamespaceOptions{MaxBytes: quota})
 	testkit.Must(t, err)
 	blue := s.tenantOf("blue")
 	kv, upkeep := pb.NewKVClient(s.etcd), pb.NewMaintenanceClient(s.etcd)

@@ -191,6 +191,8 @@ func (n *Node) command() (args, env []string) {
 	env = launch.Environment()
 	if n.cluster.profile != nil {
 		env = append(env, profile.MemoryEnv())
+	} else {
+		env = append(env, "ALLOW_NONE_AUTHENTICATION=yes")
 	}
 	return append(args, n.extra...), append(env, n.env...)
 }

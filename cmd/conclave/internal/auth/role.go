@@ -19,16 +19,16 @@ allows acting on the holds of other users.
 
 RESOURCE is key, mutex, election, queue, service, rate, counter, barrier, partition, lease,
 cluster, backup or all. A permission covers all names unless --name, --prefix, --from or
---to is set, which the last four resources do not allow. It covers all namespaces unless
---namespace or CONCLAVE_NAMESPACE is set, which cluster and backup do not allow.
+--to is set, which the last four resources do not allow. A grant needs --namespace or
+CONCLAVE_NAMESPACE, with '*' for all namespaces, except for cluster and backup.
 
 "read backup" allows saving backups in the default format, which contain all data.
 "read all" does not include it.`
 
-const roleExample = `  conclave role grant billing read,write key --prefix billing/
-  conclave role grant billing write mutex --name invoice
-  conclave role grant readers read all
-  conclave role revoke billing mutex --name invoice`
+const roleExample = `  conclave role grant billing read,write key --prefix billing/ -n default
+  conclave role grant billing write mutex --name invoice -n default
+  conclave role grant readers read all -n '*'
+  conclave role revoke billing mutex --name invoice -n default`
 
 func newRoleCommand(a *cli.App) *cobra.Command {
 	group := cli.NewGroup("role", "Manage roles and permissions", roleHelp,
@@ -36,6 +36,9 @@ func newRoleCommand(a *cli.App) *cobra.Command {
 	group.Example = roleExample
 	return group
 }
+
+// allNamespaces is the value of --namespace for a permission in every namespace, also in later ones.
+const allNamespaces = "*"
 
 // scopeFlags select the names that a permission covers.
 type scopeFlags struct{ name, prefix, from, to string }
@@ -54,6 +57,9 @@ func (n *scopeFlags) permission(a *cli.App, cmd *cobra.Command, thing string) (c
 	}
 	p := conclave.Permission{
 		Namespace: a.Namespace(), Thing: thing, Name: n.name, Prefix: n.prefix, From: []byte(n.from), To: []byte(n.to),
+	}
+	if p.Namespace == allNamespaces {
+		p.Namespace = ""
 	}
 	var given []string
 	for _, flag := range []string{"name", "prefix", "from", "to"} {
@@ -80,13 +86,16 @@ func newRoleGrantCommand(a *cli.App) *cobra.Command {
 that the role has for exactly the same names.
 
 ` + rightsHelp,
-		Example: `  conclave role grant billing read,write key --prefix billing/
-  conclave role grant readers read all`,
+		Example: `  conclave role grant billing read,write key --prefix billing/ -n default
+  conclave role grant readers read all -n '*'`,
 		Args: cli.Args("ROLE", "RIGHTS", "RESOURCE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := n.permission(a, cmd, args[2])
 			if err != nil {
 				return err
+			}
+			if a.Namespace() == "" && inNamespace(p) {
+				return cli.UsageErrorf("--namespace is missing: add -n default, another namespace, or -n '*' for all namespaces")
 			}
 			p.Rights = strings.Split(args[1], ",")
 			return applyChange(a, cmd, fmt.Sprintf("%s may %s %s", args[0], strings.Join(p.Rights, " and "), describePermission(p)),
@@ -187,6 +196,8 @@ func describePermission(p conclave.Permission) string {
 	}
 	if p.Namespace != "" {
 		out += " in namespace " + p.Namespace
+	} else if inNamespace(p) {
+		out += " in all namespaces"
 	}
 	return out
 }
@@ -200,3 +211,6 @@ func newRoleDeleteCommand(a *cli.App) *cobra.Command {
 	return newChangeCommand(a, "delete NAME", "Delete a role and revoke it from all users", "role %s deleted",
 		func(ctx context.Context, c *conclave.Client, args []string) error { return c.DeleteRole(ctx, args[0]) })
 }
+
+// inNamespace reports whether a permission is for a resource that belongs to a namespace.
+func inNamespace(p conclave.Permission) bool { return p.Thing != "cluster" && p.Thing != "backup" }

@@ -20,6 +20,7 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/profiles"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/restart"
+	"github.com/conclavehq/conclave/internal/security/openports"
 	"github.com/conclavehq/conclave/node"
 )
 
@@ -132,6 +133,9 @@ func run(ctx context.Context, opts node.Options, started func(*node.Node)) error
 // a removed member exits with 0, as in etcd, so that Restart=on-failure does not restart it.
 func withExitCode(settings *config.Server, err error) error {
 	if _, ok := errors.AsType[*api.ForceRejectedError](err); ok {
+		return cli.AsUsage(err)
+	}
+	if _, ok := errors.AsType[*openports.Error](err); ok {
 		return cli.AsUsage(err)
 	}
 	if removed, ok := errors.AsType[*api.RemovedError](err); ok {
