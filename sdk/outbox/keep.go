@@ -63,7 +63,7 @@ func (c connection) prune(ctx context.Context) (more bool, err error) {
 	return deleted == maxPruned, nil
 }
 
-// Row 3 of conclave_outbox_relay has, in its column origin, the time since which all relayed rows are kept.
+// Row 3 of conclave_outbox_relay has, in its column relay_key, the time since which all relayed rows are kept.
 // It is in Unix milliseconds, by the database's clock.
 
 // unixMS converts the SQL for a time, which in MySQL is in UTC.
@@ -79,8 +79,8 @@ func (c connection) recordGap(ctx context.Context) error { return c.raiseKeptSin
 
 func (c connection) raiseKeptSince(ctx context.Context, ms string) error {
 	_, err := c.exec(ctx, fmt.Sprintf(c.pick(
-		"UPDATE conclave_outbox_relay SET origin = greatest(origin::bigint, %s)::text WHERE id = 3",
-		"UPDATE conclave_outbox_relay SET origin = greatest(CAST(origin AS SIGNED), %s) WHERE id = 3"), ms))
+		"UPDATE conclave_outbox_relay SET relay_key = greatest(relay_key::bigint, %s)::text WHERE id = 3",
+		"UPDATE conclave_outbox_relay SET relay_key = greatest(CAST(relay_key AS SIGNED), %s) WHERE id = 3"), ms))
 	return err
 }
 
@@ -106,7 +106,7 @@ func (c connection) checkKeeping(ctx context.Context) (since int64, err error) {
 
 // recordKeptSince has no effect if a time is recorded.
 func (c connection) recordKeptSince(ctx context.Context, ms int64) error {
-	_, err := c.exec(ctx, fmt.Sprintf("INSERT INTO conclave_outbox_relay (id, origin, relay_key) VALUES (3, '%d', '') ", ms)+
+	_, err := c.exec(ctx, fmt.Sprintf("INSERT INTO conclave_outbox_relay (id, origin, relay_key) VALUES (3, '', '%d') ", ms)+
 		c.pick("ON CONFLICT (id) DO NOTHING", "ON DUPLICATE KEY UPDATE id = id"))
 	return err
 }
@@ -124,7 +124,7 @@ func (e *keepError) Error() string {
 // keptSince reports whether all rows that were relayed since a time are kept. at is that time in SQL.
 func (c connection) keptSince(ctx context.Context, since time.Time, at string) (complete bool, err error) {
 	var recorded string
-	err = c.conn.QueryRowContext(ctx, "SELECT origin FROM conclave_outbox_relay WHERE id = 3").Scan(&recorded)
+	err = c.conn.QueryRowContext(ctx, "SELECT relay_key FROM conclave_outbox_relay WHERE id = 3").Scan(&recorded)
 	if errors.Is(err, sql.ErrNoRows) { // only relays of 0.6.0 have run, or the table was emptied
 		err = c.conn.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM conclave_outbox_relayed WHERE relayed_at < "+at+")").Scan(&complete)
 		return complete, err

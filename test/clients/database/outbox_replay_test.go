@@ -81,7 +81,7 @@ func outboxReplay(p *postbox) {
 		p.Error("the relay has not pruned exactly the row that has expired")
 	}
 	if !testkit.Poll(launch.Patience, func() bool {
-		return p.db.number(p, "SELECT count(*) FROM conclave_outbox_relay WHERE id = 3 AND origin <> '0'") == 1
+		return p.db.number(p, "SELECT count(*) FROM conclave_outbox_relay WHERE id = 3 AND relay_key <> '0'") == 1
 	}) {
 		p.Error("the relay has not recorded that it has pruned")
 	}

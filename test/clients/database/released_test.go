@@ -48,6 +48,7 @@ func testReleasedTables(t *testing.T, release string) {
 				s.wantCounter(int64(i + 1))
 			}
 
+			p.says(0, "exist", "outbox", "tables", "--create") // the upgrade step for kept rows
 			p.relay(db.DB, p.client())
 			p.awaitRows(0)
 			q := cluster.Root.Queue(p.queue)
