@@ -13,7 +13,7 @@ func TestRepeatedFlags(t *testing.T) {
 	}{
 		{a, b, a + "," + b, false},
 		{a, a, a, false},
-		{a, a + "/new", a + "/new", true}, // a node of 0.5.0 started with these
+		{a, a + "/new", a + "/new", true},
 		{"invalid", b, b, true},
 		{a, "", "", true},
 	} {

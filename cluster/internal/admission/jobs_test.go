@@ -71,7 +71,7 @@ func TestLeasedKeysAtTheMemoryLimit(t *testing.T) {
 		{NamespaceId: 1, Kind: keys.KindJobs.String()}:       false,
 		{NamespaceId: 2, Kind: keys.KindLeasedKeys.String()}: false,
 		{NamespaceId: 1, Kind: keys.KindLeasedKeys.String()}: true,
-		nil: true, // a node of 0.5.0 does not report it
+		nil: true, // a node that has not reported yet
 	} {
 		if got := (&batch{nodes: nodes{most: most}}).classifyWrites(command); (got&memoryLimit != 0) != rejected || got&criticalMemory == 0 {
 			t.Errorf("with %v, the limits are %b", most, got)
