@@ -2501,7 +2501,7 @@ type QueuePolicy struct {
 	RetainDone *durationpb.Duration `protobuf:"bytes,5,opt,name=retain_done,json=retainDone,proto3" json:"retain_done,omitempty"`
 	// How long a dead job is kept. Absent: until it is kicked or removed.
 	ExpireDead *durationpb.Duration `protobuf:"bytes,6,opt,name=expire_dead,json=expireDead,proto3" json:"expire_dead,omitempty"`
-	// It has no effect: a job's death always frees its deduplication ID.
+	// Whether a job's death frees its deduplication ID in command format 16. In later formats, it always does.
 	FreeDedupOnDeath bool `protobuf:"varint,7,opt,name=free_dedup_on_death,json=freeDedupOnDeath,proto3" json:"free_dedup_on_death,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache

@@ -38,7 +38,7 @@ type SetQueuePolicyRequest struct {
 	// Up to 366 days each. They apply to jobs that end later.
 	RetainDone *durationpb.Duration `protobuf:"bytes,8,opt,name=retain_done,json=retainDone,proto3" json:"retain_done,omitempty"`
 	ExpireDead *durationpb.Duration `protobuf:"bytes,9,opt,name=expire_dead,json=expireDead,proto3" json:"expire_dead,omitempty"`
-	// It has no effect: a job's death always frees its deduplication ID.
+	// Whether a job's death frees its deduplication ID in command format 16. In later formats, it always does.
 	FreeDedupOnDeath *bool `protobuf:"varint,10,opt,name=free_dedup_on_death,json=freeDedupOnDeath,proto3,oneof" json:"free_dedup_on_death,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache

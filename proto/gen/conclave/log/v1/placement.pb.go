@@ -625,8 +625,10 @@ type AddShard struct {
 	ShardId uint64   `protobuf:"varint,1,opt,name=shard_id,json=shardId,proto3" json:"shard_id,omitempty"`
 	Nodes   []string `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	// If set, the namespace that the shard is reserved for is created with it.
-	Namespace     string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Quota         *Quota `protobuf:"bytes,4,opt,name=quota,proto3" json:"quota,omitempty"`
+	Namespace string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Quota     *Quota `protobuf:"bytes,4,opt,name=quota,proto3" json:"quota,omitempty"`
+	// The namespace keeps all history unless a retention is set, as in etcd.
+	KeepHistory   bool `protobuf:"varint,5,opt,name=keep_history,json=keepHistory,proto3" json:"keep_history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -687,6 +689,13 @@ func (x *AddShard) GetQuota() *Quota {
 		return x.Quota
 	}
 	return nil
+}
+
+func (x *AddShard) GetKeepHistory() bool {
+	if x != nil {
+		return x.KeepHistory
+	}
+	return false
 }
 
 type AddShardResult struct {
@@ -883,7 +892,7 @@ var File_conclave_log_v1_placement_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_placement_proto_rawDesc = "" +
 	"\n" +
-	"\x1fconclave/log/v1/placement.proto\x12\x0fconclave.log.v1\x1a\x1cconclave/log/v1/system.proto\"n\n" +
+	"\x1fconclave/log/v1/placement.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1cconclave/log/v1/system.proto\"n\n" +
 	"\tPlacement\x12\x1a\n" +
 	"\breplicas\x18\x01 \x01(\rR\breplicas\x12&\n" +
 	"\x0frepair_after_ms\x18\x02 \x01(\x03R\rrepairAfterMs\x12\x1d\n" +
@@ -922,12 +931,13 @@ const file_conclave_log_v1_placement_proto_rawDesc = "" +
 	"\tDrainNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04undo\x18\x02 \x01(\bR\x04undo\"\x11\n" +
-	"\x0fDrainNodeResult\"\x87\x01\n" +
+	"\x0fDrainNodeResult\"\xb4\x01\n" +
 	"\bAddShard\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\x14\n" +
 	"\x05nodes\x18\x02 \x03(\tR\x05nodes\x12\x1c\n" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12,\n" +
-	"\x05quota\x18\x04 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\">\n" +
+	"\x05quota\x18\x04 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12+\n" +
+	"\fkeep_history\x18\x05 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\vkeepHistory\">\n" +
 	"\x0eAddShardResult\x12,\n" +
 	"\x05shard\x18\x01 \x01(\v2\x16.conclave.log.v1.ShardR\x05shard\"\x98\x03\n" +
 	"\vChangeShard\x12\x19\n" +
@@ -1007,6 +1017,7 @@ func file_conclave_log_v1_placement_proto_init() {
 	if File_conclave_log_v1_placement_proto != nil {
 		return
 	}
+	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_system_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -1302,8 +1302,8 @@ type Namespace struct {
 	FirstRevision int64 `protobuf:"varint,8,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
 	// Its deletion is rejected.
 	Protected bool `protobuf:"varint,9,opt,name=protected,proto3" json:"protected,omitempty"`
-	// The default retention of the history applies. Namespaces from before format 17 keep all history
-	// unless a retention is set.
+	// The default retention of the history applies. Namespaces from before format 17, and those of
+	// etcd mode, keep all history unless a retention is set.
 	DefaultRetention bool `protobuf:"varint,10,opt,name=default_retention,json=defaultRetention,proto3" json:"default_retention,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -1670,8 +1670,10 @@ type CreateNamespace struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The data shards to choose from; the one with the fewest namespaces wins.
-	ShardIds      []uint64 `protobuf:"varint,2,rep,packed,name=shard_ids,json=shardIds,proto3" json:"shard_ids,omitempty"`
-	Quota         *Quota   `protobuf:"bytes,3,opt,name=quota,proto3" json:"quota,omitempty"`
+	ShardIds []uint64 `protobuf:"varint,2,rep,packed,name=shard_ids,json=shardIds,proto3" json:"shard_ids,omitempty"`
+	Quota    *Quota   `protobuf:"bytes,3,opt,name=quota,proto3" json:"quota,omitempty"`
+	// The namespace keeps all history unless a retention is set, as in etcd.
+	KeepHistory   bool `protobuf:"varint,4,opt,name=keep_history,json=keepHistory,proto3" json:"keep_history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1725,6 +1727,13 @@ func (x *CreateNamespace) GetQuota() *Quota {
 		return x.Quota
 	}
 	return nil
+}
+
+func (x *CreateNamespace) GetKeepHistory() bool {
+	if x != nil {
+		return x.KeepHistory
+	}
+	return false
 }
 
 type CreateNamespaceResult struct {
@@ -2161,11 +2170,12 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tprotected\x18\x02 \x01(\bR\tprotected\"R\n" +
 	"\x16ProtectNamespaceResult\x128\n" +
-	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"p\n" +
+	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"\x9d\x01\n" +
 	"\x0fCreateNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tshard_ids\x18\x02 \x03(\x04R\bshardIds\x12,\n" +
-	"\x05quota\x18\x03 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\"Q\n" +
+	"\x05quota\x18\x03 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12+\n" +
+	"\fkeep_history\x18\x04 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\vkeepHistory\"Q\n" +
 	"\x15CreateNamespaceResult\x128\n" +
 	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"f\n" +
 	"\x0fDeleteNamespace\x12\x12\n" +

@@ -2164,8 +2164,10 @@ type OpenPorts struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Policy OpenPorts_Policy       `protobuf:"varint,1,opt,name=policy,proto3,enum=conclave.peer.v1.OpenPorts_Policy" json:"policy,omitempty"`
 	// These are open only while authentication is disabled.
-	ClientUrls    []string `protobuf:"bytes,2,rep,name=client_urls,json=clientUrls,proto3" json:"client_urls,omitempty"`
-	PeerUrls      []string `protobuf:"bytes,3,rep,name=peer_urls,json=peerUrls,proto3" json:"peer_urls,omitempty"`
+	ClientUrls []string `protobuf:"bytes,2,rep,name=client_urls,json=clientUrls,proto3" json:"client_urls,omitempty"`
+	PeerUrls   []string `protobuf:"bytes,3,rep,name=peer_urls,json=peerUrls,proto3" json:"peer_urls,omitempty"`
+	// Clients on other machines need a certificate, except for DNS.
+	Certificates  bool `protobuf:"varint,4,opt,name=certificates,proto3" json:"certificates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2219,6 +2221,13 @@ func (x *OpenPorts) GetPeerUrls() []string {
 		return x.PeerUrls
 	}
 	return nil
+}
+
+func (x *OpenPorts) GetCertificates() bool {
+	if x != nil {
+		return x.Certificates
+	}
+	return false
 }
 
 var File_conclave_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -2425,12 +2434,13 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\"\n" +
 	"\rto_replica_id\x18\x02 \x01(\x04R\vtoReplicaId\x12\x18\n" +
 	"\abalance\x18\x03 \x01(\bR\abalance\"\x18\n" +
-	"\x16TransferLeaderResponse\"\xd1\x01\n" +
+	"\x16TransferLeaderResponse\"\xf5\x01\n" +
 	"\tOpenPorts\x12:\n" +
 	"\x06policy\x18\x01 \x01(\x0e2\".conclave.peer.v1.OpenPorts.PolicyR\x06policy\x12\x1f\n" +
 	"\vclient_urls\x18\x02 \x03(\tR\n" +
 	"clientUrls\x12\x1b\n" +
-	"\tpeer_urls\x18\x03 \x03(\tR\bpeerUrls\"J\n" +
+	"\tpeer_urls\x18\x03 \x03(\tR\bpeerUrls\x12\"\n" +
+	"\fcertificates\x18\x04 \x01(\bR\fcertificates\"J\n" +
 	"\x06Policy\x12\x16\n" +
 	"\x12POLICY_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0ePOLICY_ALLOWED\x10\x01\x12\x14\n" +

@@ -213,8 +213,10 @@ type ElectionInfo struct {
 	LastHandOverActor  string `protobuf:"bytes,6,opt,name=last_hand_over_actor,json=lastHandOverActor,proto3" json:"last_hand_over_actor,omitempty"`
 	// The authenticated user who handed over; empty without authentication.
 	LastHandOverUser string `protobuf:"bytes,7,opt,name=last_hand_over_user,json=lastHandOverUser,proto3" json:"last_hand_over_user,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// How long the next term still waits for the leader of one that was ended by force.
+	DelayedForMs  int64 `protobuf:"varint,8,opt,name=delayed_for_ms,json=delayedForMs,proto3" json:"delayed_for_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ElectionInfo) Reset() {
@@ -294,6 +296,13 @@ func (x *ElectionInfo) GetLastHandOverUser() string {
 		return x.LastHandOverUser
 	}
 	return ""
+}
+
+func (x *ElectionInfo) GetDelayedForMs() int64 {
+	if x != nil {
+		return x.DelayedForMs
+	}
+	return 0
 }
 
 type GetElection struct {
@@ -532,7 +541,7 @@ const file_conclave_query_v1_election_proto_rawDesc = "" +
 	"\bpriority\x18\x03 \x01(\x05R\bpriority\x12\x14\n" +
 	"\x05value\x18\x04 \x01(\fR\x05value\x12)\n" +
 	"\x04card\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x1a\n" +
-	"\bposition\x18\x06 \x01(\x03R\bposition\"\xc0\x02\n" +
+	"\bposition\x18\x06 \x01(\x03R\bposition\"\xe6\x02\n" +
 	"\fElectionInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x06leader\x18\x02 \x01(\v2\x19.conclave.query.v1.LeaderR\x06leader\x12<\n" +
@@ -542,7 +551,8 @@ const file_conclave_query_v1_election_proto_rawDesc = "" +
 	"\awaiting\x18\x04 \x01(\x03R\awaiting\x121\n" +
 	"\x15last_hand_over_reason\x18\x05 \x01(\tR\x12lastHandOverReason\x12/\n" +
 	"\x14last_hand_over_actor\x18\x06 \x01(\tR\x11lastHandOverActor\x12-\n" +
-	"\x13last_hand_over_user\x18\a \x01(\tR\x10lastHandOverUser\"A\n" +
+	"\x13last_hand_over_user\x18\a \x01(\tR\x10lastHandOverUser\x12$\n" +
+	"\x0edelayed_for_ms\x18\b \x01(\x03R\fdelayedForMs\"A\n" +
 	"\vGetElection\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +

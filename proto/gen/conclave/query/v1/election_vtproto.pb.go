@@ -219,6 +219,11 @@ func (m *ElectionInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DelayedForMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DelayedForMs))
+		i--
+		dAtA[i] = 0x40
+	}
 	if len(m.LastHandOverUser) > 0 {
 		i -= len(m.LastHandOverUser)
 		copy(dAtA[i:], m.LastHandOverUser)
@@ -591,6 +596,9 @@ func (m *ElectionInfo) SizeVT() (n int) {
 	l = len(m.LastHandOverUser)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.DelayedForMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.DelayedForMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1346,6 +1354,25 @@ func (m *ElectionInfo) UnmarshalVT(dAtA []byte) error {
 			}
 			m.LastHandOverUser = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DelayedForMs", wireType)
+			}
+			m.DelayedForMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.DelayedForMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -2719,7 +2719,7 @@ var File_conclave_query_v1_query_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a\x1fconclave/query/v1/release.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xd9\x1f\n" +
+	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a\x1fconclave/query/v1/release.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xe9\x1f\n" +
 	"\x05Query\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1f\n" +
 	"\vencode_keys\x18\x02 \x01(\bR\n" +
@@ -2794,7 +2794,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2\x1b.conclave.query.v1.GetGroupB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetGroup\x12K\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2\x1d.conclave.query.v1.ListGroupsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04bodyJ\x04\b;\x10<\"\xd1\x1e\n" +
+	"\x04bodyJ\x04\b;\x10<R\x0efind_evictable\"\xe1\x1e\n" +
 	"\x06Answer\x122\n" +
 	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
@@ -2870,7 +2870,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2!.conclave.query.v1.GetGroupResultH\x00R\bgetGroup\x12G\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2#.conclave.query.v1.ListGroupsResultH\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04bodyJ\x04\b;\x10<\"#\n" +
+	"\x04bodyJ\x04\b;\x10<R\x0efind_evictable\"#\n" +
 	"\tGetTicket\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\x03R\x06ticket\"\xd4\x01\n" +
 	"\vTicketEvent\x12\x16\n" +
