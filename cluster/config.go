@@ -155,6 +155,8 @@ type Config struct {
 	HistoryBounded bool
 	// RetentionIsSet is set if that retention also applies to the namespaces from before there was a default.
 	RetentionIsSet bool
+	// KeepHistory exempts the namespaces that this node creates from the default retention, also after a change of its settings.
+	KeepHistory bool
 	// OpenPorts is reported to the other members; it may be nil.
 	OpenPorts *peerv1.OpenPorts
 	// CheckAuthenticated, unless it is nil, can reject the start if this node's data has authentication

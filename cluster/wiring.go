@@ -75,6 +75,7 @@ func (c *Cluster) assemble(tolerate bool) {
 		Learner: func(node string) bool { return catalog.IsLearner(c.catalog.Node(node)) },
 	})
 	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, c.gate)
+	c.router.KeepHistory = cfg.KeepHistory
 	electionTimeout := cfg.electionTimeout()
 	c.failover = failover.New(failover.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Connected: c.port.Mux().Connected,

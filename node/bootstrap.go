@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
@@ -36,4 +37,13 @@ func setBootstrap(cfg *cluster.Config, opts Options) {
 // defaultToken reports whether a cluster token is the default of either mode, and so is no secret.
 func defaultToken(token string) bool {
 	return token == config.Default().InitialClusterToken || token == config.EtcdDefault().InitialClusterToken
+}
+
+// secretToken reports whether a cluster token may be a secret. Guides for etcd use the default with a number, and so do their readers.
+func secretToken(token string) bool {
+	const shortest = 8
+	for _, known := range []string{config.Default().InitialClusterToken, config.EtcdDefault().InitialClusterToken} {
+		token = strings.Replace(token, known, "", 1)
+	}
+	return len(token) >= shortest
 }

@@ -57,6 +57,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		RetentionIsSet:     settings.RetentionIsSet,
 		LeastRoom:          settings.LeastRoom(),
 		ScrubInterval:      settings.ScrubInterval(),
+		KeepHistory:        settings.Retention() == config.Retention{},
 		OpenPorts:          n.open.OpenPorts,
 		CheckAuthenticated: func() error { return n.open.check(true) },
 		Fatal:              n.fail,

@@ -46,7 +46,7 @@ func CreateNamespace(tx Tx, cmd *logv1.CreateNamespace) (*logv1.CreateNamespaceR
 		CreatedMs: tx.WallMS(),
 		Quota:     quotaOrNone(cmd.GetQuota()),
 
-		DefaultRetention: since(tx, format17),
+		DefaultRetention: since(tx, format17) && !cmd.GetKeepHistory(),
 	}
 	if shard := new(logv1.Shard); load(tx, shardKey(tx, rec.GetShardId()), shard) {
 		saveShard(tx, shard) // with a new version, so that a drop of the empty shard is rejected

@@ -47,7 +47,7 @@ func AddShard(tx Tx, cmd *logv1.AddShard) (*logv1.AddShardResult, *logv1.Refusal
 		shard.Owner = nextNamespaceID(tx, name)
 		saveNamespace(tx, name, &storagev1.PlacementRecord{
 			Id: shard.GetOwner(), ShardId: shard.GetId(), State: logv1.Namespace_STATE_CREATING, CreatedMs: tx.WallMS(),
-			Quota: quotaOrNone(cmd.GetQuota()), OwnShard: true, FirstRevision: first, DefaultRetention: since(tx, format17),
+			Quota: quotaOrNone(cmd.GetQuota()), OwnShard: true, FirstRevision: first, DefaultRetention: since(tx, format17) && !cmd.GetKeepHistory(),
 		})
 	}
 	saveShard(tx, shard)

@@ -18,8 +18,11 @@ type ClockReading struct {
 // Clocks returns the latest reading of the node's clocks, nil if there is none.
 func (p *Peer) Clocks() *ClockReading { return p.clocks.Load() }
 
-// readClocks returns the reading in a status that has just arrived.
+// readClocks returns the reading in a status that has just arrived, or nil if it has none.
 func readClocks(asked time.Time, clocks *peerv1.Clocks) *ClockReading {
+	if clocks == nil {
+		return nil
+	}
 	r := &ClockReading{Asked: asked, Received: time.Now(), System: time.UnixMicro(clocks.GetSystemUs())}
 	if us := clocks.GetClusterUs(); us != 0 {
 		r.Cluster = time.UnixMicro(us)

@@ -76,7 +76,7 @@ func (d *Draft) open() error {
 		}
 	}
 	results, err := d.logs[api.SystemShard].apply(&logv1.Command{Body: &logv1.Command_CreateNamespace{
-		CreateNamespace: &logv1.CreateNamespace{Name: api.DefaultNamespace, ShardIds: shards},
+		CreateNamespace: &logv1.CreateNamespace{Name: api.DefaultNamespace, ShardIds: shards, KeepHistory: true},
 	}})
 	if err == nil {
 		d.namespace = results[0].GetCreateNamespace().GetNamespace()

@@ -87,7 +87,7 @@ func (f *forcing) stageOnce(ctx context.Context) (losses []string, err error) {
 	}
 	losses, err = f.stage(ctx)
 	if rejected, ok := errors.AsType[*api.ForceRejectedError](err); ok {
-		return nil, errors.Join(err, f.opts.Dir.SaveRejectedForce(datadir.RejectedForce{AcceptDataLoss: f.opts.AcceptDataLoss, Reason: rejected.Reason}))
+		return nil, errors.Join(rejectForce("%s. The flag applies again after one start without it", rejected.Reason), f.opts.Dir.SaveRejectedForce(datadir.RejectedForce{AcceptDataLoss: f.opts.AcceptDataLoss, Reason: rejected.Reason}))
 	}
 	return losses, err
 }

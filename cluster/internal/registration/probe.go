@@ -78,7 +78,7 @@ func (r *Registrar) probePeer(ctx context.Context, name string) bool {
 			continue
 		}
 		if response.GetFormerClusterId() == r.id.ClusterID {
-			r.noteSuccessor(response)
+			r.noteSuccessor(name, response)
 		}
 		r.noteCluster(name, response)
 		mismatch := r.mismatch(name, url, response)
@@ -86,6 +86,7 @@ func (r *Registrar) probePeer(ctx context.Context, name string) bool {
 			if r.confirmsRemoval(response) {
 				r.opts.Fatal(&api.RemovedError{Name: r.id.Name})
 			}
+			r.met.Store(name, true)
 			r.conflicts.probe(name, "")
 			r.catalog.SetAddress(name, url)
 			if leader, _ := r.replicas.System().Leadership(); leader.Leader == 0 && r.knownBy(response) {
@@ -165,9 +166,13 @@ func (r *Registrar) withClaim(ctx context.Context, name string) context.Context 
 	})
 }
 
-// noteSuccessor raises the alarm that another cluster took the place of this one. This node continues:
-// the other cluster may have been made by mistake, while a quorum of this one was healthy.
-func (r *Registrar) noteSuccessor(by *peerv1.IdentifyResponse) {
+// noteSuccessor handles a member that has made another cluster from this one. If this node has never reached it since
+// its own start, it is probably one of the nodes that were taken for lost, and stops. Otherwise it only raises the
+// alarm: the other cluster may have been made by mistake, while a quorum of this one was healthy.
+func (r *Registrar) noteSuccessor(name string, by *peerv1.IdentifyResponse) {
+	if _, met := r.met.Load(name); !met {
+		r.opts.Fatal(api.Replaced(by))
+	}
 	if r.successor.Swap(by.GetClusterId()) != by.GetClusterId() {
 		r.log.Error().Msgf("node %q has created a new cluster, %s, from this one with --force-new-cluster, so there are now two clusters: "+
 			"stop the nodes of the one that you do not need, and join them to the other with empty data directories",

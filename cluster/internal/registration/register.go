@@ -3,6 +3,7 @@ package registration
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
@@ -58,6 +59,7 @@ func (r *Registrar) register(ctx context.Context) {
 			return
 		}
 	}
+	forbidden := r.forbidRollback()
 	for _, s := range r.replicas.All() {
 		if !r.awaitLeader(ctx, s) {
 			return
@@ -66,6 +68,25 @@ func (r *Registrar) register(ctx context.Context) {
 	if r.opts.Locator.FindLeaders(ctx); ctx.Err() == nil {
 		close(r.ready)
 	}
+	for !forbidden && ctx.Err() == nil {
+		changed := r.catalog.Changed()
+		if forbidden = r.forbidRollback(); !forbidden {
+			pause.Unless(ctx, changed, time.Minute)
+		}
+	}
+}
+
+// forbidRollback closes the directory of a registered node to older binaries if they cannot use it any more: after an
+// upgrade that has skipped a release, or is finalized. It reports whether the directory is closed.
+func (r *Registrar) forbidRollback() bool {
+	if r.history.Final || !r.history.Skipped && r.catalog.Format() < entry.Format {
+		return r.history.Final
+	}
+	err := r.opts.Dir.ForbidRollback(r.history)
+	if err != nil {
+		r.log.Warn().Err(err).Msg("cannot record that this node must not be rolled back; retrying")
+	}
+	return err == nil
 }
 
 // awaitLeader waits until a replica knows its leader, and returns false if ctx is done first. With

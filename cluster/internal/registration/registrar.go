@@ -58,7 +58,9 @@ type Registrar struct {
 	// history is set by BeginStart, before any Raft connection, and does not change afterwards.
 	history   datadir.History
 	conflicts conflicts
-	moved     movedMembers
+	// met has the names of the members that have responded as such since this node started.
+	met   sync.Map
+	moved movedMembers
 	// successor is the ID of a cluster that replaced this one, 0 if none is known.
 	successor atomic.Uint64
 	// running is closed when Run begins, and ready when the node can serve.

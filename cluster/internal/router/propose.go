@@ -41,7 +41,7 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 		if id := cmd.GetNamespaceId(); id > api.DefaultNamespaceID {
 			cmd.FirstRevision = r.catalog.NamespaceByID(id).GetFirstRevision()
 		}
-		r.omitNow(cmd)
+		r.adapt(cmd)
 		size += cmd.SizeVT()
 	}
 	encoded := make([]byte, size)
@@ -68,21 +68,24 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 	r.proposals.Latency.Observe(time.Since(began))
 }
 
-// omitNow lets a break or a handover with Now succeed before format 17 is active, where none of them waits.
-func (r *Router) omitNow(cmd *logv1.Command) {
-	var now *bool
+// adapt sets the fields of format 17 whose value true means what earlier formats do anyway. Before that format is
+// active, they must be false.
+func (r *Router) adapt(cmd *logv1.Command) {
 	switch body := cmd.GetBody().(type) {
 	case *logv1.Command_BreakMutex:
-		now = &body.BreakMutex.Now
+		body.BreakMutex.Now = body.BreakMutex.Now && r.hasFormat17()
 	case *logv1.Command_HandOver:
-		now = &body.HandOver.Now
+		body.HandOver.Now = body.HandOver.Now && r.hasFormat17()
 	case *logv1.Command_BreakMembership:
-		now = &body.BreakMembership.Now
-	default:
-		return
+		body.BreakMembership.Now = body.BreakMembership.Now && r.hasFormat17()
+	case *logv1.Command_CreateNamespace:
+		body.CreateNamespace.KeepHistory = r.KeepHistory && r.hasFormat17()
+	case *logv1.Command_AddShard:
+		body.AddShard.KeepHistory = r.KeepHistory && r.hasFormat17()
 	}
-	*now = *now && r.catalog.Format() >= 17
 }
+
+func (r *Router) hasFormat17() bool { return r.catalog.Format() >= 17 }
 
 // ProposeSystem proposes a command to the system shard and returns a rejection as an
 // error.

@@ -14,6 +14,9 @@ import (
 
 // Router routes commands. It is safe for concurrent use.
 type Router struct {
+	// KeepHistory exempts new namespaces from the default retention. Set it before the first call.
+	KeepHistory bool
+
 	replicas *replica.Host
 	catalog  *catalog.Catalog
 	locator  *locator.Locator

@@ -61,7 +61,7 @@ func TestOutageAlerts(t *testing.T) {
 	testkit.Value(serial.Create(ctx, conclave.Schedule{Cron: "@every 1s", Queue: "b", NoOverlap: true, Missed: conclave.MissedAll}, conclave.Replace()))(t)
 	old, survivor := c.Nodes[:2], c.Nodes[2]
 	for _, n := range old {
-		n.Kill()
+		testkit.Must(t, n.Signal(syscall.SIGSTOP)) // nodes that start again would not serve
 	}
 	p.fires("ConclaveNodeDown")
 	p.fires("ConclaveNoLeader")
@@ -71,7 +71,7 @@ func TestOutageAlerts(t *testing.T) {
 	p.fires("ConclaveScheduleMissed", `name="often"`)
 	p.fires("ConclaveScheduleFailing", `name="serial"`)
 	for _, n := range old {
-		testkit.Must(t, n.Start())
+		testkit.Must(t, n.Signal(syscall.SIGCONT))
 	}
 	p.fires("ConclaveSplitBrain")
 	p.fires("ConclavePeerConflict")

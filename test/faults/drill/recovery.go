@@ -17,7 +17,7 @@ import (
 var Recovery = []Drill{
 	{Name: "restore-cluster", Proves: []string{"C4", "D4", "R2", "R3", "R7"}, nodes: 3, production: true, run: restoreCluster},
 	{Name: "save-stopped", Proves: []string{"C4", "D1", "R2"}, nodes: 3, run: saveStopped},
-	{Name: "force-cluster", Proves: []string{"C4", "H2", "R2", "R7"}, nodes: 3, run: forceCluster},
+	{Name: "force-cluster", Proves: []string{"C4", "R2", "R7"}, nodes: 3, run: forceCluster},
 	{Name: "standby", Proves: []string{"H1", "H2"}, nodes: 3, run: standby},
 }
 

@@ -45,6 +45,17 @@ func standby(s *site) {
 	s.Require("H1", len(kept) > 0 && kept[len(kept)-1].Key == fmt.Sprintf("ledger/%04d", len(kept)-1), "the %d writes of the standby are no prefix", len(kept))
 	s.Require("H1", len(kept) == len(acknowledged) || acknowledged[len(kept)].After(complete), "write %d is lost, and is older than the lag", len(kept))
 
+	if s.rand.IntN(2) == 0 { // the old region has power before it has its link
+		s.linkTo(learner, link.Rule{Cut: true})
+		s.start(voters...)
+		for _, n := range voters {
+			n.Doom()
+		}
+		s.OK(s.Network().Clear())
+		for _, n := range voters {
+			s.exits(n, "which has reached the cluster that replaced its own")
+		}
+	}
 	for _, n := range voters {
 		s.OK(n.Start(s.ctx))
 	}
