@@ -56,7 +56,7 @@ func onMonitorPort(ctx context.Context) bool { return ctx.Value(monitorPortKey{}
 // isStranger reports whether a request has reached the metrics port, but could not reach a client port.
 // That matters while authentication is disabled, because every client then sees everything.
 func (n *Node) isStranger(r *http.Request) bool {
-	if !onMonitorPort(r.Context()) || n.rights.Enabled() || n.open.ClientUrls != nil {
+	if !onMonitorPort(r.Context()) || n.rights.Enabled() || n.open.anyClient {
 		return false
 	}
 	if n.rights.certificates {

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"net"
+	"slices"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
@@ -13,18 +14,23 @@ import (
 // openPorts has the ports of a node that other machines can reach without a certificate.
 type openPorts struct {
 	*peerv1.OpenPorts
-	// credentials is set if the settings alone make all clients on other machines authenticate.
-	credentials bool
+	// required is --auth-required.
+	required bool
+	// anyClient is set if a client on another machine needs no certificate.
+	anyClient bool
 }
 
 func findOpenPorts(s *config.Server, clients, peers []socket) openPorts {
 	certificates := needsCertificates(s)
+	open := unauthenticated(clients, certificates)
+	dns := slices.DeleteFunc(config.URLs(s.DNS.ListenURLs), func(url string) bool { return !config.Remote(url) })
 	ports := &peerv1.OpenPorts{
-		Policy:     s.OpenPorts,
-		ClientUrls: unauthenticated(clients, certificates),
-		PeerUrls:   unauthenticated(peers, !s.TLS.PeerAutoTLS || !defaultToken(s.InitialClusterToken)),
+		Policy:       s.OpenPorts,
+		ClientUrls:   slices.Concat(open, dns),
+		PeerUrls:     unauthenticated(peers, !s.TLS.PeerAutoTLS || secretToken(s.InitialClusterToken)),
+		Certificates: certificates && open == nil,
 	}
-	return openPorts{ports, s.Auth.AuthRequired || certificates && ports.ClientUrls == nil}
+	return openPorts{ports, s.Auth.AuthRequired, open != nil}
 }
 
 // needsCertificates reports whether the https ports admit only clients with a certificate.
@@ -50,7 +56,7 @@ func (s socket) onNetwork() bool {
 
 // check returns an error if the ports must not be open. enabled is whether the cluster has authentication.
 func (p openPorts) check(enabled bool) error {
-	return openports.Check(p.OpenPorts, enabled || p.credentials)
+	return openports.Check(p.OpenPorts, enabled || p.required)
 }
 
 // checkSettings is check before the node has read its data. It gives a node that may have
@@ -73,7 +79,7 @@ func (p openPorts) checkSettings(s *config.Server) error {
 
 // needsAuthentication reports whether the node may serve clients only while the cluster has authentication.
 func (p openPorts) needsAuthentication() bool {
-	return p.Policy == openports.Forbidden && p.ClientUrls != nil && !p.credentials
+	return len(p.ClientUrls) > 0 && p.check(false) != nil
 }
 
 // dependsOnCluster reports whether enabling or disabling authentication changes the result of check.

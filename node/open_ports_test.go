@@ -135,6 +135,8 @@ func TestPeerAutoTLSNeedsASecretToken(t *testing.T) {
 	s.TLS.PeerAutoTLS = true
 	s.ListenPeerURLs, s.InitialAdvertisePeerURLs, s.InitialCluster = "https://127.0.0.1:0", "https://127.0.0.1:1", "default=https://127.0.0.1:1"
 	e.wantRejected("the default token", e.start(openports.Forbidden), "peer port")
+	s.InitialClusterToken = "etcd-cluster-1"
+	e.wantRejected("the token of a guide", e.start(openports.Forbidden), "peer port")
 	s.InitialClusterToken = "a secret token"
 	testkit.Must(t, e.start(openports.Forbidden))
 }

@@ -42,7 +42,7 @@ type Error struct{ text string }
 
 func (e *Error) Error() string { return e.text }
 
-// Open returns the URLs that need no credentials. authenticated is whether the clients need some.
+// Open returns the URLs that need no credentials. authenticated is whether the cluster has authentication enabled.
 func Open(ports *peerv1.OpenPorts, authenticated bool) []string {
 	if authenticated {
 		return ports.GetPeerUrls()
@@ -52,7 +52,7 @@ func Open(ports *peerv1.OpenPorts, authenticated bool) []string {
 
 // Check returns an [*Error] if a node's policy does not allow its open ports.
 func Check(ports *peerv1.OpenPorts, authenticated bool) error {
-	if policy := ports.GetPolicy(); policy == Allowed || policy == WithoutAuthentication && !authenticated {
+	if policy := ports.GetPolicy(); policy == Allowed || policy == WithoutAuthentication && !authenticated && !ports.GetCertificates() {
 		return nil
 	}
 	var problems []string
@@ -62,7 +62,7 @@ func Check(ports *peerv1.OpenPorts, authenticated bool) error {
 	}
 	if urls := ports.GetPeerUrls(); len(urls) > 0 {
 		problems = append(problems, fmt.Sprintf("the peer port %s would give anyone all data without authentication: "+
-			"use https with --peer-cert-file, or with --peer-auto-tls and a secret --initial-cluster-token", strings.Join(urls, ", ")))
+			"use https with --peer-cert-file, or with --peer-auto-tls and a long, secret --initial-cluster-token", strings.Join(urls, ", ")))
 	}
 	if problems == nil {
 		return nil

@@ -61,7 +61,6 @@ func (c *Config) parseOwn(files *contents, warn func(string)) (o own, err error)
 		return o, err
 	}
 	if serves(o.pair.Leaf, x509.ExtKeyUsageClientAuth) {
-		// Peers of earlier releases reject a certificate that is for clients only.
 		warn(fmt.Sprintf("%s is not used, because %s is valid for both servers and clients", files.clientCert.name, files.cert.path))
 		return o, nil
 	}
