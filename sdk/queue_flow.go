@@ -20,7 +20,6 @@ type QueuePolicy struct {
 	JobTimeout  time.Duration
 	// These are set by the options of the same names.
 	RetainDone, ExpireDead time.Duration
-	FreeDedupOnDeath       bool
 }
 
 // QueuePause describes the pause of a queue.
@@ -54,7 +53,7 @@ var heldByNames = map[conclavev1.HeldBy]HeldBy{
 	conclavev1.HeldBy_HELD_BY_SPACE:                HeldBySpace,
 }
 
-// PolicyOption is a setting of a queue. Options: ExpireDead, FreeDedupOnDeath, JobTimeout, MaxRate,
+// PolicyOption is a setting of a queue. Options: ExpireDead, JobTimeout, MaxRate,
 // MaxRunning, MaxRunningPerLane and RetainDone.
 type PolicyOption interface {
 	applyPolicy(*conclavev1.SetQueuePolicyRequest)
@@ -98,11 +97,6 @@ func ExpireDead(d time.Duration) PolicyOption {
 	return policyOptionFunc(func(req *conclavev1.SetQueuePolicyRequest) { req.ExpireDead = durationpb.New(d) })
 }
 
-// FreeDedupOnDeath has no effect, because a job's death always frees its deduplication ID.
-func FreeDedupOnDeath(free bool) PolicyOption {
-	return policyOptionFunc(func(req *conclavev1.SetQueuePolicyRequest) { req.FreeDedupOnDeath = &free })
-}
-
 // Set changes the given limits and keeps the others. It creates the queue if necessary, and ends no
 // claim and no pause. Like Pause and Resume, it requires the
 // queue's admin permission.
@@ -134,7 +128,7 @@ func policyFrom(p *conclavev1.QueuePolicy) QueuePolicy {
 	return QueuePolicy{
 		MaxRunning: p.GetMaxRunning(), MaxRunningPerLane: p.GetMaxRunningPerLane(), JobTimeout: p.GetJobTimeout().AsDuration(),
 		Rate: p.GetRate().GetTokens(), Burst: p.GetRate().GetBurst(), RatePeriod: p.GetRate().GetPeriod().AsDuration(),
-		RetainDone: p.GetRetainDone().AsDuration(), ExpireDead: p.GetExpireDead().AsDuration(), FreeDedupOnDeath: p.GetFreeDedupOnDeath(),
+		RetainDone: p.GetRetainDone().AsDuration(), ExpireDead: p.GetExpireDead().AsDuration(),
 	}
 }
 

@@ -57,10 +57,8 @@ def test_fan_in_enqueues_once(client, background):
 
 def test_outcomes(client, background):
     queue, stop = client.queue("q"), conclave.Stop()
-    queue.set(retain_done=60, expire_dead=90, free_dedup_on_death=True)
-    assert queue.stats().policy == conclave.QueuePolicy(
-        retain_done=60, expire_dead=90, free_dedup_on_death=True
-    )
+    queue.set(retain_done=60, expire_dead=90)
+    assert queue.stats().policy == conclave.QueuePolicy(retain_done=60, expire_dead=90)
     assert queue.wait(dedup_id="a").outcome == "unknown"
     with pytest.raises(conclave.WaitTimeout):
         queue.wait(dedup_id="a", expect=True, timeout=0.05)

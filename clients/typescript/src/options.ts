@@ -72,7 +72,6 @@ export const knownOptions = {
     jobTimeoutMs: true,
     retainDoneMs: true,
     expireDeadMs: true,
-    freeDedupOnDeath: true,
   }),
   write: names(write),
   wait: names({ ...call, expect: true }),

@@ -15,8 +15,6 @@ export interface Retention {
   retainDoneMs?: number;
   /** How long the jobs that die from now on are kept. Default: until they are kicked or removed. */
   expireDeadMs?: number;
-  /** It has no effect, because a job's death always frees its `dedupId`. */
-  freeDedupOnDeath?: boolean;
 }
 
 /** The limits of a queue. An absent one is kept, and 0 removes one. */
@@ -79,7 +77,6 @@ export function toFlow(stats: QueueStats | undefined): QueueFlow {
     jobTimeoutMs: policy?.jobTimeout ? durationMs(policy.jobTimeout) : 0,
     ...(policy?.retainDone && { retainDoneMs: durationMs(policy.retainDone) }),
     ...(policy?.expireDead && { expireDeadMs: durationMs(policy.expireDead) }),
-    ...(policy?.freeDedupOnDeath && { freeDedupOnDeath: true }),
     pause: pause && { reason: pause.reason, resumesInMs: pause.resumesIn && durationMs(pause.resumesIn) },
     heldBy: stats && heldBy[stats.heldBy],
   };
@@ -99,7 +96,6 @@ export async function setPolicy(rpc: Rpc, queue: string, options: PolicyOptions)
     jobTimeout: optionalDuration("jobTimeoutMs", options.jobTimeoutMs),
     retainDone: optionalDuration("retainDoneMs", options.retainDoneMs),
     expireDead: optionalDuration("expireDeadMs", options.expireDeadMs),
-    freeDedupOnDeath: options.freeDedupOnDeath,
   };
   await rpc.call(method.setQueuePolicy, request, callOptions(options));
 }

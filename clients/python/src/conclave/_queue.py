@@ -159,7 +159,6 @@ class Queue:
         job_timeout: Seconds | None = None,
         retain_done: Seconds | None = None,
         expire_dead: Seconds | None = None,
-        free_dedup_on_death: bool | None = None,
     ) -> None:
         """Changes the given limits for all workers, and keeps the others. 0 removes a limit.
 
@@ -167,7 +166,7 @@ class Queue:
         `job_timeout` applies to jobs without their own. It ends no pause, and needs the admin permission.
 
         Jobs that end from now on are kept for `retain_done` if they are done, and for `expire_dead` if they
-        are dead. `free_dedup_on_death` has no effect, because a job's death always frees its `dedup_id`.
+        are dead.
         """
         request = api.SetQueuePolicyRequest(queue=self.name)
         if max_running is not None:
@@ -186,8 +185,6 @@ class Queue:
             request["retainDone"] = to_duration(retain_done, "retain_done")
         if expire_dead is not None:
             request["expireDead"] = to_duration(expire_dead, "expire_dead")
-        if free_dedup_on_death is not None:
-            request["freeDedupOnDeath"] = free_dedup_on_death
         self._caller(api.SET_QUEUE_POLICY, request)
 
     def pause(self, reason: str = "", *, duration: Seconds | None = None) -> None:

@@ -20,7 +20,6 @@ class QueuePolicy:
     job_timeout: float = 0
     retain_done: float = 0
     expire_dead: float = 0
-    free_dedup_on_death: bool = False
 
 
 def _policy(policy: api.QueuePolicy) -> QueuePolicy:
@@ -34,7 +33,6 @@ def _policy(policy: api.QueuePolicy) -> QueuePolicy:
         job_timeout=from_duration(policy.get("jobTimeout", "0s")),
         retain_done=from_duration(policy.get("retainDone", "0s")),
         expire_dead=from_duration(policy.get("expireDead", "0s")),
-        free_dedup_on_death=policy.get("freeDedupOnDeath", False),
     )
 
 

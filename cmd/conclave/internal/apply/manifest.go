@@ -42,7 +42,6 @@ type policy struct {
 	JobTimeout        duration `yaml:"job-timeout,omitempty" range:"100ms 8784h"`
 	RetainDone        duration `yaml:"retain-done,omitempty" range:"0 8784h"`
 	ExpireDead        duration `yaml:"expire-dead,omitempty" range:"0 8784h"`
-	FreeDedupOnDeath  bool     `yaml:"free-dedup-on-death,omitempty"`
 }
 
 type limit struct {
@@ -86,13 +85,13 @@ func (p policy) options() []conclave.PolicyOption {
 	return []conclave.PolicyOption{
 		conclave.MaxRunning(int(p.MaxRunning)), conclave.MaxRunningPerLane(int(p.MaxRunningPerLane)),
 		conclave.MaxRate(p.Rate.options(p.Burst)...), conclave.JobTimeout(time.Duration(p.JobTimeout)),
-		conclave.RetainDone(time.Duration(p.RetainDone)), conclave.ExpireDead(time.Duration(p.ExpireDead)), conclave.FreeDedupOnDeath(p.FreeDedupOnDeath),
+		conclave.RetainDone(time.Duration(p.RetainDone)), conclave.ExpireDead(time.Duration(p.ExpireDead)),
 	}
 }
 
 func policyFrom(p conclave.QueuePolicy) policy {
 	r := rate{p.Rate, p.RatePeriod}
-	return policy{p.MaxRunning, p.MaxRunningPerLane, r, r.ownBurst(p.Burst), duration(p.JobTimeout), duration(p.RetainDone), duration(p.ExpireDead), p.FreeDedupOnDeath}
+	return policy{p.MaxRunning, p.MaxRunningPerLane, r, r.ownBurst(p.Burst), duration(p.JobTimeout), duration(p.RetainDone), duration(p.ExpireDead)}
 }
 
 func (l *limit) check() (string, error) {

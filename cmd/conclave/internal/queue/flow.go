@@ -33,7 +33,6 @@ type policyFlags struct {
 	rate                   cli.RateFlags
 	timeout                time.Duration
 	retainDone, expireDead time.Duration
-	freeDedup              bool
 }
 
 func newQueueSetCommand(a *cli.App) *cobra.Command {
@@ -64,8 +63,6 @@ resets the burst to its default.`,
 	cmd.Flags().DurationVar(&flags.timeout, "job-timeout", 0, "time limit of each attempt, for jobs without their own")
 	cmd.Flags().DurationVar(&flags.retainDone, "retain-done", 0, "how long to keep done jobs that have no --retain of their own")
 	cmd.Flags().DurationVar(&flags.expireDead, "expire-dead", 0, "remove the jobs that die from now on after this time")
-	cmd.Flags().BoolVar(&flags.freeDedup, "free-dedup-on-death", false, "")
-	_ = cmd.Flags().MarkDeprecated("free-dedup-on-death", "a job's death always frees its deduplication ID") // the flag exists
 	return cmd
 }
 
@@ -83,7 +80,6 @@ func (f *policyFlags) options(cmd *cobra.Command) (options []conclave.PolicyOpti
 		"max-running": conclave.MaxRunning(f.maxRunning), "max-running-per-lane": conclave.MaxRunningPerLane(f.perLane),
 		"rate": conclave.MaxRate(rate...), "job-timeout": conclave.JobTimeout(f.timeout),
 		"retain-done": conclave.RetainDone(f.retainDone), "expire-dead": conclave.ExpireDead(f.expireDead),
-		"free-dedup-on-death": conclave.FreeDedupOnDeath(f.freeDedup),
 	} {
 		if cmd.Flags().Changed(flag) {
 			options = append(options, option)

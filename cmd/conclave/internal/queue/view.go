@@ -201,7 +201,6 @@ type policyJSON struct {
 	JobTimeout        output.Duration `json:"job_timeout,omitempty"`
 	RetainDone        output.Duration `json:"retain_done,omitempty"`
 	ExpireDead        output.Duration `json:"expire_dead,omitempty"`
-	FreeDedupOnDeath  bool            `json:"free_dedup_on_death,omitempty"`
 }
 
 type pauseJSON struct {
@@ -217,7 +216,7 @@ func statsView(s *conclave.QueueStats) statsJSON {
 		s.Enqueued, s.Acked, s.Nacked, s.Expired, output.Duration(s.OldestReady), output.Duration(s.Stalled), s.HeldBy,
 		policyJSON{
 			p.MaxRunning, p.MaxRunningPerLane, p.Rate, output.Duration(p.RatePeriod), p.Burst, output.Duration(p.JobTimeout),
-			output.Duration(p.RetainDone), output.Duration(p.ExpireDead), p.FreeDedupOnDeath,
+			output.Duration(p.RetainDone), output.Duration(p.ExpireDead),
 		},
 		pauseJSON{s.Pause.Reason, s.Pause.Since, output.Duration(s.Pause.ResumesIn)},
 	}
