@@ -54,6 +54,7 @@ func ListElections(r Reader, q *queryv1.ListElections) (*queryv1.ListElectionsRe
 
 func electionInfo(r Reader, name string, e *storagev1.ElectionRecord) *queryv1.ElectionInfo {
 	return &queryv1.ElectionInfo{
+		DelayedForMs:       max(0, e.GetPending().GetUntilMs()-int64(r.Clock())),
 		Name:               name,
 		Leader:             leaderOf(r, e),
 		Waiting:            e.Waiting,

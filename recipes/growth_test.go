@@ -196,16 +196,15 @@ var timerRows = map[string]string{
 
 // growing has the rows whose cost is linear in what is stored, and what limits it.
 var growing = map[string]string{
-	"timerBrokenMember": "the members and partitions of its group",
-	"purge_queue":       "1,000 jobs per command",
-	"delete_queue":      "1,000 jobs per command",
-	"break_barrier":     "the parties that it notifies",
-	"put_schedule":      "10,000 schedules, which it counts",
-	"change_shard":      "the namespaces, to activate or drop a shard",
-	"delete_role":       "the users",
-	"disable_auth":      "the users, of which none may have an etcd namespace",
-	"refound":           "it runs before the cluster serves clients",
-	"timerSettle":       "1,000 members and 4,096 partitions",
+	"purge_queue":   "1,000 jobs per command",
+	"delete_queue":  "1,000 jobs per command",
+	"break_barrier": "the parties that it notifies",
+	"put_schedule":  "10,000 schedules, which it counts",
+	"change_shard":  "the namespaces, to activate or drop a shard",
+	"delete_role":   "the users",
+	"disable_auth":  "the users, of which none may have an etcd namespace",
+	"refound":       "it runs before the cluster serves clients",
+	"timerSettle":   "1,000 members and 4,096 partitions",
 }
 
 // elsewhere has the commands and timers whose work is not done by the rules, or has its own test.

@@ -101,7 +101,10 @@ func YieldPartitions(tx Tx, cmd *logv1.YieldPartitions) (*logv1.YieldPartitionsR
 // member leaves, or after one TTL of its session (promise R6).
 func BreakMembership(tx Tx, cmd *logv1.BreakMembership) (*logv1.BreakMembershipResult, *logv1.Refusal) {
 	g := loadGroup(tx, cmd.GetName())
-	if cmd.GetNow() && g.broken(tx, cmd.GetLeaseId()) {
+	if g.broken(tx, cmd.GetLeaseId()) {
+		if !cmd.GetNow() {
+			return nil, refuse(logv1.Reason_REASON_NOT_HELD, "the membership was broken already, and the group waits for that member to stop; --now ends that wait")
+		}
 		g.dismiss(tx, cmd.GetLeaseId())
 		return &logv1.BreakMembershipResult{}, nil
 	}

@@ -1,8 +1,6 @@
 package recipes
 
 import (
-	"slices"
-
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -14,7 +12,6 @@ func GetGroup(r Reader, q *queryv1.GetGroup) (*queryv1.GetGroupResult, *logv1.Re
 	var members []*groupMember
 	if q.GetLeaseId() == 0 {
 		members, _ = g.read(r)
-		members = slices.DeleteFunc(members, func(m *groupMember) bool { return m.GetBrokenUntilMs() != 0 })
 	} else if m := g.readMember(r, q.GetLeaseId()); m != nil && !sessionEnding(r, m.leaseID) {
 		members = append(members, m)
 	} else {
@@ -22,6 +19,9 @@ func GetGroup(r Reader, q *queryv1.GetGroup) (*queryv1.GetGroupResult, *logv1.Re
 	}
 	info := g.info()
 	for _, m := range members {
+		if m.GetBrokenUntilMs() != 0 { // it must give up all that it has
+			m.Quota = 0
+		}
 		keeps := int64(len(m.has)) - m.surplus()
 		member := &queryv1.GroupMember{
 			LeaseId: m.leaseID, Weight: m.GetWeight(), Quota: m.GetQuota(), ChangedRevision: m.GetChangedRevision(), Card: m.GetCard(),

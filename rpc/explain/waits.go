@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -78,13 +79,19 @@ func (e *Explainer) holders(depth int, m *queryv1.MutexInfo) {
 		e.cycleFrom = len(e.path)
 	}
 	for _, hold := range holds {
+		if hold.GetLeaseId() == 0 {
+			e.say(depth, "a slot of mutex {} waits for its former holder {} to stop; to end that: {}",
+				ref, hold.GetCard(), sentence.Command("mutex break", fmt.Sprintf("--slot %d --now --reason TEXT", hold.GetSlot()), m.GetName()))
+			continue
+		}
 		e.say(depth, "mutex {} is held by {} since {}, and expires in {} unless renewed",
 			ref, hold.GetCard(), began(hold.GetCard()), sentence.Millis(max(0, hold.GetExpiresInMs())))
 		e.waits(depth+1, hold.GetLeaseId(), hold.GetCard(), hold.GetWaitsFor())
 	}
 	switch {
 	case m.GetDelayedForMs() > 0:
-		e.say(depth, "mutex {} is blocked by its lock delay for another {}, because its last holder was lost", ref, sentence.Millis(m.GetDelayedForMs()))
+		e.say(depth, "mutex {} waits up to {} for its last holder to stop, whose hold was lost or broken; to end that: {}",
+			ref, sentence.Millis(m.GetDelayedForMs()), sentence.Command("mutex break", "--now --reason TEXT", m.GetName()))
 	case len(holds) == 0:
 		e.say(depth, "mutex {} is free", ref)
 	}
@@ -183,6 +190,11 @@ func (e *Explainer) election() {
 
 func (e *Explainer) leader(depth int, info *queryv1.ElectionInfo) {
 	ref, l := translate.ResourceRef(logv1.Thing_THING_ELECTION, info.GetName()), info.GetLeader()
+	if left := info.GetDelayedForMs(); left > 0 {
+		e.say(depth, "election {} waits up to {} for its last leader to stop after a handover; to end that: {}",
+			ref, sentence.Millis(left), sentence.Command("election resign", "--now --reason TEXT", info.GetName()))
+		return
+	}
 	if l == nil {
 		e.say(depth, "election {} has no leader", ref)
 		return

@@ -71,8 +71,14 @@ func TestElection(t *testing.T) {
 	if e, ok := errors.AsType[*conclave.Error](cause); !ok || e.Actor != "ann" || !errors.Is(cause, conclave.ErrBroken) {
 		t.Errorf("the term ended because of %v", cause)
 	}
-	if third := <-terms; third.Number() != next {
-		t.Errorf("term %d, want %d", third.Number(), next)
+	if leader, err := c.Election("e").Leader(ctx); next != 0 || !errors.Is(err, conclave.ErrNoLeader) {
+		t.Errorf("before the old leader has resigned: next term %d, leader %+v, %v", next, leader, err)
+	}
+	if err := second.Resign(ctx); !errors.Is(err, conclave.ErrBroken) {
+		t.Errorf("resigning after the handover: %v", err)
+	}
+	if third := <-terms; third.Number() <= second.Number() {
+		t.Errorf("term %d follows term %d", third.Number(), second.Number())
 	}
 }
 

@@ -43,7 +43,7 @@ func hears(t testing.TB, c *conclave.Client, s *conclave.Session) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.BreakMutex(t.Context(), "hears", "a test", "the test"); err != nil {
+	if _, err := c.BreakMutex(t.Context(), "hears", "a test", "the test", conclave.Immediately()); err != nil {
 		t.Fatal(err)
 	}
 	_ = ended(t, hold.Context())
