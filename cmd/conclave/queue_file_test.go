@@ -43,7 +43,7 @@ func TestJobsOfAPipe(t *testing.T) {
 		args := strings.Fields("queue put mails --file - --timeout 200ms --endpoints " + server.URL)
 		code <- run(t.Context(), args, in, io.Discard, io.Discard)
 	}()
-	if _, err := io.WriteString(out, "a\n"); err != nil {
+	if _, err := io.WriteString(out, "42\n"); err != nil {
 		t.Fatal(err)
 	}
 	select {

@@ -151,6 +151,11 @@ func deprecated(t *testing.T, dir string) (found []string) {
 	for _, declared := range pkg.Types {
 		note(declared.Doc, declared.Name)
 		values, funcs = slices.Concat(values, declared.Consts, declared.Vars), slices.Concat(funcs, declared.Funcs)
+		for node := range ast.Preorder(declared.Decl) {
+			if field, ok := node.(*ast.Field); ok && len(field.Names) > 0 {
+				note(field.Doc.Text(), declared.Name+"."+field.Names[0].Name)
+			}
+		}
 		for _, method := range declared.Methods {
 			note(method.Doc, declared.Name+"."+method.Name)
 		}

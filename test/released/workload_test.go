@@ -21,6 +21,8 @@ import (
 type workload struct {
 	*client
 	holder, other string // lease IDs
+	// now makes a break take effect at once in format 17, as it does in earlier formats.
+	now string
 }
 
 // breakFields are the fields that all administrative breaks have.
@@ -71,7 +73,7 @@ func (w *workload) mutex() {
 	token := w.apply("MutexService/AcquireMutex", acquire, w.holder).text("token")
 	w.reject("MutexService/AcquireMutex", acquire, w.holder)
 	w.reject("MutexService/AcquireMutex", acquire, w.other)
-	w.apply("MutexService/BreakMutex", breakFields)
+	w.apply("MutexService/BreakMutex", breakFields+w.now)
 	w.reject("MutexService/ReleaseMutex", `"name":"$name","token":%q`, token)
 	w.reject("KVService/Put", `"key":"$name","guards":[{"mutex":{"name":"$name","token":%q}}]`, token)
 	token = w.apply("MutexService/AcquireMutex", acquire, w.other).text("token")
@@ -103,7 +105,7 @@ func (w *workload) takeOver(recipe, acquire, breakHold string) (grant response) 
 	testkit.Until(w, launch.Patience, "the waiter", func() bool {
 		return w.ok(service+"Get"+recipe, `"name":"$name"`).object(strings.ToLower(recipe)).text("waiting") == "1"
 	})
-	w.apply(service+breakHold, breakFields)
+	w.apply(service+breakHold, breakFields+w.now)
 	waiter.Wait()
 	return grant
 }
@@ -230,7 +232,7 @@ func (w *workload) partitions() {
 	w.apply("PartitionService/JoinGroup", join, w.holder)
 	w.reject("PartitionService/JoinGroup", join, w.holder)
 	w.apply("PartitionService/JoinGroup", join, w.other)
-	w.apply("PartitionService/BreakMembership", breakFields+`,"leaseId":%q`, w.holder)
+	w.apply("PartitionService/BreakMembership", breakFields+w.now+`,"leaseId":%q`, w.holder)
 	w.reject("PartitionService/BreakMembership", breakFields+`,"leaseId":%q`, w.holder)
 	w.apply("PartitionService/LeaveGroup", `"name":"$name","leaseId":%q`, w.other)
 }

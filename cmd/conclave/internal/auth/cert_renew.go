@@ -20,7 +20,7 @@ const renewHelp = `Replace NAME.pem in --dir by a certificate with a new expiry 
 The CA, the key, the name and the hosts stay the same, so only that file must be copied to
 its node or client. Without NAME, renew all certificates except the CA and revoked ones.
 
-The previous certificate stays valid until it expires. Keep a copy if you may have to revoke it.`
+The previous certificate stays valid until it expires. A revocation covers both.`
 
 func newCertRenewCommand(a *cli.App) *cobra.Command {
 	var flags certFlags

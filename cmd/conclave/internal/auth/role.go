@@ -19,7 +19,7 @@ allows acting on the holds of other users.
 
 RESOURCE is key, mutex, election, queue, service, rate, counter, barrier, partition, lease,
 cluster, backup or all. A permission covers all names unless --name, --prefix, --from or
---to is set, which the last four resources do not allow. A grant needs --namespace or
+--to is set, which the last four resources do not allow. It needs --namespace or
 CONCLAVE_NAMESPACE, with '*' for all namespaces, except for cluster and backup.
 
 "read backup" allows saving backups in the default format, which contain all data.
@@ -58,6 +58,9 @@ func (n *scopeFlags) permission(a *cli.App, cmd *cobra.Command, thing string) (c
 	p := conclave.Permission{
 		Namespace: a.Namespace(), Thing: thing, Name: n.name, Prefix: n.prefix, From: []byte(n.from), To: []byte(n.to),
 	}
+	if p.Namespace == "" && inNamespace(p) {
+		return p, cli.UsageErrorf("--namespace is missing: add -n default, another namespace, or -n '*' for all namespaces")
+	}
 	if p.Namespace == allNamespaces {
 		p.Namespace = ""
 	}
@@ -93,9 +96,6 @@ that the role has for exactly the same names.
 			p, err := n.permission(a, cmd, args[2])
 			if err != nil {
 				return err
-			}
-			if a.Namespace() == "" && inNamespace(p) {
-				return cli.UsageErrorf("--namespace is missing: add -n default, another namespace, or -n '*' for all namespaces")
 			}
 			p.Rights = strings.Split(args[1], ",")
 			return applyChange(a, cmd, fmt.Sprintf("%s may %s %s", args[0], strings.Join(p.Rights, " and "), describePermission(p)),

@@ -24,9 +24,9 @@ command's. The command receives
 as well as the connection settings, so it can fence its writes with
 "conclave put --guard election:$CONCLAVE_ELECTION:$CONCLAVE_TERM".
 
-If the session expires, the command is terminated before another candidate can lead.
-After a forced handover, it receives SIGTERM, and SIGKILL 5 s later. In both cases the
-exit code is 4. See "conclave lock --help" for signals and termination.
+If the session expires or an administrator ends the term, the command is terminated
+before another candidate can lead, and the exit code is 4.
+See "conclave lock --help" for signals and termination.
 
 Without a command, this prints the term and leads until interrupted.`
 

@@ -43,8 +43,8 @@ renewal, or later with a long TTL or --lock-delay. The command's process tree th
 receives SIGTERM, followed by SIGKILL, and has exited before another client can acquire
 the mutex. The grace period is a fifth of the TTL, at most 5 s; for a TTL of 3 s or more,
 a --lock-delay of the TTL plus 5 s extends it to the full 5 s. If an administrator breaks
-the lock, the grace period is 5 s, but ends before a --lock-delay does. Only a delay of at
-least the TTL also covers a holder that cannot be reached. In all cases the exit code is 4.
+the lock, the grace period is up to 5 s, and the next holder waits for it. In all cases
+the exit code is 4.
 
 If conclave is killed with SIGKILL, Linux also kills the command's processes, except those
 of another user: write "sudo conclave lock", not "lock NAME -- sudo". Other systems kill
