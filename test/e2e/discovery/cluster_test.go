@@ -82,7 +82,7 @@ func (c *cluster) command(user profile.User, args ...string) *exec.Cmd {
 // addDNSUser runs the manual's commands.
 func (c *cluster) addDNSUser() {
 	for line := range strings.Lines(printed(c.t, "sh", "conclave user add dns")) {
-		if out, err := c.command(profile.Root(), strings.Fields(line)[1:]...).CombinedOutput(); err != nil {
+		if out, err := c.command(profile.Root(), strings.Fields(strings.ReplaceAll(line, "'", ""))[1:]...).CombinedOutput(); err != nil {
 			c.t.Fatalf("%s: %v\n%s", line, err, out)
 		}
 	}

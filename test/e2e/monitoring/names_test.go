@@ -39,13 +39,14 @@ func TestNamesNeedPermission(t *testing.T) {
 		url, user, password string
 		secret, public      bool
 	}{
-		"anonymous":            {url: n.URL(profile.ClientPort)},
-		"anonymous, etcd port": {url: n.URL(profile.EtcdPort)},
-		"wrong password":       {n.URL(profile.ClientPort), monitor.Name, "wrong", false, false},
-		"too few permissions":  {n.URL(profile.ClientPort), queues.Name, queues.Password, false, false},
-		"one namespace":        {n.URL(profile.ClientPort), "default-only", "password", false, true},
-		"all namespaces":       {n.URL(profile.EtcdPort), monitor.Name, monitor.Password, true, true},
-		"metrics port":         {url: own, secret: true, public: true},
+		"anonymous":               {url: n.URL(profile.ClientPort)},
+		"anonymous, etcd port":    {url: n.URL(profile.EtcdPort)},
+		"wrong password":          {n.URL(profile.ClientPort), monitor.Name, "wrong", false, false},
+		"too few permissions":     {n.URL(profile.ClientPort), queues.Name, queues.Password, false, false},
+		"one namespace":           {n.URL(profile.ClientPort), "default-only", "password", false, true},
+		"all namespaces":          {n.URL(profile.EtcdPort), monitor.Name, monitor.Password, true, true},
+		"metrics port":            {own, monitor.Name, monitor.Password, true, true},
+		"anonymous, metrics port": {url: own},
 	} {
 		req := testkit.Value(http.NewRequestWithContext(ctx, http.MethodGet, test.url+"/metrics", nil))(t)
 		if test.user != "" {

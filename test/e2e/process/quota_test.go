@@ -51,7 +51,7 @@ func TestQuotaAlarmEnds(t *testing.T) {
 		}
 		return nil
 	})
-	c.nodes[1].on(t, "role", "grant", "reader", "read", "key").ok(t)
+	c.nodes[1].on(t, "role", "grant", "reader", "read", "key", "-n", "*").ok(t)
 	c.nodes[1].on(t, "user", "add", "app:secret", "--role", "reader").ok(t)
 
 	head := testkit.Value(kv.Range(ctx, &pb.RangeRequest{Key: []byte("none")}))(t).GetHeader().GetRevision()

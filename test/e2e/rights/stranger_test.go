@@ -65,9 +65,9 @@ func TestNoPortShowsStoredData(t *testing.T) {
 			}
 		}
 	}
-	for _, call := range []string{"KVService/Range", "QueueService/ListQueues", "ClusterService/Status", "NamespaceService/ListNamespaces"} {
+	for _, call := range []string{"KVService/Range", "QueueService/ListQueues", "NamespaceService/ListNamespaces"} {
 		method := methodOf("conclave.v1." + call)
-		if got := root.post("", s.url, method, "default"); !canary.MatchString(got) && !strings.HasSuffix(call, "Status") {
+		if got := root.post("", s.url, method, "default"); !canary.MatchString(got) {
 			t.Errorf("the search misses what root gets from %s: %.200s", call, got)
 		}
 	}
