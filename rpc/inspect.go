@@ -142,11 +142,13 @@ func scanning[Res proto.Message](ctx context.Context, h *inspectHandler, req sha
 }
 
 func (h *inspectHandler) GetOverview(ctx context.Context, req *conclavev1.GetOverviewRequest) (*conclavev1.GetOverviewResponse, error) {
-	return scanning(ctx, h, req, func(*check) {}, func(s *overview.Scan) *conclavev1.GetOverviewResponse {
+	return scanning(ctx, h, req, func(c *check) {
+		between(c, "finding_offset", req.GetFindingOffset(), 0, maxOffset)
+	}, func(s *overview.Scan) *conclavev1.GetOverviewResponse {
 		where := s.Reader.Namespace()
 		s.Idle, s.Sample = h.sampler.Idle(where.Shard), h.sampler.Latest()
 		s.Quotas = h.quotaFindings(s)
-		out := s.Overview()
+		out := s.Overview(int(req.GetFindingOffset()))
 		if s.Viewer.ReadsAll(where.ID, logv1.Thing_THING_KEY) {
 			if keys, known := h.keys.Count(where); known {
 				out.Counts = append(out.Counts, &conclavev1.ResourceCount{Kind: conclavev1.ResourceKind_RESOURCE_KIND_KEY, Count: keys})

@@ -47,7 +47,9 @@ func planPurgeLane(req *conclavev1.PurgeLaneRequest) (out change[*conclavev1.Pur
 	if err != nil {
 		return out, err
 	}
-	purge := &logv1.PurgeQueue{Queue: req.GetQueue(), Lane: req.GetLane(), Reason: req.GetReason(), Cursor: translate.LogJobCursor(req.GetCursor())}
+	purge := &logv1.PurgeQueue{
+		Queue: req.GetQueue(), Lane: req.GetLane(), Reason: req.GetReason(), LastJobId: req.GetLastJobId(), Cursor: translate.LogJobCursor(req.GetCursor()),
+	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_PurgeQueue{PurgeQueue: purge}}
 	out.respond = func(result *logv1.Result) *conclavev1.PurgeLaneResponse {
 		return &conclavev1.PurgeLaneResponse{

@@ -44,9 +44,9 @@ type finder struct {
 	vanished map[conclavev1.ResourceKind]map[string]bool
 }
 
-func newFinder(s *Scan) *finder {
+func newFinder(s *Scan, limit int) *finder {
 	f := &finder{Scan: s, vanished: map[conclavev1.ResourceKind]map[string]bool{election: {}, service: {}}}
-	f.found = top[finding]{limit: maxFindings, compare: func(a, b finding) int {
+	f.found = top[finding]{limit: limit, compare: func(a, b finding) int {
 		if a.Critical != b.Critical {
 			return map[bool]int{true: -1, false: 1}[a.Critical]
 		}
@@ -191,8 +191,9 @@ func (f *finder) checkLocks(g *inspect.Graph) {
 }
 
 // finish returns the most severe findings, and the number of all. Only they are worth reading dead jobs.
-func (f *finder) finish() (findings []*conclavev1.Finding, total int64) {
-	for _, found := range f.found.sorted() {
+func (f *finder) finish(skip int) (findings []*conclavev1.Finding, total int64) {
+	sorted := f.found.sorted()
+	for _, found := range sorted[min(skip, len(sorted)):] {
 		if findings = append(findings, found.Finding); found.Kind != conclavev1.Finding_KIND_DEAD_JOBS {
 			continue
 		}

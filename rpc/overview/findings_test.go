@@ -86,7 +86,7 @@ func TestFindings(t *testing.T) {
 		}
 		scan := Scan{Reader: inspect.NewReader(t.Context(), &c.namespace, api.Namespace{}, MaxScanned), Viewer: viewer, Now: now, Sample: &c.sample}
 		var got []string
-		for _, f := range scan.Overview().GetFindings() {
+		for _, f := range scan.Overview(0).GetFindings() {
 			got = append(got, fmt.Sprint(strings.TrimPrefix(f.GetKind().String(), "KIND_"), map[bool]string{true: "!"}[f.GetCritical()], " ", f.GetResource().GetName()))
 		}
 		if got := strings.Join(got, ", "); got != c.want {
@@ -124,7 +124,7 @@ func TestTruncatedOverview(t *testing.T) {
 		"locks":    {&namespace{graph: &queryv1.GetWaitGraphResult{Truncated: true}}, 0, "some contended locks or outboxes, because there are too many"},
 	} {
 		scan := Scan{Reader: inspect.NewReader(t.Context(), c.from, api.Namespace{}, 10), Viewer: viewer, Sample: &inspect.Sample{}}
-		if got := scan.Overview(); got.GetTotalFindings() != c.findings || strings.Join(got.GetUnexamined(), "; ") != c.want {
+		if got := scan.Overview(0); got.GetTotalFindings() != c.findings || strings.Join(got.GetUnexamined(), "; ") != c.want {
 			t.Errorf("%s: %d findings, and %q was not examined", name, got.GetTotalFindings(), got.GetUnexamined())
 		}
 	}

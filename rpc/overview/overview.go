@@ -20,10 +20,11 @@ const (
 	topRows = 5
 )
 
-// Overview counts the resources other than keys, and finds what needs attention.
-func (s *Scan) Overview() *conclavev1.GetOverviewResponse {
+// Overview counts the resources other than keys, and finds what needs attention. It skips the first
+// offset findings.
+func (s *Scan) Overview(offset int) *conclavev1.GetOverviewResponse {
 	out := &conclavev1.GetOverviewResponse{ReadAt: timestamppb.New(s.Now)}
-	f, queues := newFinder(s), top[row]{limit: topRows, compare: byLoad}
+	f, queues := newFinder(s, offset+maxFindings), top[row]{limit: topRows, compare: byLoad}
 	for _, kind := range kinds {
 		count := &conclavev1.ResourceCount{Kind: kind}
 		count.Truncated = s.rows(kind, false, func(r row) {
@@ -49,9 +50,10 @@ func (s *Scan) Overview() *conclavev1.GetOverviewResponse {
 	for _, l := range graph.Locks {
 		locks.add(l)
 	}
-	out.Findings, out.TotalFindings = f.finish()
+	quotas := min(offset, len(s.Quotas))
+	out.Findings, out.TotalFindings = f.finish(offset - quotas)
 	// A quota comes first, because it may cause the other findings.
-	out.Findings, out.TotalFindings = slices.Concat(s.Quotas, out.Findings), out.TotalFindings+int64(len(s.Quotas))
+	out.Findings, out.TotalFindings = slices.Concat(s.Quotas[quotas:], out.Findings), out.TotalFindings+int64(len(s.Quotas))
 	out.Findings = out.Findings[:min(len(out.Findings), maxFindings)]
 	out.Restricted = !s.Viewer.SeesMetrics(s.Reader.Namespace().ID)
 	out.Unexamined = s.unexamined(out, graph)

@@ -45,5 +45,6 @@ func Election(e *queryv1.ElectionInfo) *conclavev1.Election {
 		LastHandOverReason: e.GetLastHandOverReason(),
 		LastHandOverActor:  e.GetLastHandOverActor(),
 		LastHandOverUser:   e.GetLastHandOverUser(),
+		DelayedFor:         OptionalDuration(e.GetDelayedForMs()),
 	}
 }

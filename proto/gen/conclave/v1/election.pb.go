@@ -910,8 +910,10 @@ type Election struct {
 	LastHandOverActor  string       `protobuf:"bytes,6,opt,name=last_hand_over_actor,json=lastHandOverActor,proto3" json:"last_hand_over_actor,omitempty"`
 	// The authenticated user who handed over; empty without authentication.
 	LastHandOverUser string `protobuf:"bytes,7,opt,name=last_hand_over_user,json=lastHandOverUser,proto3" json:"last_hand_over_user,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// After a handover, the next term waits at most this long for the last leader to stop.
+	DelayedFor    *durationpb.Duration `protobuf:"bytes,8,opt,name=delayed_for,json=delayedFor,proto3" json:"delayed_for,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Election) Reset() {
@@ -991,6 +993,13 @@ func (x *Election) GetLastHandOverUser() string {
 		return x.LastHandOverUser
 	}
 	return ""
+}
+
+func (x *Election) GetDelayedFor() *durationpb.Duration {
+	if x != nil {
+		return x.DelayedFor
+	}
+	return nil
 }
 
 type GetElectionRequest struct {
@@ -1432,7 +1441,7 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"\blease_id\x18\x03 \x01(\x03R\aleaseId\x12\x1a\n" +
 	"\bpriority\x18\x04 \x01(\x05R\bpriority\x12(\n" +
 	"\x05value\x18\x05 \x01(\v2\x12.conclave.v1.ValueR\x05value\x12%\n" +
-	"\x04card\x18\x06 \x01(\v2\x11.conclave.v1.CardR\x04card\"\xb0\x02\n" +
+	"\x04card\x18\x06 \x01(\v2\x11.conclave.v1.CardR\x04card\"\xec\x02\n" +
 	"\bElection\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06leader\x18\x02 \x01(\v2\x13.conclave.v1.LeaderR\x06leader\x126\n" +
@@ -1442,7 +1451,9 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"\awaiting\x18\x04 \x01(\x03R\awaiting\x121\n" +
 	"\x15last_hand_over_reason\x18\x05 \x01(\tR\x12lastHandOverReason\x12/\n" +
 	"\x14last_hand_over_actor\x18\x06 \x01(\tR\x11lastHandOverActor\x12-\n" +
-	"\x13last_hand_over_user\x18\a \x01(\tR\x10lastHandOverUser\"\xbc\x01\n" +
+	"\x13last_hand_over_user\x18\a \x01(\tR\x10lastHandOverUser\x12:\n" +
+	"\vdelayed_for\x18\b \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"delayedFor\"\xbc\x01\n" +
 	"\x12GetElectionRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -1535,31 +1546,32 @@ var file_conclave_v1_election_proto_depIdxs = []int32{
 	22, // 13: conclave.v1.Candidate.card:type_name -> conclave.v1.Card
 	10, // 14: conclave.v1.Election.leader:type_name -> conclave.v1.Leader
 	11, // 15: conclave.v1.Election.candidates:type_name -> conclave.v1.Candidate
-	21, // 16: conclave.v1.GetElectionRequest.wait:type_name -> google.protobuf.Duration
-	12, // 17: conclave.v1.GetElectionResponse.election:type_name -> conclave.v1.Election
-	12, // 18: conclave.v1.ListElectionsResponse.elections:type_name -> conclave.v1.Election
-	10, // 19: conclave.v1.ObserveElectionResponse.leader:type_name -> conclave.v1.Leader
-	0,  // 20: conclave.v1.ElectionService.Campaign:input_type -> conclave.v1.CampaignRequest
-	2,  // 21: conclave.v1.ElectionService.Proclaim:input_type -> conclave.v1.ProclaimRequest
-	4,  // 22: conclave.v1.ElectionService.Resign:input_type -> conclave.v1.ResignRequest
-	6,  // 23: conclave.v1.ElectionService.CancelCampaign:input_type -> conclave.v1.CancelCampaignRequest
-	8,  // 24: conclave.v1.ElectionService.HandOver:input_type -> conclave.v1.HandOverRequest
-	13, // 25: conclave.v1.ElectionService.GetElection:input_type -> conclave.v1.GetElectionRequest
-	15, // 26: conclave.v1.ElectionService.ListElections:input_type -> conclave.v1.ListElectionsRequest
-	17, // 27: conclave.v1.ElectionService.ObserveElection:input_type -> conclave.v1.ObserveElectionRequest
-	1,  // 28: conclave.v1.ElectionService.Campaign:output_type -> conclave.v1.CampaignResponse
-	3,  // 29: conclave.v1.ElectionService.Proclaim:output_type -> conclave.v1.ProclaimResponse
-	5,  // 30: conclave.v1.ElectionService.Resign:output_type -> conclave.v1.ResignResponse
-	7,  // 31: conclave.v1.ElectionService.CancelCampaign:output_type -> conclave.v1.CancelCampaignResponse
-	9,  // 32: conclave.v1.ElectionService.HandOver:output_type -> conclave.v1.HandOverResponse
-	14, // 33: conclave.v1.ElectionService.GetElection:output_type -> conclave.v1.GetElectionResponse
-	16, // 34: conclave.v1.ElectionService.ListElections:output_type -> conclave.v1.ListElectionsResponse
-	18, // 35: conclave.v1.ElectionService.ObserveElection:output_type -> conclave.v1.ObserveElectionResponse
-	28, // [28:36] is the sub-list for method output_type
-	20, // [20:28] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	21, // 16: conclave.v1.Election.delayed_for:type_name -> google.protobuf.Duration
+	21, // 17: conclave.v1.GetElectionRequest.wait:type_name -> google.protobuf.Duration
+	12, // 18: conclave.v1.GetElectionResponse.election:type_name -> conclave.v1.Election
+	12, // 19: conclave.v1.ListElectionsResponse.elections:type_name -> conclave.v1.Election
+	10, // 20: conclave.v1.ObserveElectionResponse.leader:type_name -> conclave.v1.Leader
+	0,  // 21: conclave.v1.ElectionService.Campaign:input_type -> conclave.v1.CampaignRequest
+	2,  // 22: conclave.v1.ElectionService.Proclaim:input_type -> conclave.v1.ProclaimRequest
+	4,  // 23: conclave.v1.ElectionService.Resign:input_type -> conclave.v1.ResignRequest
+	6,  // 24: conclave.v1.ElectionService.CancelCampaign:input_type -> conclave.v1.CancelCampaignRequest
+	8,  // 25: conclave.v1.ElectionService.HandOver:input_type -> conclave.v1.HandOverRequest
+	13, // 26: conclave.v1.ElectionService.GetElection:input_type -> conclave.v1.GetElectionRequest
+	15, // 27: conclave.v1.ElectionService.ListElections:input_type -> conclave.v1.ListElectionsRequest
+	17, // 28: conclave.v1.ElectionService.ObserveElection:input_type -> conclave.v1.ObserveElectionRequest
+	1,  // 29: conclave.v1.ElectionService.Campaign:output_type -> conclave.v1.CampaignResponse
+	3,  // 30: conclave.v1.ElectionService.Proclaim:output_type -> conclave.v1.ProclaimResponse
+	5,  // 31: conclave.v1.ElectionService.Resign:output_type -> conclave.v1.ResignResponse
+	7,  // 32: conclave.v1.ElectionService.CancelCampaign:output_type -> conclave.v1.CancelCampaignResponse
+	9,  // 33: conclave.v1.ElectionService.HandOver:output_type -> conclave.v1.HandOverResponse
+	14, // 34: conclave.v1.ElectionService.GetElection:output_type -> conclave.v1.GetElectionResponse
+	16, // 35: conclave.v1.ElectionService.ListElections:output_type -> conclave.v1.ListElectionsResponse
+	18, // 36: conclave.v1.ElectionService.ObserveElection:output_type -> conclave.v1.ObserveElectionResponse
+	29, // [29:37] is the sub-list for method output_type
+	21, // [21:29] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_election_proto_init() }

@@ -886,7 +886,9 @@ type GetOverviewRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// Accept a recent response; see the service.
-	AllowStale    bool `protobuf:"varint,2,opt,name=allow_stale,json=allowStale,proto3" json:"allow_stale,omitempty"`
+	AllowStale bool `protobuf:"varint,2,opt,name=allow_stale,json=allowStale,proto3" json:"allow_stale,omitempty"`
+	// How many of the most severe findings to skip; up to 100,000.
+	FindingOffset int32 `protobuf:"varint,3,opt,name=finding_offset,json=findingOffset,proto3" json:"finding_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -933,6 +935,13 @@ func (x *GetOverviewRequest) GetAllowStale() bool {
 		return x.AllowStale
 	}
 	return false
+}
+
+func (x *GetOverviewRequest) GetFindingOffset() int32 {
+	if x != nil {
+		return x.FindingOffset
+	}
+	return 0
 }
 
 type GetOverviewResponse struct {
@@ -3800,11 +3809,12 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\vCommandLine\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\tR\acommand\x12\x1c\n" +
 	"\targuments\x18\x02 \x03(\tR\targuments\x12\x12\n" +
-	"\x04rest\x18\x03 \x01(\tR\x04rest\"S\n" +
+	"\x04rest\x18\x03 \x01(\tR\x04rest\"z\n" +
 	"\x12GetOverviewRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1f\n" +
 	"\vallow_stale\x18\x02 \x01(\bR\n" +
-	"allowStale\"\xf3\x02\n" +
+	"allowStale\x12%\n" +
+	"\x0efinding_offset\x18\x03 \x01(\x05R\rfindingOffset\"\xf3\x02\n" +
 	"\x13GetOverviewResponse\x123\n" +
 	"\aread_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06readAt\x122\n" +
 	"\x06counts\x18\x02 \x03(\v2\x1a.conclave.v1.ResourceCountR\x06counts\x120\n" +

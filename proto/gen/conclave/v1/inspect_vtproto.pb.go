@@ -668,6 +668,11 @@ func (m *GetOverviewRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FindingOffset != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FindingOffset))
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.AllowStale {
 		i--
 		if m.AllowStale {
@@ -3638,6 +3643,9 @@ func (m *GetOverviewRequest) SizeVT() (n int) {
 	if m.AllowStale {
 		n += 2
 	}
+	if m.FindingOffset != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.FindingOffset))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -6097,6 +6105,25 @@ func (m *GetOverviewRequest) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.AllowStale = bool(v != 0)
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FindingOffset", wireType)
+			}
+			m.FindingOffset = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FindingOffset |= int32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

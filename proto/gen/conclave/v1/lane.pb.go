@@ -260,8 +260,10 @@ type PurgeLaneRequest struct {
 	Queue     string                 `protobuf:"bytes,3,opt,name=queue,proto3" json:"queue,omitempty"`
 	Lane      string                 `protobuf:"bytes,4,opt,name=lane,proto3" json:"lane,omitempty"`
 	// For waiting producers, and for the audit log.
-	Reason        string     `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	Cursor        *JobCursor `protobuf:"bytes,6,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Reason string     `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	Cursor *JobCursor `protobuf:"bytes,6,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// As in PurgeQueueRequest.
+	LastJobId     uint64 `protobuf:"varint,7,opt,name=last_job_id,json=lastJobId,proto3" json:"last_job_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -336,6 +338,13 @@ func (x *PurgeLaneRequest) GetCursor() *JobCursor {
 		return x.Cursor
 	}
 	return nil
+}
+
+func (x *PurgeLaneRequest) GetLastJobId() uint64 {
+	if x != nil {
+		return x.LastJobId
+	}
+	return 0
 }
 
 type PurgeLaneResponse struct {
@@ -421,7 +430,7 @@ const file_conclave_v1_lane_proto_rawDesc = "" +
 	"\x12ResumeLaneResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1d\n" +
 	"\n" +
-	"was_paused\x18\x02 \x01(\bR\twasPaused\"\xd9\x01\n" +
+	"was_paused\x18\x02 \x01(\bR\twasPaused\"\xf9\x01\n" +
 	"\x10PurgeLaneRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -429,7 +438,8 @@ const file_conclave_v1_lane_proto_rawDesc = "" +
 	"\x05queue\x18\x03 \x01(\tR\x05queue\x12\x12\n" +
 	"\x04lane\x18\x04 \x01(\tR\x04lane\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12.\n" +
-	"\x06cursor\x18\x06 \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\"y\n" +
+	"\x06cursor\x18\x06 \x01(\v2\x16.conclave.v1.JobCursorR\x06cursor\x12\x1e\n" +
+	"\vlast_job_id\x18\a \x01(\x04R\tlastJobId\"y\n" +
 	"\x11PurgeLaneResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\x03R\aremoved\x12.\n" +
