@@ -2,12 +2,11 @@
 // changed, and its command line does the same.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { audited, check, confirm, copyCommand, newNamespace, shell, until } from "./site.js";
+import { audited, check, confirm, copyCommand, dismiss, newNamespace, shell, until } from "./site.js";
 
 /** Defines the tests. enter opens a page as the user. */
 export function testActions(enter, user) {
   const failures = /status of 40[049]/;
-  const dismiss = (page) => page.getByRole("dialog").getByRole("button", { name: "Close" }).click();
 
   test("break a lock", async (t) => {
     const ns = await newNamespace();
@@ -19,7 +18,7 @@ export function testActions(enter, user) {
     await page.getByLabel("Reason").fill("it hangs");
     await check(page, "dialog-break");
     await ns.api("Mutex/ReleaseMutex", { name: "a", token });
-    await acquire("second");
+    const second = await acquire("second");
     await page.sees("second has held");
     await confirm(page, "held with another token");
     assert.equal(await holder(), "second");
@@ -32,10 +31,24 @@ export function testActions(enter, user) {
     await page.sees("released after");
     await audited('break mutex "a": it hangs', user);
 
-    await acquire("third");
-    await page.button("Break lock…").click();
-    await shell(await copyCommand(page));
-    assert.equal(await holder(), undefined);
+    await page.sees("The next holder waits up to");
+    await assert.rejects(acquire("early"), /has not released/);
+    await assert.rejects(ns.api("Mutex/ReleaseMutex", { name: "a", token: second.token }));
+
+    // The break stays on the page after more holds than the node remembers.
+    for (let i = 0; i < 9; i++) await ns.api("Mutex/ReleaseMutex", { name: "a", token: (await acquire("routine")).token });
+    await page.getByText(`broken by ${user ?? "console"}`, { exact: true }).waitFor({ state: "detached" });
+    await page.sees("it hangs", "dl");
+
+    for (const [identity, act] of [["third", () => confirm(page, "The hold was broken.")], ["fourth", async () => shell(await copyCommand(page))]]) {
+      await acquire(identity);
+      await page.sees(`${identity} has held`);
+      await page.button("Break lock…").click();
+      await page.getByLabel("Reason").fill("it is gone");
+      await page.getByLabel("Do not wait").check();
+      await act();
+      await page.sees("This lock is free");
+    }
   });
 
   test("break one share of a lock", async (t) => {
@@ -44,6 +57,7 @@ export function testActions(enter, user) {
     const page = await enter(t, `${ns.name}/locks/a`, failures);
     await page.getByRole("row", { name: "reader-0" }).getByRole("button").click();
     await page.getByLabel("Reason").fill("slow");
+    await page.getByLabel("Do not wait").check();
     await confirm(page, "The hold was broken.");
     assert.deepEqual((await ns.api("Mutex/GetMutex", { name: "a" })).mutex.sharers.map((hold) => hold.card.identity), ["reader-1"]);
   });
@@ -66,12 +80,33 @@ export function testActions(enter, user) {
     await page.sees("c2 has led");
     await page.getByRole("row", { name: "c4" }).getByRole("button").click();
     await page.getByLabel("Reason").fill("deploy");
+    await page.getByLabel("Do not wait").check();
     await confirm(page, "has begun.");
     await audited('hand over election "e": deploy', user);
     await page.sees("c4 has led");
     await page.button("Hand over…").click();
+    await page.getByLabel("Do not wait").check();
     await shell(await copyCommand(page));
     assert.equal(await leader(), "c3");
+  });
+
+  test("a handover waits for the leader, and goes to the chosen session", async (t) => {
+    const ns = await newNamespace();
+    const campaign = async (text) => ({ name: "e", leaseId: await ns.session("replica"), value: { text } });
+    const { term } = await ns.api("Election/Campaign", await campaign("v1"));
+    for (const text of ["v2", "v3"]) await ns.wait("Election/Campaign", await campaign(text), "Election/GetElection");
+    const page = await enter(t, `${ns.name}/elections/e`, failures);
+    const row = page.getByRole("row", { name: "v3" });
+    await row.getByRole("button").click();
+    await page.sees("once the leader has resigned, or after one TTL", "dialog");
+    await page.getByLabel("Reason").fill("deploy");
+    await confirm(page, "The term has ended.");
+    await page.sees("for the last leader to stop");
+    await row.hover();
+    await assert.rejects(ns.api("Election/Resign", { name: "e", term }));
+    await row.getByText("Leader", { exact: true }).waitFor();
+    assert.equal(await row.evaluate((tr) => getComputedStyle(tr).textDecorationLine), "none");
+    assert.equal((await ns.api("Election/GetElection", { name: "e" })).election.leader.value.text, "v3");
   });
 
   test("retry, cancel and purge jobs", async (t) => {
@@ -162,7 +197,9 @@ export function testActions(enter, user) {
     await confirm(page, "The lane is paused.");
     await audited('pause lane "<b>ada</b>" of queue "q"', user);
     await page.button("Purge lane…").click();
+    const newer = await ns.api("Queue/Enqueue", { queue: "q", lane: "<b>ada</b>" });
     await confirm(page, "1 job was removed.");
+    assert.equal((await ns.api("Queue/GetJob", { queue: "q", jobId: newer.jobId })).job.lane, "<b>ada</b>");
     await check(page, "queue-lanes");
     await page.button("Resume lane…").click();
     await confirm(page, "The lane is resumed.");
@@ -268,7 +305,7 @@ export function testActions(enter, user) {
     await page.button("Save…").click();
     const command = await copyCommand(page);
     assert.match(await shell(command), /SUCCESS/);
-    assert.match(await shell(`${command} || echo code $?`), /FAILURE[^]*code 1/);
+    assert.match(await shell(`${command} || echo code $?`), /FAILURE.*code 1/s);
     assert.deepEqual(await get().then((kv) => [kv.value.text, kv.leaseId]), ["-it's \"$HOME\" \\ `x`", leaseId]);
     await dismiss(page);
     await page.button("Discard").click();

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { testActions } from "./actions.js";
 import { demoScreens } from "./screens.js";
-import { call, check, checkFit, confirm, copyCommand, newNamespace, open, shell, site, until } from "./site.js";
+import { call, check, checkFit, confirm, copyCommand, dismiss, newNamespace, open, shell, site, until } from "./site.js";
 
 // Under a host name, plain HTTP is not a secure context, as in most deployments without TLS.
 const origin = site.nodes[0].url.replace("127.0.0.1", "console.test");
@@ -119,6 +119,20 @@ test("a wait-for cycle is drawn", async (t) => {
   await check(page, "cycle");
 });
 
+test("before an upgrade is finalized, a handover promises no wait, and needs a unique identity", async (t) => {
+  const ns = await newNamespace();
+  await ns.api("Election/Campaign", { name: "e", leaseId: await ns.session("leader") });
+  for (const identity of ["twin", "twin", "single"]) await ns.wait("Election/Campaign", { name: "e", leaseId: await ns.session(identity) }, "Election/GetElection");
+  const page = await open(t, { origin });
+  const format16 = Buffer.from([0x0a, 2, 0x08, 16]);
+  await page.route("**/GetUpgrade", (route) => route.fulfill({ contentType: "application/proto", body: format16 }));
+  await page.visit(`${ns.name}/elections/e`);
+  await page.getByRole("row", { name: "twin" }).first().getByRole("button", { disabled: true }).waitFor();
+  await page.getByRole("row", { name: "single" }).getByRole("button").click();
+  await page.sees("leads at once", "dialog");
+  assert.match(await copyCommand(page), /--to single --reason/);
+});
+
 test("users' text stays text", async (t) => {
   const ns = await newNamespace();
   const name = `-<img src=x onerror=alert(1)>'"$(touch x)\`id\`\\ ?#%41/../\u202e${"W".repeat(170)}`;
@@ -157,9 +171,10 @@ test("users' text stays text", async (t) => {
   const run = async (button, reason) => {
     await page.button(button).click();
     if (reason) await page.getByLabel("Reason").fill(reason);
+    if (reason) await page.getByLabel("Do not wait").check();
     await checkFit(page, `text-dialog-${button}`);
     await shell(await copyCommand(page));
-    await page.keyboard.press("Escape");
+    await dismiss(page);
   };
   await verify("overview");
   await follow("sessions", "Keeps alive");
@@ -198,6 +213,7 @@ test("users' text stays text", async (t) => {
   const typed = await page.getByLabel("Value").inputValue();
   await run("Save…");
   assert.equal((await ns.api("KV/Get", { key })).kv.value.text, typed);
+  await page.button("Discard").click();
   await page.visit("default/keys?prefix=k/");
   await page.getByRole("link", { name: "\\xff\\xfe" }).click();
   await page.sees("Binary · 1 byte");
@@ -234,7 +250,7 @@ test("the keyboard reaches an object and its action", async (t) => {
   await page.getByRole("dialog").waitFor();
   await page.keyboard.type("stuck");
   await page.keyboard.press("Enter");
-  await page.sees("This lock is free");
+  await page.sees("The next holder waits up to");
 });
 
 test("filters, namespaces and the time zone are kept where they belong", async (t) => {
@@ -290,6 +306,11 @@ test("the overview leads to the root blocker", async (t) => {
   await page.sees("This lock is stuck behind rates-sync-1");
   await page.getByRole("link", { name: "Open the root blocker" }).click();
   await page.sees("It blocks 8 waiters");
+  await page.setViewportSize({ width: 1280, height: 800 });
+  await page.visit("default/locks/ledger/eu-west");
+  await page.sees("Root blocker", ".graph");
+  await checkFit(page, "graph-1280");
+  assert.deepEqual(await page.locator(".box :is(b, p)").evaluateAll((names) => names.filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.textContent)), []);
   assert.ok((await call("Inspect/GetOverview")).findings.length >= 3);
 });
 

@@ -141,6 +141,11 @@ export async function copyCommand(page) {
   return page.evaluate(() => window.copied);
 }
 
+/** Closes the open dialog with its button. */
+export function dismiss(page) {
+  return page.getByRole("dialog").getByRole("button", { name: /^(Close|Discard)$/ }).click();
+}
+
 /** Confirms the open dialog, and waits for the message that follows. */
 export async function confirm(page, outcome) {
   await page.locator("dialog button[type=submit]").click();

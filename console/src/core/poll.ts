@@ -9,8 +9,14 @@ const timeoutMs = 4000;
 
 export const paused = signal(false);
 
+interface Failure {
+  error: ConnectError;
+  /** The browser's time at the last result. */
+  loadedAt: number;
+}
+
 /** The polls that are failing for now, and so show outdated data. */
-export const failing = signal<ReadonlyMap<object, ConnectError>>(new Map());
+export const failing = signal<ReadonlyMap<object, Failure>>(new Map());
 
 const visible = signal(!document.hidden);
 document.addEventListener("visibilitychange", () => {
@@ -38,10 +44,10 @@ export interface PollOptions {
   keep?: boolean;
 }
 
-function report(poll: object, error?: ConnectError): void {
-  if (!error && !failing.peek().has(poll)) return;
+function report(poll: object, failure?: Failure): void {
+  if (!failure && !failing.peek().has(poll)) return;
   const next = new Map(failing.peek());
-  if (error) next.set(poll, error);
+  if (failure) next.set(poll, failure);
   else next.delete(poll);
   failing.value = next;
 }
@@ -55,6 +61,7 @@ export function usePoll<T>(key: unknown[], load: ((options: CallOptions) => Prom
   useEffect(() => {
     const poll = {};
     let loaded = "";
+    let loadedAt = Date.now();
     const stop = effect(() => {
       const due = `${refreshes.value} ${token.value}`;
       const repeats = visible.value && !paused.value;
@@ -72,8 +79,8 @@ export function usePoll<T>(key: unknown[], load: ((options: CallOptions) => Prom
         if (abort.signal.aborted) return;
         const temporary = error && isTemporary(error) ? error : undefined;
         if (error) setState((old) => ({ id, error, data: temporary && old.id === id ? old.data : undefined }));
-        report(poll, temporary);
-        if (!temporary) loaded = due;
+        report(poll, temporary && { error: temporary, loadedAt });
+        if (!temporary) [loaded, loadedAt] = [due, Date.now()];
         // A rejected call is repeated rarely, because the audit log records each.
         const pause = temporary ? 1000 : everyMs && (error ? 5000 : everyMs);
         if (pause && (repeats || temporary)) timer = setTimeout(run, pause);

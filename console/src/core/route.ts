@@ -2,6 +2,7 @@
 import { signal } from "@preact/signals";
 import { ResourceKind } from "@conclavehq/client/gen/inspect_pb";
 import { fromURL, toURL } from "./bytes";
+import { askToDiscard, hasUnsaved, question } from "./unsaved";
 
 export type Params = Record<string, string | undefined>;
 
@@ -19,8 +20,20 @@ function parse(hash: string): Route {
 }
 
 export const route = signal(parse(location.hash));
+
+/** Identifies the screen of a URL, which keeps its state while only parameters change. */
+export function pageOf({ namespace, section, name }: Route): string {
+  return JSON.stringify([namespace, section, name]);
+}
+
 addEventListener("hashchange", () => {
-  route.value = parse(location.hash);
+  const next = parse(location.hash);
+  const go = (): void => {
+    question.value = undefined;
+    route.value = next;
+  };
+  if (hasUnsaved() && pageOf(next) !== pageOf(route.value)) askToDiscard(go, () => history.pushState(null, "", hrefWith({})));
+  else go();
 });
 
 export function href(section: string, name = "", params: Params = {}, namespace = route.value.namespace): string {

@@ -1,4 +1,5 @@
 // What all screens share. The shell keeps it current.
+import type { ConnectError } from "@connectrpc/connect";
 import { computed, signal } from "@preact/signals";
 import type { Permission } from "@conclavehq/client/gen/auth_pb";
 import type { GetClusterViewResponse, GetOverviewResponse, GetPermissionsResponse } from "@conclavehq/client/gen/inspect_pb";
@@ -8,6 +9,8 @@ import { failing, type Polled } from "./poll";
 import { route } from "./route";
 
 export const cluster = signal<GetClusterViewResponse | undefined>(undefined);
+/** Why the view of the cluster is missing or outdated. */
+export const clusterError = signal<ConnectError | undefined>(undefined);
 export const overview = signal<Polled<GetOverviewResponse>>({});
 export const spaces = signal<Polled<ListNamespacesResponse>>({});
 export const permissions = signal<GetPermissionsResponse | undefined>(undefined);

@@ -14,6 +14,8 @@ const timeoutMs = 2000;
 export interface Found {
   namespace: string;
   finding: Finding;
+  /** Its namespace could not be examined again. */
+  outdated: boolean;
 }
 
 export interface Survey {
@@ -22,50 +24,74 @@ export interface Survey {
   readAt?: GetOverviewResponse["readAt"];
   findings: Found[];
   total: number;
+  /** How many findings each namespace has beyond those in findings. */
+  further: [namespace: string, count: number][];
   /** The namespaces by what was not examined in them. */
   unexamined: Map<string, string[]>;
 }
 
-/** An overview, or why there is none. */
-type Result = [namespace: string, overview: GetOverviewResponse | string];
+/** The last overview, and why it is missing or outdated. */
+type Result = [namespace: string, overview: GetOverviewResponse | undefined, failure?: string];
 
 export function combine(results: Result[]): Survey {
-  const survey: Survey = { examined: 0, findings: [], total: 0, unexamined: new Map() };
+  const survey: Survey = { examined: 0, findings: [], total: 0, further: [], unexamined: new Map() };
   const ranked: (Found & { position: number })[] = [];
-  for (const [namespace, overview] of results) {
-    for (const what of typeof overview === "string" ? [`everything (${overview})`] : overview.unexamined) {
+  for (const [namespace, overview, failure] of results) {
+    for (const what of failure ? [`everything (${failure})`] : (overview?.unexamined ?? [])) {
       if (!survey.unexamined.has(what)) survey.unexamined.set(what, []);
       survey.unexamined.get(what)?.push(namespace);
     }
-    if (typeof overview === "string") continue;
-    survey.examined++;
-    survey.total += Number(overview.totalFindings);
+    if (!overview) continue;
+    if (!failure) survey.examined++;
+    const total = Number(overview.totalFindings);
+    survey.total += total;
+    if (total > overview.findings.length) survey.further.push([namespace, total - overview.findings.length]);
     if (!survey.readAt || millis(overview.readAt) < millis(survey.readAt)) survey.readAt = overview.readAt;
-    ranked.push(...overview.findings.map((finding, position) => ({ namespace, finding, position })));
+    ranked.push(...overview.findings.map((finding, position) => ({ namespace, finding, position, outdated: Boolean(failure) })));
   }
   // Namespaces take turns, so that one with many findings does not hide the others.
   survey.findings = results.length > 1 ? ranked.sort((a, b) => Number(b.finding.critical) - Number(a.finding.critical) || a.position - b.position) : ranked;
   return survey;
 }
 
-/** Examines as many namespaces as it can in a few seconds. It skips a shard after its first failure. */
+/** The last overview of each namespace, which outlasts the screen. */
+const last = new Map<string, GetOverviewResponse>();
+
+/** Returns what is left during an outage: the earlier overviews, and that of the current namespace. */
+export function recall(error: ConnectError, namespace: string, overview: GetOverviewResponse | undefined): Survey | undefined {
+  const known = new Map(last);
+  if (overview) known.set(namespace, overview);
+  return known.size ? combine([...known].map(([name, old]) => [name, old, describe(error)])) : undefined;
+}
+
+/**
+ * Examines as many namespaces as it can in a few seconds, those with the oldest overview first.
+ * It skips a shard after its first failure, and fails if no shard responds.
+ */
 export async function examine(namespaces: Namespace[], { signal }: CallOptions): Promise<Survey> {
   const active = namespaces.filter(({ state }) => state === "active");
-  const results = active.map(({ name }): Result => [name, "there was not enough time"]);
-  const unavailable = new Map<bigint, string>();
-  const [end, pending] = [performance.now() + budgetMs, active.entries()];
+  const failures = new Map(active.map(({ name }) => [name, "there was not enough time"]));
+  for (const name of last.keys()) if (!failures.has(name)) last.delete(name);
+  const unavailable = new Map<bigint, ConnectError>();
+  const end = performance.now() + budgetMs;
+  const pending = active.toSorted((a, b) => millis(last.get(a.name)?.readAt) - millis(last.get(b.name)?.readAt)).values();
   const work = async (): Promise<void> => {
-    for (const [i, { name, shardId }] of pending) {
+    for (const { name, shardId } of pending) {
       if (signal?.aborted || performance.now() > end) return;
       try {
-        results[i] = [name, unavailable.get(shardId) ?? (await inspect.getOverview({ namespace: name }, { signal, timeoutMs }))];
+        if (unavailable.has(shardId)) throw unavailable.get(shardId);
+        last.set(name, await inspect.getOverview({ namespace: name }, { signal, timeoutMs }));
+        failures.delete(name);
       } catch (thrown) {
         const error = ConnectError.from(thrown);
-        results[i] = [name, describe(error)];
-        if (isTemporary(error)) unavailable.set(shardId, describe(error));
+        failures.set(name, describe(error));
+        if (isTemporary(error)) unavailable.set(shardId, error);
+        else last.delete(name);
       }
     }
   };
   await Promise.all(Array.from({ length: concurrency }, work));
-  return combine(results);
+  const [outage] = unavailable.values();
+  if (outage && failures.size === active.length) throw outage;
+  return combine(active.map(({ name }) => [name, last.get(name), failures.get(name)]));
 }

@@ -25,7 +25,7 @@ function columnsOf<Case extends Details["case"]>(kind: Case, title: string, cell
 export function holderOf(mutex: Mutex | undefined): JSX.Element {
   if (mutex?.used) return <>{mutex.limit === undefined ? plural(mutex.used, "share") : `${mutex.used} of ${plural(mutex.limit, "slot")}`}</>;
   if (mutex?.hold) return <Text of={identity(mutex.hold.card, mutex.hold.leaseId)} />;
-  return <span class="faint">{mutex?.delayedFor ? "Lock delay" : "Free"}</span>;
+  return <span class="faint">{mutex?.delayedFor ? "Awaits its last holder" : "Free"}</span>;
 }
 
 export function ScheduleState({ of }: { of: Schedule }): JSX.Element {
@@ -107,7 +107,7 @@ export const listings: Partial<Record<ResourceKind, Listing>> = {
       ["State", "", (s) => <ScheduleState of={s} />],
       ["Cron", "text soft wide", (s) => <Text of={s.cron} />],
       ["Queue", "text soft wide", (s) => <a href={href("queues", s.job?.queue)}>{optional(s.job?.queue)}</a>],
-      ["Next run", "number soft wide", (s) => <When at={s.next[0]} />],
+      ["Next run", "number soft wide", (s) => <When at={s.next[0]} planned />],
       ["Jobs", "number", (s) => <Count of={s.jobs} />],
     ]),
   },

@@ -1,23 +1,27 @@
+import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { elections } from "../core/api";
 import { duration, millis, plural } from "../core/format";
 import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { href, route } from "../core/route";
-import type { Candidate, Leader } from "@conclavehq/client/gen/election_pb";
+import type { Candidate, Election, Leader } from "@conclavehq/client/gen/election_pb";
 import { type Action, ActionButton, actor } from "../ui/action";
 import { Badge, Card, Command, Empty, Facts, MissingPage, More, ownerFacts, Tag, Title } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { age, identity, optional, SessionLink, Text, textOf, ValueBlock, When } from "../ui/text";
+import { Now, useUnfinalized } from "./force";
 
 /** Ends a term. Without a chosen candidate, the first one leads. */
-function handOver({ term, card, leaseId }: Leader, hasCandidates: boolean, chosen?: Candidate, all: Candidate[] = []): Action {
+function handOver({ term, card, leaseId }: Leader, hasCandidates: boolean, unfinalized: boolean, chosen?: Candidate): Action {
   const { namespace, name } = route.value;
-  const unique = all.filter((c) => c.card?.identity === chosen?.card?.identity).length === 1;
-  const to = (unique && chosen?.card?.identity) || undefined;
-  const toLeaseId = to ? undefined : chosen?.leaseId;
-  const successor = chosen ? <Text of={identity(chosen.card, chosen.leaseId)} chip /> : "The first candidate";
-  const next = hasCandidates ? <>{successor} leads once it has stopped, or after one TTL.</> : "There is no candidate, so the election will have no leader.";
+  const atOnce = signal(false);
+  const [to, toLeaseId] = unfinalized ? [chosen?.card?.identity, undefined] : [undefined, chosen?.leaseId];
+  const successor = chosen ? <><Text of={identity(chosen.card, chosen.leaseId)} chip /> (session {String(chosen.leaseId)})</> : "The first candidate";
+  const when = unfinalized
+    ? "at once, because the upgrade is not finalized."
+    : `once the leader has resigned, or after one TTL of the leader's session, unless you choose not to wait.${chosen ? " If it withdraws during the wait, the first candidate leads." : ""}`;
+  const next = hasCandidates ? <>{successor} leads {when}</> : "There is no candidate, so the election will have no leader.";
   return {
     title: <>Hand over <Text of={name} chip /></>,
     body: (
@@ -28,17 +32,30 @@ function handOver({ term, card, leaseId }: Leader, hasCandidates: boolean, chose
     confirm: "Hand over",
     destructive: true,
     reason: "required",
-    command: (reason) => commandLine(namespace, "election resign", [name], { term, to, "to-session": toLeaseId, reason }),
+    fields: !unfinalized && <Now chosen={atOnce} who="leader" />,
+    command: (reason) => commandLine(namespace, "election resign", [name], { term, to, "to-session": toLeaseId, reason }, atOnce.value ? "--now" : ""),
     run: async (steps, reason) => {
-      const { nextTerm } = await steps.run((requestId) => elections.handOver({ namespace, requestId, name, term, to, toLeaseId, reason, actor: actor() }));
+      const { nextTerm } = await steps.run((requestId) => elections.handOver({ namespace, requestId, name, term, to, toLeaseId, reason, actor: actor(), now: atOnce.value }));
       return nextTerm ? `Term ${nextTerm} has begun.` : "The term has ended.";
     },
   };
 }
 
+/** Reports whether a candidate's identity is known to name no other. */
+function isUnique({ candidates, waiting }: Election, { card }: Candidate): boolean {
+  return Boolean(card?.identity) && candidates.length >= waiting && candidates.filter((c) => c.card?.identity === card?.identity).length === 1;
+}
+
+function outlook({ leader, waiting, delayedFor }: Election): string {
+  if (delayedFor) return `After the handover, the next term waits up to ${duration(millis(delayedFor))} for the last leader to stop.`;
+  if (waiting) return `${plural(waiting, "candidate is", "candidates are")} ready to take over.`;
+  return leader ? "No candidate is ready to take over." : "The next session that campaigns will lead.";
+}
+
 export function ElectionScreen(): JSX.Element {
   const { namespace, name } = route.value;
   const polled = usePoll([namespace, name], (options) => elections.getElection({ namespace, name, candidates: 100 }, options));
+  const unfinalized = useUnfinalized();
   const election = polled.data?.election;
   if (!election) return <MissingPage name={name} of={polled} />;
   const { leader, waiting } = election;
@@ -52,8 +69,14 @@ export function ElectionScreen(): JSX.Element {
       title: "Action",
       class: "number",
       cell: (c) =>
-        leader && (
-          <ActionButton needs={["admin", "election", name]} action={() => handOver(leader, true, c, election.candidates)}>
+        c.leaseId === leader?.leaseId ? (
+          <span class="tag green promoted">Leader</span>
+        ) : leader && (
+          <ActionButton
+            needs={["admin", "election", name]}
+            unless={unfinalized && !isUnique(election, c) && "Until the upgrade is finalized, only a candidate with its own identity can be chosen."}
+            action={() => handOver(leader, true, unfinalized, c)}
+          >
             Make leader…
           </ActionButton>
         ),
@@ -63,7 +86,7 @@ export function ElectionScreen(): JSX.Element {
     <>
       <Title name={name} tags={leader ? <Tag>Term {String(leader.term)}</Tag> : <Tag tone="amber">No leader</Tag>}>
         {leader && (
-          <ActionButton needs={["admin", "election", name]} action={() => handOver(leader, waiting > 0n)}>
+          <ActionButton needs={["admin", "election", name]} action={() => handOver(leader, waiting > 0n, unfinalized)}>
             Hand over…
           </ActionButton>
         )}
@@ -73,9 +96,10 @@ export function ElectionScreen(): JSX.Element {
           <Badge tone={leader ? "faint" : "amber"} icon="flag" />
           <div>
             <h2>{leader ? <><Text of={identity(leader.card, leader.leaseId)} /> has led for {age(leader.card?.since)}</> : "This election has no leader"}</h2>
-            <p class="soft">{waiting ? `${plural(waiting, "candidate is", "candidates are")} ready to take over.` : leader ? "No candidate is ready to take over." : "The next session that campaigns will lead."}</p>
+            <p class="soft">{outlook(election)}</p>
           </div>
         </header>
+        {election.lastHandOverReason && <Facts of={[["Last handover", <Text of={`by ${election.lastHandOverUser || election.lastHandOverActor || "an administrator"}: ${election.lastHandOverReason}`} />]]} />}
         <footer>
           <Command line={commandLine(namespace, "why", [name])} />
         </footer>
@@ -93,7 +117,6 @@ export function ElectionScreen(): JSX.Element {
                 ["Since", <When at={leader.card?.since} />],
                 ["Priority", String(leader.priority)],
                 ["Lease", `${duration(millis(leader.expiresIn))} left unless renewed`],
-                ["Last handover", election.lastHandOverReason && <Text of={`by ${election.lastHandOverUser || election.lastHandOverActor}: ${election.lastHandOverReason}`} />],
               ]}
             />
             <ValueBlock title="Value" value={leader.value} />

@@ -1,6 +1,7 @@
 // The wait-for graph. A box is a lock with its holder, and a column is one step of waiting.
 import type { JSX } from "preact";
 import { millis, plural } from "../core/format";
+import { visible } from "../core/quote";
 import { href } from "../core/route";
 import type { LockNode, WaitGraph } from "@conclavehq/client/gen/inspect_pb";
 import { Icon } from "../ui/icon";
@@ -62,22 +63,19 @@ interface Layer {
 function lockBox(lock: LockNode, role: "here" | "root" | "cyclic" | "", to?: number): Box {
   const { mutex } = lock;
   const element = (
-    <a class={`box ${role}`} href={href("locks", mutex?.name)}>
+    <a class={`box ${role}`} href={href("locks", mutex?.name)} title={visible(nameOf(lock))}>
       <div class="row">
         <Icon name="lock" class="faint" />
         <b>
           <Text of={nameOf(lock)} />
         </b>
-        {role === "here" && <small class="end blue">This lock</small>}
-        {role === "root" && <small class="end amber">Root blocker</small>}
+        {role === "here" && <small class="role blue">This lock</small>}
+        {role === "root" && <small class="role amber">Root blocker</small>}
       </div>
       <div>
-        <p class="row">
-          <span>{holderOf(mutex)}</span>
-          {mutex?.hold && <small class="end">held {age(mutex.hold.card?.since)}</small>}
-        </p>
+        <p class="cut">{holderOf(mutex)}</p>
         <small>
-          <Text of={mutex?.hold?.card?.purpose ?? ""} />
+          <Text of={[mutex?.hold && `Held ${age(mutex.hold.card?.since)}`, mutex?.hold?.card?.purpose].filter(Boolean).join(" · ")} />
         </small>
       </div>
     </a>
@@ -156,8 +154,8 @@ export function Graph({ graph }: { graph: WaitGraph }): JSX.Element | null {
   const layers = [...left, ...downstream(graph, path)];
   if (layers.length < 2) return null;
   const height = Math.max(...layers.map(({ boxes }) => total(boxes)));
-  const width = (layer: Layer): number => (layer.label ? 96 : 64);
-  const columns = layers.map((layer, i) => `minmax(0, ${layer.narrow ? 170 : 260}px) ${i + 1 < layers.length ? `${width(layer)}px` : ""}`);
+  const width = (layer: Layer): number => (layer.label ? 88 : 48);
+  const columns = layers.map((layer, i) => `minmax(0, ${layer.narrow ? 160 : 280}px) ${i + 1 < layers.length ? `${width(layer)}px` : ""}`);
   const loop = path.findIndex((lock) => graph.cycle.includes(nameOf(lock)));
   return (
     <div class="graph" style={{ gridTemplateColumns: columns.join(" "), justifyContent: "center" }}>

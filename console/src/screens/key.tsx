@@ -9,10 +9,11 @@ import { href, hrefWith, idOf, route } from "../core/route";
 import type { GetKeyHistoryResponse, KeyVersion } from "@conclavehq/client/gen/inspect_pb";
 import type { KeyValue } from "@conclavehq/client/gen/kv_pb";
 import { ActionButton } from "../ui/action";
+import { Diff } from "../ui/diff";
 import { Card, Command, Empty, Facts, Missing, MissingPage, Tag, Title } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { Link, Text, textOf, ValueBlock } from "../ui/text";
-import { Diff, Editor, uneditable } from "./keyedit";
+import { type Base, Editor, uneditable } from "./keyedit";
 import { Folders } from "./keys";
 
 function revisionOf(version: KeyVersion | undefined): bigint {
@@ -33,11 +34,12 @@ function useVersions(revision: bigint): Polled<GetKeyHistoryResponse> {
   return usePoll([namespace, name, revision], revision ? (options) => inspect.getKeyHistory(request, options) : undefined, { everyMs: 0, keep: true });
 }
 
-function Version({ of, isCurrent }: { of: Polled<GetKeyHistoryResponse>; isCurrent: boolean }): JSX.Element {
+function Version({ of, newest }: { of: Polled<GetKeyHistoryResponse>; newest: bigint }): JSX.Element {
   const { namespace, name } = route.value;
   const [version, previous] = of.data?.versions ?? [];
   const kv = version?.kv;
   if (!kv) return <div class="card">{of.data ? <Empty icon="key" title="This revision is compacted" /> : <Missing of={of} />}</div>;
+  const isCurrent = kv.modRevision === newest;
   const diffable = previous && !previous.deleted && ![kv, previous.kv].some((v) => v?.value?.kind.case === "bytes");
   const command = !version.deleted && <Command line={commandLine(namespace, "get", [name], { rev: isCurrent ? undefined : kv.modRevision })} />;
   return (
@@ -80,13 +82,15 @@ export function KeyScreen(): JSX.Element {
   const older = useHistory(idOf(params.before) || undefined);
   const newest = latest.data?.versions[0];
   const revision = idOf(params.rev) || revisionOf(newest);
-  const isCurrent = revision === revisionOf(newest);
   const shown = useVersions(revision);
   const [editing, setEditing] = useState<KeyValue>();
+  // The editor needs the newest version, whichever the URL has.
+  const rival = useVersions(editing ? revisionOf(newest) : 0n).data?.versions[0];
+  const target: Base | undefined = latest.data && (!newest || newest.deleted) ? { modRevision: 0n } : revisionOf(rival) === revisionOf(newest) ? rival?.kv : undefined;
   if (!latest.data && !editing) return <MissingPage name={name} of={latest} />;
   const history = (params.before ? older : latest).data;
   const loaded = shown.data?.versions[0];
-  const current = isCurrent && revisionOf(loaded) === revision && !loaded?.deleted ? loaded?.kv : undefined;
+  const current = revisionOf(loaded) === revisionOf(newest) && !loaded?.deleted ? loaded?.kv : undefined;
   const compacted = history?.compactedRevision ? `The history before revision ${history.compactedRevision} is compacted.` : "";
   const footer = (history?.more || params.before || compacted) && (
     <>
@@ -116,7 +120,10 @@ export function KeyScreen(): JSX.Element {
       <Folders of={name} />
       {newest || editing ? (
         <div class="split">
-          {editing ? <Editor initial={editing} current={current} onClose={() => setEditing(undefined)} /> : <Version of={shown} isCurrent={isCurrent} />}
+          <div class="stack">
+            {editing && <Editor initial={editing} current={target} onClose={() => setEditing(undefined)} />}
+            {(!editing || (params.rev && revision !== editing.modRevision)) && <Version of={shown} newest={revisionOf(newest)} />}
+          </div>
           <Card title="History" footer={footer}>
             <Table columns={columns} rows={history?.versions ?? []} id={(v) => String(revisionOf(v))} chosen={(v) => revisionOf(v) === revision} />
           </Card>

@@ -3,40 +3,17 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { kv } from "../core/api";
 import { isUTF8 } from "../core/bytes";
-import { plural } from "../core/format";
 import { goQuote, shellQuote } from "../core/quote";
-import { route } from "../core/route";
+import { hrefWith, replace, route } from "../core/route";
+import { useUnsaved } from "../core/unsaved";
 import { CompareOperator, CompareTarget, type KeyValue } from "@conclavehq/client/gen/kv_pb";
 import { type Action, ActionButton } from "../ui/action";
+import { Diff } from "../ui/diff";
 import { Card } from "../ui/parts";
 import { Text, textOf } from "../ui/text";
 
-/** The most lines of each side of a difference, and the most characters of each. */
-const maxLines = 200;
-const maxLineLength = 1000;
-
-/** Shows the lines from the first to the last that differ, with two of context. */
-export function Diff({ from, to }: { from: string; to: string }): JSX.Element {
-  const [a, b] = [from.split("\n"), to.split("\n")];
-  const shortest = Math.min(a.length, b.length);
-  let [head, tail] = [0, 0];
-  while (head < shortest && a[head] === b[head]) head++;
-  while (tail < shortest - head && a.at(-1 - tail) === b.at(-1 - tail)) tail++;
-  const show = (lines: string[], sign: string, kind?: string): JSX.Element[] =>
-    [...lines.slice(0, maxLines), ...(lines.length > maxLines ? [`… and ${plural(lines.length - maxLines, "more line")}`] : [])].map((line) => (
-      <div class={kind}>
-        {sign} <Text of={line.length > maxLineLength ? `${line.slice(0, maxLineLength)}…` : line} multiline />
-      </div>
-    ));
-  return (
-    <pre class="diff" tabIndex={0}>
-      {show(a.slice(Math.max(0, head - 2), head), " ")}
-      {show(a.slice(head, a.length - tail), "-", "removed")}
-      {show(b.slice(head, b.length - tail), "+", "added")}
-      {show(a.slice(a.length - tail, a.length - tail + 2), " ")}
-    </pre>
-  );
-}
+/** A version of a key. Revision 0 stands for a key that does not exist. */
+export type Base = Pick<KeyValue, "modRevision" | "value">;
 
 /** Returns why a version cannot be edited in a text area without changing other bytes. */
 export function uneditable(key: string, { value }: KeyValue): string | false {
@@ -45,14 +22,15 @@ export function uneditable(key: string, { value }: KeyValue): string | false {
   return text.includes("\r") && /\r(?!\n)|(?<!\r)\n/.test(text) && "This value mixes line endings, which a browser would change. Use conclave put.";
 }
 
-function save(base: KeyValue, text: string, saved: () => void): Action {
+function save(base: Base, text: string, saved: () => void): Action {
   const { namespace, name: key } = route.value;
-  const input = [`mod(${goQuote(key)}) = "${base.modRevision}"`, "", `put --ignore-lease -- ${goQuote(key)} ${goQuote(text)}`];
+  const exists = base.modRevision > 0n;
+  const input = [`mod(${goQuote(key)}) = "${base.modRevision}"`, "", `put ${exists ? "--ignore-lease " : ""}-- ${goQuote(key)} ${goQuote(text)}`];
   return {
     title: <>Save <Text of={key} chip /></>,
     body: (
       <>
-        <p>The value is written only if the key is still at revision {String(base.modRevision)}. The key keeps its lease.</p>
+        <p>{exists ? `The value is written only if the key is still at revision ${base.modRevision}. The key keeps its lease.` : "The key is created, without a lease, only if it still does not exist."}</p>
         <Diff from={textOf(base.value)} to={text} />
       </>
     ),
@@ -60,19 +38,20 @@ function save(base: KeyValue, text: string, saved: () => void): Action {
     command: () => `printf '%s\\n' ${input.map(shellQuote).join(" ")} | conclave -n ${shellQuote(namespace)} txn`,
     run: async (steps) => {
       const compares = [{ span: { key }, target: CompareTarget.MOD_REVISION, operator: CompareOperator.EQUAL, number: base.modRevision }];
-      const put = { key, value: { kind: { case: "text", value: text } }, ignoreLease: true } as const;
+      const put = { key, value: { kind: { case: "text", value: text } }, ignoreLease: exists } as const;
       const { succeeded, revision } = await steps.run((requestId) => kv.txn({ namespace, requestId, compares, success: [{ op: { case: "put", value: put } }] }));
-      if (!succeeded) throw new ConnectError(`the key has changed since revision ${base.modRevision}, so nothing was written; your text is kept`, Code.Aborted);
+      if (!succeeded) throw new ConnectError(`the key has changed meanwhile, so nothing was written; your text is kept`, Code.Aborted);
       saved();
+      replace(hrefWith({ rev: undefined, before: undefined }));
       return `Saved at revision ${revision}.`;
     },
   };
 }
 
 interface EditorProps {
-  /** The version that the edit began with, and the current one if the key exists. */
-  initial: KeyValue;
-  current: KeyValue | undefined;
+  /** The version that the edit began with, and the current one once it is loaded. */
+  initial: Base;
+  current: Base | undefined;
   onClose: () => void;
 }
 
@@ -81,27 +60,28 @@ export function Editor({ initial, current, onClose }: EditorProps): JSX.Element 
   const [typed, setTyped] = useState(textOf(initial.value).replaceAll("\r\n", "\n"));
   // A text area has only line feeds.
   const text = textOf(initial.value).includes("\r\n") ? typed.replaceAll("\n", "\r\n") : typed;
+  useUnsaved(text !== textOf(initial.value));
   const footer = (
     <>
       <button type="button" class="button end" onClick={onClose}>
         Discard
       </button>
-      <ActionButton needs={["write", "key", route.value.name]} unless={text === textOf(base.value) && "Nothing has changed."} class="primary" action={() => save(base, text, onClose)}>
+      <ActionButton needs={["write", "key", route.value.name]} unless={base.modRevision > 0n && text === textOf(base.value) && "Nothing has changed."} class="primary" action={() => save(base, text, onClose)}>
         Save…
       </ActionButton>
     </>
   );
   return (
-    <Card title={`Editing revision ${base.modRevision}`} footer={footer}>
-      {current && current.modRevision > base.modRevision && (
+    <Card title={base.modRevision ? `Editing revision ${base.modRevision}` : "Creating the key again"} footer={footer}>
+      {current && current.modRevision !== base.modRevision && (
         <div class="part">
-          <div class="row">
-            <b class="amber">The key has changed meanwhile, at revision {String(current.modRevision)}</b>
+          <div class="row buttons">
+            <b class="amber">{current.modRevision ? `The key has changed meanwhile, at revision ${current.modRevision}` : "The key was deleted meanwhile"}</b>
             <button type="button" class="button end" onClick={() => setBase(current)}>
-              Replace that version
+              {current.modRevision ? "Replace that version" : "Create it again"}
             </button>
           </div>
-          <Diff from={textOf(base.value)} to={textOf(current.value)} />
+          {current.modRevision > 0n && <Diff from={textOf(base.value)} to={textOf(current.value)} />}
         </div>
       )}
       <div class="part">

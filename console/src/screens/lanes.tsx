@@ -29,20 +29,20 @@ function togglePause({ lane, paused }: Lane): Action {
   };
 }
 
-function purge({ lane }: Lane): Action {
+function purge({ lane }: Lane, lastJobId: bigint): Action {
   const { namespace, name: queue } = route.value;
   let cursor: JobCursor | undefined;
   let removed = 0n;
   return {
     title: <>Purge lane <Text of={lane} chip /></>,
-    body: "All jobs of this lane that are not claimed are removed, also delayed and dead ones. This cannot be undone.",
+    body: `The jobs of this lane up to ID ${lastJobId} are removed, also delayed and dead ones. Claimed and newer jobs are kept. This cannot be undone.`,
     confirm: "Purge lane",
     destructive: true,
     reason: "optional",
     command: (reason) => commandLine(namespace, "queue purge", [queue], { lane, reason }),
     run: async (steps, reason, progress) => {
       do {
-        const step = await steps.run((requestId) => lanes.purgeLane({ namespace, requestId, queue, lane, reason, cursor }));
+        const step = await steps.run((requestId) => lanes.purgeLane({ namespace, requestId, queue, lane, reason, lastJobId, cursor }));
         [cursor, removed] = [step.cursor, removed + step.removed];
         progress(`${number(removed)} removed…`);
       } while (cursor);
@@ -51,29 +51,29 @@ function purge({ lane }: Lane): Action {
   };
 }
 
-function LaneActions({ of }: { of: Lane }): JSX.Element | null {
+function LaneActions({ of, lastJobId }: { of: Lane; lastJobId: bigint }): JSX.Element | null {
   const needs: ["admin", string, string] = ["admin", "queue", route.value.name];
   if (!of.lane) return null;
   return (
-    <>
+    <div class="actions">
       <ActionButton needs={needs} class="quiet" action={() => togglePause(of)}>
         {of.paused ? "Resume lane…" : "Pause lane…"}
       </ActionButton>
-      <ActionButton needs={needs} class="quiet" action={() => purge(of)}>
+      <ActionButton needs={needs} class="quiet" action={() => purge(of, lastJobId)}>
         Purge lane…
       </ActionButton>
-    </>
+    </div>
   );
 }
 
-const laneColumns: Column<Lane>[] = [
-  { title: "Lane", class: "text main", cell: ({ lane, paused }) => (lane ? <><Text of={lane} /> {paused && <Tag tone="amber">Paused</Tag>}</> : <span class="soft">Without a lane</span>) },
+const laneColumns = (lastJobId: bigint): Column<Lane>[] => [
+  { title: "Lane", class: "text main", cell: ({ lane, paused }) => (lane ? <>{paused && <Tag tone="amber">Paused</Tag>} <Text of={lane} /></> : <span class="soft">Without a lane</span>) },
   { title: "Ready", class: "number", cell: (lane) => <Count of={lane.ready} /> },
-  { title: "Claimed", class: "number", cell: (lane) => <Count of={lane.claimed} /> },
-  { title: "Actions", class: "number wide", cell: (lane) => <LaneActions of={lane} /> },
+  { title: "Claimed", class: "number wide", cell: (lane) => <Count of={lane.claimed} /> },
+  { title: "Actions", class: "number", cell: (lane) => <LaneActions of={lane} lastJobId={lastJobId} /> },
 ];
 
-export function Lanes(): JSX.Element {
+export function Lanes({ lastJobId }: { lastJobId: bigint }): JSX.Element {
   const { namespace, name: queue, params } = route.value;
   const { after } = params;
   const polled = usePoll([namespace, queue, after], (options) => queueFlow.listLanes({ namespace, queue, after, limit: pageSize }, options), { everyMs: 2000 });
@@ -86,7 +86,7 @@ export function Lanes(): JSX.Element {
   const empty = <Empty icon="queue" title="No lane has a ready or claimed job" />;
   return (
     <Card title="Lanes" footer={next}>
-      {data ? <Table columns={laneColumns} rows={data.lanes} id={({ lane }) => lane} empty={empty} /> : <Missing of={polled} />}
+      {data ? <Table columns={laneColumns(lastJobId)} rows={data.lanes} id={({ lane }) => lane} empty={empty} /> : <Missing of={polled} />}
     </Card>
   );
 }

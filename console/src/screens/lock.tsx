@@ -1,3 +1,4 @@
+import { signal } from "@preact/signals";
 import type { ComponentChildren, JSX } from "preact";
 import { inspect, mutexes } from "../core/api";
 import { clock, now } from "../core/clock";
@@ -6,31 +7,35 @@ import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { href, route } from "../core/route";
 import { type EndedHold, type LockNode, ResourceKind, type WaitGraph } from "@conclavehq/client/gen/inspect_pb";
-import type { Mutex, MutexHold, MutexWaiter } from "@conclavehq/client/gen/mutex_pb";
+import type { Mutex, MutexBreak, MutexHold, MutexWaiter } from "@conclavehq/client/gen/mutex_pb";
 import { type Action, ActionButton, actor } from "../ui/action";
 import { Icon } from "../ui/icon";
 import { Badge, Card, Command, Empty, Facts, MissingPage, More, ownerFacts, ReadAt, Tag, Title, type Tone } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { age, dash, identity, optional, SessionLink, Text, When } from "../ui/text";
+import { Now, useUnfinalized } from "./force";
 import { Graph, nameOf, pathOf } from "./graph";
 
-function breakHold(mutex: Mutex, hold: MutexHold): Action {
+function breakHold(mutex: Mutex, hold: MutexHold, unfinalized: boolean): Action {
+  const atOnce = signal(false);
   const { namespace } = route.value;
   const [name, token, slot] = [mutex.name, hold.token, mutex.used ? hold.slot : undefined];
   return {
     title: <>Break the hold of <Text of={name} chip /></>,
     body: (
       <p>
-        <Text of={identity(hold.card, hold.leaseId)} chip /> loses the lock, and writes that are guarded by token {String(token)} are rejected. The next holder waits until it
-        has stopped, or for one TTL. If this hold has already ended, nothing is broken.
+        <Text of={identity(hold.card, hold.leaseId)} chip /> loses the lock, and writes that are guarded by token {String(token)} are rejected.{" "}
+        {unfinalized ? "Until the upgrade is finalized, the next holder waits only for a lock delay." : "The next holder waits until it has released the lock, or for one TTL of its session, unless you choose not to wait."} If this
+        hold has already ended, nothing is broken.
       </p>
     ),
     confirm: "Break lock",
     destructive: true,
     reason: "required",
-    command: (reason) => commandLine(namespace, "mutex break", [name], { token, slot, reason }),
+    fields: !unfinalized && <Now chosen={atOnce} who="holder" />,
+    command: (reason) => commandLine(namespace, "mutex break", [name], { token, slot, reason }, atOnce.value ? "--now" : ""),
     run: async (steps, reason) => {
-      await steps.run((requestId) => mutexes.breakMutex({ namespace, requestId, name, token, slot, reason, actor: actor() }));
+      await steps.run((requestId) => mutexes.breakMutex({ namespace, requestId, name, token, slot, reason, actor: actor(), now: atOnce.value }));
       return "The hold was broken.";
     },
   };
@@ -56,7 +61,7 @@ function answer(graph: WaitGraph, path: LockNode[], here: LockNode, mutex: Mutex
     const via = path.length > 2 && `, through ${plural(path.length - 2, "other lock")},`;
     return [root.stuck ? "amber" : "faint", title, <>The holder is waiting{via} for <Text of={nameOf(root)} chip />{held}.{root.stuck && alive}</>];
   }
-  if (mutex.delayedFor) return ["amber", `The lock delay ends in ${duration(millis(mutex.delayedFor))}`, "The last holder was lost. The delay gives its work time to stop."];
+  if (mutex.delayedFor) return ["amber", `The next holder waits up to ${duration(millis(mutex.delayedFor))}`, "The last hold was lost or broken. The wait gives its work time to stop."];
   if (!mutex.hold) return ["faint", "This lock is free", mutex.waiting ? "Its waiters need another lock too, or exceed its limit." : "Nobody holds it or waits for it."];
   const title = mutex.used ? `${plural(mutex.used, "share")} of this lock ${mutex.used === 1n ? "is" : "are"} in use` : <>{holder(here)} has held this lock for {heldFor}</>;
   const waiting = mutex.waiting ? `It blocks ${plural(here.blocked, "waiter")}.` : "Nobody waits for it.";
@@ -90,17 +95,17 @@ function Waiters({ graph, mutex }: { graph: WaitGraph; mutex: Mutex }): JSX.Elem
   );
 }
 
-function Sharers({ mutex }: { mutex: Mutex }): JSX.Element {
+function Sharers({ mutex, unfinalized }: { mutex: Mutex; unfinalized: boolean }): JSX.Element {
   const columns: Column<MutexHold>[] = [
     { title: "Slot", class: "faint", cell: (h) => h.slot },
     { title: "Session", class: "text main", cell: (h) => <SessionLink card={h.card} leaseId={h.leaseId} /> },
     { title: "Units", class: "number soft wide", cell: (h) => number(h.units) },
-    { title: "Held for", class: "number", cell: (h) => (h.delayedFor ? "Lock delay" : age(h.card?.since)) },
+    { title: "Held for", class: "number", cell: (h) => (h.delayedFor ? "Stopping" : age(h.card?.since)) },
     {
       title: "Action",
       class: "number",
       cell: (h) => (
-        <ActionButton needs={["admin", "mutex", mutex.name]} unless={!h.leaseId && "This hold has already ended."} class="red" action={() => breakHold(mutex, h)}>
+        <ActionButton needs={["admin", "mutex", mutex.name]} unless={!h.leaseId && "This hold has already ended."} class="red" action={() => breakHold(mutex, h, unfinalized)}>
           Break…
         </ActionButton>
       ),
@@ -134,6 +139,20 @@ function PastHold({ hold }: { hold: EndedHold }): JSX.Element {
   );
 }
 
+/** The last break is stored, and so outlasts the list of previous holders. */
+function LastBreak({ of }: { of: MutexBreak }): JSX.Element {
+  return (
+    <Facts
+      of={[
+        ["Last break", <When at={of.at} />],
+        ["Broken by", <Text of={of.user || of.actor || "an administrator"} />],
+        ["Taken from", <Text of={identity(of.holder)} />],
+        ["Reason", <Text of={of.reason} multiline />],
+      ]}
+    />
+  );
+}
+
 function PastHolds(): JSX.Element {
   const { namespace, name } = route.value;
   const { data } = usePoll([namespace, name], (options) => inspect.listHolds({ namespace, name }, options), { everyMs: 2000 });
@@ -155,6 +174,7 @@ function PastHolds(): JSX.Element {
 export function LockScreen(): JSX.Element {
   const { namespace, name } = route.value;
   const explained = usePoll([namespace, name], (options) => inspect.explain({ namespace, kind: ResourceKind.MUTEX, name }, options));
+  const unfinalized = useUnfinalized();
   const graph = explained.data?.graph;
   const here = graph?.locks[0];
   if (!explained.data || !graph || !here?.mutex) return <MissingPage name={name} of={explained} />;
@@ -166,7 +186,7 @@ export function LockScreen(): JSX.Element {
   const left = millis(hold?.expiresIn) - Math.max(0, now.value - millis(explained.data.readAt));
   const tags = (
     <>
-      <Tag>{mutex.used ? "Shared" : mutex.hold ? "Held" : "Free"}</Tag>
+      <Tag>{mutex.used ? "Shared" : mutex.hold ? "Held" : mutex.delayedFor ? "Delayed" : "Free"}</Tag>
       {mutex.waiting > 0n && <Tag tone="amber">{number(mutex.waiting)} waiting</Tag>}
       <ReadAt at={explained.data.readAt} />
     </>
@@ -175,7 +195,7 @@ export function LockScreen(): JSX.Element {
     <>
       <Title name={name} tags={tags}>
         {hold && (
-          <ActionButton needs={["admin", "mutex", name]} class="red" action={() => breakHold(mutex, hold)}>
+          <ActionButton needs={["admin", "mutex", name]} class="red" action={() => breakHold(mutex, hold, unfinalized)}>
             Break lock…
           </ActionButton>
         )}
@@ -204,7 +224,7 @@ export function LockScreen(): JSX.Element {
       </section>
       <div class="split">
         <div class="stack">
-          {mutex.used > 0n && <Sharers mutex={mutex} />}
+          {mutex.used > 0n && <Sharers mutex={mutex} unfinalized={unfinalized} />}
           <Waiters graph={graph} mutex={mutex} />
         </div>
         <Card title={hold ? "Holder" : "History"} aside={hold && <More to={href("sessions", String(hold.leaseId))}>Open session</More>}>
@@ -219,6 +239,7 @@ export function LockScreen(): JSX.Element {
               ]}
             />
           )}
+          {mutex.lastBreak && <LastBreak of={mutex.lastBreak} />}
           <PastHolds />
         </Card>
       </div>

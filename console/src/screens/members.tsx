@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { capitalize, duration, millis, number, plural, size } from "../core/format";
 import { commandLine } from "../core/quote";
 import { href, route } from "../core/route";
-import { cluster } from "../core/state";
+import { cluster, clusterError } from "../core/state";
 import type { ShardStatus } from "@conclavehq/client/gen/cluster_pb";
 import type { MemberView } from "@conclavehq/client/gen/inspect_pb";
 import { Badge, Card, Command, Facts, Heading, Missing, Tag, type Tone } from "../ui/parts";
@@ -12,7 +12,7 @@ import { dash, Link, optional, Text } from "../ui/text";
 /** A busy member shows this much lag only because the members are not asked at the same instant. */
 const inSyncLag = 100n;
 
-const conditions: Record<string, [Tone, string]> = {
+export const conditions: Record<string, [Tone, string]> = {
   slow_disk: ["amber", "Slow disk"],
   slow_cpu: ["amber", "Slow CPU"],
   slow_network: ["amber", "Slow network"],
@@ -24,16 +24,18 @@ const conditions: Record<string, [Tone, string]> = {
 const lagNotice = 5n;
 
 function stateOf({ member, lag, condition, learnerLag }: MemberView): [Tone, string] {
+  if (clusterError.value) return ["faint", "Unknown"];
   if (member?.status !== "started") return [member?.status === "unreachable" ? "red" : "amber", capitalize(member?.status ?? "")];
   if (member.isLearner && !learnerLag) return ["amber", "Lag unknown"];
   if (learnerLag && learnerLag.seconds >= lagNotice) return ["amber", `${learnerLag.seconds} s behind`];
   if (condition) return conditions[condition] ?? ["amber", "Unwell"];
+  if (!cluster.value?.hasQuorum) return ["amber", "Up, without a quorum"];
   return lag > inSyncLag ? ["amber", `${plural(lag, "entry", "entries")} behind`] : ["green", "In sync"];
 }
 
 export function tolerance(): string {
   const view = cluster.value;
-  if (!view) return "";
+  if (!view || clusterError.value) return "";
   return !view.hasQuorum ? "No quorum" : view.toleratedFailures ? `Tolerates ${plural(view.toleratedFailures, "failure")}` : "Tolerates no failure";
 }
 
@@ -63,7 +65,7 @@ export function MemberList(): JSX.Element {
               </div>
               <small>
                 {state}
-                {view.uptime && ` · up ${duration(millis(view.uptime))}`}
+                {view.uptime && !clusterError.value && ` · up ${duration(millis(view.uptime))}`}
               </small>
             </div>
             {view.freeBytes !== undefined && <small class="end">{size(view.freeBytes)} free</small>}
@@ -79,7 +81,7 @@ const memberColumns: Column<MemberView>[] = [
   {
     title: "State",
     cell: (view) => (
-      <span class="row">
+      <span class="row state">
         <i class={`dot ${stateOf(view)[0]}`} />
         {stateOf(view)[1]}
         <Roles of={view} />
@@ -111,7 +113,7 @@ export function MembersScreen(): JSX.Element {
   return (
     <>
       <Heading title="Members" about={view && <>Cluster {view.clusterId.toString(16)}, as seen by <Text of={view.node} />.</>} />
-      {!view && <Missing of={{}} />}
+      {!view && <Missing of={{ error: clusterError.value }} />}
       {problemsOf(view).length > 0 && (
         <Card title="Problems" count={problemsOf(view).length}>
           {problemsOf(view).map(({ text, critical }) => (

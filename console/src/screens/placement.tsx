@@ -3,10 +3,12 @@ import { placement } from "../core/api";
 import { capitalize, duration, millis, number, plural, size } from "../core/format";
 import { usePoll } from "../core/poll";
 import { href } from "../core/route";
+import { cluster } from "../core/state";
 import type { GetPlacementResponse, PlacedNode, PlacedReplica, PlacedShard } from "@conclavehq/client/gen/placement_pb";
-import { Badge, Card, Command, Empty, Heading, Missing, Tag } from "../ui/parts";
+import { Badge, Card, Command, Empty, Heading, Missing, Tag, type Tone } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { age, dash, Link, optional, Text } from "../ui/text";
+import { conditions } from "./members";
 
 /** The most shards, and namespaces or replicas in one cell, that are listed. */
 const maxShards = 200;
@@ -14,6 +16,13 @@ const maxInCell = 16;
 
 function some(names: string[]): string {
   return names.slice(0, maxInCell).join(", ") + (names.length > maxInCell ? ` and ${number(names.length - maxInCell)} more` : "");
+}
+
+function stateOf({ name, reachable, draining, replicas }: PlacedNode): [Tone, string] {
+  const condition = cluster.value?.members.find(({ member }) => member?.name === name)?.condition;
+  if (condition) return conditions[condition] ?? ["amber", "Unwell"];
+  if (!reachable) return ["red", "Unreachable"];
+  return draining ? ["amber", replicas ? "Draining" : "Drained"] : ["green", "Up"];
 }
 
 function nodeColumns(shards: PlacedShard[]): Column<PlacedNode>[] {
@@ -24,9 +33,9 @@ function nodeColumns(shards: PlacedShard[]): Column<PlacedNode>[] {
     {
       title: "State",
       cell: (n) => (
-        <span class="row">
-          <i class={`dot ${!n.reachable ? "red" : n.draining ? "amber" : "green"}`} />
-          {!n.reachable ? "Unreachable" : !n.draining ? "Up" : n.replicas ? "Draining" : "Drained"}
+        <span class="row state">
+          <i class={`dot ${stateOf(n)[0]}`} />
+          {stateOf(n)[1]}
         </span>
       ),
     },
@@ -45,6 +54,11 @@ function ShardState({ of: s }: { of: PlacedShard }): JSX.Element {
   if (s.state !== "active") return <Tag tone="blue">{capitalize(s.state)}</Tag>;
   if (!s.leader) return <Tag tone="red">No leader</Tag>;
   return s.underReplicated ? <Tag tone="amber">Under-replicated</Tag> : <span class="soft">Healthy</span>;
+}
+
+/** Returns the first shards, and all others that are not healthy. */
+function listed(shards: PlacedShard[]): PlacedShard[] {
+  return shards.filter((s, i) => i < maxShards || s.state !== "active" || !s.leader || s.underReplicated);
 }
 
 const shardColumns: Column<PlacedShard>[] = [
@@ -70,7 +84,7 @@ function Moves({ of: shards }: { of: PlacedShard[] }): JSX.Element {
   return (
     <Card title="Moves" count={moves.length}>
       {moves.length === 0 && <Empty icon="check" title="No replica is moving" />}
-      {moves.slice(0, maxShards).map((move) => (
+      {moves.map((move) => (
         <div class="finding">
           <Badge tone={move.blocked ? "amber" : "blue"} icon={move.blocked ? "alert" : "right"} />
           <div>
@@ -116,8 +130,8 @@ export function PlacementScreen(): JSX.Element {
             <Table columns={nodeColumns(view.shards)} rows={nodes} id={(n) => n.name} />
           </Card>
           {view.replicas > 0 && <Moves of={view.shards} />}
-          <Card title="Data shards" count={view.shards.length} aside={view.shards.length > maxShards && <small class="end">Only the first {maxShards} are shown.</small>} footer={<Command line="conclave shard list" />}>
-            <Table columns={shardColumns} rows={view.shards.slice(0, maxShards)} id={(s) => String(s.shardId)} />
+          <Card title="Data shards" count={view.shards.length} aside={view.shards.length > maxShards && <small class="end">After the first {maxShards}, healthy ones are omitted.</small>} footer={<Command line="conclave shard list" />}>
+            <Table columns={shardColumns} rows={listed(view.shards)} id={(s) => String(s.shardId)} />
           </Card>
         </>
       )}

@@ -81,7 +81,7 @@ export function QueueScreen(): JSX.Element {
           Lanes
         </a>
       </nav>
-      {current === "workers" ? <Workers of={workers} /> : current === "lanes" ? <Lanes /> : <Jobs key={tab} state={state} count={stats[tab]} stats={stats} />}
+      {current === "workers" ? <Workers of={workers} /> : current === "lanes" ? <Lanes lastJobId={stats.lastJobId} /> : <Jobs key={tab} state={state} count={stats[tab]} stats={stats} />}
     </>
   );
 }

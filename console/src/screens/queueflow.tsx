@@ -43,7 +43,9 @@ function addJob(namespace: string, queue: string): Action {
   const text = signal("");
   return {
     title: <>Add a job to <Text of={queue} chip /></>,
-    body: (
+    body: "The job is ready at once.",
+    problem: () => (text.value ? undefined : "Enter a body."),
+    fields: (
       <label class="field">
         Body
         <textarea

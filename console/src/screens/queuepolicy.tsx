@@ -2,7 +2,7 @@
 import { type Duration, durationFromMs } from "@bufbuild/protobuf/wkt";
 import { signal } from "@preact/signals";
 import { queueFlow } from "../core/api";
-import { duration, millis } from "../core/format";
+import { duration, millis, number } from "../core/format";
 import { commandLine } from "../core/quote";
 import type { QueuePolicy } from "@conclavehq/client/gen/queue_pb";
 import type { Action } from "../ui/action";
@@ -16,18 +16,37 @@ interface Field {
   current: number;
   /** What follows the number in the flag's value. */
   unit: string;
+  /** The range that the node accepts, apart from 0. */
+  least: number;
+  most: number;
 }
 
+const maxRunning = 10_000_000;
+const maxTokens = 100_000_000;
+const maxSeconds = 366 * 86_400;
+
 function fieldsOf(policy: QueuePolicy | undefined, periodMs: number): Field[] {
-  const seconds = (flag: Flag, label: string, of: Duration | undefined): Field => ({ flag, label: `${label}, in seconds`, current: of ? millis(of) / 1000 : 0, unit: "s" });
+  const seconds = (flag: Flag, label: string, of: Duration | undefined, least = 0.001): Field => ({ flag, label: `${label}, in seconds`, current: millis(of) / 1000, unit: "s", least, most: maxSeconds });
+  const count = (flag: Flag, label: string, of: bigint | undefined, most: number, unit = ""): Field => ({ flag, label, current: Number(of ?? 0), unit, least: 1, most });
   return [
-    { flag: "max-running", label: "Running jobs", current: Number(policy?.maxRunning ?? 0), unit: "" },
-    { flag: "max-running-per-lane", label: "Running jobs per lane", current: Number(policy?.maxRunningPerLane ?? 0), unit: "" },
-    { flag: "rate", label: `Claims in ${duration(periodMs)}`, current: Number(policy?.rate?.tokens ?? 0), unit: `/${periodMs / 1000}s` },
-    seconds("job-timeout", "Time limit per attempt", policy?.jobTimeout),
+    count("max-running", "Running jobs", policy?.maxRunning, maxRunning),
+    count("max-running-per-lane", "Running jobs per lane", policy?.maxRunningPerLane, maxRunning),
+    count("rate", `Claims in ${duration(periodMs)}`, policy?.rate?.tokens, maxTokens, `/${periodMs / 1000}s`),
+    seconds("job-timeout", "Time limit per attempt", policy?.jobTimeout, 0.1),
     seconds("retain-done", "Keep done jobs", policy?.retainDone),
     seconds("expire-dead", "Remove dead jobs after", policy?.expireDead),
   ];
+}
+
+/** Returns the number in a text if the node would store exactly that, and otherwise NaN. */
+function parse({ unit, least, most }: Field, text: string): number {
+  const value = (unit === "s" ? /^(\d+|\d*\.\d{1,3})$/ : /^\d+$/).test(text.trim()) ? Number(text) : Number.NaN;
+  return value === 0 || (value >= least && value <= most) ? value : Number.NaN;
+}
+
+function rule({ label, unit, least, most }: Field): string {
+  const range = `from ${least} to ${number(most)}`;
+  return `“${label}” must be 0, or ${unit === "s" ? `a number ${range} with at most three decimals` : `a whole number ${range}`}.`;
 }
 
 export function editPolicy(namespace: string, queue: string, policy: QueuePolicy | undefined): Action {
@@ -38,32 +57,34 @@ export function editPolicy(namespace: string, queue: string, policy: QueuePolicy
   const changed = signal<Partial<Record<Flag, number>>>({});
   const read = <T,>(flag: Flag, convert: (value: number) => T): T | undefined => {
     const value = changed.value[flag];
-    return value === undefined ? undefined : convert(value);
+    return value === undefined || Number.isNaN(value) ? undefined : convert(value);
   };
   const time = (seconds: number): Duration => durationFromMs(Math.round(seconds * 1000));
   return {
     title: <>Edit the limits of <Text of={queue} chip /></>,
-    body: (
-      <>
-        <p>The value 0 removes a setting. A program or a configuration file that sets the same limit later overrides this change.</p>
-        {fields.map(({ flag, label, current, unit }) => (
-          <label key={flag} class="field">
-            {label}
-            <input
-              required
-              name={flag}
-              type="number"
-              min={0}
-              step={unit === "s" ? "any" : 1}
-              defaultValue={current}
-              onInput={({ currentTarget: { valueAsNumber: value } }) => {
-                changed.value = { ...changed.value, [flag]: value === current || Number.isNaN(value) ? undefined : value };
-              }}
-            />
-          </label>
-        ))}
-      </>
-    ),
+    body: "The value 0 removes a setting. A program or a configuration file that sets the same limit later overrides this change.",
+    // An input of the type number would drop characters, and so turn 5m into 5.
+    fields: fields.map((field) => (
+      <label key={field.flag} class="field">
+        {field.label}
+        <input
+          required
+          name={field.flag}
+          inputMode="decimal"
+          autocomplete="off"
+          defaultValue={field.current}
+          onInput={(event) => {
+            const value = parse(field, event.currentTarget.value);
+            changed.value = { ...changed.value, [field.flag]: value === field.current ? undefined : value };
+          }}
+        />
+      </label>
+    )),
+    problem: () => {
+      const wrong = fields.find(({ flag }) => Number.isNaN(changed.value[flag]));
+      if (wrong) return rule(wrong);
+      return fields.some(({ flag }) => changed.value[flag] !== undefined) ? undefined : "Nothing has changed.";
+    },
     confirm: "Save limits",
     command: () => {
       const flags = Object.fromEntries(fields.map(({ flag, unit }) => [flag, read(flag, (value) => (value ? value + unit : "0"))]));

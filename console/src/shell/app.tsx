@@ -3,15 +3,17 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { auth, inspect, namespaces } from "../core/api";
 import { now } from "../core/clock";
 import { millis } from "../core/format";
-import { usePoll } from "../core/poll";
+import { paused, refresh, usePoll } from "../core/poll";
 import { visible } from "../core/quote";
-import { href, replace, route } from "../core/route";
-import { cluster, overview, permissions, spaces, stale } from "../core/state";
+import { href, pageOf, replace, route } from "../core/route";
+import { cluster, clusterError, overview, permissions, spaces, stale } from "../core/state";
 import { needsLogin, token } from "../core/token";
+import { question } from "../core/unsaved";
 import { Screen } from "../screens/screen";
 import { ActionDialog, pending } from "../ui/action";
 import { notice } from "../ui/parts";
 import { Banner } from "./banner";
+import { DiscardDialog } from "./discard";
 import { Login } from "./login";
 import { sections } from "./sections";
 import { Side } from "./side";
@@ -45,15 +47,19 @@ export function App(): JSX.Element {
 /** Keeps the shared state current, and returns the names of the user's namespaces. */
 function useSharedState(): string[] | undefined {
   const { namespace, section } = route.value;
-  const view = usePoll([], (options) => inspect.getClusterView({}, options)).data;
+  const { data: view, error } = usePoll([], (options) => inspect.getClusterView({}, options));
   const own = usePoll([], (options) => inspect.getPermissions({}, options), { everyMs: 10_000 }).data;
   const list = usePoll([], (options) => namespaces.listNamespaces({}, options), { everyMs: 10_000 });
   // Other screens need only the counts, and so poll less often.
   const summary = usePoll([namespace], namespace ? (options) => inspect.getOverview({ namespace }, options) : undefined, { everyMs: section ? 4000 : 1000 });
   useEffect(() => {
     cluster.value = view;
+    clusterError.value = error;
     if (view && !stale.value) now.value = millis(view.now);
-  }, [view]);
+  }, [view, error]);
+  useEffect(() => {
+    if (paused.value) refresh(); // another URL loads new data, which the clock and the rest must match
+  }, [route.value]);
   useEffect(() => {
     permissions.value = own;
   }, [own]);
@@ -74,8 +80,10 @@ function Shell(): JSX.Element {
   useEffect(() => {
     if (!namespace && (names || noQuorum)) replace(href("", "", { scope: "all" }, !names?.length || names.includes("default") ? "default" : names[0]));
   }, [namespace, names, noQuorum]);
-  const page = JSON.stringify([namespace, section, name]);
+  const page = pageOf(route.value);
   const first = useRef(true);
+  // The members are known without a quorum.
+  const outdated = section === "members" ? clusterError.value !== undefined : stale.value;
   useEffect(() => {
     document.title = `${visible(name) || sections.find((s) => s.id === section)?.title || "Not found"} · Conclave`;
     pending.value = undefined;
@@ -89,7 +97,7 @@ function Shell(): JSX.Element {
       <main>
         <Top />
         <Banner />
-        <div ref={content} tabIndex={-1} class={`content ${stale.value && section !== "members" ? "stale" : ""}`}>
+        <div ref={content} tabIndex={-1} class={`content ${outdated ? "stale" : ""}`}>
           {namespace ? <Screen key={page} /> : <h1>Conclave</h1>}
         </div>
         <p class="notice" role="status">
@@ -97,6 +105,7 @@ function Shell(): JSX.Element {
         </p>
       </main>
       {pending.value && <ActionDialog {...pending.value} />}
+      {question.value && <DiscardDialog answer={question.value} />}
     </>
   );
 }

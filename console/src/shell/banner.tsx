@@ -1,10 +1,11 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { describe } from "../core/api";
+import { clock, now } from "../core/clock";
 import { capitalize, duration } from "../core/format";
-import { failing } from "../core/poll";
+import { failing, paused } from "../core/poll";
 import { href, route } from "../core/route";
-import { cluster, stale } from "../core/state";
+import { cluster, clusterError, stale } from "../core/state";
 import { needsLogin } from "../core/token";
 import { Badge } from "../ui/parts";
 import { Text } from "../ui/text";
@@ -31,16 +32,18 @@ function OtherMembers(): JSX.Element | null {
 }
 
 function Outdated(): JSX.Element {
-  const [since] = useState(performance.now());
-  const [elapsed, setElapsed] = useState(0);
+  const [shownAt] = useState(Date.now());
+  const [time, setTime] = useState(shownAt);
   useEffect(() => {
-    const timer = setInterval(() => setElapsed(performance.now() - since), 1000);
+    const timer = setInterval(() => setTime(Date.now()), 1000);
     return () => clearInterval(timer);
-  }, [since]);
-  const errors = [...failing.value.values()];
+  }, []);
+  const failures = [...failing.value.values()];
+  const elapsed = time - Math.min(shownAt, ...failures.map(({ loadedAt }) => loadedAt));
+  const errors = failures.map(({ error }) => error);
   const unreachable = errors.find((error) => error.cause instanceof TypeError);
   const error = unreachable ?? errors[0];
-  const title = unreachable ? `Disconnected from ${cluster.value?.node ?? "the node"}` : cluster.value?.hasQuorum === false ? "The cluster has no quorum" : capitalize(error ? describe(error) : "");
+  const title = unreachable ? `Disconnected from ${cluster.value?.node ?? "the node"}` : cluster.value?.hasQuorum === false && !clusterError.value ? "The cluster has no quorum" : capitalize(error ? describe(error) : "");
   return (
     <div class="banner">
       <Badge tone="red" icon="alert" />
@@ -49,7 +52,7 @@ function Outdated(): JSX.Element {
           <Text of={title} />
         </b>
         <p class="soft">
-          The data has not been updated for {duration(Math.floor(elapsed / 1000 + 1) * 1000)}, and actions are disabled.
+          The data has not been updated for {duration(Math.max(1, Math.round(elapsed / 1000)) * 1000)}, and actions are disabled.
           <OtherMembers />
         </p>
       </div>
@@ -57,7 +60,19 @@ function Outdated(): JSX.Element {
   );
 }
 
+function Paused(): JSX.Element {
+  return (
+    <div class="banner">
+      <Badge tone="amber" icon="pause" />
+      <p>
+        <b>Updates are paused.</b> <span class="soft">This is the state at {clock(now.value)}.</span>
+      </p>
+    </div>
+  );
+}
+
 /** Says why the page is not current. */
 export function Banner(): JSX.Element | null {
-  return stale.value && !needsLogin.value ? <Outdated /> : null;
+  if (needsLogin.value) return null;
+  return stale.value ? <Outdated /> : paused.value ? <Paused /> : null;
 }

@@ -1,14 +1,14 @@
 import type { CallOptions } from "@connectrpc/connect";
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { inspect } from "../core/api";
+import { describe, inspect } from "../core/api";
 import { usePoll } from "../core/poll";
 import { href, hrefOf, route } from "../core/route";
 import { may } from "../core/state";
 import { Dialog } from "../ui/dialog";
 import { Icon, type IconName } from "../ui/icon";
 import { identity, Text } from "../ui/text";
-import { sectionFor, sections } from "./sections";
+import { hrefOfSection, sectionFor, sections } from "./sections";
 
 interface Hit {
   to: string;
@@ -38,7 +38,7 @@ export function Finder({ onClose }: { onClose: () => void }): JSX.Element {
   }, [typed]);
   const found = usePoll([namespace, text], text ? (options) => search(namespace, text, options) : undefined, { everyMs: 0 });
   const current = typed === text && (!text || found.data !== undefined || found.error !== undefined);
-  const hits: Hit[] = sections.filter((s) => s.title.toLowerCase().startsWith(typed.toLowerCase())).map((s) => ({ to: href(s.id), icon: s.icon, name: s.title, where: "Section" }));
+  const hits: Hit[] = sections.filter((s) => s.title.toLowerCase().startsWith(typed.toLowerCase())).map((s) => ({ to: hrefOfSection(s), icon: s.icon, name: s.title, where: "Section" }));
   if (current) hits.push(...(found.data ?? []));
   if (current && text && may("read", "key")) hits.push({ to: href("keys", "", { q: text }), icon: "key", name: `Search keys for “${text}”`, where: "Keys" });
 
@@ -70,7 +70,7 @@ export function Finder({ onClose }: { onClose: () => void }): JSX.Element {
     <Dialog label="Go to anything" class="finder" onClose={onClose}>
       <div class="row">
         <Icon name="search" class="faint" />
-        <input ref={input} aria-label="Name or holder" placeholder="A lock, queue, service, session or holder" maxLength={80} value={typed} onKeyDown={onKeyDown} onInput={(event) => type(event.currentTarget.value)} />
+        <input ref={input} aria-label="Name or holder" placeholder="A lock, queue, service, session or holder" value={typed} onKeyDown={onKeyDown} onInput={(event) => type(event.currentTarget.value)} />
       </div>
       <nav class="results" aria-label="Results">
         {hits.map((hit) => (
@@ -82,7 +82,12 @@ export function Finder({ onClose }: { onClose: () => void }): JSX.Element {
             <small class="end">{hit.where}</small>
           </a>
         ))}
-        {!hits.length && <p class="faint">{current ? "Nothing matches." : "Searching…"}</p>}
+        {current && found.error && (
+          <p class="red" role="alert">
+            <Text of={`The search failed: ${describe(found.error)}.`} multiline />
+          </p>
+        )}
+        {!hits.length && !found.error && <p class="faint">{current ? "Nothing matches." : "Searching…"}</p>}
       </nav>
     </Dialog>
   );

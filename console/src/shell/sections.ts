@@ -1,4 +1,5 @@
 import { ResourceKind } from "@conclavehq/client/gen/inspect_pb";
+import { href } from "../core/route";
 import type { IconName } from "../ui/icon";
 
 export interface Section {
@@ -28,6 +29,11 @@ export const sections: Section[] = [
   { id: "tenants", title: "Tenants", icon: "folder" },
   { id: "users", title: "Users", icon: "user" },
 ];
+
+/** Returns the URL of a section. The overview covers all namespaces, as on the first page. */
+export function hrefOfSection({ id }: Section): string {
+  return href(id, "", { scope: id ? undefined : "all" });
+}
 
 export function sectionFor(kind: ResourceKind | undefined): Section | undefined {
   return sections.find((section) => section.kind !== undefined && section.kind === kind);

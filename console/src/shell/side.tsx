@@ -6,7 +6,7 @@ import { cluster, overview, permissions } from "../core/state";
 import { logOut, token } from "../core/token";
 import { Brand, Icon } from "../ui/icon";
 import { Text } from "../ui/text";
-import { type Section, sections } from "./sections";
+import { hrefOfSection, type Section, sections } from "./sections";
 
 function count({ id, kind }: Section): string {
   if (id === "members") return String(cluster.value?.members.length ?? "");
@@ -54,6 +54,7 @@ export function Side({ namespaces, onSkip }: { namespaces: string[] | undefined;
   }, [section]);
   const choose = ({ currentTarget }: { currentTarget: HTMLSelectElement }): void => {
     location.hash = href(section, "", {}, currentTarget.value);
+    currentTarget.value = namespace; // until the page has changed, which the user may decline
   };
   return (
     <aside class="side">
@@ -79,7 +80,7 @@ export function Side({ namespaces, onSkip }: { namespaces: string[] | undefined;
         {sections.map((s) => (
           <>
             {s.group && <p>{s.group}</p>}
-            <a href={href(s.id)} aria-current={s.id === section ? "page" : undefined}>
+            <a href={hrefOfSection(s)} aria-current={s.id === section ? "page" : undefined}>
               <Icon name={s.icon} />
               {s.title}
               <small class="end">{count(s)}</small>

@@ -1,6 +1,8 @@
 import type { JSX } from "preact";
 import { clock } from "../core/clock";
 import { millis } from "../core/format";
+import { paused } from "../core/poll";
+import { stale } from "../core/state";
 import type { GetSeriesResponse } from "@conclavehq/client/gen/inspect_pb";
 import type { Tone } from "./parts";
 
@@ -12,7 +14,7 @@ interface StatProps {
   series: GetSeriesResponse | undefined;
   name: string;
   format: (value: number) => string;
-  unit?: string;
+  unit?: string | ((value: number) => string);
   /** The current value, if it is known better than from the last point. */
   value?: number;
   tone?: Tone;
@@ -37,7 +39,7 @@ export function Stat({ title, series, name, format, unit, value, tone = "blue" }
         {peak > 0 && <small class="end wide">peak {format(peak)}</small>}
       </p>
       <strong>
-        {Number.isFinite(current) ? format(current) : "–"} <small>{unit}</small>
+        {Number.isFinite(current) ? format(current) : "–"} <small>{typeof unit === "function" ? unit(current) : unit}</small>
       </strong>
       <svg class={`chart ${tone}`} viewBox={`0 0 ${steps} 100`} preserveAspectRatio="none" role="img" aria-label={`${title} over time`}>
         {lines.map(([first, ...rest]) => {
@@ -54,7 +56,7 @@ export function Stat({ title, series, name, format, unit, value, tone = "blue" }
       <div class="axis">
         <span>{before(1)}</span>
         <span>{before(0.5)}</span>
-        <span>now</span>
+        <span>{stale.value || paused.value ? before(0) : "now"}</span>
       </div>
     </div>
   );

@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 interface DialogProps {
   label: string;
   class?: string;
-  /** Called for Escape. Without it, the dialog stays open. */
+  /** Called for Escape and for a click outside. The dialog stays open unless this removes it. */
   onClose?: () => void;
   children: ComponentChildren;
 }
@@ -17,12 +17,22 @@ export function Dialog({ label, class: extra, onClose, children }: DialogProps):
     dialog?.showModal();
     return () => dialog?.close(); // this returns the focus to where it was
   }, []);
+  const cancel = (event: Event): void => {
+    event.preventDefault();
+    if (event.cancelable) onClose?.();
+  };
+  // A browser closes a dialog at a repeated Escape, whatever the page says.
   const closed = ({ currentTarget }: { currentTarget: HTMLDialogElement }): void => {
-    if (onClose) onClose();
-    else if (currentTarget.isConnected) currentTarget.showModal();
+    if (!currentTarget.isConnected) return;
+    currentTarget.showModal();
+    onClose?.();
+  };
+  const press = (event: MouseEvent & { currentTarget: HTMLDialogElement }): void => {
+    const { left, right, top, bottom } = event.currentTarget.getBoundingClientRect();
+    if (event.target === event.currentTarget && (event.clientX < left || event.clientX > right || event.clientY < top || event.clientY > bottom)) cancel(event);
   };
   return (
-    <dialog ref={ref} class={extra} aria-label={label} onClose={closed}>
+    <dialog ref={ref} class={extra} aria-label={label} onCancel={cancel} onClose={closed} onMouseDown={press}>
       {children}
     </dialog>
   );

@@ -278,7 +278,7 @@ export function Filter({ label, resets = [] }: { label: string; resets?: string[
   return (
     <label class="button search end">
       <Icon name="search" />
-      <input type="search" placeholder={label} aria-label={label} maxLength={80} value={typed} onInput={(event) => type(event.currentTarget.value)} />
+      <input type="search" placeholder={label} aria-label={label} value={typed} onInput={(event) => type(event.currentTarget.value)} />
     </label>
   );
 }

@@ -15,9 +15,12 @@ export interface Steady<Row> {
   handlers: DOMAttributes<HTMLDivElement>;
 }
 
+/** Rows that are gone stay only in this many places, so that a busy list does not grow without end. */
+const minPlaces = 50;
+
 /**
  * Keeps rows in place while the pointer or the focus is on them, or text is selected. A row that
- * disappears meanwhile stays, marked as gone. Another URL or a click on the rows applies at once.
+ * disappears meanwhile stays, marked as gone, and new ones are added at the end. Another URL applies at once.
  */
 export function useSteady<Row>(rows: Row[], idOf: (row: Row) => string): Steady<Row> {
   const [pointer, setPointer] = useState(false);
@@ -27,8 +30,9 @@ export function useSteady<Row>(rows: Row[], idOf: (row: Row) => string): Steady<
   const current = new Map(rows.map((row) => [idOf(row), row]));
   const loading = shown.current.changed > 0 && performance.now() - shown.current.changed < 800;
   const held = (pointer || focus || getSelection()?.isCollapsed === false) && !loading ? shown.current.rows : [];
-  const next = held.map(({ id, row }) => ({ id, row: current.get(id) ?? row, gone: !current.delete(id) }));
-  for (const [id, row] of current) if (next.length < Math.max(held.length, rows.length)) next.push({ id, row, gone: false });
+  const places = Math.max(minPlaces, rows.length);
+  const next = held.map(({ id, row }) => ({ id, row: current.get(id) ?? row, gone: !current.delete(id) })).filter(({ gone }, i) => !gone || i < places);
+  for (const [id, row] of current) next.push({ id, row, gone: false });
   shown.current.rows = next;
   return {
     rows: next,

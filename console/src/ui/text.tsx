@@ -54,13 +54,13 @@ export function age(since: Card["since"]): string {
   return since ? duration(now.value - millis(since)) : "–";
 }
 
-/** Shows a time of day and its distance from now. */
-export function When({ at }: { at: Card["since"] }): JSX.Element {
+/** Shows a time of day and its distance from now. Only a planned time can be ahead: the page's clock may lag. */
+export function When({ at, planned = false }: { at: Card["since"]; planned?: boolean }): JSX.Element {
   if (!at) return dash;
   const ahead = millis(at) - now.value;
   return (
     <>
-      {clock(millis(at))} <span class="faint">· {ahead > 1000 ? `in ${duration(ahead)}` : `${duration(-ahead)} ago`}</span>
+      {clock(millis(at))} <span class="faint">· {planned && ahead > 1000 ? `in ${duration(ahead)}` : `${duration(-ahead)} ago`}</span>
     </>
   );
 }

@@ -103,6 +103,17 @@ func TestOpenNode(t *testing.T) {
 	browse(t, "open.test.js", s, env)
 }
 
+// TestEmptyNode runs the files whose tests create all that they need.
+func TestEmptyNode(t *testing.T) {
+	requireBrowser(t)
+	for _, name := range []string{"dialogs", "findings", "input"} {
+		t.Run(name, func(t *testing.T) {
+			s, env := startOpen(t)
+			browse(t, name+".test.js", s, env)
+		})
+	}
+}
+
 // startProduction starts three nodes in the production profile, with a user ada who has a narrow role.
 func startProduction(t *testing.T, flags ...string) (site, []string) {
 	t.Helper()
