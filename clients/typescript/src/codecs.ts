@@ -43,15 +43,25 @@ function fromJson(body: Value | undefined): unknown {
 /** Parses JSON, but rounds no integer. The remedy says how to get the text. */
 export function parseExactly(json: string, remedy: string): unknown {
   const data: unknown = JSON.parse(json);
-  if (hasUnsafeInteger(json))
+  if (hasRoundedInteger(json))
     throw invalid(`the JSON has an integer that is too large for a number; send it as a string, or ${remedy}`);
   return data;
 }
 
-/** Reports whether valid JSON has an integer beyond the precision of a number. */
-function hasUnsafeInteger(json: string): boolean {
-  if (!/\d{16}/.test(json)) return false;
+/** Reports whether valid JSON has an integer that a number would print with other digits. */
+function hasRoundedInteger(json: string): boolean {
+  if (!/[\d.]{16}/.test(json)) return false;
   const withoutStrings = json.replace(/\\./g, "").replace(/"[^"]*"/g, "");
-  const numbers = withoutStrings.match(/\d[\d.e+-]*/gi) ?? [];
-  return numbers.some((number) => /^\d+$/.test(number) && !Number.isSafeInteger(Number(number)));
+  return (withoutStrings.match(/\d[\d.e+-]*/gi) ?? []).some((text) => {
+    const number = Number(text);
+    if (number <= Number.MAX_SAFE_INTEGER) return false;
+    // With a point or an exponent, it counts only if it is whole, and in the range of 64-bit IDs.
+    if (!/^\d+$/.test(text) && (number >= 2 ** 64 || significantDigits(text).length > String(number).length))
+      return false;
+    return significantDigits(text) !== significantDigits(String(number));
+  });
+}
+
+function significantDigits(number: string): string {
+  return /[1-9](\d*[1-9])?/.exec(number.replace(/e.*|\./gi, ""))?.[0] ?? "";
 }

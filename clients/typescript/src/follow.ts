@@ -4,6 +4,7 @@ import type { Codec } from "./codecs.js";
 import { createError, hasReason, isTransient, messageOf } from "./errors.js";
 import { JobOutcome, JobService, ResultLoss, type WaitJobResponse } from "./gen/conclave/v1/job_pb.js";
 import { type Job as JobMessage, JobState } from "./gen/conclave/v1/queue_pb.js";
+import { checkOptions } from "./options.js";
 import type { Rpc } from "./rpc/rpc.js";
 import { pause, Scope } from "./util/abort.js";
 import { checkMs, checkName, toInt64 } from "./util/arguments.js";
@@ -79,8 +80,10 @@ interface Selection {
 }
 
 export function select(queue: string, job: JobSelector): Selection {
-  if (typeof job === "object" && job) return { queue, dedupId: checkName("dedupId", job.dedupId) };
-  return { queue, jobId: toInt64("id", job) };
+  if (typeof job !== "object" || !job) return { queue, jobId: toInt64("id", job) };
+  const dedupId = checkName("dedupId", job.dedupId);
+  checkOptions("a job's selector", job, ["dedupId"]);
+  return { queue, dedupId };
 }
 
 export function stateName(state: JobState): JobStateName {

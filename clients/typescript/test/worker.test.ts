@@ -66,6 +66,7 @@ test("a job with an integer that a number cannot represent is dead-lettered", as
   assert.deepEqual([seen, dead.outcome, done.outcome, done.result], [[1], "dead", "done", "[-9007199254740993]"]);
   assert.match(dead.error, /too large for a number/);
   assert.equal((await text.get(id))?.data, '{"id":9007199254740993}');
+  await assert.rejects(async () => json.wait({ dedupId: "d", timeoutMs: 1 } as never), /has no option "timeoutMs"/);
   await c.put("large", "9007199254740993");
   const kv = await c.get("large");
   for (const read of [() => dead.job?.data, () => done.value, () => done.job?.value, () => kv?.json()])
@@ -80,6 +81,10 @@ test("only integers outside strings count as rounded", () => {
     [`${Number.MAX_SAFE_INTEGER}`, false],
     [`{"${big}":"\\",${big}"}`, false],
     [`[0.${big},${big}.5,1e21]`, false],
+    [JSON.stringify([1799122838123 * 1e6, 1e20, -2e18, 2 ** 53, 2 ** 64]), false],
+    ["9007199254740993.0", true],
+    ["9.007199254740993e15", true],
+    [`1${"0".repeat(400)}`, true],
   ];
   for (const [json, expected] of cases) {
     const decode = (): unknown => codecs.json.decode(toValue(json) as never);
