@@ -102,9 +102,7 @@ func Enqueue(tx Tx, cmd *logv1.Enqueue) (*logv1.EnqueueResult, *logv1.Refusal) {
 		body = []byte{} // nil would mean no record
 	}
 	tx.Set(jobBodyKey(tx, q.name, j.id), body)
-	if j.rec.DedupId != "" {
-		tx.Set(dedupKey(tx, q.name, j.rec.DedupId), keys.U64(nil, j.id))
-	}
+	q.takeDedup(j)
 	q.schedule(j, later(tx, cmd.GetDelayMs()))
 	q.close()
 	return &logv1.EnqueueResult{JobId: j.id}, nil
@@ -119,17 +117,22 @@ func (q *openQueue) duplicate(cmd *logv1.Enqueue) *logv1.EnqueueResult {
 	if !found {
 		return nil
 	}
-	holder, result := mustJob(q.tx, q.name, id), &logv1.EnqueueResult{JobId: id, Duplicate: true}
-	key := jobmeta.Key(id, holder.rec.KeySuffix, holder.rec.Headers)
+	holder := mustJob(q.tx, q.name, id)
 	frees := since(q.tx, format17) || q.rec.GetPolicy().GetFreeDedupOnDeath()
-	if frees && holder.rec.State == logv1.JobState_JOB_STATE_DEAD || cmd.GetDedupByKey() && key != cmd.GetHeaders()[jobmeta.KeyHeader] {
+	if frees && holder.rec.State == logv1.JobState_JOB_STATE_DEAD {
 		return nil
 	}
+	if key := cmd.GetHeaders()[jobmeta.KeyHeader]; cmd.GetDedupByKey() && key != holder.key() {
+		if holder = q.sharerWithKey(cmd.GetDedupId(), key); holder == nil {
+			return nil
+		}
+	}
+	result := &logv1.EnqueueResult{JobId: holder.id, Duplicate: true}
 	if frees || since(q.tx, format15) {
 		result.State = holder.rec.State
 	}
 	if since(q.tx, format17) {
-		result.Key = key
+		result.Key = holder.key()
 	}
 	return result
 }

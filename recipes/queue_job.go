@@ -155,6 +155,7 @@ func (q *openQueue) finish(j *job) {
 	if j.rec.DedupId == "" {
 		return
 	}
+	q.passDedup(j)
 	if id, found := dedupJob(q.tx, q.name, j.rec.DedupId); found && id == j.id {
 		q.tx.Delete(dedupKey(q.tx, q.name, j.rec.DedupId))
 		if q.keepOutcomes() {

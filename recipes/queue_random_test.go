@@ -142,9 +142,9 @@ func (w *queueWorld) enqueue() string {
 		Queue: worldQueue, Priority: j.priority, Group: j.group, AnyOrder: j.anyOrder, DedupId: j.dedup, DelayMs: delay,
 		MaxAttempts: j.maxAttempts, BackoffMs: j.backoff, RetainMs: j.retain,
 	}}}).GetEnqueue()
-	id, duplicate := w.sim.enqueue(j, delay)
-	if got.GetJobId() != id || got.GetDuplicate() != duplicate {
-		w.t.Errorf("enqueue gave job %d (duplicate %v), want %d (%v)", got.GetJobId(), got.GetDuplicate(), id, duplicate)
+	ids, duplicate := w.sim.enqueue(j, delay)
+	if !slices.Contains(ids, got.GetJobId()) || got.GetDuplicate() != duplicate {
+		w.t.Errorf("enqueue gave job %d (duplicate %v), want one of %d (%v)", got.GetJobId(), got.GetDuplicate(), ids, duplicate)
 	}
 	return fmt.Sprintf("enqueue %+v delay %d", *j, delay)
 }

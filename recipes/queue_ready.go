@@ -77,9 +77,8 @@ func (q *openQueue) kick(j *job) {
 	}
 	if j.rec.State == logv1.JobState_JOB_STATE_DEAD {
 		j.rec.Attempt = 0
-		// A later job may have taken its deduplication ID, and freed it again.
-		if key := dedupKey(q.tx, q.name, j.rec.DedupId); j.rec.DedupId != "" && q.tx.Get(key) == nil {
-			q.tx.Set(key, keys.U64(nil, j.id))
+		if since(q.tx, format17) || q.tx.Get(dedupKey(q.tx, q.name, j.rec.DedupId)) == nil {
+			q.takeDedup(j)
 		}
 	}
 	q.clearState(j)

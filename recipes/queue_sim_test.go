@@ -27,7 +27,6 @@ type simJob struct {
 	group       string
 	anyOrder    bool
 	dedup       string
-	lostDedup   bool
 	attempt     int32
 	maxAttempts int32
 	backoff     int64
@@ -75,28 +74,22 @@ func (q *simQueue) line() []*simJob {
 	})
 }
 
-// holder returns the job that a deduplication ID selects, or nil.
-func (q *simQueue) holder(dedup string) *simJob {
-	for _, j := range q.jobs {
-		if dedup != "" && j.dedup == dedup && j.state != gone && j.state != done && !j.lostDedup {
-			return j
+// enqueue returns the new job or, for a duplicate, the unfinished jobs that have its deduplication ID.
+func (q *simQueue) enqueue(j *simJob, delay int64) (ids []uint64, duplicate bool) {
+	for _, other := range q.jobs {
+		if j.dedup != "" && other.dedup == j.dedup && other.state != gone && other.state != done && other.state != dead {
+			ids = append(ids, other.id)
 		}
 	}
-	return nil
-}
-
-func (q *simQueue) enqueue(j *simJob, delay int64) (id uint64, duplicate bool) {
-	if other := q.holder(j.dedup); other != nil && other.state != dead {
-		return other.id, true
-	} else if other != nil {
-		other.lostDedup = true
+	if len(ids) > 0 {
+		return ids, true
 	}
 	q.revision++
 	j.id = uint64(len(q.jobs) + 1)
 	q.jobs = append(q.jobs, j)
 	q.lineUp(j, q.clock+delay)
 	q.serve()
-	return j.id, false
+	return []uint64{j.id}, false
 }
 
 func (q *simQueue) lineUp(j *simJob, due int64) {
@@ -290,7 +283,7 @@ func (q *simQueue) kick(jobs []*simJob) {
 	q.revision++
 	for _, j := range jobs {
 		if j.state == dead {
-			j.attempt, j.lostDedup = 0, j.lostDedup && q.holder(j.dedup) != nil
+			j.attempt = 0
 		}
 		q.lineUp(j, 0)
 	}

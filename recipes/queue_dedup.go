@@ -1,0 +1,85 @@
+package recipes
+
+import (
+	"hash/fnv"
+	"slices"
+
+	"github.com/conclavehq/conclave/internal/api/jobmeta"
+	"github.com/conclavehq/conclave/internal/format/keys"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+)
+
+// A kick, a replay or a copy can give several unfinished jobs one deduplication ID. It selects the last that
+// took it. The others are its sharers, which have records below that of the ID, and one of them is
+// selected next. So the ID is in use until all have ended (guarantee Q5).
+
+// sharedMark follows the job in the record of an ID that may have sharers. Other IDs need no scan.
+const sharedMark = 1
+
+// takeDedup makes a new or dead job the one that its deduplication ID selects.
+func (q *openQueue) takeDedup(j *job) {
+	if j.rec.DedupId == "" {
+		return
+	}
+	key, value := dedupKey(q.tx, q.name, j.rec.DedupId), keys.U64(nil, j.id)
+	if id := jobAt(q.tx, key); id != 0 && id != j.id && since(q.tx, format17) {
+		if holder := mustJob(q.tx, q.name, id); holder.rec.State != logv1.JobState_JOB_STATE_DEAD {
+			q.tx.Set(q.sharerKey(holder), keys.U64(nil, id))
+			value = append(value, sharedMark)
+		}
+	}
+	q.tx.Set(key, value)
+}
+
+// passDedup leaves the deduplication ID of a job that has ended to the other unfinished jobs that have it.
+func (q *openQueue) passDedup(j *job) {
+	if j.rec.DedupId == "" {
+		return
+	}
+	key := dedupKey(q.tx, q.name, j.rec.DedupId)
+	value := q.tx.Get(key)
+	if len(value) <= 8 {
+		return
+	}
+	if columnU64(value) != j.id {
+		if own := q.sharerKey(j); q.tx.Get(own) != nil {
+			q.tx.Delete(own)
+		}
+	} else if next := q.firstSharer(key); next != nil {
+		q.tx.Delete(q.sharerKey(next))
+		q.tx.Set(key, append(keys.U64(nil, next.id), sharedMark))
+	}
+}
+
+// sharerWithKey returns the sharer of a deduplication ID that has a job key, or nil.
+func (q *openQueue) sharerWithKey(dedupID, key string) *job {
+	if j := q.firstSharer(q.sharerPrefix(dedupID, key)); j != nil && j.key() == key {
+		return j
+	}
+	return nil
+}
+
+// firstSharer returns the job of the first record below a key, or nil.
+func (q *openQueue) firstSharer(prefix []byte) *job {
+	var id uint64
+	q.tx.Scan(keys.U8(slices.Clone(prefix), 0), keys.After(prefix), func(_, value []byte) bool {
+		id = columnU64(value)
+		return false
+	})
+	if id == 0 {
+		return nil
+	}
+	return mustJob(q.tx, q.name, id)
+}
+
+func (q *openQueue) sharerKey(j *job) []byte {
+	return keys.U64(q.sharerPrefix(j.rec.DedupId, j.key()), j.id)
+}
+
+func (q *openQueue) sharerPrefix(dedupID, key string) []byte {
+	hash := fnv.New64a()
+	_, _ = hash.Write([]byte(key)) // it never fails
+	return keys.U64(dedupKey(q.tx, q.name, dedupID), hash.Sum64())
+}
+
+func (j *job) key() string { return jobmeta.Key(j.id, j.rec.KeySuffix, j.rec.Headers) }
