@@ -81,6 +81,11 @@ func NackJob(tx Tx, cmd *logv1.NackJob) (*logv1.NackJobResult, *logv1.Refusal) {
 	if delay < 0 {
 		delay = j.backoff()
 	}
+	if cmd.GetLackedSpace() {
+		q.giveBack(j, cmd.GetReason(), later(tx, max(delay, spaceRetryMS)))
+		q.close()
+		return &logv1.NackJobResult{}, nil
+	}
 	q.rec.NackedTotal++
 	dead := q.fail(j, failure{attemptNacked, cmd.GetReason(), cmd.GetStack()}, later(tx, delay))
 	q.close()
@@ -235,8 +240,8 @@ func (q *openQueue) fail(j *job, how failure, due Clock) (dead bool) {
 	return false
 }
 
-// bury marks a job as dead. Its group continues without it. Its dedup ID selects it until a
-// new job takes that ID.
+// bury marks a job as dead. Its group continues without it. Its dedup ID selects it unless
+// another job has that ID.
 func (q *openQueue) bury(j *job, outcome, reason string) {
 	j.remember(q.tx, outcome, reason)
 	q.clearState(j)
@@ -246,6 +251,7 @@ func (q *openQueue) bury(j *job, outcome, reason string) {
 	}
 	q.setState(j, logv1.JobState_JOB_STATE_DEAD, expires)
 	q.advanceGroup(j)
+	q.passDedup(j)
 	end, _ := j.end()
 	q.announce(j, end)
 }

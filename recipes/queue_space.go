@@ -2,10 +2,14 @@ package recipes
 
 // A result is stored at any limit (guarantee Q23). If it takes more space than its ack frees, the queue grants
 // no further jobs. Only the leader knows when there is space again, so the queue's timer keeps firing, and
-// the command that fires it has the answer.
+// the command that fires it has the answer. A queue without done jobs does not wait: its own backlog may be what
+// uses the space.
 
 // spaceCheckMS is the period of that timer.
 const spaceCheckMS = 1_000
+
+// spaceRetryMS is the shortest delay of a job whose handler was rejected for lack of space.
+const spaceRetryMS = 5_000
 
 // makeSpace prepares the ack of a job at a limit. A job that is kept only for its result loses its body.
 func (q *openQueue) makeSpace(j *job, result []byte, retained bool) {
@@ -26,9 +30,10 @@ func keepAwaitingSpace(tx Tx, timer dueTimer) (handled bool) {
 		return false
 	}
 	q := open(tx, timerName(timer.columns[1:]))
-	if q.rec.AwaitsSpace {
-		q.setTimer(later(tx, spaceCheckMS))
-		save(tx, queueKey(tx, q.name), &q.rec)
+	if !q.rec.AwaitsSpace || q.rec.Done == 0 {
+		return false
 	}
-	return q.rec.AwaitsSpace
+	q.setTimer(later(tx, spaceCheckMS))
+	save(tx, queueKey(tx, q.name), &q.rec)
+	return true
 }

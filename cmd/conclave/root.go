@@ -69,6 +69,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	if err == nil {
 		return a.SuccessCode()
 	}
+	cli.ReportRejection(err)
 	text, code := a.Explain(ctx, err)
 	if text != "" {
 		a.Logf("%s", text)

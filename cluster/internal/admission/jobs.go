@@ -20,9 +20,14 @@ const jobOverhead = 256
 // errReclaiming is an overload, because all clients retry that.
 var errReclaiming = &api.QuotaError{RetryAfter: 250 * time.Millisecond, Message: "a node is near its quota, and is reclaiming the space of deleted data; try again"}
 
+// watchesJobs reports whether new jobs may be rejected before other writes. tenant may be nil.
+func (b *batch) watchesJobs(tenant *quota.Tenant) bool {
+	return b.nodes.near || b.nodes.nearing || tenant.HasSizeQuota()
+}
+
 // checkJobs rejects a command that may add jobs near a limit, and marks its results. tenant may be nil.
 func (b *batch) checkJobs(c *candidate, tenant *quota.Tenant) (err error) {
-	if !b.nodes.near && !b.nodes.nearing && !tenant.HasSizeQuota() {
+	if !b.watchesJobs(tenant) {
 		return nil
 	}
 	command, jobs, acks := c.decode(), 0, false
@@ -37,7 +42,8 @@ func (b *batch) checkJobs(c *candidate, tenant *quota.Tenant) (err error) {
 	})
 	c.size = int64(len(c.encoded) + jobs*jobOverhead)
 	if jobs > 0 {
-		if err := b.rejectJobs(tenant, c.size, acks); err != nil && !b.resent(c) {
+		nextSteps := acks || b.gate.steppers.has(command.GetRequestId().GetClient())
+		if err := b.rejectJobs(tenant, c.size, nextSteps); err != nil && !b.resent(c) {
 			return err
 		}
 	}
@@ -54,8 +60,8 @@ func (b *batch) checkJobs(c *candidate, tenant *quota.Tenant) (err error) {
 	return err
 }
 
-// rejectJobs returns why new jobs of a size are rejected, or nil. Those that come with an ack are the next steps
-// of a backlog, which could not drain without them, so they fit for as long as results do.
+// rejectJobs returns why new jobs of a size are rejected, or nil. A backlog could not drain without its
+// next steps, so those fit for as long as results do.
 func (b *batch) rejectJobs(tenant *quota.Tenant, size int64, nextSteps bool) error {
 	switch {
 	case b.nodes.resultsAtLimit, b.nodes.near && !nextSteps:

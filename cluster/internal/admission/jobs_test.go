@@ -2,6 +2,8 @@ package admission
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -100,6 +102,36 @@ func TestLongLeasesAtTheMemoryLimit(t *testing.T) {
 		}
 		if b.nodes.nearCritical = true; (b.classifyGrowing(command)&memoryLimit != 0) != (c.ttlMS > 60_000) {
 			t.Errorf("%+v: the limits are wrong halfway to critical", c)
+		}
+	}
+}
+
+// Guarantee Q23: a handler that a limit has rejected loses no attempt, and its next steps may use the reserve.
+func TestRejectedHandlers(t *testing.T) {
+	rejections := []string{
+		noEffect + `namespace "a" uses 9 bytes and is over its size quota of 8`,
+		noEffect + "a node is low on disk space or over its quota",
+		noEffect + (&api.MemoryError{Node: "n1"}).Error(),
+		"wrapped: " + noEffect + errReclaiming.Error(),
+	}
+	for _, text := range append(rejections, "no such user", noEffect+`namespace "a" is over its write quota`) {
+		for _, field := range []string{"reason", "stack"} {
+			for _, format := range []uint32{16, 17} {
+				s := newApplying(t)
+				s.format, s.model.Format = format, format
+				s.must(0, `enqueue{queue:"x" max_attempts:1}; claim_jobs{queue:"x" lease_id:1}`)
+				result, err := s.apply(diskLimit, s.parse(fmt.Sprintf(`nack_job{queue:"x" job_id:1 receipt:$rev %s:%q} request_id{client:"worker" sequence:1}`, field, text)))
+				spared := format == 17 && slices.Contains(rejections, text)
+				if err != nil || result.GetNackJob().GetDead() == spared {
+					t.Errorf("format %d, %s %q: %v, %v", format, field, text, result, err)
+				}
+				for client, fits := range map[string]bool{"worker": spared, "producer": false} {
+					child := candidate{encoded: encode(t, `namespace_id:1 enqueue{queue:"y"} request_id{client:"`+client+`" sequence:2}`)}
+					if err := (&batch{gate: s.Gate, to: s, nodes: nodes{near: true}}).check(&child); (err == nil) != fits {
+						t.Errorf("format %d, %s %q: a job of the %s: %v", format, field, text, client, err)
+					}
+				}
+			}
 		}
 	}
 }

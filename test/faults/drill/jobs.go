@@ -67,6 +67,7 @@ func crowdedQueues(s *site) {
 	s.await("Q24", "the accepted jobs that have not ended", func() any { return p.unread.Load() }, 0)
 	p.readers.Wait()
 	s.Accepted("Q23", "reading each result until the end of its retention", errors.Join(p.lost...))
+	s.drainBacklogs()
 	s.OK(disk.Free())
 	s.sleep(3 * givesWayWithin)
 }

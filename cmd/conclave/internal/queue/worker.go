@@ -32,6 +32,7 @@ type worker struct {
 
 	child      *runner.Command // of the last job
 	rejection  error           // of the last job's outcome
+	noSpace    string          // a rejection that the last command has met
 	next       *conclave.Job   // claimed by the last ack
 	unrecorded int64           // jobs whose outcome the service did not record
 }
@@ -224,10 +225,12 @@ func (w *worker) record(ctx context.Context, job *conclave.Job, code int, more b
 		return job.Ack(ctx)
 	}
 	next := "will be retried"
-	if job.Attempt >= job.MaxAttempts {
+	if w.noSpace != "" {
+		next = "was returned, because a limit has rejected its request"
+	} else if job.Attempt >= job.MaxAttempts {
 		next = "was dead-lettered after its last attempt"
 	}
-	if err := job.Nack(ctx, conclave.WithReason(fmt.Sprintf("exit code %d", code))); err != nil {
+	if err := job.Nack(ctx, conclave.WithReason(fmt.Sprintf("exit code %d", code)), conclave.WithStack(w.noSpace)); err != nil {
 		return err
 	}
 	w.app.Notef("job %d failed with exit code %d and %s", job.ID, code, next)
@@ -255,8 +258,10 @@ func (w *worker) execute(ctx context.Context, job *conclave.Job) (code int, inte
 		"CONCLAVE_RECEIPT="+job.Receipt.String(),
 		"CONCLAVE_LANE="+job.Lane,
 		fmt.Sprintf("CONCLAVE_ATTEMPT=%d", job.Attempt))
-	w.child.Env = slices.Concat(env, headers, traceEnvironment(job.Headers))
+	file := cli.NewRejectionFile()
+	w.child.Env = slices.Concat(env, headers, traceEnvironment(job.Headers), []string{file.Variable()})
 	code, err = w.child.Run(job.Context(), a)
+	w.noSpace = file.Take()
 	if err == nil && code != cli.ExitOK {
 		err = cmp.Or(runner.MissingInterpreter(w.command[0], code), brokenOutput(a))
 	}

@@ -1021,7 +1021,9 @@ type NackJob struct {
 	NotFailed bool   `protobuf:"varint,6,opt,name=not_failed,json=notFailed,proto3" json:"not_failed,omitempty"`
 	Stack     string `protobuf:"bytes,7,opt,name=stack,proto3" json:"stack,omitempty"`
 	// Set by the leader at a limit: the attempt replaces the oldest one in the job's history.
-	AtLimit       bool `protobuf:"varint,8,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
+	AtLimit bool `protobuf:"varint,8,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
+	// Set by the leader if the handler has failed because a limit rejected its request: the attempt does not count.
+	LackedSpace   bool `protobuf:"varint,9,opt,name=lacked_space,json=lackedSpace,proto3" json:"lacked_space,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1108,6 +1110,13 @@ func (x *NackJob) GetStack() string {
 func (x *NackJob) GetAtLimit() bool {
 	if x != nil {
 		return x.AtLimit
+	}
+	return false
+}
+
+func (x *NackJob) GetLackedSpace() bool {
+	if x != nil {
+		return x.LackedSpace
 	}
 	return false
 }
@@ -2898,7 +2907,7 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x0eresult_dropped\x18\x05 \x01(\bR\rresultDropped\x12#\n" +
 	"\bat_limit\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\aatLimit\"5\n" +
 	"\fAckJobResult\x12%\n" +
-	"\x0eresult_dropped\x18\x01 \x01(\bR\rresultDropped\"\xd3\x01\n" +
+	"\x0eresult_dropped\x18\x01 \x01(\bR\rresultDropped\"\x80\x02\n" +
 	"\aNackJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x18\n" +
@@ -2908,7 +2917,8 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"not_failed\x18\x06 \x01(\bR\tnotFailed\x12\x14\n" +
 	"\x05stack\x18\a \x01(\tR\x05stack\x12\x19\n" +
-	"\bat_limit\x18\b \x01(\bR\aatLimit\"#\n" +
+	"\bat_limit\x18\b \x01(\bR\aatLimit\x12+\n" +
+	"\flacked_space\x18\t \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\vlackedSpace\"#\n" +
 	"\rNackJobResult\x12\x12\n" +
 	"\x04dead\x18\x01 \x01(\bR\x04dead\"\x88\x01\n" +
 	"\aBuryJob\x12\x14\n" +

@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"crypto/rand"
+	"errors"
+	"os"
+	"path/filepath"
+
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+// A job loses no attempt if its nack has the rejection of a limit on space. A worker sees only the exit code of
+// its command, so a nested conclave leaves that rejection in a file.
+const rejectionVariable = "CONCLAVE_REJECTION_FILE"
+
+// RejectionFile is the name of such a file.
+type RejectionFile string
+
+// NewRejectionFile returns an unused name. It creates no file.
+func NewRejectionFile() RejectionFile {
+	return RejectionFile(filepath.Join(os.TempDir(), "conclave-rejection-"+rand.Text()))
+}
+
+// Variable returns the entry for the environment of the command.
+func (f RejectionFile) Variable() string { return rejectionVariable + "=" + string(f) }
+
+// Take removes the file, and returns its text if it existed.
+func (f RejectionFile) Take() string {
+	text, err := os.ReadFile(string(f))
+	if err == nil {
+		_ = os.Remove(string(f)) // it is a temporary file
+	}
+	return string(text)
+}
+
+// ReportRejection passes an error to the worker that runs this program, if it is a rejection for lack of space.
+func ReportRejection(err error) {
+	name := os.Getenv(rejectionVariable)
+	if e, ok := errors.AsType[*conclave.Error](err); ok && name != "" && (errors.Is(e, conclave.ErrQuotaExceeded) || errors.Is(e, conclave.ErrNoSpace)) {
+		_ = os.WriteFile(name, []byte(e.Message), 0o600) // without it, the attempt counts
+	}
+}

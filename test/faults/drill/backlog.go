@@ -1,0 +1,67 @@
+package drill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const backlogQuota, backlogBodyBytes = 512 << 10, 10 << 10
+
+// drainBacklogs checks that a backlog which has filled its quota still drains.
+func (s *site) drainBacklogs() {
+	// Each job has one attempt, and waits for a child that does not fit at first.
+	_, parents := s.fill("parents")
+	client := s.dial(conclave.WithNamespace("parents"))
+	s.drain(client, parents, func(ctx context.Context, job *conclave.Job) error {
+		child, err := client.Queue("children").Enqueue(ctx, job.Body)
+		if err != nil {
+			return err
+		}
+		return errOf(client.Queue("children").Wait(ctx, child))
+	})
+
+	// Keys use the reserve, so the queue waits for space that only its own jobs can free.
+	client, reports := s.fill("reports")
+	s.OK(client.Queue("backlog").Set(s.ctx, conclave.RetainDone(time.Second)))
+	for i := range 4 {
+		if _, err := client.Put(s.ctx, fmt.Sprint(i), string(noise(backlogBodyBytes))); !errors.Is(err, conclave.ErrQuotaExceeded) {
+			s.OK(err)
+		}
+	}
+	s.sleep(5 * time.Second)
+	s.drain(client, reports, func(ctx context.Context, job *conclave.Job) error {
+		return job.Ack(ctx, conclave.WithResult([]byte("ok")))
+	})
+}
+
+// fill creates a namespace, and adds jobs until its quota rejects one.
+func (s *site) fill(namespace string) (client *conclave.Client, jobs int64) {
+	must(s.root.CreateNamespaceWith(s.ctx, namespace, conclave.NamespaceOptions{MaxBytes: backlogQuota}))
+	client = s.dial(conclave.WithNamespace(namespace))
+	for ; ; jobs++ {
+		_, err := client.Queue("backlog").Enqueue(s.ctx, noise(backlogBodyBytes), conclave.WithMaxAttempts(1))
+		if errors.Is(err, conclave.ErrQuotaExceeded) {
+			return client, jobs
+		}
+		s.Accepted("N1", "a job beside a node that is short of disk space", err)
+		s.sleep(100 * time.Millisecond)
+	}
+}
+
+// drain runs workers until all jobs of the backlog are done.
+func (s *site) drain(client *conclave.Client, jobs int64, handle func(context.Context, *conclave.Job) error) {
+	session := must(client.NewSession(s.ctx, conclave.WithTTL(time.Minute)))
+	var working sync.WaitGroup // the workers end with their session
+	working.Go(func() { _ = session.Worker("backlog").Work(s.ctx, 1, handle) })
+	working.Go(func() {
+		_ = session.Worker("children").Work(s.ctx, 1, func(context.Context, *conclave.Job) error { return nil })
+	})
+	defer working.Wait()
+	defer session.Detach()
+	s.await("Q23", "the jobs of a backlog at its quota that are done", func() any { return must(client.Queue("backlog").Stats(s.ctx)).Acked }, jobs)
+}
