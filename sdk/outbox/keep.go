@@ -98,6 +98,10 @@ func (c connection) checkKeeping(ctx context.Context) (since int64, err error) {
 		}
 		oldest = "coalesce((SELECT min(relayed_at) FROM conclave_outbox_relayed), " + oldest + ")"
 	}
+	if _, err := c.exec(ctx, "UPDATE conclave_outbox_relay SET relay_key = relay_key WHERE 1 = 0"); err != nil {
+		return 0, fmt.Errorf("a relay records which rows a replay lacks, and cannot write that; in the database, run "+
+			"`GRANT SELECT, INSERT, UPDATE ON conclave_outbox_relay TO` the relay's user: %w", err)
+	}
 	// Nothing is missing if this is the first relay.
 	err = c.conn.QueryRowContext(ctx, "SELECT CASE WHEN EXISTS (SELECT 1 FROM conclave_outbox_relay) OR "+oldest+" < "+c.now()+
 		" THEN "+c.unixMS(oldest)+" ELSE 0 END").Scan(&since)

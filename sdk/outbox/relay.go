@@ -44,7 +44,7 @@ type relay struct {
 
 	// last is the key as last seen. It is nil if the key must be read.
 	last *progress
-	// limit is the size of the next batch. It shrinks to find a row that Conclave rejects.
+	// limit is the size of the next batch. It shrinks to find a row that Conclave rejects, or to fit below a limit.
 	limit int
 	// skipped has the queues that reject jobs.
 	skipped map[string]skip
@@ -229,7 +229,7 @@ func (r *relay) enqueue(ctx context.Context, rows []row, success outcome) (outco
 	result, err := txn.Then(conclave.OpPut(r.key, formatIDs(ids))).Commit(ctx)
 	switch {
 	case err != nil:
-		return more, r.failed(rows, err)
+		return more, r.failed(ctx, rows, err)
 	case !result.Succeeded:
 		r.last = nil
 		return overtaken, nil
@@ -257,18 +257,21 @@ func (r *relay) enqueue(ctx context.Context, rows []row, success outcome) (outco
 
 // failed handles the error of a batch. It returns nil if one row may have caused it, and the next batch
 // will differ.
-func (r *relay) failed(rows []row, err error) error {
+func (r *relay) failed(ctx context.Context, rows []row, err error) error {
 	e, ok := errors.AsType[*conclave.Error](err)
 	// TOO_MANY is a limit that a later attempt may pass.
 	permanent := errors.Is(err, conclave.ErrInvalid) || errors.Is(err, conclave.ErrTooLarge) && ok && e.Reason != "TOO_MANY"
 	ofQueue := errors.Is(err, conclave.ErrQueueFull) || errors.Is(err, conclave.ErrPermissionDenied) ||
 		errors.Is(err, conclave.ErrNotUpgraded) || errors.Is(err, conclave.ErrTooLarge)
+	full := errors.Is(err, conclave.ErrQuotaExceeded) || errors.Is(err, conclave.ErrNoSpace)
 	switch {
-	case !permanent && !ofQueue:
+	case !permanent && !ofQueue && !full:
 		return err
 	case len(rows) > 1:
 		r.limit = len(rows) / 2
 		return nil
+	case full:
+		return r.nameMarks(ctx, err)
 	case permanent:
 		return &invalidRow{err, rows[0].rowID}
 	case len(r.skipped) >= maxSkipped:

@@ -20,6 +20,8 @@ import (
 const (
 	// maxReplayed limits the rows of a batch with replayed ones, each of which takes three operations.
 	maxReplayed = 40
+	// markBytes estimates the size of a mark on disk.
+	markBytes = 130
 	// marksCheck is how often a relay looks for marks that have expired.
 	marksCheck = time.Hour
 )
@@ -91,4 +93,16 @@ func (r *relay) pruneMarks(ctx context.Context) error {
 		_, err = r.client.Txn().If(conclave.ModRevision(prefix).Equal(stamp.Modified)).Then(conclave.OpDelete(prefix, conclave.WithPrefix())).Commit(ctx)
 	}
 	return err
+}
+
+// nameMarks adds the marks, if there are any, to a rejection for lack of space. No worker frees their space.
+func (r *relay) nameMarks(ctx context.Context, rejection error) error {
+	prefix := r.key + relays.Replayed
+	marks, err := r.client.Range(ctx, prefix, conclave.WithPrefix(), conclave.CountOnly())
+	if err != nil || marks.Count < 2 { // one key is the stamp
+		return rejection
+	}
+	return fmt.Errorf("the marks of replayed rows (%d) take about %d KiB for %.0f hours; if the queues are empty, raise the limit, or run "+
+		"`conclave -n %s del --prefix %s` and compact, after which a repeated replay adds those jobs again: %w",
+		marks.Count-1, marks.Count*markBytes>>10, max(r.table.keep, DefaultKeep).Hours(), r.client.NamespaceAddress(), prefix, rejection)
 }

@@ -1,6 +1,8 @@
 package database
 
 import (
+	"crypto/rand"
+	"encoding/base64"
 	"fmt"
 	"os"
 	"slices"
@@ -164,4 +166,22 @@ func relayFailsOverToASynchronousStandby(t *testing.T) {
 	p.db.exec(t, "SELECT pg_promote()")
 	p.awaitRows(0)
 	p.want(numbered(150)...)
+}
+
+func TestRelayFillsAQuotaAndNamesItsMarks(t *testing.T) {
+	eachPostbox(t, func(p *postbox) {
+		name := unique()
+		testkit.Value(p.cluster.Root.CreateNamespaceWith(p.Context(), name, conclave.NamespaceOptions{MaxBytes: 200 << 10}))(p)
+		p.db.exec(p, `INSERT INTO conclave_outbox (queue, body, options) VALUES ('q', 'x', '{"dedupByKey":true}')`)
+		p.says(0, "relayed 1 row", append(relayOnce, "-n", name)...)
+		for range 30 { // one batch, which exceeds the quota
+			body := make([]byte, 10<<10)
+			testkit.Value(rand.Read(body))(p)
+			p.add(base64.StdEncoding.EncodeToString(body))
+		}
+		p.says(1, "the marks of replayed rows (1)", append(relayOnce, "-n", name)...)
+		if left := p.db.number(p, "SELECT count(*) FROM conclave_outbox"); left == 0 || left > 25 {
+			p.Errorf("%d of 30 rows are left", left)
+		}
+	})
 }
