@@ -136,6 +136,8 @@ func (e *Explainer) job(depth int, queue string, j *queryv1.JobInfo) {
 			e.say(depth+1, "its lane {} runs at most {} at a time; to see the lanes: {}",
 				strconv.Quote(j.GetLane()), sentence.Count(limit, "job"), sentence.Command("queue lanes", "", queue))
 		}
+	case state == logv1.JobState_JOB_STATE_DELAYED && j.GetSuspect(): // after a kick, it would be delayed again
+		e.say(depth, "job {} will be offered again in {}; a worker in a new process can start it then", id, due)
 	case state == logv1.JobState_JOB_STATE_DELAYED && j.GetAttempt() == 0:
 		e.say(depth, "job {} will be ready in {}; to run it now: {}", id, due, kick)
 	case state == logv1.JobState_JOB_STATE_DELAYED:

@@ -30,11 +30,10 @@ size quota of the target if your role can see its size.
 Jobs keep their key, order, settings and remaining delay, and get new IDs and all their attempts.
 Dead-lettered jobs are copied only with --state dead or all, and then run again.
 
-A job is skipped if the queue still has it, or has an unfinished job with its deduplication ID. A
-copy without a deduplication ID gets one. Repeating the command therefore repeats only the
+A job is skipped if the queue still has it, or has an unfinished job with its deduplication ID and its
+key or body. A copy without a deduplication ID gets one. Repeating the command therefore repeats only the
 jobs that have finished meanwhile; --after avoids that. With --move or --from-endpoints, a copy
-gets the header "moved-from" instead; do not run two such commands at once. A move leaves a job
-in the source, and exits with 1, if a job with another body has its deduplication ID.`
+gets the header "moved-from" instead; do not run two such commands at once.`
 
 // copyStates are ordered so that a job whose timer ends during the listing moves to a later list.
 var copyStates = []conclave.JobState{conclave.JobClaimed, conclave.JobBlocked, conclave.JobDelayed, conclave.JobReady, conclave.JobDead}
@@ -65,7 +64,9 @@ type copier struct {
 	// restored is set if the source may come from a backup.
 	restored bool
 	// marks has the deduplication IDs and the values of movedHeader in the target.
-	marks    map[mark]bool
+	marks map[mark]bool
+	// dedupIDs has the deduplication IDs of the target's unfinished jobs, including the copies.
+	dedupIDs map[string]bool
 	from, to *conclave.Queue
 	before   time.Time
 	// after is the last job of the source that needs no copy any more.
@@ -73,7 +74,7 @@ type copier struct {
 	copied, skipped int64
 	// oversized has the jobs that cannot be enqueued again.
 	oversized []conclave.JobID
-	// conflicts has the jobs that a move leaves in the source, because a different job has their deduplication ID.
+	// conflicts has the jobs whose deduplication ID another job of the target took during the copy.
 	conflicts []conclave.JobID
 }
 
@@ -97,7 +98,7 @@ func newQueueCopyCommand(a *cli.App) *cobra.Command {
 		source, before string
 		names          []string
 	)
-	c := &copier{app: a, marks: make(map[mark]bool)}
+	c := &copier{app: a, marks: make(map[mark]bool), dedupIDs: make(map[string]bool)}
 	cmd := &cobra.Command{
 		Use:               "copy QUEUE --from-namespace SOURCE",
 		Short:             "Copy jobs from another namespace",
@@ -187,7 +188,7 @@ func (c *copier) report(queue string) error {
 		fmt.Sprintf("%s copied, %d already present", output.Count(c.copied, "job"), c.skipped),
 		[]string{"QUEUE", "COPIED", "SKIPPED"}, queue, fmt.Sprint(c.copied), fmt.Sprint(c.skipped))
 	if n := len(c.conflicts); err == nil && n > 0 {
-		c.app.Logf("left %s in the source, because a different job in the target has the same deduplication ID: %v", output.Count(int64(n), "job"), c.conflicts[:min(n, 100)])
+		c.app.Logf("omitted %s, because a new job in the target has taken the same deduplication ID; repeat the command: %v", output.Count(int64(n), "job"), c.conflicts[:min(n, 100)])
 		err = cli.Exit(cli.ExitFailed, "")
 	}
 	if n := int64(len(c.oversized)); err == nil && n > 0 {
@@ -215,7 +216,10 @@ func (c *copier) dialSource(ctx context.Context, namespace string) (err error) {
 func (c *copier) list(ctx context.Context, states []conclave.JobState) (jobs []listedJob, _ error) {
 	originals := make(map[mark]bool)
 	err := c.peek(ctx, c.to, copyStates, func(job *conclave.JobInfo) {
-		originals[markOf(tagOf(job), job)], c.marks[markOf(job.DedupID, job)], c.marks[markOf(job.Headers[movedHeader], job)] = true, true, true
+		originals[markOf(tagOf(job), job)], c.marks[markOf(job.Headers[movedHeader], job)] = true, true
+		if job.DedupID != "" && (job.State != conclave.JobDead || strings.HasPrefix(job.DedupID, tagPrefix)) {
+			c.marks[markOf(job.DedupID, job)], c.dedupIDs[job.DedupID] = true, true
+		}
 	})
 	if err != nil && !errors.Is(err, conclave.ErrQueueNotFound) {
 		return nil, err

@@ -13,9 +13,11 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
+const tagPrefix = "copy-"
+
 // tagOf identifies a job across a backup and restore.
 func tagOf(job *conclave.JobInfo) string {
-	return fmt.Sprintf("copy-%d-%d", job.ID, job.Enqueued.UnixMilli())
+	return fmt.Sprintf("%s%d-%d", tagPrefix, job.ID, job.Enqueued.UnixMilli())
 }
 
 // marked returns a job with what identifies its copy. A deduplication ID takes as much memory as the job
@@ -60,7 +62,7 @@ func (c *copier) copyBatch(ctx context.Context, batch []listedJob) error {
 	txn := c.client.Txn()
 	for _, job := range jobs {
 		if job != nil {
-			txn.Then(conclave.OpEnqueue(c.to.Name(), job.Body, copyOptions(c.marked(job))...))
+			txn.Then(c.enqueue(job))
 		}
 	}
 	result, err := txn.Commit(ctx)
@@ -70,18 +72,18 @@ func (c *copier) copyBatch(ctx context.Context, batch []listedJob) error {
 	var present []conclave.JobID
 	results := result.Results
 	for i, job := range jobs {
-		duplicate := job == nil
+		met := conclave.OpResult{Duplicate: true}
 		if job != nil {
-			duplicate, results = results[0].Duplicate, results[1:]
+			met, results = results[0], results[1:]
 		}
 		switch {
-		case !duplicate:
+		case !met.Duplicate:
 			c.copied++
-		case c.move && job != nil && !c.marks[markOf(job.DedupID, job)]:
+		case job == nil || met.Key == job.Key || c.marks[markOf(cmp.Or(job.DedupID, tagOf(job)), job)]:
+			c.skipped++
+		default:
 			c.conflicts = append(c.conflicts, job.ID)
 			continue
-		default:
-			c.skipped++
 		}
 		present = append(present, batch[i].id)
 	}
@@ -89,6 +91,22 @@ func (c *copier) copyBatch(ctx context.Context, batch []listedJob) error {
 		_, _, err = c.from.CancelJobs(ctx, present, "moved")
 	}
 	return err
+}
+
+// enqueue returns the operation that copies a job. Several jobs can have one deduplication ID, and each is copied,
+// unless the target had an unfinished job with that ID and body.
+func (c *copier) enqueue(job *conclave.JobInfo) conclave.Op {
+	out, shared := *c.marked(job), c.dedupIDs[job.DedupID] && !c.marks[markOf(job.DedupID, job)]
+	if job.DedupID != "" {
+		c.dedupIDs[job.DedupID] = true
+	}
+	if !shared {
+		return conclave.OpEnqueue(c.to.Name(), job.Body, copyOptions(&out)...)
+	}
+	if out.Headers[jobmeta.KeyHeader] == "" {
+		out.Headers = jobmeta.WithKey(out.Headers, tagOf(job))
+	}
+	return conclave.OpEnqueue(c.to.Name(), job.Body, append(copyOptions(&out), conclave.WithDedupByKey())...)
 }
 
 // missing returns a job of the source, or nil if the target has its original or a copy.

@@ -41,7 +41,7 @@ func newQueueWaitCommand(a *cli.App) *cobra.Command {
 		Long: `Wait until a job has ended, also across failovers. If it is done, print its result. If it is
 dead, canceled or unknown, or still pending after --wait, report that with the last error and
 exit with code 1. With -w json, the field "outcome" tells these apart. The exit code is also 1 if
-the result was dropped or has expired, which the field "result_loss" shows.`,
+the result has expired, which the field "result_loss" shows.`,
 		Example: `  conclave queue wait emails 17
   conclave queue wait reports --dedup report-17 --wait 5m`,
 		Args:              cli.Args("QUEUE", "[JOB]"),
@@ -72,7 +72,7 @@ the result was dropped or has expired, which the field "result_loss" shows.`,
 	}
 	defineDedup(cmd, &dedup)
 	cmd.Flags().BoolVar(&expect, "expect", false, "with --dedup, also wait for the job to be enqueued")
-	cmd.Flags().BoolVar(&checkResult, "check-result", true, "fail if the result was dropped or has expired; false if only the outcome matters")
+	cmd.Flags().BoolVar(&checkResult, "check-result", true, "fail if the result has expired; false if only the outcome matters")
 	cmd.Flags().DurationVar(&limit, "wait", 0, "maximum time to wait (default: no limit)")
 	return cmd
 }
