@@ -263,7 +263,7 @@ func (r *relay) failed(ctx context.Context, rows []row, err error) error {
 	permanent := errors.Is(err, conclave.ErrInvalid) || errors.Is(err, conclave.ErrTooLarge) && ok && e.Reason != "TOO_MANY"
 	ofQueue := errors.Is(err, conclave.ErrQueueFull) || errors.Is(err, conclave.ErrPermissionDenied) ||
 		errors.Is(err, conclave.ErrNotUpgraded) || errors.Is(err, conclave.ErrTooLarge)
-	full := errors.Is(err, conclave.ErrQuotaExceeded) || errors.Is(err, conclave.ErrNoSpace)
+	full := ok && (errors.Is(err, conclave.ErrQuotaExceeded) || errors.Is(err, conclave.ErrNoSpace))
 	switch {
 	case !permanent && !ofQueue && !full:
 		return err
@@ -271,7 +271,7 @@ func (r *relay) failed(ctx context.Context, rows []row, err error) error {
 		r.limit = len(rows) / 2
 		return nil
 	case full:
-		return r.nameMarks(ctx, err)
+		return r.nameMarks(ctx, e)
 	case permanent:
 		return &invalidRow{err, rows[0].rowID}
 	case len(r.skipped) >= maxSkipped:

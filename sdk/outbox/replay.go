@@ -96,13 +96,15 @@ func (r *relay) pruneMarks(ctx context.Context) error {
 }
 
 // nameMarks adds the marks, if there are any, to a rejection for lack of space. No worker frees their space.
-func (r *relay) nameMarks(ctx context.Context, rejection error) error {
+func (r *relay) nameMarks(ctx context.Context, rejection *conclave.Error) error {
 	prefix := r.key + relays.Replayed
 	marks, err := r.client.Range(ctx, prefix, conclave.WithPrefix(), conclave.CountOnly())
 	if err != nil || marks.Count < 2 { // one key is the stamp
 		return rejection
 	}
-	return fmt.Errorf("the marks of replayed rows (%d) take about %d KiB for %.0f hours; if the queues are empty, raise the limit, or run "+
-		"`conclave -n %s del --prefix %s` and compact, after which a repeated replay adds those jobs again: %w",
-		marks.Count-1, marks.Count*markBytes>>10, max(r.table.keep, DefaultKeep).Hours(), r.client.NamespaceAddress(), prefix, rejection)
+	named := *rejection
+	named.Message += fmt.Sprintf("; the marks of replayed rows (%d) take about %d KiB for %.0f hours, unless you run "+
+		"`conclave -n %s del --prefix %s` and compact, after which a repeated replay adds those jobs again",
+		marks.Count-1, marks.Count*markBytes>>10, max(r.table.keep, DefaultKeep).Hours(), r.client.NamespaceAddress(), prefix)
+	return &named
 }

@@ -179,7 +179,7 @@ func TestRelayFillsAQuotaAndNamesItsMarks(t *testing.T) {
 			testkit.Value(rand.Read(body))(p)
 			p.add(base64.StdEncoding.EncodeToString(body))
 		}
-		p.says(1, "the marks of replayed rows (1)", append(relayOnce, "-n", name)...)
+		p.says(3, "the marks of replayed rows (1)", append(relayOnce, "-n", name)...)
 		if left := p.db.number(p, "SELECT count(*) FROM conclave_outbox"); left == 0 || left > 25 {
 			p.Errorf("%d of 30 rows are left", left)
 		}
