@@ -185,3 +185,14 @@ func TestRelayFillsAQuotaAndNamesItsMarks(t *testing.T) {
 		}
 	})
 }
+
+func TestRelayNeedsTheRightToRecordAGap(t *testing.T) {
+	t.Parallel()
+	p, user := newPostbox(t, newSchema(t, postgres), sharedCluster(t)), unique()
+	p.db.exec(t, fmt.Sprintf("CREATE ROLE %[1]s LOGIN; GRANT ALL ON conclave_outbox, conclave_outbox_relayed TO %[1]s; GRANT SELECT, INSERT ON conclave_outbox_relay TO %[1]s", user))
+	once := []string{"outbox", "relay", "--once", "--database-url=" + strings.Replace(p.databaseURL(), "postgres@", user+"@", 1)}
+	p.add("row")
+	p.says(1, "GRANT SELECT, INSERT, UPDATE ON conclave_outbox_relay TO", once...)
+	p.db.exec(t, "GRANT UPDATE ON conclave_outbox_relay TO "+user)
+	p.says(0, "relayed 1 row", once...)
+}
