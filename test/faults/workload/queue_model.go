@@ -14,8 +14,6 @@ type modelJob struct {
 	conclave.JobInfo
 	claim     *conclave.Job // the latest one
 	lastError string
-	// lostDedup is set if a later job took its deduplication ID while it was dead.
-	lostDedup bool
 }
 
 func (j *modelJob) live() bool { return j.State != conclave.JobDead && j.State != conclave.JobDone }
@@ -89,20 +87,17 @@ func (j *modelJob) fail(next conclave.JobState, reason string) {
 	}
 }
 
-// withDedup returns the job that has a deduplication ID, or nil.
-func (m *queueModel) withDedup(id string) *modelJob {
-	return append(m.where(func(j *modelJob) bool {
-		return id != "" && j.DedupID == id && !j.lostDedup && j.State != conclave.JobDone
-	}), nil)[0]
+// withDedup returns the unfinished jobs that have a deduplication ID. After a kick, there can be several.
+func (m *queueModel) withDedup(id string) []conclave.JobID {
+	return idsOf(m.where(func(j *modelJob) bool { return id != "" && j.DedupID == id && j.live() }))
 }
 
-// kick makes jobs ready, and returns their number. A dead job gets its deduplication ID back unless another job has it.
+// kick makes jobs ready, and returns their number.
 func (m *queueModel) kick(jobs ...*modelJob) int {
 	for _, j := range jobs {
 		switch j.State {
 		case conclave.JobDead:
 			j.Attempt = 0
-			j.lostDedup = j.lostDedup && m.withDedup(j.DedupID) != nil
 		case conclave.JobClaimed:
 			j.Attempt--
 		}

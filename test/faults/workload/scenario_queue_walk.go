@@ -81,12 +81,9 @@ func (w *queueWalk) enqueue() {
 		if result.Duplicate {
 			got = append(got, result.Job)
 		}
-		if same := w.withDedup(j.DedupID); same != nil {
-			if same.live() {
-				want = append(want, same.ID)
-				continue
-			}
-			same.lostDedup = true
+		if same := w.withDedup(j.DedupID); len(same) > 0 {
+			want = append(want, same[max(slices.Index(same, result.Job), 0)])
+			continue
 		}
 		j.ID, w.jobs = result.Job, append(w.jobs, j)
 	}
