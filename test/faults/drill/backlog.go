@@ -3,7 +3,6 @@ package drill
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -25,14 +24,10 @@ func (s *site) drainBacklogs() {
 		return errOf(client.Queue("children").Wait(ctx, child))
 	})
 
-	// Keys use the reserve, so the queue waits for space that only its own jobs can free.
+	// The quota shrinks, so the queue waits for space that only its own jobs can free.
 	client, reports := s.fill("reports")
 	s.OK(client.Queue("backlog").Set(s.ctx, conclave.RetainDone(time.Second)))
-	for i := range 4 {
-		if _, err := client.Put(s.ctx, fmt.Sprint(i), string(noise(backlogBodyBytes))); !errors.Is(err, conclave.ErrQuotaExceeded) {
-			s.OK(err)
-		}
-	}
+	must(s.root.SetQuota(s.ctx, "reports", conclave.QuotaChange{MaxBytes: new(int64(backlogQuota * 3 / 4))}))
 	s.sleep(5 * time.Second)
 	s.drain(client, reports, func(ctx context.Context, job *conclave.Job) error {
 		return job.Ack(ctx, conclave.WithResult([]byte("ok")))
