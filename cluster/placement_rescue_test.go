@@ -34,6 +34,7 @@ func TestForceWhileOthersServeAShard(t *testing.T) {
 		t.Fatalf("--force-new-cluster beside a working shard: %v", err)
 	}
 	with[1].kill()
+	a.rearm()
 	r.startAll(a)
 	a.wantValue("k", "v", api.ReadOptions{})
 }

@@ -110,8 +110,9 @@ func TestCertificates(t *testing.T) {
 
 	m := &matrix{site: s}
 	at := []target{{"default", "b/a"}}
-	m.each(firstRows(native), []door{{"Connect", at, (*site).connect, all}, {"the pipeline", at, (*site).pipeline, unary}})
+	// etcd's snapshot is rejected once there are jobs.
 	m.each(firstRows(etcds), []door{{"gRPC", at, (*site).grpc, all}, {"Connect", at, (*site).connect, unary}})
+	m.each(firstRows(native), []door{{"Connect", at, (*site).connect, all}, {"the pipeline", at, (*site).pipeline, unary}})
 	// The gateway does not pass certificates on.
 	for _, who := range s.identities {
 		who.user = false

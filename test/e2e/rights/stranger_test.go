@@ -157,13 +157,15 @@ func requestFor(method protoreflect.MethodDescriptor, namespace string) string {
 	}
 	set("namespace", protoreflect.StringKind, namespace)
 	for _, name := range []protoreflect.Name{"name", "key", "queue", "service"} {
-		set(name, protoreflect.StringKind, "x")
+		if !strings.HasPrefix(string(method.Name()), "List") || name != "name" { // there it is a filter
+			set(name, protoreflect.StringKind, "x")
+		}
 	}
 	set("key", protoreflect.BytesKind, []byte{0})
 	set("range_end", protoreflect.BytesKind, []byte{0})
 	set("shard_id", protoreflect.Uint64Kind, uint64(2))
 	if span := fields.ByName("span"); span != nil {
-		_ = protojson.Unmarshal([]byte(`{"prefix":"/"}`), request.ProtoReflect().Mutable(span).Message().Interface())
+		_ = protojson.Unmarshal([]byte(`{"key":"/","prefix":true}`), request.ProtoReflect().Mutable(span).Message().Interface()) // the test checks its effect
 	}
 	return protojson.Format(request)
 }
