@@ -15,6 +15,9 @@ import (
 // odd size, so it identifies the reads for such messages.
 const ReplicateBytes = 4<<20 - 1
 
+// messagesPerStep makes the messages smaller under a low memory limit, which the follower probably has too.
+const messagesPerStep = 16
+
 // step has the reads of one step of a worker, during which none of its logs is written.
 type step struct {
 	// replicated is the size of the entries that were read for followers.
@@ -47,11 +50,17 @@ func (s *store) IterateEntries(entries []pb.Entry, size, shard, replica, low, hi
 	if last := current.lookup.Load(); forTerm && last != nil && last.replica == log && last.entry.Index == low {
 		return append(entries, last.entry), size + uint64(last.entry.SizeUpperLimit()), nil
 	}
-	found, total, err := s.ILogDB.IterateEntries(entries, size, shard, replica, low, high, maxSize)
+	limit := maxSize
+	if maxSize == ReplicateBytes && s.stepBytes > 0 {
+		limit = min(limit, s.stepBytes/messagesPerStep)
+	}
+	found, total, err := s.ILogDB.IterateEntries(entries, size, shard, replica, low, high, limit)
 	switch {
 	case err != nil || len(found) == len(entries):
 	case maxSize == ReplicateBytes:
-		current.replicated.Add(total - size)
+		if current.replicated.Add(total - size); total > limit {
+			total = max(total, maxSize+1) // as above
+		}
 	case forTerm:
 		current.lookup.Store(&lookup{log, found[len(found)-1]})
 	}

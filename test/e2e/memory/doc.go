@@ -1,0 +1,2 @@
+// Package memory tests nodes whose memory a control group limits. It needs root.
+package memory
