@@ -41,7 +41,7 @@ func (c *Cluster) damage() (all []Damage) {
 
 // admitSnapshot reports whether a snapshot fits on the disk. If not, the damaged files yield to the leader's next attempt.
 func (c *Cluster) admitSnapshot(shard uint64, from string) bool {
-	fits, err := c.disk.AdmitSnapshot(c.life.running, shard, from)
+	fits, err := c.disk.AdmitSnapshot(c.life.running, shard, from, c.fitness.SnapshotReserve)
 	if err == nil && !fits {
 		c.repairer.FreeSpace()
 	}

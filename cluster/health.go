@@ -38,10 +38,10 @@ func (c *Cluster) Condition() condition.Condition { return c.fitness.Condition()
 
 // Conditions returns the condition of each reachable member that is unwell, without asking them.
 func (c *Cluster) Conditions() map[string]condition.Condition {
-	all := map[string]condition.Condition{c.id.Name: c.Condition()}
+	all := map[string]condition.Condition{c.id.Name: api.ConditionOf(c.report())}
 	for _, r := range c.peers.Reports() {
 		if r.Node != c.id.Name && r.Current(peers.ReportLasts) {
-			all[r.Node] = peers.Condition(r.Status)
+			all[r.Node] = api.ConditionOf(r.Status)
 		}
 	}
 	maps.DeleteFunc(all, func(_ string, c condition.Condition) bool { return c == condition.Well })

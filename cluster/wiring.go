@@ -68,6 +68,7 @@ func (c *Cluster) assemble(tolerate bool) {
 	c.leadership = leadership.New(c.replicas, c.catalog, c.peers, c.locator)
 	c.fitness = fitness.New(fitness.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Leadership: c.leadership, Disk: c.disk.Last, Log: cfg.Log,
+		MissingForSnapshot: c.disk.MissingForSnapshot,
 	})
 	c.gate = admission.New(admission.Options{
 		Name: cfg.Name, MemoryLimit: cfg.StateMemory, MemoryUsed: c.replicas.StateMemory, MostMemory: c.MostMemory,
@@ -129,6 +130,7 @@ func (c *Cluster) transportConfig(self transport.Hello, registry *transport.Regi
 		Admit:                  c.catalog.Admit,
 		Vouch:                  c.catalog.VerifyNode,
 		Dial:                   func(ctx context.Context, address string) (net.Conn, error) { return c.client.Connect(ctx, address) },
+		OnFormer:               c.registrar.NoteFormer,
 		OnRefused:              c.registrar.RejectedBy,
 		OnDisconnected:         c.failover.Disconnected,
 		AcceptSnapshot:         c.replicas.Runs,

@@ -166,7 +166,7 @@ type MemberView struct {
 	// They are nil without a known limit.
 	AvailableMemory, AvailableDisk *int64
 	// Condition is empty if the member is well. Otherwise it is slow ("slow_disk", "slow_cpu", "slow_network"),
-	// or has stepped aside ("stale", "low_disk").
+	// has stepped aside ("stale", "low_disk"), or cannot confirm that it is current ("unconfirmed").
 	Condition string
 	// LearnerLag is an age such that a learner has every write that was acknowledged earlier. It is 0 if unknown.
 	LearnerLag time.Duration

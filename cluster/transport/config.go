@@ -25,6 +25,8 @@ type Config struct {
 	// may come back; they are told to wait, because a refusal could stop them. Nor does a refusal
 	// by them count.
 	Former uint64
+	// OnFormer, unless it is nil, is called when one of them connects. It must return at once.
+	OnFormer func(peer Hello)
 
 	// Registry has the names and addresses of the other nodes. Required; it must also
 	// be set as NodeHostConfig.Expert.NodeRegistryFactory.

@@ -49,6 +49,8 @@ func (t *Transport) accept(conn net.Conn) (Hello, error) {
 	v, reason := t.judge(peer)
 	if err := t.vouch(conn, peer.Name); err != nil {
 		v, reason = notNow, err.Error()
+	} else if t.former(peer) && t.cfg.OnFormer != nil {
+		t.cfg.OnFormer(peer)
 	}
 	if v == accepted && !t.enroll(peer.Name) {
 		v, reason = notNow, "too many connections from this peer"

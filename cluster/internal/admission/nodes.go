@@ -91,7 +91,7 @@ func (g *Gate) atLimit(shard uint64, namespace uint32) bool {
 // binding reports whether a status is a current one of another node that votes. A node that is aside applies
 // no deletes, so its alarms would never end.
 func (g *Gate) binding(r peers.NodeStatus) bool {
-	return r.Node != g.opts.Name && r.Current(peers.ReportLasts) && !peers.Condition(r.Status).Aside() &&
+	return r.Node != g.opts.Name && r.Current(peers.ReportLasts) && api.Counts(r.Status) &&
 		(g.opts.Learner == nil || !g.opts.Learner(r.Node))
 }
 

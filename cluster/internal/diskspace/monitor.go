@@ -69,6 +69,7 @@ type Monitor struct {
 	last     atomic.Pointer[Measurement]
 	state    atomic.Int64
 	reserves atomic.Pointer[map[string]int64]
+	rejected atomic.Pointer[rejectedSnapshot]
 	// overQuota and quotaLevel are updated while measuring is held.
 	overQuota           atomic.Bool
 	quotaLevel          atomic.Int32

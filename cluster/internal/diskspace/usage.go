@@ -13,6 +13,10 @@ type Usage struct {
 	Free, Least int64
 	// LogFull reports whether the disk of the Raft log has too little, if it is another one.
 	LogFull bool
+	// LowDir is the directory of that log if so, and otherwise the data directory. lowFree and lowLeast
+	// are those of its disk.
+	LowDir            string
+	lowFree, lowLeast int64
 	// OverQuota reports whether the state is larger than it may be.
 	OverQuota bool
 	// Short reports whether this node has too little, or is over its quota.
@@ -42,6 +46,13 @@ type Measurement struct {
 	// lacked is when it last had too little.
 	lacked time.Time
 	quota  quotaLevel
+}
+
+// Missing returns how many more bytes the disk of LowDir needs, so that the node catches up with a state of some
+// size and is then no longer short. Besides the old state, the disk holds a snapshot or the log, and the new state.
+func (m *Measurement) Missing(state int64) int64 {
+	const slack = 32 << 20
+	return max(0, m.lowLeast+m.lowLeast/2+2*state+slack-m.lowFree)
 }
 
 // quotaLevel is how much of its quota the state takes.

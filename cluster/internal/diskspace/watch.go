@@ -69,7 +69,10 @@ func (m *Monitor) checkDisk(ctx context.Context) error {
 		own.Free = max(0, own.Free-m.pending()) // more may be waiting than fits
 	}
 	logFree, logLeast, apart := m.logSpace()
-	own.LogFull = apart && logFree < logLeast
+	own.LowDir, own.lowFree, own.lowLeast = string(m.opts.Dir), own.Free, own.Least
+	if own.LogFull = apart && logFree < logLeast; own.LogFull {
+		own.LowDir, own.lowFree, own.lowLeast = m.opts.WALDir, logFree, logLeast
+	}
 	own.OverQuota = m.overQuota.Load()
 	m.record(ctx, own)
 	reserves := make(map[string]int64)

@@ -39,7 +39,7 @@ func newIntake(log zerolog.Logger) intake {
 }
 
 func (in *intake) next(replicas *replica.Host, disk *diskspace.Measurement, v verdict, stale bool) {
-	if v.condition != condition.LowDisk {
+	if v.condition != condition.LowDisk || !disk.LowOnDisk {
 		in.exhausted = 0
 	} else if disk.ReserveUsed || in.exhausted > 0 {
 		in.exhausted++

@@ -23,6 +23,14 @@ const (
 	// maxRecoverySteps (8 minutes), until the node has been well for that long.
 	recoverySteps    = 120
 	maxRecoverySteps = 16 * recoverySteps
+
+	// A timer that is late by frozen shows a pause that costs an election. Two within freezeSteps (a minute)
+	// count as a lasting delay.
+	frozen      = time.Second
+	freezeSteps = 240
+
+	// hung is how long a write to a disk that hangs has lasted.
+	hung = 3 * time.Second
 )
 
 // voter is another voter that has a current report and is not aside.
@@ -43,6 +51,8 @@ type observation struct {
 	// stale is set if a replica is stale, and a quorum of its shard is not.
 	stale   bool
 	lowDisk bool
+	// noSnapshot is set if the disk cannot hold the snapshot that a replica needs.
+	noSnapshot bool
 	// spared is set if each of the node's shards has a quorum without it. With roomy, those also have ample disk space.
 	spared, roomy bool
 }
@@ -56,6 +66,8 @@ type verdict struct {
 	excused bool
 	// needed is set if one of its shards has no quorum without it.
 	needed bool
+	// asideSince is when the node stepped aside, if it is aside.
+	asideSince time.Time
 }
 
 // judge turns observations into verdicts.
@@ -67,12 +79,20 @@ type judge struct {
 	// recovery is the number of steps for which the node must be fast again, and well the step since which it is well.
 	recovery, well int
 	lowDisk        bool
+	// freezes has the steps of the last two freezes, the earlier first; 0 is none.
+	freezes [2]int
 }
 
 func (j *judge) next(o observation) (v verdict) {
 	j.writes[j.steps%meanSteps], j.lates[j.steps%meanSteps] = o.write, o.late
 	j.steps++
 	write, late := mean(j.writes[:]), mean(j.lates[:])
+	if o.late >= frozen {
+		j.freezes = [2]int{j.freezes[1], j.steps}
+	}
+	if j.freezes[0] > 0 && j.steps-j.freezes[0] < freezeSteps {
+		late = max(late, frozen/4)
+	}
 	v.delay, v.cost = write+late, write+late
 	if !o.learner {
 		v.cost = max(v.delay, nth(o.others, o.quorum-1, func(other voter) time.Duration { return other.path }))
@@ -90,12 +110,13 @@ func (j *judge) next(o observation) (v verdict) {
 		}
 		return other.cost
 	})))
-	j.stale.set(o.stale, staleSteps, staleSteps)
+	// The replicas of idle shards stay current without their disk, but would fail at the next write.
+	j.stale.set(o.stale || j.slow.on && o.spared && o.write >= hung, staleSteps, staleSteps)
 
 	// A node that has dropped entries may lack the disk space for them, so it stays aside while the others can do without it.
 	v.excused, v.needed = o.roomy || j.lowDisk && o.spared, !o.spared
 	switch j.lowDisk = o.lowDisk && v.excused; {
-	case j.lowDisk:
+	case j.lowDisk, j.stale.on && o.noSnapshot:
 		v.condition = condition.LowDisk
 	case j.stale.on:
 		v.condition = condition.Stale

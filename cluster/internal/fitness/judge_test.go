@@ -25,6 +25,7 @@ func (o observation) with(change func(*observation)) observation {
 }
 
 func slowDisk(o *observation) { o.write = 300 * ms }
+func hungDisk(o *observation) { o.write = time.Minute }
 func slowCPU(o *observation)  { o.late = 60 * ms }
 func lowDisk(o *observation)  { o.lowDisk = true }
 
@@ -38,13 +39,15 @@ func (j *judge) during(d time.Duration, o observation) (c condition.Condition) {
 
 // Guarantee N1.
 func TestConditions(t *testing.T) {
-	recovering := voter{path: 2 * ms, cost: 2 * ms, slow: true}
+	recovering, stuck := voter{path: 2 * ms, cost: 2 * ms, slow: true}, voter{path: time.Minute, cost: time.Minute}
 	for name, test := range map[string]struct {
 		observation
 		want condition.Condition
 	}{
 		"healthy":                        {among(fast, fast), condition.Well},
 		"slow disk":                      {among(fast, fast).with(slowDisk), condition.SlowDisk},
+		"hung disk, and no writes":       {among(fast, fast).with(hungDisk), condition.Stale},
+		"all disks hung":                 {among(stuck, stuck).with(hungDisk), condition.Well},
 		"slow CPU":                       {among(fast, fast).with(slowCPU), condition.SlowCPU},
 		"slow links":                     {among(far, far), condition.SlowNetwork},
 		"one slow link":                  {among(fast, far), condition.Well},
@@ -103,5 +106,25 @@ func TestFullNodeReturnsOnlyWhenNeeded(t *testing.T) {
 	}
 	if o.spared = false; j.next(o).condition != condition.Well || j.next(o).excused {
 		t.Error("it stays aside although the quorum needs it")
+	}
+}
+
+func TestRepeatedFreezes(t *testing.T) {
+	freeze := func(o *observation) { o.late = 2 * time.Second }
+	for name, test := range map[string]struct {
+		others voter
+		want   condition.Condition
+	}{"one node": {fast, condition.SlowCPU}, "all nodes": {slow, condition.Well}} {
+		var j judge
+		between := among(test.others, test.others)
+		for round := range 10 {
+			j.next(between.with(freeze))
+			if got := j.during(8*time.Second, between); round > 0 && got != test.want {
+				t.Errorf("%s: %q after freeze %d, want %q", name, got, round+1, test.want)
+			}
+		}
+		if got := j.during(2*time.Minute, between); got != condition.Well {
+			t.Errorf("%s: %q after the last freeze", name, got)
+		}
 	}
 }

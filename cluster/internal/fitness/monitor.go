@@ -27,7 +27,9 @@ type Options struct {
 	Peers      *peers.Pool
 	Leadership *leadership.Transfers
 	Disk       func() *diskspace.Measurement
-	Log        zerolog.Logger
+	// MissingForSnapshot returns how many more bytes the disk needs for a snapshot that it has just rejected.
+	MissingForSnapshot func() int64
+	Log                zerolog.Logger
 }
 
 // Monitor is safe for concurrent use.
@@ -61,6 +63,9 @@ func (m *Monitor) Run(ctx context.Context) {
 			return
 		}
 		v := j.next(m.observe(time.Since(due)))
+		if v.asideSince = m.verdict.Load().asideSince; !m.Condition().Aside() {
+			v.asideSince = time.Now()
+		}
 		m.log(m.verdict.Swap(&v).condition, v)
 		if j.steps%confirmSteps == 0 {
 			m.reads.begin(ctx, &work, m.opts.Replicas.All())

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/internal/api/condition"
@@ -26,6 +27,7 @@ func (m *Monitor) observe(late time.Duration) observation {
 	o := observation{
 		write: m.opts.Replicas.LogWriteTime(), late: late, quorum: len(voters)/2 + 1,
 		learner: catalog.IsLearner(m.opts.Catalog.Node(self)), lowDisk: m.opts.Disk().LowOnDisk, spared: true, roomy: true,
+		noSnapshot: m.opts.MissingForSnapshot() > 0,
 	}
 	reports := m.present()
 	for _, name := range voters {
@@ -52,7 +54,7 @@ func (m *Monitor) observe(late time.Duration) observation {
 func (m *Monitor) present() map[string]*peerv1.StatusResponse {
 	reports := make(map[string]*peerv1.StatusResponse)
 	for _, r := range m.opts.Peers.Reports() {
-		if r.Node != m.opts.Catalog.Identity().Name && r.Current(reportLasts) && !peers.Condition(r.Status).Aside() {
+		if r.Node != m.opts.Catalog.Identity().Name && r.Current(reportLasts) && api.Counts(r.Status) {
 			reports[r.Node] = r.Status
 		}
 	}
@@ -69,7 +71,7 @@ func (m *Monitor) working(shard uint64, reports map[string]*peerv1.StatusRespons
 		}
 		voters++
 		status := reports[r.GetNode()]
-		if s := peers.ShardOf(status, shard); s != nil && (mayBeStale || !s.GetStale()) {
+		if api.CountsIn(status, shard) || mayBeStale && peers.ShardOf(status, shard) != nil {
 			working = append(working, status)
 		}
 	}
@@ -90,10 +92,39 @@ func (m *Monitor) Report() *peerv1.Fitness {
 		}
 	}
 	report := &peerv1.Fitness{Condition: string(v.condition), DelayUs: v.delay.Microseconds(), CostUs: v.cost.Microseconds(), RoundTripsUs: roundTrips}
+	if v.condition.Aside() {
+		report.AsideMs = max(1, time.Since(v.asideSince).Milliseconds())
+	}
+	if v.condition == condition.LowDisk {
+		disk := m.opts.Disk()
+		report.LowDir, report.MissingBytes = disk.LowDir, max(disk.Missing(m.largestState()), m.opts.MissingForSnapshot())
+	}
 	if lag, known := m.Lag(); known {
 		report.LagUs = new(lag.Microseconds())
 	}
 	return report
+}
+
+// largestState returns the size that this node's replicas have once they have caught up.
+func (m *Monitor) largestState() (total int64) {
+	reports := m.opts.Peers.Reports()
+	for _, r := range m.opts.Replicas.All() {
+		largest := int64(0)
+		for _, report := range reports {
+			largest = max(largest, peers.ShardOf(report.Status, r.Shard()).GetStateBytes())
+		}
+		total += largest
+	}
+	return total
+}
+
+// SnapshotReserve returns the disk space that a snapshot must leave free, given the minimum. A node that
+// a quorum needs may use almost all of that.
+func (m *Monitor) SnapshotReserve(least int64) int64 {
+	if m.verdict.Load().needed {
+		return min(least, lastReserve)
+	}
+	return least
 }
 
 // Condition returns this node's condition.

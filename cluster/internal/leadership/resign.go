@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/conclavehq/conclave/cluster/api"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -70,7 +69,7 @@ func (t *Transfers) successors(ctx context.Context, s *replica.Replica) []*logv1
 				lag[name], nodes = (own-min(own, theirs.Applied))/smallLag, append(nodes, node)
 			}
 		}
-		if peers.Condition(t.peers.Reports().Of(name).Status) != condition.Well {
+		if api.ConditionOf(t.peers.Reports().Of(name).Status) != condition.Well {
 			lag[name] = math.MaxUint64
 		}
 	}

@@ -35,7 +35,7 @@ func (c *Controller) MayRemove(ctx context.Context, s *replica.Replica, name str
 	for _, other := range others {
 		asking.Go(func() {
 			voter := c.catalog.NameOf(other)
-			works := c.follows(ctx, voter, s)
+			works := c.follows(ctx, voter, s) && c.counts(voter, s)
 			mu.Lock()
 			defer mu.Unlock()
 			if works {
@@ -59,7 +59,7 @@ func (c *Controller) MayRemove(ctx context.Context, s *replica.Replica, name str
 	slices.Sort(silent)
 	next := "start " + name + " with its data"
 	if len(silent) > 0 {
-		next = "first start or replace " + strings.Join(silent, ", ") + " (`conclave member replace " + silent[0] + "`)"
+		next = "first start, repair or replace " + strings.Join(silent, ", ") + " (`conclave member replace " + silent[0] + "`)"
 	}
 	return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q cannot be removed: of the %d other voting members, %d are running, which is not a quorum; %s",
 		name, len(others), len(running), next)
@@ -86,6 +86,11 @@ func (c *Controller) follows(ctx context.Context, name string, s *replica.Replic
 			return false
 		}
 	}
+}
+
+// counts reports whether a node that follows also counts. One whose disk hangs still remembers its leader.
+func (c *Controller) counts(name string, s *replica.Replica) bool {
+	return name == c.self || api.CountsIn(c.peers.Reports().Of(name).Status, s.Shard())
 }
 
 // mayReplace returns an error if a node cannot be replaced safely. node is its record, nil if it

@@ -182,4 +182,9 @@ func (st *state) hasSpareNode(s *shard) bool {
 
 func lostReason(r *replica) string { return fmt.Sprintf("the replica on node %s is lost", r.Node) }
 
-func silentReason(r *replica) string { return fmt.Sprintf("node %s does not respond", r.Node) }
+func silentReason(r *replica) string {
+	if r.node.Unwell {
+		return fmt.Sprintf("node %s has stepped aside, or does not respond", r.Node)
+	}
+	return fmt.Sprintf("node %s does not respond", r.Node)
+}

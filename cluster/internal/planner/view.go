@@ -25,7 +25,7 @@ type Node struct {
 	// Draining is set if its replicas must move. If Removing is set too, a replica for which there
 	// is no other node leaves without a replacement.
 	Draining, Removing bool
-	// Silent is how long it has not responded; 0 if it responds.
+	// Silent is how long it has not responded, or has been aside; 0 if it counts.
 	Silent time.Duration
 	Uptime time.Duration
 	// FreeBytes is the disk space that new replicas may use; negative if it is unknown.

@@ -141,6 +141,16 @@ func (r *Registrar) RejectedBy(peer transport.Hello, reason string) {
 	}
 }
 
+// NoteFormer records that a node of the cluster that this one has replaced is running. A member can have
+// the same name by now, so the conflict is listed under another.
+func (r *Registrar) NoteFormer(peer transport.Hello) {
+	conflict := fmt.Sprintf("node %q of the replaced cluster %s is running, so two clusters may grant the same locks: stop and disable all nodes of that cluster",
+		peer.Name, api.FormatID(peer.ClusterID))
+	if _, isNew := r.conflicts.reject("former "+peer.Name, rejection{peer.ClusterID, conflict, time.Now()}); isNew {
+		r.log.Error().Str("peer", peer.Name).Msg(conflict)
+	}
+}
+
 // conclusive reports whether a single rejection, by a peer that has this cluster's ID and that
 // this node admits, proves that this node must not vote (promise S2). The ID does not prove that
 // the two share a history: a cluster that is founded again with the same flags has the same one.

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The log is kept for a replica from when it needs a snapshot until it has caught up, but
+// The log is kept for a replica until it has caught up, but
 // not for a dead one, and not when that takes more room than another snapshot.
 func TestCutsOfTheLog(t *testing.T) {
 	const overhead, first, applied = 100, 5_000, 10_000
@@ -23,7 +23,7 @@ func TestCutsOfTheLog(t *testing.T) {
 		"up to date":                {replica: applied, want: usual},
 		"large entries":             {replica: applied, overhead: applied, bytes: alwaysKept, want: first},
 		"behind by large entries":   {replica: 4_000, overhead: applied, bytes: alwaysKept, want: 4_000},
-		"behind in the log":         {replica: 6_000, want: usual},
+		"behind in the log":         {replica: 6_000, want: 6_000},
 		"rebuilding":                {replica: 10, since: 10, want: 10},
 		"catching up":               {replica: 6_000, since: 10, want: 6_000},
 		"caught up":                 {replica: usual, since: 10, want: usual},

@@ -17,10 +17,14 @@ const (
 	Stale Condition = "stale"
 	// LowDisk is a node that has too little disk space.
 	LowDisk Condition = "low_disk"
+
+	// Unconfirmed is how others see a node that has not stepped aside, but cannot confirm that one of its replicas is
+	// current. It is cut off from that shard's leader, or the shard has no quorum.
+	Unconfirmed Condition = "unconfirmed"
 )
 
 // Aside reports whether the node sends its clients away.
 func (c Condition) Aside() bool { return c == Stale || c == LowDisk }
 
 // Slow reports whether the node is unwell, but serves.
-func (c Condition) Slow() bool { return c != Well && !c.Aside() }
+func (c Condition) Slow() bool { return c == SlowDisk || c == SlowCPU || c == SlowNetwork }

@@ -8,6 +8,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/rs/zerolog"
 
+	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/node"
 )
@@ -23,8 +24,7 @@ func notifySystemd(ctx context.Context, running *node.Node, log zerolog.Logger) 
 			log.Warn().Err(err).Str("state", state).Msg("cannot notify systemd")
 		}
 	}
-	select {
-	case <-running.Ready():
+	if awaitStarted(ctx, running) {
 		tell(daemon.SdNotifyReady)
 		watchdog, err := daemon.SdWatchdogEnabled(false)
 		if err != nil {
@@ -34,11 +34,25 @@ func notifySystemd(ctx context.Context, running *node.Node, log zerolog.Logger) 
 			resetWatchdog(ctx, running, watchdog, log, tell)
 		}
 		<-ctx.Done()
-	case <-ctx.Done():
 	}
 	if !errors.Is(context.Cause(ctx), errNodeEnded) {
 		tell(daemon.SdNotifyStopping)
 	}
+}
+
+// awaitStarted waits until a node is ready, and returns false if ctx is done first. A node that steps aside for its disk
+// at once is not ready until it returns, but has started like one that stepped aside later.
+func awaitStarted(ctx context.Context, running *node.Node) bool {
+	for running.Cluster().Condition() != condition.LowDisk {
+		select {
+		case <-running.Ready():
+			return true
+		case <-ctx.Done():
+			return false
+		case <-time.After(time.Second):
+		}
+	}
+	return true
 }
 
 // resetWatchdog resets a watchdog that waits for the given time, until ctx is done.

@@ -3550,7 +3550,8 @@ type MemberView struct {
 	AvailableMemoryBytes *int64 `protobuf:"varint,6,opt,name=available_memory_bytes,json=availableMemoryBytes,proto3,oneof" json:"available_memory_bytes,omitempty"`
 	AvailableDiskBytes   *int64 `protobuf:"varint,7,opt,name=available_disk_bytes,json=availableDiskBytes,proto3,oneof" json:"available_disk_bytes,omitempty"`
 	// Empty if the member is well. With "slow_disk", "slow_cpu" or "slow_network", it leads no shard. With
-	// "stale" or "low_disk", it has also sent its clients to the other members, and counts as failed.
+	// "stale" or "low_disk", it has also sent its clients to the other members, and counts as failed. With
+	// "unconfirmed", it cannot confirm that one of its replicas is current, and does not count in that shard.
 	Condition string `protobuf:"bytes,8,opt,name=condition,proto3" json:"condition,omitempty"`
 	// A learner has every write that was acknowledged before this age. Absent if that is unknown.
 	LearnerLag    *durationpb.Duration `protobuf:"bytes,9,opt,name=learner_lag,json=learnerLag,proto3" json:"learner_lag,omitempty"`

@@ -1477,7 +1477,12 @@ type Fitness struct {
 	// How long its polls of the other nodes take, by name.
 	RoundTripsUs map[string]int64 `protobuf:"bytes,4,rep,name=round_trips_us,json=roundTripsUs,proto3" json:"round_trips_us,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The node has every write that was acknowledged before this age. Absent if that is unknown.
-	LagUs         *int64 `protobuf:"varint,5,opt,name=lag_us,json=lagUs,proto3,oneof" json:"lag_us,omitempty"`
+	LagUs *int64 `protobuf:"varint,5,opt,name=lag_us,json=lagUs,proto3,oneof" json:"lag_us,omitempty"`
+	// How long the node has been aside.
+	AsideMs int64 `protobuf:"varint,6,opt,name=aside_ms,json=asideMs,proto3" json:"aside_ms,omitempty"`
+	// With the condition low_disk: a directory on the disk that is short, and how many more bytes it needs to return.
+	LowDir        string `protobuf:"bytes,7,opt,name=low_dir,json=lowDir,proto3" json:"low_dir,omitempty"`
+	MissingBytes  int64  `protobuf:"varint,8,opt,name=missing_bytes,json=missingBytes,proto3" json:"missing_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1543,6 +1548,27 @@ func (x *Fitness) GetRoundTripsUs() map[string]int64 {
 func (x *Fitness) GetLagUs() int64 {
 	if x != nil && x.LagUs != nil {
 		return *x.LagUs
+	}
+	return 0
+}
+
+func (x *Fitness) GetAsideMs() int64 {
+	if x != nil {
+		return x.AsideMs
+	}
+	return 0
+}
+
+func (x *Fitness) GetLowDir() string {
+	if x != nil {
+		return x.LowDir
+	}
+	return ""
+}
+
+func (x *Fitness) GetMissingBytes() int64 {
+	if x != nil {
+		return x.MissingBytes
 	}
 	return 0
 }
@@ -2374,13 +2400,16 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x0e\n" +
 	"\f_spare_bytesB\r\n" +
 	"\v_free_bytesB\x11\n" +
-	"\x0f_last_backup_ms\"\x96\x02\n" +
+	"\x0f_last_backup_ms\"\xef\x02\n" +
 	"\aFitness\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\tR\tcondition\x12\x19\n" +
 	"\bdelay_us\x18\x02 \x01(\x03R\adelayUs\x12\x17\n" +
 	"\acost_us\x18\x03 \x01(\x03R\x06costUs\x12Q\n" +
 	"\x0eround_trips_us\x18\x04 \x03(\v2+.conclave.peer.v1.Fitness.RoundTripsUsEntryR\froundTripsUs\x12\x1a\n" +
-	"\x06lag_us\x18\x05 \x01(\x03H\x00R\x05lagUs\x88\x01\x01\x1a?\n" +
+	"\x06lag_us\x18\x05 \x01(\x03H\x00R\x05lagUs\x88\x01\x01\x12\x19\n" +
+	"\baside_ms\x18\x06 \x01(\x03R\aasideMs\x12\x17\n" +
+	"\alow_dir\x18\a \x01(\tR\x06lowDir\x12#\n" +
+	"\rmissing_bytes\x18\b \x01(\x03R\fmissingBytes\x1a?\n" +
 	"\x11RoundTripsUsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\t\n" +

@@ -1,0 +1,31 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/conclavehq/conclave/internal/api/condition"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
+)
+
+// This file is the one place that decides from a member's report whether it counts, or is as good as stopped
+// (promise N1). Admission, leadership, placement, membership and the status all use it.
+
+// Counts reports whether a member works: it has a report, and has not stepped aside.
+func Counts(report *peerv1.StatusResponse) bool {
+	return report != nil && !condition.Condition(report.GetFitness().GetCondition()).Aside()
+}
+
+// CountsIn reports whether a member counts, and has a replica of a shard that can confirm that it is current.
+func CountsIn(report *peerv1.StatusResponse, shard uint64) bool {
+	return Counts(report) && slices.ContainsFunc(report.GetShards(), func(s *peerv1.ShardStatus) bool {
+		return s.GetShardId() == shard && !s.GetStale()
+	})
+}
+
+// ConditionOf returns the condition to show for a member.
+func ConditionOf(report *peerv1.StatusResponse) condition.Condition {
+	if Counts(report) && slices.ContainsFunc(report.GetShards(), (*peerv1.ShardStatus).GetStale) {
+		return condition.Unconfirmed
+	}
+	return condition.Condition(report.GetFitness().GetCondition())
+}
