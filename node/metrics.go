@@ -68,7 +68,7 @@ var (
 	diskLeastDesc = prometheus.NewDesc("conclave_disk_least_bytes",
 		"Minimum free disk space in bytes (--min-free-space). Absent if 0.", nil, nil)
 	unwellDesc = prometheus.NewDesc("conclave_member_unwell",
-		"1 for each reachable node that is slow (slow_disk, slow_cpu, slow_network) or has stepped aside (stale, low_disk). Absent for the others.",
+		"1 for each reachable node that is slow (slow_disk, slow_cpu, slow_network), has stepped aside (stale, low_disk) or cannot confirm that it is current (unconfirmed). Absent for the others.",
 		[]string{"member", "condition"}, nil)
 	lagDesc = prometheus.NewDesc("conclave_learner_lag_seconds",
 		"A learner has every write that was acknowledged before this age. +Inf if that is unknown. Absent on voters.", nil, nil)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
-	"github.com/conclavehq/conclave/internal/api/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/translate"
@@ -70,8 +70,6 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 		backupMs, reported = max(backupMs, m.Status.GetLastBackupMs()), reported && m.Status != nil && m.Status.LastBackupMs != nil
 	}
 	out.LastBackup, out.LastBackupKnown = translate.Timestamp(backupMs), reported
-	var voters, reached int32
-	aside := make(map[string]bool)
 	placement := h.cluster.Placement()
 	out.Warnings = clusterWarnings(members, placement, h.rights.QuotaAlarms(viewer), h.rights.Enabled(), func(m cluster.Member) string {
 		return cluster.MemoryAdvice(h.rights.MemoryUse(ctx, m.Status.GetMostMemory()))
@@ -79,7 +77,7 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	out.Warnings = append(out.Warnings, clientWarnings(h.rights.DueCertificates(viewer))...)
 	for _, m := range members {
 		view := &conclavev1.MemberView{Member: member(m, leader, placement), Shards: translate.Each(m.Shards, shardStatus), FreeBytes: m.FreeBytes}
-		view.Condition, aside[m.Node.GetName()] = string(conditionOf(m)), conditionOf(m).Aside()
+		view.Condition = string(api.ConditionOf(m.Status))
 		view.AvailableMemoryBytes, view.AvailableDiskBytes = available(m)
 		if lag, known := lagOf(m); known && m.Node.GetLearner() {
 			view.LearnerLag = durationpb.New(lag)
@@ -92,35 +90,11 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 				view.Lag = max(view.Lag, newest[shard.Shard]-shard.Applied)
 			}
 		}
-		if out.Members = append(out.Members, view); m.Node.GetLearner() || m.Node.GetStage() == logv1.Node_STAGE_ADDING {
-			continue
-		}
-		if voters++; m.Reachable && !conditionOf(m).Aside() {
-			reached++
-		}
+		out.Members = append(out.Members, view)
 	}
-	spare := reached - (voters/2 + 1)
+	spare := leastSpare(members, status, placement)
 	out.HasQuorum, out.ToleratedFailures = spare >= 0 && len(leaderless(status)) == 0, max(0, spare)
-	quarantined := make(map[uint64]int32) // on nodes that respond
-	for _, d := range status.Damage {
-		if d.Node != "" && d.Shard > systemShard {
-			quarantined[d.Shard]++
-		}
-	}
-	if status.Placed {
-		for _, shard := range placement.Shards {
-			out.ToleratedFailures = min(out.ToleratedFailures, spareVoters(shard, aside))
-		}
-	} else {
-		for _, lost := range quarantined {
-			out.ToleratedFailures = min(out.ToleratedFailures, max(0, spare-lost))
-		}
-	}
 	return out, nil
-}
-
-func conditionOf(m cluster.Member) condition.Condition {
-	return condition.Condition(m.Status.GetFitness().GetCondition())
 }
 
 func lagOf(m cluster.Member) (lag time.Duration, known bool) {
@@ -147,18 +121,41 @@ func available(m cluster.Member) (memory, disk *int64) {
 	return memory, disk
 }
 
-// spareVoters returns how many more voters of a shard may fail without it losing its quorum.
-func spareVoters(shard api.PlacedShard, aside map[string]bool) int32 {
-	var voters, reached int32
-	for _, r := range shard.Replicas {
-		if r.Role != "voting" {
-			continue
-		}
-		if voters++; r.Reachable && !aside[r.Node] {
-			reached++
+// leastSpare returns how many more voters may fail before some shard loses its quorum. It is negative if one has.
+func leastSpare(members []cluster.Member, status cluster.Status, placement api.Placement) int32 {
+	reports, voters := make(map[string]*peerv1.StatusResponse), []string(nil)
+	for _, m := range members {
+		if reports[m.Node.GetName()] = m.Status; !m.Node.GetLearner() && m.Node.GetStage() != logv1.Node_STAGE_ADDING {
+			voters = append(voters, m.Node.GetName())
 		}
 	}
-	return max(0, reached-(voters/2+1))
+	spare := func(shard uint64, voters []string) int32 {
+		count := -len(voters)/2 - 1
+		for _, name := range voters {
+			if api.CountsIn(reports[name], shard) {
+				count++
+			}
+		}
+		return int32(count)
+	}
+	least := spare(systemShard, voters)
+	for _, shard := range placement.Shards {
+		if !status.Placed {
+			least = min(least, spare(shard.ID, voters))
+		} else if !shard.Creating {
+			least = min(least, spare(shard.ID, votersOf(shard)))
+		}
+	}
+	return least
+}
+
+func votersOf(shard api.PlacedShard) (voters []string) {
+	for _, r := range shard.Replicas {
+		if r.Role == "voting" {
+			voters = append(voters, r.Node)
+		}
+	}
+	return voters
 }
 
 func (h *inspectHandler) GetPermissions(ctx context.Context, _ *conclavev1.GetPermissionsRequest) (*conclavev1.GetPermissionsResponse, error) {

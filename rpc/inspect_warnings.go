@@ -24,6 +24,12 @@ const (
 	nearPercent       = 80
 )
 
+// A move is stuck after moveNotice if its target does not count, and after longMove in any case.
+const (
+	moveNotice = 10 * time.Second
+	longMove   = 30 * time.Minute
+)
+
 // lagNotice exceeds the lag of a learner that keeps up, even during an election.
 const lagNotice = 5 * time.Second
 
@@ -33,6 +39,7 @@ var unwell = map[condition.Condition]string{
 	condition.SlowCPU:     "members that wait for a CPU much longer than the others: {}; they give up their shards, so check their CPU limits and other processes",
 	condition.SlowNetwork: "members that are much farther from a quorum than the others: {}; they give up their shards, so check their network unless that is intended",
 	condition.Stale:       "members that have stepped aside because they cannot keep up: {}; check their disks and peer connections, and restart no other node until they return",
+	condition.Unconfirmed: "members that cannot confirm that they are current: {}; check their disks, and their links to each of the other members",
 	condition.LowDisk:     "members that have stepped aside because they are low on disk space: {}; delete other files there or enlarge the disk, and restart no other node until they return",
 }
 
@@ -78,6 +85,11 @@ func clusterWarnings(members []cluster.Member, placement api.Placement, alarms [
 		if shard.Blocked != "" && shard.Leader != "" { // no leader is a problem
 			w.add("the repair or move of shard {} is blocked: "+shard.Blocked, shard.ID)
 		}
+		for _, r := range shard.Replicas {
+			if r.Role == "joining" && !r.Since.IsZero() && time.Since(r.Since) > moveNotice && (!r.Reachable || time.Since(r.Since) > longMove) {
+				w.add("the move of shard {} to "+r.Node+" is stuck: check that node, and `conclave shard list`", shard.ID)
+			}
+		}
 	}
 	for _, alarm := range alarms {
 		if alarm.OverSize {
@@ -100,7 +112,12 @@ func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 	if !m.Reachable {
 		w.add("members that do not respond: {}", name)
 	}
-	if c := conditionOf(m); c != condition.Well && (c != condition.Stale || !m.Node.GetLearner()) {
+	switch c, fitness := api.ConditionOf(status), status.GetFitness(); {
+	case c == condition.Well, m.Node.GetLearner() && (c == condition.Stale || c == condition.Unconfirmed):
+	case fitness.GetMissingBytes() > 0:
+		w.add(fmt.Sprintf("{} has stepped aside because it is low on disk space: free %d MiB on the disk of %s, and restart no other node until it returns",
+			fitness.GetMissingBytes()>>20+1, fitness.GetLowDir()), name)
+	default:
 		w.add(cmp.Or(unwell[c], "members that are unwell: {}"), name)
 	}
 	if m.Node.GetLearner() && (status.GetNoSpace() || status.GetMemoryPressure() != 0) {
@@ -129,7 +146,7 @@ func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 	}
 	limit := status.GetQuotaBytes()
 	switch nearQuota := limit > 0 && state > limit/100*nearPercent; {
-	case status.GetNoSpace(), conditionOf(m).Aside():
+	case status.GetNoSpace(), !api.Counts(status):
 	case nearQuota && status.GetNearNoSpace():
 		w.add("members near their quota: {}; new jobs are rejected, so compact and defragment, purge done jobs, or raise --quota-backend-bytes", name)
 	case nearQuota:

@@ -24,7 +24,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.member }} has stepped aside ({{ $labels.condition }}), and counts as failed."
+          summary: "{{ $labels.member }} counts as failed ({{ $labels.condition }})."
           description: "Free disk space there, or check its disk and peer connections. It returns by itself."
           manual: docs/unwell.md#repair-a-node
       - alert: ConclaveStandbyBehind

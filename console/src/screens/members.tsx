@@ -17,6 +17,7 @@ export const conditions: Record<string, [Tone, string]> = {
   slow_cpu: ["amber", "Slow CPU"],
   slow_network: ["amber", "Slow network"],
   stale: ["red", "Aside: cannot keep up"],
+  unconfirmed: ["red", "Not known to be current"],
   low_disk: ["red", "Aside: low on disk space"],
 };
 

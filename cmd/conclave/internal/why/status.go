@@ -234,12 +234,14 @@ func (m member) describe() string {
 		parts[0] = fmt.Sprintf("learner, at most %.0f s behind", math.Ceil(time.Duration(m.LearnerLag).Seconds()))
 	case m.Condition.Aside():
 		parts[0] = "stepped aside"
+	case m.Condition == condition.Unconfirmed:
+		parts[0] = "not known to be current"
 	case m.IsLeader:
 		parts[0] = "leader"
 	case m.Lag > inSyncLag:
 		parts[0] = fmt.Sprintf("%d entries behind", m.Lag)
 	}
-	if m.Condition != condition.Well {
+	if m.Condition != condition.Well && m.Condition != condition.Unconfirmed {
 		parts = append(parts, output.Printable(strings.ReplaceAll(string(m.Condition), "_", " ")))
 	}
 	if m.Uptime > 0 {
