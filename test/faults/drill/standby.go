@@ -2,7 +2,10 @@ package drill
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
@@ -31,6 +34,14 @@ func standby(s *site) {
 		}
 	}
 	write(30 + s.rand.IntN(30))
+	s.linkTo(learner, link.Rule{Delay: 400 * time.Millisecond})
+	local := s.at(learner)
+	for range 40 { // the metric, unlike a call, does not make the learner catch up
+		write(1 + s.rand.IntN(8))
+		complete := time.Now().Add(-s.lagMetric(learner))
+		has := len(must(local.Range(s.ctx, "ledger/", conclave.WithPrefix(), conclave.Serializable(0))).KVs)
+		s.Require("H1", has == len(acknowledged) || acknowledged[has].After(complete), "the standby lacks write %d, which is older than its lag", has)
+	}
 	s.linkTo(learner, oneOf(s, link.Rule{Cut: true}, link.Rule{Delay: 2 * time.Second}))
 	write(s.rand.IntN(200))
 	asked := time.Now()
@@ -91,4 +102,12 @@ func (s *site) linkTo(n *rig.Node, rule link.Rule) {
 func (s *site) lagOf(n *rig.Node) time.Duration {
 	members := must(s.at(n).ClusterView(s.ctx)).Members
 	return members[slices.IndexFunc(members, func(m conclave.MemberView) bool { return m.Name == n.Name() })].LearnerLag
+}
+
+// lagMetric reads a learner's own metric of its lag.
+func (s *site) lagMetric(n *rig.Node) time.Duration {
+	_, page := s.request(http.MethodGet, n.ClientURL()+"/metrics", "")
+	_, value, _ := strings.Cut(page, "\nconclave_learner_lag_seconds ")
+	value, _, _ = strings.Cut(value, "\n")
+	return time.Duration(min(must(strconv.ParseFloat(value, 64)), time.Hour.Seconds()) * float64(time.Second))
 }

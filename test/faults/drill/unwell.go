@@ -17,6 +17,9 @@ var Unwell = []Drill{
 	{Name: "slow-node", Proves: []string{"N1"}, nodes: 3, run: slowNode},
 	{Name: "full-node", Proves: []string{"N1"}, nodes: 3, run: fullNode},
 	{Name: "hung-node", Proves: []string{"N2"}, nodes: 3, run: hungNode},
+	{Name: "aside-of-three", Proves: []string{"N1"}, nodes: 3, run: asideOfThree},
+	{Name: "aside-of-five", Proves: []string{"N1"}, nodes: 5, run: asideOfFive},
+	{Name: "full-node-returns", Proves: []string{"N1"}, nodes: 3, run: returnOfFullNode},
 	{Name: "crowded-queues", Proves: []string{"N1", "Q5", "Q23", "Q24"}, nodes: 3, run: crowdedQueues},
 }
 
@@ -30,7 +33,7 @@ func slowNode(s *site) {
 }
 
 func fullNode(s *site) {
-	s.launch("--min-free-space", "560MiB") // over a quarter of the disk, and under a third
+	s.launch("--min-free-space", fullMinimum)
 	n := oneOf(s, s.Nodes()...)
 	s.whileUnwell(n, "low_disk", func() func() error {
 		n.Disk().(rig.SimulatedDisk).Crowd()
@@ -48,9 +51,7 @@ func (s *site) whileUnwell(n *rig.Node, condition string, begin func() (cure fun
 	took := s.medianPut()
 	// The nodes' distance makes a put through a follower take twice as long.
 	s.Require("N1", took < 3*healthy+50*time.Millisecond, "a put takes %v beside a node with %s, and took %v before", took, condition, healthy)
-	members := must(s.root.ClusterView(s.ctx)).Members
-	i := slices.IndexFunc(members, func(m conclave.MemberView) bool { return m.Name == n.Name() })
-	got := members[i].Condition
+	got := s.conditionOf(s.root, n)
 	// A disk this slow can also keep a replica from confirming that it is current, which takes precedence.
 	s.Require("N1", got == condition || condition == "slow_disk" && got == "stale", "the condition of %s is %q, want %q", n.Name(), got, condition)
 
