@@ -135,7 +135,17 @@ func (c *peerConn) Close() { c.end() }
 
 // SendMessageBatch sends messages. An error affects only this connection.
 func (c *peerConn) SendMessageBatch(batch pb.MessageBatch) error {
-	return c.send(batchFrame, batch.Size(), batch.MarshalTo)
+	size := batch.Size()
+	if size <= keptBufferLen || len(batch.Requests) == 1 {
+		return c.send(batchFrame, size, batch.MarshalTo)
+	}
+	// The receiver holds a whole frame twice, and may have less memory than this node.
+	first, second, half := batch, batch, len(batch.Requests)/2
+	first.Requests, second.Requests = batch.Requests[:half], batch.Requests[half:]
+	if err := c.SendMessageBatch(first); err != nil {
+		return err
+	}
+	return c.SendMessageBatch(second)
 }
 
 // SendChunk sends a part of a snapshot, subject to the rate limit.
