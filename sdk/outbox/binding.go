@@ -15,6 +15,10 @@ import (
 // the message has the statement that resets it.
 var ErrOrigin = errors.New("outbox: the table belongs to other relays")
 
+// djangoPrefix begins the key if a worker of conclave.django was the first relay. Nobody has chosen that
+// name, so a relay of any name joins those workers.
+const djangoPrefix = relays.Prefix + "django/"
+
 // bind returns the key that all relays of the database share. Relays with different keys would each
 // enqueue the same rows, so the first one records its key in the database. The random part keeps two
 // databases from sharing a key.
@@ -44,9 +48,12 @@ func (t table) bind(ctx context.Context, client *conclave.Client, name string, r
 	case err != nil:
 		return "", fmt.Errorf("outbox: starting the relay (this needs the tables conclave_outbox and conclave_outbox_relay, "+
 			"which `conclave outbox tables --create` creates, and a database of the dialect %q): %w", t.dialect, err)
-	case origin != client.NamespaceAddress() || !strings.HasPrefix(key, prefix):
+	case origin != client.NamespaceAddress() || !strings.HasPrefix(key, prefix) && !strings.HasPrefix(key, djangoPrefix):
 		return "", fmt.Errorf("%w: they use the key %q in %q, and this one has the name %q in %q; "+
 			"once all of them have stopped, run: DELETE FROM conclave_outbox_relay", ErrOrigin, key, origin, name, client.NamespaceAddress())
+	}
+	if _, err := client.Get(ctx, key); errors.Is(err, conclave.ErrPermissionDenied) {
+		return "", fmt.Errorf("outbox: the relays of this table use the key %q: %w", key, err)
 	}
 	return key, nil
 }

@@ -19,6 +19,7 @@ import (
 // A relay enqueues a batch of rows and lists them in a key, in one transaction of Conclave. That transaction
 // requires that the key has not changed since the relay read it, deleted the rows that it listed, and only
 // then selected the batch. So a row is listed until it is gone, and nobody can enqueue it again meanwhile.
+// The worker of conclave.django, in clients/python, follows the same protocol.
 
 const (
 	// checkEvery is how often the relay checks that its connection still leads to a suitable primary.
