@@ -24,7 +24,7 @@ func TestDjangoTasksBackport(t *testing.T) {
 	env := []string{"BACKPORT=" + backport}
 	t.Run("tests", func(t *testing.T) { testTasks(t, postgres, env, "") })
 	t.Run("manual", func(t *testing.T) {
-		followDjangoPage(t, env, strings.NewReplacer("django.tasks", "django_tasks"))
+		followDjangoPage(t, manual.Root(t), env, strings.NewReplacer("django.tasks", "django_tasks"))
 	})
 }
 
@@ -32,7 +32,10 @@ func TestDjangoTasks(t *testing.T) {
 	testtier.Full(t)
 	t.Parallel()
 	env := []string{"SLOW=1", "PATH=" + filepath.Dir(pythonWith(t, "CONCLAVE_TEST_NEWEST_LIBRARIES")) + ":" + os.Getenv("PATH")}
-	t.Run("manual", func(t *testing.T) { followDjangoPage(t, env, strings.NewReplacer()) })
+	t.Run("manual", func(t *testing.T) {
+		manual.EachVersion(t, func(t *testing.T, v manual.Version) { followDjangoPage(t, v.Root, env, strings.NewReplacer()) })
+	})
+	env = append(env, "RELEASED_CLIENT="+launch.Source(t, launch.LastRelease())+"/clients/python/src")
 	for _, s := range servers {
 		t.Run(s.name, func(t *testing.T) { testTasks(t, s, env, pick(s, "", "test_database.py")) })
 	}
@@ -51,10 +54,10 @@ func testTasks(t *testing.T, s *server, env []string, file string) {
 		"python3 -m pytest -q --tb=short -p no:cacheprovider "+cmp.Or(file, "."))
 }
 
-// followDjangoPage switches a new project as the manual says.
-func followDjangoPage(t *testing.T, env []string, imports *strings.Replacer) {
-	dir, steps := t.TempDir(), manual.Blocks(t, djangoPage, "Switch a project", 3)
-	settings := `INSTALLED_APPS += ["shop"]` + "\n" + steps[0] + manual.Blocks(t, djangoPage, "Schedules", 1)[0]
+// followDjangoPage switches a new project as the manual of a checkout says.
+func followDjangoPage(t *testing.T, root string, env []string, imports *strings.Replacer) {
+	dir, steps := t.TempDir(), manual.BlocksIn(t, root, djangoPage, "Switch a project", 3)
+	settings := `INSTALLED_APPS += ["shop"]` + "\n" + steps[0] + manual.BlocksIn(t, root, djangoPage, "Schedules", 1)[0]
 	testkit.Must(t, os.WriteFile(filepath.Join(dir, "steps"), []byte(steps[2]+"python manage.py conclave_schedules\n"), 0o600))
 	out := djangoShell(t, dir, append(env, "SETTINGS="+settings, "TASKS="+imports.Replace(steps[1])), `
 		python -m django startproject site_ . && python manage.py startapp shop

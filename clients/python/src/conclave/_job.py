@@ -82,6 +82,8 @@ class Job(Fenced, Payload):
         self.lane = claimed.get("lane", "")
         self._result: Data | None = None
         self._report = report
+        self._settled = Signal()  # the outcome is reported or discarded
+        self._stored = False  # the cluster has accepted the attempt's success or failure
 
     def progress(self, note: str) -> None:
         """Stores a note, which the console and `Queue.get` show. It is cut to 1,024 printable bytes."""
@@ -171,7 +173,7 @@ class Run:
         self._confirm_at = now() + _CONFIRM_AFTER if unconfirmed else math.inf
         self._failure: BaseException | None = None
         self._unrunnable: Exception | None = None
-        self._settled = Signal()  # the outcome is reported or discarded
+        self._settled = self._job._settled
         lease.core.delay_close(self._settled)  # revoking the session would cost the job an attempt
 
     def supervise(self, worker: Owner, ack: AckAndClaim) -> None:
@@ -303,6 +305,7 @@ class Run:
             if ack is None or not ack(request):
                 with interrupted_by(self._lease.ended):
                     call(self._lease.core, method, request, math.inf)
+            self._job._stored = "notFailed" not in fields
         except Error as error:
             log.warning("cannot record the outcome of %s, so it may run again: %s", key, error)
         finally:

@@ -40,6 +40,10 @@ class Handlers:
         for number in self.removed:
             signal.signal(number, self._previous[number])
 
+    def uninstall(self) -> None:
+        _installed.remove(self)
+        self._remove()
+
     def reinstall(self) -> None:
         """Undoes the removal, except where the child has its own handler."""
         try:

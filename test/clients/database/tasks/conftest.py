@@ -4,14 +4,57 @@ import json
 import os
 import subprocess
 import sys
+import time
+from contextlib import ExitStack
 
 import django
 import pytest
+from django.conf import settings
+from django.core.management import call_command
+from django.db import connection
+from django.test import override_settings
 
 os.environ["DJANGO_SETTINGS_MODULE"] = "settings"
 django.setup()
 
 pytest_plugins = ["conclave.pytest_plugin"]
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _tables():
+    call_command("migrate", verbosity=0)
+
+
+@pytest.fixture(autouse=True)
+def _empty_outbox():
+    with connection.cursor() as cursor:
+        for table in ("conclave_outbox", "conclave_outbox_relay", "conclave_outbox_relayed"):
+            cursor.execute(f"DELETE FROM {table}")
+
+
+@pytest.fixture
+def options():
+    """Changes the backend's options in this process."""
+    with ExitStack() as stack:
+
+        def change(**changed):
+            default = settings.TASKS["default"]
+            tasks = {"default": default | {"OPTIONS": default["OPTIONS"] | changed}}
+            stack.enter_context(override_settings(TASKS=tasks))
+
+        yield change
+
+
+@pytest.fixture
+def eventually():
+    def wait(condition):
+        deadline = time.monotonic() + 60
+        while not (value := condition()):
+            assert time.monotonic() < deadline
+            time.sleep(0.02)
+        return value
+
+    return wait
 
 
 def _environment(variables):

@@ -20,14 +20,14 @@ DATABASES = {
         "PORT": _url.port,
         "USER": _url.username,
         "CONN_MAX_AGE": 600,
-        "CONN_HEALTH_CHECKS": True,
     }
+    | json.loads(os.environ.get("DATABASE", "{}"))
 }
 DATABASES["other"] = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
 INSTALLED_APPS = ["shop"] if find_spec("django.tasks") else ["shop", "django_tasks"]
 if "NO_APP" not in os.environ:
     INSTALLED_APPS += ["conclave.django"]
-ROOT_URLCONF = "shop.urls"
+ROOT_URLCONF = os.environ.get("URLCONF", "shop.urls")
 TIME_ZONE = "Europe/Berlin"
 USE_TZ = "NAIVE" not in os.environ
 LOGGING = {
@@ -42,6 +42,7 @@ _options = {
         "shop.tasks.flaky": {"max_attempts": 3, "backoff": 0.001},
         "shop.tasks.unstorable": {"max_attempts": 3, "backoff": 0.001},
         "shop.tasks.limited": {"job_timeout": 0.2},
+        "shop.tasks.overrun": {"job_timeout": 1, "max_attempts": 2, "backoff": 0.3},
     },
 }
 TASKS = {
@@ -52,3 +53,5 @@ TASKS = {
     }
 }
 TASKS["default"] |= json.loads(os.environ.get("ENTRY", "{}"))
+if "SECOND" in os.environ:
+    TASKS["second"] = {"BACKEND": "conclave.django.Backend", "OPTIONS": json.loads(os.environ["SECOND"])}

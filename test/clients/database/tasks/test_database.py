@@ -1,26 +1,67 @@
-"""Transactions, the outbox and the migration, with a database server."""
+"""Transactions, the outbox and the migrations, on each database server."""
 
+import json
 import os
+import signal
 import subprocess
+import time
+import unittest
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from unittest import mock
 
 import pytest
-from django.conf import settings
 from django.core.management import call_command
-from django.db import connection, transaction
-from django.test import TestCase, override_settings
+from django.core.signals import request_finished, request_started
+from django.db import connection, connections, transaction
+from django.test import TestCase
+from django.utils import timezone
 from shop import tasks
 from shop.framework import exceptions, task_backends
 
 import conclave.django
+import conclave.testing
+from conclave import api
+from conclave.django._table import Table
+
+InvalidTask = getattr(exceptions, "InvalidTask", None) or exceptions.InvalidTaskError
+postgres_only = pytest.mark.skipif(connection.vendor != "postgresql", reason="it uses PostgreSQL's functions")
+slow = pytest.mark.skipif(not os.environ.get("SLOW"), reason="it is slow")
 
 
 @pytest.fixture
 def outbox(conclave_sandbox):
-    call_command("migrate", verbosity=0)
-    default = settings.TASKS["default"]
-    with override_settings(TASKS={"default": default | {"OPTIONS": default["OPTIONS"] | {"OUTBOX": True}}}):
-        yield lambda: conclave_sandbox.drain_outbox(os.environ["DATABASE_URL"])
+    return lambda: conclave_sandbox.drain_outbox(os.environ["DATABASE_URL"])
+
+
+@pytest.fixture
+def production(conclave_sandbox):
+    """The variables of a namespace that is no sandbox, and a client of it."""
+    name = f"shop-{uuid.uuid4().hex}"
+    conclave_sandbox.client.call(api.CREATE_NAMESPACE, {"name": name})
+    with conclave.Client(namespace=name) as client:
+        yield {"CONCLAVE_NAMESPACE": name}, client
+
+
+def sql(text, *values):
+    with connection.cursor() as cursor:
+        cursor.execute(text, values or None)
+        return list(cursor.fetchall()) if cursor.description else None
+
+
+def rows(table="conclave_outbox"):
+    return sql(f"SELECT count(*) FROM {table}")[0][0]
+
+
+def cli(*arguments, **variables):
+    command = [os.environ["CONCLAVE_TEST_BINARY"], *arguments]
+    return subprocess.check_output(command, env=os.environ | variables, text=True, timeout=60)
+
+
+def batch():
+    call_command("conclave_worker", "--batch")
 
 
 def test_the_migration_equals_the_command_and_adopts_its_tables(manage):
@@ -34,7 +75,31 @@ def test_the_migration_equals_the_command_and_adopts_its_tables(manage):
         assert {"conclave_fence", "conclave_outbox"} <= set(connection.introspection.table_names())
 
 
-def test_a_task_is_sent_at_the_commit(conclave_sandbox):
+@pytest.mark.skipif("RELEASED_CLIENT" not in os.environ, reason="it needs the last release")
+def test_the_tables_and_rows_of_the_last_release(conclave_sandbox, manage):
+    sql("DROP TABLE conclave_outbox, conclave_outbox_relay, conclave_outbox_relayed, django_migrations")
+    released = {"PYTHONPATH": os.environ["RELEASED_CLIENT"], "OPTIONS": {"OUTBOX": True}}
+    manage("migrate", **released)
+    id = manage("shell", "-v0", "-c", "from shop.tasks import echo; print(echo.enqueue(7).id)", **released)
+    call_command("migrate", verbosity=0)
+    batch()
+    assert tasks.echo.get_result(id.strip()).return_value == 7
+
+
+@postgres_only
+def test_migrate_needs_no_rights_on_existing_tables(manage):
+    role = f"web_{uuid.uuid4().hex}"
+    sql(f"CREATE ROLE {role} LOGIN; GRANT ALL ON ALL TABLES IN SCHEMA public TO {role}")
+    sql("DROP INDEX conclave_outbox_id; DELETE FROM django_migrations")
+    try:
+        assert "CREATE INDEX conclave_outbox_id" in manage("migrate", DATABASE={"USER": role})
+    finally:
+        sql(f"DELETE FROM django_migrations; DROP OWNED BY {role}; DROP ROLE {role}")
+        call_command("migrate", verbosity=0)
+
+
+def test_without_the_outbox_a_task_is_sent_at_the_commit(conclave_sandbox, options):
+    options(OUTBOX=False)
     with pytest.raises(KeyError), transaction.atomic():
         tasks.echo.enqueue("rolled back")
         raise KeyError
@@ -51,6 +116,13 @@ def test_a_task_is_sent_at_the_commit(conclave_sandbox):
         tasks.echo.enqueue("in a test that rolls back")
         transaction.set_rollback(True)
     assert conclave_sandbox.client.queue("default").stats().ready == 2
+
+    transaction.set_autocommit(False)
+    try:
+        with pytest.raises(InvalidTask, match="autocommit"):
+            tasks.echo.enqueue()
+    finally:
+        transaction.set_autocommit(True)
 
 
 def test_the_outbox_needs_no_cluster_to_enqueue(outbox, monkeypatch):
@@ -80,11 +152,239 @@ def test_a_result_exists_while_the_relay_moves_it(outbox):
     assert moved == [1]
 
 
-@pytest.mark.skipif(connection.vendor != "postgresql", reason="it uses PostgreSQL's functions")
-def test_a_worker_keeps_its_connection_until_it_breaks(conclave_sandbox, start_worker, end):
-    start_worker("--queue-name", "default")
-    pid = end(tasks.backend_pid.enqueue()).return_value
-    assert end(tasks.backend_pid.enqueue()).return_value == pid
-    with connection.cursor() as cursor:
-        cursor.execute("SELECT pg_terminate_backend(%s, 10000)", [pid])
-    assert end(tasks.backend_pid.enqueue()).return_value != pid
+def test_a_result_is_found_by_an_index(conclave_sandbox):
+    with transaction.atomic():
+        results, queries = [tasks.echo.enqueue(n) for n in range(1000)], []
+    sql("ANALYZE conclave_outbox" if connection.vendor == "postgresql" else "ANALYZE TABLE conclave_outbox")
+
+    def record(execute, text, values, *arguments):
+        queries.append((text, values))
+        return execute(text, values, *arguments)
+
+    with connection.execute_wrapper(record):
+        assert tasks.echo.get_result(results[7].id).args == [7]
+    [(text, values)] = queries
+    assert "conclave_outbox_id" in str(sql(f"EXPLAIN {text}", *values))
+
+
+def test_the_worker_alone_runs_what_was_committed_in_an_outage(conclave_sandbox, start_worker, end, tmp_path):
+    path, server = tmp_path / "ran", conclave_sandbox.server._process
+    server.send_signal(signal.SIGSTOP)
+    try:
+        start_worker()
+        with pytest.raises(KeyError), transaction.atomic():
+            tasks.append.enqueue(str(path), "rolled back")
+            raise KeyError
+        with transaction.atomic():
+            large = [tasks.append.enqueue(os.devnull, "x" * 600_000) for _ in range(3)]
+            result = tasks.append.enqueue(str(path), "committed")
+    finally:
+        server.send_signal(signal.SIGCONT)
+    assert {end(each).status for each in (*large, result)} == {"SUCCESSFUL"}
+    assert path.read_text() == "committed"
+
+
+@pytest.mark.parametrize("first", ["worker", pytest.param("relay", marks=slow)])
+def test_workers_and_a_relay_enqueue_each_task_once(production, start_worker, eventually, tmp_path, first):
+    (variables, client), path = production, tmp_path / "ran"
+    command = [os.environ["CONCLAVE_TEST_BINARY"], "outbox", "relay", "--name", "billing"]
+    starts = [
+        lambda: start_worker("--queue-name", "default", **variables),
+        lambda: subprocess.Popen(command, env=os.environ | variables),
+    ][:: 1 if first == "worker" else -1]
+    running = [starts[0]()]
+    try:
+        eventually(lambda: rows("conclave_outbox_relay"))
+        running += [starts[1](), start_worker("--queue-name", "default", **variables)]
+        eventually(lambda: sum("/status/" in each.key for each in client.range("outbox/")) == 3)
+        [listed] = cli("outbox", "list", **variables).splitlines()
+        assert listed.split(":")[0] == ("django" if first == "worker" else "billing")
+        for n in range(200):
+            tasks.append.enqueue(str(path), f"{n} ")
+        eventually(lambda: not rows() and not (s := client.queue("default").stats()).ready and not s.claimed)
+        assert sorted(map(int, path.read_text().split())) == list(range(200))
+        assert [each.poll() for each in running] == [None] * 3
+    finally:
+        for each in running:
+            each.kill()
+            each.wait()
+
+
+def test_a_batch_whose_deletion_has_failed_is_not_repeated(conclave_sandbox, outbox, tmp_path):
+    for finish in (batch, outbox):
+        tasks.append.enqueue(str(tmp_path / "ran"), "x")
+        with mock.patch.object(Table, "delete", side_effect=KeyError), pytest.raises(KeyError):
+            sql("DELETE FROM conclave_outbox_relay")  # so that the first deletion is that of this row
+            batch()
+        ran = []
+        conclave_sandbox.client.queue("default").work(ran.append, until_idle=True)
+        assert (len(ran), rows()) == (1, 1)
+        finish()
+        assert rows() == 0 and conclave_sandbox.client.queue("default").stats().ready == 0
+    assert not (tmp_path / "ran").exists()
+
+
+def test_the_worker_keeps_rows_and_replays_them_once(conclave_sandbox, options, tmp_path):
+    since = (datetime.now(UTC) - timedelta(minutes=1)).isoformat()
+    tasks.append.enqueue(str(tmp_path / "ran"), "x")
+    batch()
+    for _ in range(2):
+        assert "added 1 row" in cli("outbox", "replay", "--since", since)
+        batch()
+    assert (tmp_path / "ran").read_text() == "xx"
+
+    sql("UPDATE conclave_outbox_relayed SET relayed_at = relayed_at - INTERVAL '71' HOUR")
+    batch()
+    assert rows("conclave_outbox_relayed") == 1
+    options(OUTBOX_KEEP=1)
+    batch()
+    assert rows("conclave_outbox_relayed") == 0
+    with pytest.raises(subprocess.CalledProcessError):  # rows of that period are missing
+        cli("outbox", "replay", "--since", since)
+
+
+def test_the_worker_relays_the_rows_of_other_programs(conclave_sandbox):
+    client = conclave_sandbox.client
+    invalid = ["[]", '{"colour": 1}', '{"priority": 5000}', '{"priority": "high"}']
+    added = [*invalid, *['{"dedup_id": "a"}'] * 2]
+    for options in added:
+        sql("INSERT INTO conclave_outbox (queue, body, options) VALUES ('q', %s, %s)", b"", options)
+    result = tasks.echo.enqueue(1)
+    batch()
+    result.refresh()
+    assert result.return_value == 1 and client.queue("q").stats().ready == 1
+    assert sql("SELECT options FROM conclave_outbox WHERE error <> '' ORDER BY seq") == [
+        (each,) for each in invalid
+    ]
+    first, duplicate = sql("SELECT id, options FROM conclave_outbox_relayed WHERE queue = 'q' ORDER BY seq")
+    assert json.loads(duplicate[1])["headers"]["conclave-key"] == f"outbox/{first[0]}"
+
+
+@slow
+def test_the_permissions_of_a_worker(conclave_sandbox, manage):
+    with conclave.testing.Server() as server:
+        cluster = {"CONCLAVE_ENDPOINTS": server.endpoint, "CONCLAVE_NAMESPACE": "default"}
+        root, worker = (
+            cluster | {"CONCLAVE_USER": name, "CONCLAVE_PASSWORD": "a-long-password"}
+            for name in ("root", "worker")
+        )
+        for command in (
+            "role add worker",
+            "user add root:a-long-password",
+            "user add worker:a-long-password --role worker",
+            "role grant worker read,write queue --name default -n default",
+            "auth enable",
+        ):
+            cli(*command.split(), **cluster)
+        command = ["conclave_worker", "--batch", "--queue-name", "default"]
+        tasks.send.enqueue("ada")
+        tasks.echo.enqueue()
+        assert "prefix outbox/django/" in manage(*command, code=1, **worker)
+        assert rows("conclave_outbox_relay") == 0
+
+        cli("role", "grant", "worker", "read,write", "key", "--prefix=outbox/django/", "-n=default", **root)
+        assert "signal finished SUCCESSFUL" in manage(*command, **worker)
+        assert sql("SELECT queue, error FROM conclave_outbox") == [("mail", None)]
+
+        sql("DELETE FROM conclave_outbox_relay")
+        cli("outbox", "relay", "--once", "--name", "billing", **root)
+        assert "leaves the outbox to its separate relay" in manage(*command, **worker)
+
+
+def test_a_wait_in_the_outbox_does_not_delay_a_task(conclave_sandbox):
+    hour_ago = timezone.now() - timedelta(hours=1)
+    with mock.patch("django.utils.timezone.now", return_value=hour_ago):
+        result = tasks.echo.using(run_after=hour_ago + timedelta(minutes=59)).enqueue()
+    batch()
+    result.refresh()
+    assert result.status == "SUCCESSFUL"
+
+
+def test_a_worker_rejects_the_outbox_of_another_namespace(production, manage):
+    manage("conclave_worker", "--batch", **production[0])
+    tasks.echo.enqueue()
+    assert "belongs to the namespace" in manage("conclave_worker", code=1)
+    assert rows() == 1
+
+
+@pytest.mark.parametrize("outbox_option", [True, False])
+def test_a_test_runs_its_own_tasks_in_its_own_process(
+    conclave_sandbox, options, monkeypatch, capfd, outbox_option
+):
+    with monkeypatch.context() as earlier:
+        earlier.setenv("CONCLAVE_NAMESPACE", "test-" + "0" * 32)
+        tasks.process_id.enqueue()
+    options(OUTBOX=outbox_option)
+
+    class Test(TestCase):
+        databases = "__all__"
+
+        def runTest(self):
+            with self.captureOnCommitCallbacks(execute=True):
+                own, chained = tasks.process_id.enqueue(), tasks.send.enqueue("ada")
+            batch()
+            assert tasks.process_id.get_result(own.id).return_value == os.getpid()
+            assert tasks.echo.get_result(tasks.send.get_result(chained.id).return_value).return_value == "ada"
+
+    outcome = unittest.TestSuite([Test()]).run(unittest.TestResult())
+    assert outcome.wasSuccessful() and outcome.testsRun == 1, outcome.errors + outcome.failures
+    assert capfd.readouterr().out.count("signal started") == 3
+
+
+@pytest.mark.parametrize("atomic_requests", [[], ["default"], ["default", "other"]])
+def test_a_transaction_of_another_database_is_rejected(monkeypatch, atomic_requests):
+    for alias in atomic_requests:
+        monkeypatch.setitem(connections[alias].settings_dict, "ATOMIC_REQUESTS", True)
+    rejected = pytest.raises(InvalidTask, match="would not wait for 'other'")
+    with transaction.atomic("other"), rejected:
+        tasks.echo.enqueue()
+    for outer, inner in (("default", "other"), ("other", "default")):
+        with transaction.atomic(outer), transaction.atomic(inner), rejected:
+            tasks.echo.enqueue()
+    assert rows() == 0
+
+
+def test_the_transactions_of_a_request_are_exempt(monkeypatch):
+    for each in connections.all():
+        monkeypatch.setitem(each.settings_dict, "ATOMIC_REQUESTS", True)
+    request_started.send(None)
+    try:
+        with transaction.atomic("other"), transaction.atomic():
+            tasks.echo.enqueue()
+            transaction.on_commit(tasks.echo.enqueue)
+            with transaction.atomic("other"), pytest.raises(InvalidTask):
+                tasks.echo.enqueue()
+    finally:
+        request_finished.send(None)
+    assert rows() == 2
+
+
+@postgres_only
+@pytest.mark.parametrize("pool", [False, pytest.param(True, marks=slow)])
+def test_no_task_inherits_a_dead_connection(conclave_sandbox, start_worker, end, pool):
+    settings = {"CONN_MAX_AGE": 0, "OPTIONS": {"pool": {"min_size": 1, "max_size": 3}}} if pool else {}
+    start_worker("--queue-name", "default", DATABASE=settings)
+    places = ["here", "asyncio"] + ([] if pool else ["thread"])
+
+    def pids():
+        return {end(tasks.backend_pid.enqueue(place)).return_value for place in places}
+
+    before = pids()
+    assert pool or pids() == before
+    others = "datname = current_database() AND pid <> pg_backend_pid()"  # also the relay's connection
+    sql(f"SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE {others}")
+    assert not pids() & before
+
+
+@postgres_only
+def test_a_commit_wakes_the_relay(conclave_sandbox):
+    table, began = Table(listener := connections.create_connection("default")), time.monotonic()
+    listener.inc_thread_sharing()
+    with ThreadPoolExecutor(1) as thread:
+        table.binding()
+        table.await_commit(0)
+        waiting = thread.submit(table.await_commit, 30)
+        tasks.echo.enqueue()
+        waiting.result()
+    listener.close()
+    assert time.monotonic() - began < 25

@@ -1,4 +1,4 @@
-"""Tasks, results, workers and schedules. These tests need no database server."""
+"""Tasks, results and schedules, with the default options."""
 
 import json
 import os
@@ -9,7 +9,6 @@ from datetime import timedelta
 
 import pytest
 from django.core.management import call_command
-from django.db import connections, transaction
 from django.utils import timezone
 from shop import listed, tasks, unlisted, urls
 from shop.framework import exceptions, task, task_backends
@@ -75,18 +74,20 @@ def test_failures(conclave_sandbox, manage):
         assert (
             issubclass(result.errors[0].exception_class, kind) and "Traceback" in result.errors[0].traceback
         )
+    assert "_ResultTooLarge" not in log
     assert log.count("signal finished FAILED 1") == len(failed)
     assert "state=FAILED\nTraceback" in log
 
 
 def test_retries(conclave_sandbox, start_worker, end, capfd):
-    start_worker()
+    start_worker("--queue-name", "default")
     result = end(tasks.flaky.enqueue(2))
     assert result.return_value == [3, 2, result.id] and result.attempts == 3
     assert [error.exception_class for error in result.errors] == [tasks.Declined] * 2
     assert "attempt 1" in result.errors[0].traceback and "Traceback" not in result.errors[0].traceback
+    end(tasks.echo.enqueue())  # which starts after the last signal
     sent = [line for line in capfd.readouterr().out.splitlines() if line.startswith("signal")]
-    assert sent == [*(f"signal started RUNNING {n}" for n in (1, 2, 3)), "signal finished SUCCESSFUL 3"]
+    assert sent[:4] == [*(f"signal started RUNNING {n}" for n in (1, 2, 3)), "signal finished SUCCESSFUL 3"]
     result = end(tasks.flaky.enqueue(3))
     assert (result.status, len(result.errors)) == ("FAILED", 3) and "Traceback" in result.errors[2].traceback
     assert end(tasks.limited.enqueue()).errors[0].exception_class is conclave.ClaimLost
@@ -103,7 +104,7 @@ def test_enqueue_rejects_what_cannot_run(conclave_sandbox):
         tasks.echo.using(run_after=timezone.now() + timedelta(days=400)).enqueue()
     with pytest.raises(InvalidTask, match="cannot find"):
         task(tasks.plain).enqueue()
-    assert conclave_sandbox.client.queue("default").stats().ready == 0
+    assert conclave_sandbox.drain_outbox(os.environ["DATABASE_URL"]) == 0
 
 
 def test_a_body_runs_nothing_but_a_task(conclave_sandbox, manage, tmp_path):
@@ -161,6 +162,7 @@ def test_a_task_that_no_worker_knows_is_buried(conclave_sandbox):
 
 def test_a_lost_return_value_raises(conclave_sandbox):
     result = tasks.echo.enqueue(1)
+    conclave_sandbox.drain_outbox(os.environ["DATABASE_URL"])
     conclave_sandbox.client.queue("default").work(lambda _: None, until_idle=True)  # it stores no result
     result.refresh()
     with pytest.raises(conclave.NotFound, match="is lost"):
@@ -238,26 +240,33 @@ def test_schedules(conclave_sandbox, manage):
     assert (result.status, result.args, result.attempts) == ("SUCCESSFUL", ["ada"], 1)
 
 
+def test_a_project_changes_only_its_own_schedules(conclave_sandbox, manage):
+    client, nightly = conclave_sandbox.client, {"task": "shop.tasks.echo", "cron": "@daily"}
+    for name, path, headers in (
+        ("own-unmarked", "shop.tasks.removed", None),
+        ("other-unmarked", "blog.tasks.publish", None),
+        ("other-equal-name", "blog.tasks.publish", {"django-project": "shop"}),
+    ):
+        body = json.dumps({"task": path})
+        client.schedule(f"django/default/{name}").create("@daily", queue="q", body=body, headers=headers)
+    manage("conclave_schedules", OPTIONS={"SCHEDULES": {"own": nightly}})
+
+    other = {"URLCONF": "django.conf.urls.i18n"}  # it has the same applications
+    assert "django/default/own: kept" in manage("conclave_schedules", **other)
+    replacing = {"SCHEDULES": {"own": nightly | {"cron": "@hourly"}}}
+    assert "another project" in manage("conclave_schedules", code=1, OPTIONS=replacing, **other)
+    found = {
+        each["name"].split("/")[2]: each["cron"] for each in client.call(api.LIST_SCHEDULES, {})["schedules"]
+    }
+    assert found == dict.fromkeys(["own", "other-unmarked", "other-equal-name"], "@daily")
+
+
 def test_a_sandbox_overrides_the_configured_cluster(conclave_sandbox, manage):
     result = tasks.echo.enqueue(1)
     real = {"endpoints": "127.0.0.1:1", "namespace": "production", "user": "ada", "password": "secret"}
     manage("conclave_worker", "--batch", OPTIONS={"CLIENT": real})
     result.refresh()
     assert result.status == "SUCCESSFUL"
-
-
-def test_a_transaction_of_another_database_is_rejected(conclave_sandbox):
-    with transaction.atomic("other"), pytest.raises(InvalidTask, match="would not wait for 'other'"):
-        tasks.echo.enqueue(1)
-    assert conclave_sandbox.client.queue("default").stats().ready == 0
-
-
-def test_a_request_may_enqueue_after_its_own_commit(conclave_sandbox, monkeypatch):
-    """With ATOMIC_REQUESTS, the request's transaction on another database is still open then."""
-    monkeypatch.setitem(connections["default"].settings_dict, "ATOMIC_REQUESTS", True)
-    with transaction.atomic("other"), transaction.atomic():
-        transaction.on_commit(lambda: tasks.echo.enqueue(1))
-    assert conclave_sandbox.client.queue("default").stats().ready == 1
 
 
 def test_checks(manage, tmp_path):
@@ -284,6 +293,8 @@ def test_checks(manage, tmp_path):
         assert problem in out
     assert "unknown key 'OUTBOX'" in manage("check", code=1, ENTRY={"OUTBOX": True}, **offline)
     assert "max_attempts" in manage("check", code=1, OPTIONS={"JOB": {"max_attempts": 0}}, **offline)
+    assert "turn one OUTBOX off" in manage("check", code=1, SECOND={"CLIENT": {"namespace": "second"}})
+    assert "ttl" in manage("conclave_worker", "--ttl", "1000000", code=1).lower()
     assert "'other' is not a queue" in manage("conclave_worker", "--queue-name", "other", code=1)
     assert "TASKS['other']" in manage("conclave_worker", "--backend", "other", code=1)
     assert "concurrency" in manage("conclave_worker", "--concurrency", "0", code=1)

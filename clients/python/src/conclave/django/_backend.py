@@ -1,9 +1,9 @@
 """Enqueues tasks, and reads their results."""
 
-import json
 import os
 import re
 import secrets
+import uuid
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from importlib import import_module
@@ -18,11 +18,17 @@ from django.utils.module_loading import autodiscover_modules
 
 from .._client import Client
 from .._enqueue import JobOptions
-from .._outbox import Outbox, job_row
+from .._follow import JobInfo
+from .._outbox import job_row
 from ._calls import Call, find_task
 from ._checks import QUEUE_NAME, problems
 from ._framework import BaseTaskBackend, InvalidTask, TaskResultDoesNotExist, signals
 from ._results import add_state, new_result
+from ._table import VENDORS, Table
+from ._transactions import open_elsewhere
+
+SANDBOX_HEADER = "django-sandbox"
+"""Names the sandbox of a task in the outbox, which outlasts a test."""
 
 _JOB_DEFAULTS: JobOptions = {"max_attempts": 1, "retain": 24 * 3600}
 _RESULT_ID = re.compile(rf"({QUEUE_NAME.pattern})-(?:([0-9a-f]{{32}})|j([1-9][0-9]{{0,17}}))")
@@ -40,10 +46,15 @@ class Backend(BaseTaskBackend):
     supports_get_result = True
     supports_priority = True
 
+    @property
+    def sandbox(self) -> str:
+        """The namespace of a test's sandbox, or an empty string."""
+        namespace = os.environ.get("CONCLAVE_NAMESPACE", "")
+        return namespace if re.fullmatch("test-[0-9a-f]{32}", namespace) else ""
+
     def client_arguments(self) -> dict[str, Any]:
         """Returns the option CLIENT. In a test's sandbox, it omits what would reach the real cluster."""
-        in_test = re.fullmatch("test-[0-9a-f]{32}", os.environ.get("CONCLAVE_NAMESPACE", ""))
-        omitted = [name.lower() for name in (*_VARIABLES, "SSL_CONTEXT")] if in_test else []
+        omitted = [name.lower() for name in (*_VARIABLES, "SSL_CONTEXT")] if self.sandbox else []
         return {name: value for name, value in self.options.get("CLIENT", {}).items() if name not in omitted}
 
     @property
@@ -60,6 +71,10 @@ class Backend(BaseTaskBackend):
     def database(self) -> str:
         return str(self.options.get("DATABASE", DEFAULT_DB_ALIAS))
 
+    @property
+    def uses_outbox(self) -> bool:
+        return bool(self.options.get("OUTBOX", connections[self.database].vendor in VENDORS))
+
     def load_tasks(self) -> None:
         """Imports the modules in which a worker finds tasks."""
         autodiscover_modules("tasks")
@@ -75,35 +90,40 @@ class Backend(BaseTaskBackend):
         return options | JobOptions(priority=int(task.priority))
 
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
-        """Sends the job when the open transaction commits, or at once without one."""
+        """Adds the job to the outbox. Without one, it sends the job when the open transaction commits."""
         self.validate_task(task)
         queue, path, now = task.queue_name, task.module_path, timezone.now()
         if not QUEUE_NAME.fullmatch(queue):
             raise InvalidTask(f"the queue name {queue!r} does not match {QUEUE_NAME.pattern}")
         if getattr(find_task(path), "func", None) is not task.func:
             raise InvalidTask(f"a worker cannot find {path}; define it with @task in an app's tasks.py")
-        call = Call(path, list(args), dict(kwargs), f"{queue}-{secrets.token_hex(16)}", now, task.run_after)
+        digits, own, uses_outbox = secrets.token_hex(16), connections[self.database], self.uses_outbox
+        call = Call(path, list(args), dict(kwargs), f"{queue}-{digits}", now, task.run_after)
         call.check_arguments(task)
         body, result = call.body(), new_result(self.alias, task, call, queue, int(task.priority))
 
         def options() -> JobOptions:
-            delay = task.run_after.timestamp() - timezone.now().timestamp() if task.run_after else 0
-            return self.job_options(task) | JobOptions(dedup_id=call.id, delay=max(delay, 0))
+            return self.job_options(task) | JobOptions(dedup_id=call.id, delay=call.delay())
 
         def send() -> None:
-            if not self.options.get("OUTBOX"):
+            if not uses_outbox:
                 self.client.queue(queue).enqueue(body, **options())
             signals.task_enqueued.send(type(self), task_result=result)
 
-        job_row(queue, body, options())  # rejects what the server would, while a rollback is possible
-        atomic = [each.alias for each in connections.all(initialized_only=True) if each.in_atomic_block]
-        own = connections[self.database]
-        if atomic and not own.in_atomic_block and not own.settings_dict["ATOMIC_REQUESTS"]:
-            raise InvalidTask(f"{path} would not wait for {atomic[0]!r}; use a backend with that DATABASE")
-        if self.options.get("OUTBOX"):
-            outbox = Outbox(job_headers=self.options.get("CLIENT", {}).get("job_headers"))
-            with transaction.atomic(self.database, savepoint=False):
-                outbox.add(connections[self.database], queue, body, **options())
+        marked = options() | JobOptions(headers={SANDBOX_HEADER: self.sandbox} if self.sandbox else None)
+        hook = self.options.get("CLIENT", {}).get("job_headers") if uses_outbox else None
+        row = job_row(
+            queue, body, marked, hook
+        )  # rejects what the server would, while a rollback is possible
+        if other := open_elsewhere(own):
+            raise InvalidTask(
+                f"{path} would not wait for {other!r}; enqueue it outside that transaction, "
+                "or use a backend with that DATABASE"
+            )
+        if uses_outbox:
+            Table(own).insert(uuid.UUID(digits), row)
+        elif own.connection is not None and not own.autocommit and not own.in_atomic_block:
+            raise InvalidTask(f"{path} would not wait for the commit, because autocommit is off; use atomic")
         if own.in_atomic_block:
             transaction.on_commit(send, using=self.database)
         else:
@@ -118,22 +138,20 @@ class Backend(BaseTaskBackend):
         queue, digits, number = parts.groups()
         jobs = self.client.queue(queue)
         job = jobs.get(int(number)) if number else jobs.get(dedup_id=result_id)
-        if not job and digits and self.options.get("OUTBOX"):
-            if row := self._outbox_row(digits):
+        if not job and digits and self.uses_outbox:
+            if row := Table(connections[self.database]).find(uuid.UUID(digits), queue):
                 return self._result(result_id, queue, *row)
             job = jobs.get(dedup_id=result_id)  # the relay has moved it between the two reads
         if not job:
             raise TaskResultDoesNotExist(result_id)
-        result = self._result(result_id, queue, job.body, job.priority)
+        return self.result_of(queue, job, result_id)
+
+    def result_of(self, queue: str, job: JobInfo, result_id: str = "") -> Any:
+        result = self._result(
+            result_id or job.dedup_id or f"{queue}-j{job.id}", queue, job.body, job.priority
+        )
         add_state(result, job)
         return result
-
-    def _outbox_row(self, digits: str) -> tuple[bytes, int] | None:
-        """Returns the body and the priority of a job that waits for the relay."""
-        with connections[self.database].cursor() as cursor:
-            cursor.execute("SELECT body, options FROM conclave_outbox WHERE options LIKE %s", [f"%{digits}%"])
-            row = cursor.fetchone()
-        return (bytes(row[0]), json.loads(row[1]).get("priority", 0)) if row else None
 
     def _result(self, result_id: str, queue: str, body: bytes, priority: int) -> Any:
         try:

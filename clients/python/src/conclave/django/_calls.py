@@ -10,6 +10,7 @@ from types import ModuleType
 from typing import Any
 
 from django.conf import settings
+from django.utils import timezone
 
 from ._framework import base, normalize_json
 
@@ -70,6 +71,10 @@ class Call:
         fields = {"task": self.task, "args": self.args, "kwargs": self.kwargs, "id": self.id}
         times = {"enqueued_at": self.enqueued_at, "run_after": self.run_after}
         return encode(fields | {name: time.isoformat() for name, time in times.items() if time})
+
+    def delay(self) -> float:
+        """Returns the seconds until the task may start."""
+        return max(self.run_after.timestamp() - timezone.now().timestamp(), 0) if self.run_after else 0
 
     def check_arguments(self, task: Any) -> None:
         """Raises TypeError unless the arguments fit. The outermost signature counts."""

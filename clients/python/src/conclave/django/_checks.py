@@ -11,12 +11,15 @@ from django.db import connections
 
 from .._client import Client
 from .._outbox import job_row
+from .._values import check_seconds
 from ._calls import Call, find_task
+from ._framework import task_backends
+from ._table import VENDORS
 
 QUEUE_NAME = re.compile(r"[A-Za-z0-9_.:-]{1,30}")
 """Its length keeps the ID of a result within Django's 64 characters."""
 
-_OPTIONS = ("CLIENT", "DATABASE", "OUTBOX", "JOB", "PER_TASK", "IMPORTS", "SCHEDULES")
+_OPTIONS = ("CLIENT", "DATABASE", "OUTBOX", "OUTBOX_KEEP", "JOB", "PER_TASK", "IMPORTS", "SCHEDULES")
 _JOB = ("max_attempts", "retain", "backoff", "max_backoff", "job_timeout")
 _NO_TASK = "{!r} is not a task; if its module is not an application's tasks.py, add it to IMPORTS"
 
@@ -30,16 +33,30 @@ def problems(backend: Any) -> Iterator[str]:
     yield from _unknown_keys("the entry", settings.TASKS[backend.alias], ("BACKEND", "QUEUES", "OPTIONS"))
     if (alias := backend.database) not in connections:
         yield f"DATABASE is {alias!r}, which is not in DATABASES"
-    elif backend.options.get("OUTBOX") and connections[alias].vendor not in ("postgresql", "mysql"):
+    elif backend.uses_outbox and connections[alias].vendor not in VENDORS:
         yield "OUTBOX needs PostgreSQL, MariaDB or MySQL; turn it off for this database"
     try:
         backend.load_tasks()
         yield from _option_problems(backend.options)
+        yield from _shared_outbox(backend)
     except (AttributeError, ImportError, TypeError, ValueError) as error:
         yield f"an option is invalid: {error}"
 
 
+def _shared_outbox(backend: Any) -> Iterator[str]:
+    """An outbox leads to one namespace, so its backends must agree on that."""
+
+    def target(each: Any) -> list[object]:
+        return [each.options.get("CLIENT", {}).get(name) for name in ("endpoints", "namespace")]
+
+    for other in task_backends.all() if backend.database in connections and backend.uses_outbox else ():
+        shares = hasattr(other, "uses_outbox") and other.database == backend.database and other.uses_outbox
+        if shares and target(other) != target(backend):
+            yield f"{other.alias!r} leads its outbox to another cluster or namespace; turn one OUTBOX off"
+
+
 def _option_problems(options: Mapping[str, Any]) -> Iterator[str]:
+    check_seconds("OUTBOX_KEEP", options.get("OUTBOX_KEEP", 0))
     yield from _unknown_keys("OPTIONS", options, _OPTIONS)
     yield from _unknown_keys("CLIENT", options.get("CLIENT", {}), signature(Client).parameters)
     for what, job in {"JOB": options.get("JOB", {}), **options.get("PER_TASK", {})}.items():

@@ -1,20 +1,22 @@
 """Runs one job as a task."""
 
 import traceback
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Any, NoReturn
 
-from django.db import close_old_connections
 from django.utils import timezone
 
 from .._client import Client
 from .._follow import JobInfo
 from .._job import Bury, Job, Later
 from .._log import log
-from ..errors import Unavailable
+from ..errors import InvalidArgument, Unavailable
 from ._backend import Backend
 from ._calls import Call, encode, find_task
-from ._framework import InvalidTask, base, normalize_json, signals
+from ._framework import InvalidTask, TaskResultDoesNotExist, base, normalize_json, signals
 from ._results import add_state, new_result, update
 
 _UNFIT = "this worker cannot run it"
@@ -24,20 +26,22 @@ _MAX_DELAY = 300
 
 
 class Runner:
-    """The handler of a worker's jobs."""
+    """The handler of a worker's jobs. `later` runs a function in the handler's thread, after the handler."""
 
-    def __init__(self, backend: Backend, client: Client, worker_id: str) -> None:
-        self._backend, self._client, self._id = backend, client, worker_id
-        self.jobs = 0
+    def __init__(
+        self, backend: Backend, client: Client, worker_id: str, later: Callable[[Callable[[], None]], object]
+    ) -> None:
+        self._backend, self._client, self._id, self._later = backend, client, worker_id, later
 
     def __call__(self, job: Job) -> None:
-        self.jobs += 1
-        result = self._prepare(job)
-        close_old_connections()
+        result, error = self._prepare(job), None
         try:
             self._run(job, result)
+        except BaseException as raised:
+            error = raised
+            raise
         finally:
-            close_old_connections()
+            job._settled.subscribe(partial(self._later, partial(self._announce, job, result, error)))
 
     def _prepare(self, job: Job) -> Any:
         """Returns the result of the attempt that is about to start."""
@@ -85,7 +89,7 @@ class Runner:
         try:
             value = task.call(*context, *result.args, **result.kwargs)
             returned = True
-            job.set_result(encode(value))
+            _store(job, value)
         except Later:
             raise
         except BaseException as error:
@@ -93,12 +97,44 @@ class Runner:
             final = returned or isinstance(error, Bury)  # a retry would only repeat the task
             if final or job.attempt >= job.max_attempts:
                 failure = base.TaskError(exception_class_path=path, traceback=traceback.format_exc())
-                self._finish(result, "FAILED", errors=[*result.errors, failure])  # logs get the traceback
+                _finish(result, "FAILED", errors=[*result.errors, failure])
             if not final:
                 raise
             raise Bury(f"{path}: {'cannot store the return value: ' if returned else ''}{error}") from error
-        self._finish(result, "SUCCESSFUL", _return_value=normalize_json(value))
+        _finish(result, "SUCCESSFUL", _return_value=normalize_json(value))
 
-    def _finish(self, result: Any, status: str, **fields: object) -> None:
-        update(result, status=base.TaskResultStatus[status], finished_at=timezone.now(), **fields)
+    def _announce(self, job: Job, result: Any, error: BaseException | None) -> None:
+        """Sends `task_finished`, once the cluster has accepted or rejected the attempt's outcome."""
+        if not job._stored:
+            try:
+                self.announce_stored(job.queue, job.id, job.attempt)
+            except Unavailable as failure:
+                log.warning("cannot read the outcome of task %s: %s", result.id, failure)
+        elif error is None:
+            self._send_finished(result)
+        elif result.is_finished:
+            try:
+                raise error
+            except BaseException:  # Django's receiver logs the exception that is being handled
+                self._send_finished(result)
+
+    def announce_stored(self, queue: str, job_id: int, attempt: int) -> None:
+        """Sends `task_finished` if the job has ended with an attempt whose outcome this process lacks."""
+        info = self._client.queue(queue).get(job_id)
+        if info and info.attempt == attempt and info.state in ("done", "dead"):
+            with suppress(TaskResultDoesNotExist):
+                self._send_finished(self._backend.result_of(queue, info))
+
+    def _send_finished(self, result: Any) -> None:
         signals.task_finished.send_robust(type(self._backend), task_result=result)
+
+
+def _store(job: Job, value: object) -> None:
+    try:
+        job.set_result(encode(value))
+    except InvalidArgument as error:  # a result names the class, so that must be public
+        raise InvalidArgument(str(error), error.reason) from None
+
+
+def _finish(result: Any, status: str, **fields: object) -> None:
+    update(result, status=base.TaskResultStatus[status], finished_at=timezone.now(), **fields)

@@ -1,8 +1,16 @@
+import asyncio
+import ctypes
+import fcntl
+import multiprocessing
 import os
+import signal
+import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from asgiref.sync import sync_to_async
 from django.db import connection
 from django.dispatch import receiver
 from django.utils.functional import SimpleLazyObject
@@ -10,6 +18,7 @@ from django.utils.functional import SimpleLazyObject
 from .framework import signals, task
 
 lazy = SimpleLazyObject(lambda: Path(os.environ["EVIDENCE"]).touch())
+_threads = ThreadPoolExecutor(1)
 
 
 class Declined(Exception):
@@ -77,15 +86,68 @@ def limited():
 
 
 @task
-def backend_pid():
-    with connection.cursor() as cursor:
-        cursor.execute("SELECT pg_backend_pid()")
-        return cursor.fetchone()[0]
+def overrun(path):
+    """Locks a file, also in a subprocess, and hangs with the GIL. It fails beside an earlier attempt."""
+    with open(path, "a") as file:
+        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        subprocess.Popen(["sleep", "100"], stdout=file)
+        print("locked", file=file, flush=True)
+        ctypes.PyDLL(None).sleep(100)
+
+
+@task
+def hang(path):
+    overrun.call(path)
+
+
+@task
+def crash(how):
+    os._exit(0) if how == "exit" else os.kill(os.getpid(), signal.SIGKILL)
+
+
+@task
+def touch(path):
+    Path(path).touch()
+
+
+@task
+def process_id():
+    return os.getpid()
+
+
+@task
+def use_the_main_thread():
+    received = []
+    signal.signal(signal.SIGUSR1, lambda *_: received.append(1))
+    signal.raise_signal(signal.SIGUSR1)
+    context = multiprocessing.get_context("fork")
+    with context.Pool(2) as pool:
+        total = sum(pool.map(abs, range(100)))
+    child = context.Process(target=signal.pause)
+    child.start()
+    child.terminate()
+    child.join()
+    return [received, total, child.exitcode]
+
+
+@task
+def backend_pid(where="here"):
+    def query():
+        with connection.cursor() as cursor:
+            cursor.execute("SELECT pg_backend_pid()")
+            return cursor.fetchone()[0]
+
+    if where == "asyncio":
+        return asyncio.run(sync_to_async(query)())
+    return _threads.submit(query).result() if where == "thread" else query()
 
 
 @receiver([signals.task_started, signals.task_finished])
 def record(signal, task_result, **_):
     name = "started" if signal is signals.task_started else "finished"
     print("signal", name, task_result.status, task_result.attempts, flush=True)
+    if name == "finished" and (path := os.environ.get("FINISHED")):
+        with open(path, "a") as file:
+            print(task_result.status, task_result.task.get_result(task_result.id).status, file=file)
     if task_result.args == ["break the receiver"]:
         raise RuntimeError("the receiver is broken")

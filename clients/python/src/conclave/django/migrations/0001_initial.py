@@ -1,9 +1,12 @@
 """Creates the missing tables of the SQL fence and the outbox, with the SQL of `conclave outbox tables`."""
 
+import re
 from pathlib import Path
 from typing import Any
 
 from django.db import migrations
+
+from .._schema import run_if_owner
 
 
 class CreateTables(migrations.RunSQL):
@@ -14,9 +17,14 @@ class CreateTables(migrations.RunSQL):
 
     def database_forwards(self, app_label: str, schema_editor: Any, *states: Any) -> None:
         file = Path(__file__).with_name(f"0001_{schema_editor.connection.vendor}.sql")
-        if file.exists():
-            statements = file.read_text().split(";\n\n")
-            migrations.RunSQL(statements).database_forwards(app_label, schema_editor, *states)
+        if not file.exists():
+            return
+        existing = () if schema_editor.collect_sql else schema_editor.connection.introspection.table_names()
+        for statement in file.read_text().split(";\n\n"):
+            if not (table := re.match(r"CREATE TABLE IF NOT EXISTS (\w+)", statement)):
+                run_if_owner(statement, app_label, schema_editor)
+            elif table[1] not in existing:  # IF NOT EXISTS would need the right to create it
+                migrations.RunSQL([statement]).database_forwards(app_label, schema_editor, *states)
 
 
 class Migration(migrations.Migration):

@@ -1,28 +1,35 @@
 """Runs tasks."""
 
 import os
-import signal
 import socket
 from argparse import ArgumentParser
-from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from threading import current_thread, main_thread
+from functools import partial
+from pathlib import Path
+from threading import Lock, current_thread, main_thread
+from types import FrameType
 from typing import Any
 
+from django.apps import apps
 from django.core.management import CommandError
-from django.db import connections
+from django.utils import autoreload
 
 from ...._client import Client
-from ...._os_signals import STOP_SIGNALS
+from ...._clock import now
+from ...._os_signals import STOP_SIGNALS, Handlers
 from ...._signal import Stop
+from ...._values import check_count
+from ... import _connections
 from ..._backend import Backend
 from ..._checks import QUEUE_NAME
-from ..._execution import Runner
+from ..._processes import Program, State, supervise
+from ..._relaying import drain, relay_until
+from ..._slot import Slot
 from .._command import BackendCommand
 
-_NO_LIMIT = 366 * 86400.0
-"""A task cannot see that its job is taken away, so a worker that stops waits for it."""
+_ROUND_LIMIT = 60.0
+"""A relay is replaced after this time without progress, because its connection may be silently dead."""
 
 
 class Command(BackendCommand):
@@ -31,38 +38,74 @@ class Command(BackendCommand):
     def add_arguments(self, parser: ArgumentParser) -> None:
         super().add_arguments(parser)
         parser.add_argument("--queue-name", default="*", help="queues, separated by commas (default: all)")
-        parser.add_argument("--concurrency", type=int, default=1, help="threads for each queue (default: 1)")
+        parser.add_argument(
+            "--concurrency", type=int, default=1, help="processes for each queue (default: 1)"
+        )
         parser.add_argument("--ttl", type=float, default=60, help="the session's seconds (default: 60)")
-        parser.add_argument("--batch", action="store_true", help="exit when no task is ready")
+        mode = parser.add_mutually_exclusive_group()
+        mode.add_argument("--batch", action="store_true", help="exit when no task is ready")
+        mode.add_argument("--reload", action="store_true", help="restart when the code changes")
+
+    def execute(self, *args: str, **options: Any) -> None:
+        self._stop, running = Stop(), Lock()
+        execute = partial(super().execute, *args, **options)
+        if not options["reload"]:
+            with _stop_on_signals(self._stop):
+                execute()
+            return
+
+        def run() -> None:
+            with running:
+                execute()  # with the checks, so that the reloader outlasts a syntax error
+
+        autoreload.autoreload_started.connect(_watch_applications)
+        try:
+            autoreload.run_with_reloader(run)
+        finally:
+            self._stop.set()
+            running.acquire()
 
     def run(self, backend: Backend, options: dict[str, Any]) -> None:
-        queues = _queues(backend, options["queue_name"])
-        identity = f"{socket.gethostname()[:50]}:{os.getpid()}"
-        arguments = {"identity": identity, **backend.client_arguments()}
-        with Client(**arguments) as client, _stop_on_signals() as stop:
-            runner = Runner(backend, client, arguments["identity"])
+        queues, batch = _queues(backend, options["queue_name"]), options["batch"]
+        concurrency = check_count("concurrency", options["concurrency"])
+        arguments = {"identity": f"{socket.gethostname()[:50]}:{os.getpid()}", **backend.client_arguments()}
+        forks = self._called_from_command_line or not batch  # a test's tasks need its mocks and its database
 
-            def work(queue: str) -> None:
-                try:
-                    client.queue(queue).work(
-                        runner,
-                        concurrency=options["concurrency"],
-                        ttl=options["ttl"],
-                        claim_for=options["ttl"],
-                        grace=_NO_LIMIT,
-                        stop=stop,
-                        until_idle=options["batch"],
-                        on_thread_exit=connections.close_all,
+        def slot(queue: str, state: State, stop: Stop) -> None:
+            if forks:
+                _connections.configure_for_tasks()
+            with Client(**arguments) as client:
+                Slot(backend, client, queue, state, forks).run(stop, options["ttl"], batch)
+
+        def relay(state: State, stop: Stop) -> None:
+            if forks:
+                _connections.configure_for_relay(backend.database)
+            with Client(**arguments) as client:
+                if batch:
+                    drain(backend, client, stop)
+                else:
+                    relay_until(
+                        backend, client, stop, lambda: setattr(state, "deadline", now() + _ROUND_LIMIT)
                     )
-                except BaseException:
-                    stop.set()
-                    raise
 
-            jobs = -1
-            while jobs != runner.jobs and not stop.is_set():  # a task may have added one to an idle queue
-                jobs = runner.jobs
-                with ThreadPoolExecutor(len(queues)) as threads:
-                    list(threads.map(work, queues))
+        relays = [("the outbox", relay)] if backend.uses_outbox else []
+        slots = [(f"queue {queue!r}", partial(slot, queue)) for queue in queues]
+        if forks:
+            _connections.close_before_fork()
+            slots *= concurrency
+        run = partial(supervise if forks else _run_here, stop=self._stop)
+        if not batch:
+            run([*relays, *slots])
+        while batch and not self._stop.is_set():  # a task may have added one to an idle queue
+            run(relays)
+            batch = run(slots) > 0
+
+
+def _run_here(programs: Sequence[tuple[str, Program]], stop: Stop) -> int:
+    state = State()
+    for _, program in programs:
+        program(state, stop)
+    return int(state.jobs)
 
 
 def _queues(backend: Backend, names: str) -> list[str]:
@@ -75,18 +118,26 @@ def _queues(backend: Backend, names: str) -> list[str]:
     return queues
 
 
-@contextmanager
-def _stop_on_signals() -> Iterator[Stop]:
-    stop, numbers = Stop(), STOP_SIGNALS if current_thread() is main_thread() else ()
+def _watch_applications(sender: Any, **_: object) -> None:
+    """The reloader knows only the modules of its own process, and a task may import others."""
+    for app in apps.get_app_configs():
+        if "site-packages" not in (path := Path(app.path)).parts:
+            sender.watch_dir(path, "**/*.py")
 
-    def handle(*_: object) -> None:
-        for number in numbers:
-            signal.signal(number, signal.SIG_DFL)
+
+@contextmanager
+def _stop_on_signals(stop: Stop) -> Iterator[None]:
+    if current_thread() is not main_thread():
+        yield
+        return
+
+    def handle(number: int, frame: FrameType | None) -> None:
+        if stop.is_set():
+            handlers.call_previous(number, frame)
         stop.set()
 
-    previous = {number: signal.signal(number, handle) for number in numbers}
+    handlers = Handlers(STOP_SIGNALS, handle)
     try:
-        yield stop
+        yield
     finally:
-        for number, handler in previous.items():
-            signal.signal(number, handler)
+        handlers.uninstall()

@@ -1,0 +1,75 @@
+"""Gives each process of the worker its own database connections, and each task live ones."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from typing import Any
+from weakref import WeakSet
+
+from asgiref.sync import SyncToAsync
+from django.core.cache import close_caches
+from django.db import close_old_connections, connections, reset_queries
+from django.db.backends.signals import connection_created
+
+_of_all_threads: WeakSet[Any] = WeakSet()
+
+
+def close_before_fork() -> None:
+    connections.close_all()
+    close_caches()
+    for each in connections.all(initialized_only=True):
+        if each.alias in getattr(each, "_connection_pools", ()):
+            each.close_pool()
+
+
+def configure_for_relay(alias: str) -> None:
+    """A relay keeps one connection, whose statements commit by themselves and see only committed rows."""
+    connection = connections[alias]
+    connection.settings_dict["AUTOCOMMIT"] = True
+    options = connection.settings_dict["OPTIONS"]
+    options.pop("pool", None)
+    if connection.vendor == "mysql":
+        options["isolation_level"] = "read committed"
+
+
+def configure_for_tasks() -> None:
+    for settings in connections.settings.values():
+        settings["CONN_HEALTH_CHECKS"] = True
+    connection_created.connect(_track)
+
+
+def _track(connection: Any, **_: object) -> None:
+    _of_all_threads.add(connection)
+
+
+def _refresh() -> None:
+    if not _of_all_threads:  # the rest takes a fifth of an empty task's time
+        return
+    reset_queries()
+    close_old_connections()
+    for each in _of_all_threads.copy():  # its own thread checks it before the next query
+        if not each.in_atomic_block:
+            each.health_check_done = False
+    # Under asyncio.run, the ORM uses this thread. Only a close returns a connection to its pool's checks.
+    if getattr(executor := SyncToAsync.single_thread_executor, "_threads", True):
+        executor.submit(close_old_connections)
+
+
+@contextmanager
+def like_a_request() -> Iterator[None]:
+    _refresh()
+    try:
+        yield
+    finally:
+        _refresh()
+
+
+@contextmanager
+def like_a_commit() -> Iterator[None]:
+    """Runs the block's `on_commit` functions within a TestCase, which never commits."""
+    with ExitStack() as stack:
+        for each in connections.all(initialized_only=True):
+            if any(getattr(block, "_from_testcase", False) for block in each.atomic_blocks):
+                from django.test import TestCase
+
+                stack.enter_context(TestCase.captureOnCommitCallbacks(using=each.alias, execute=True))
+        yield

@@ -1,0 +1,136 @@
+"""The processes of a worker, and the signals that follow their ends."""
+
+import fcntl
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from django.core.management import call_command
+from shop import tasks
+from shop.framework import name as framework
+
+import conclave
+
+slow = pytest.mark.skipif(not os.environ.get("SLOW"), reason="it waits for seconds")
+
+
+def is_locked(path):
+    """Reports whether the task `hang` or its subprocess runs."""
+    with open(path, "a") as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return True
+    return False
+
+
+def has_text(path):
+    return lambda: path.exists() and path.read_text()
+
+
+def test_a_task_runs_in_the_main_thread_of_its_process(conclave_sandbox, manage):
+    result = tasks.use_the_main_thread.enqueue()
+    manage("conclave_worker", "--batch")
+    result.refresh()
+    assert result.return_value == [[1], 4950, -signal.SIGTERM]
+
+
+def test_a_task_ends_at_its_time_limit(conclave_sandbox, start_worker, end, eventually, tmp_path):
+    path, finished = tmp_path / "lock", tmp_path / "finished"
+    start_worker("--queue-name", "default", "--concurrency", "2", FINISHED=str(finished))
+    result = end(tasks.overrun.enqueue(str(path)))
+    assert [error.exception_class for error in result.errors] == [conclave.ClaimLost] * 2
+    assert eventually(has_text(finished)) == "FAILED FAILED\n"
+    assert path.read_text() == "locked\n" * 2 and not is_locked(path)
+
+
+def test_a_task_ends_with_its_claim(conclave_sandbox, start_worker, end, fifo):
+    start_worker("--queue-name", "default")
+    result = tasks.block.enqueue(str(fifo))
+    with fifo.open("wb", buffering=0) as running:
+        conclave_sandbox.lose_sessions()
+        assert end(tasks.echo.enqueue(1)).return_value == 1
+        with pytest.raises(BrokenPipeError):
+            running.write(b"late")
+    assert end(result).errors[0].exception_class is conclave.ClaimLost
+
+
+def test_a_task_that_keeps_the_gil_ends_with_its_ttl(conclave_sandbox, start_worker, eventually, tmp_path):
+    worker = start_worker("--queue-name", "default", "--ttl", "2")
+    tasks.hang.enqueue(str(path := tmp_path / "lock"))
+    eventually(has_text(path))
+    eventually(lambda: not is_locked(path))
+    assert worker.poll() is None
+
+
+@slow
+def test_a_task_may_outlast_the_ttl(conclave_sandbox, start_worker, end, fifo):
+    worker, result = start_worker("--queue-name", "default", "--ttl", "3"), tasks.block.enqueue(str(fifo))
+    with fifo.open("w"), pytest.raises(subprocess.TimeoutExpired):
+        worker.wait(3.5)
+    assert end(result).status == "SUCCESSFUL"
+
+
+def test_a_crash_affects_no_other_task(conclave_sandbox, start_worker, end, eventually, fifo, tmp_path):
+    finished = tmp_path / "finished"
+    start_worker("--queue-name", "default", "--concurrency", "2", "--ttl", "600", FINISHED=str(finished))
+    healthy = tasks.block.enqueue(str(fifo))
+    with fifo.open("w"):
+        for how in ("signal", "exit"):
+            assert end(tasks.crash.enqueue(how)).errors[0].exception_class is conclave.ClaimLost
+        assert end(tasks.echo.enqueue(1)).return_value == 1
+    assert end(healthy).status == "SUCCESSFUL"
+    eventually(lambda: has_text(finished)() and finished.read_text().count("\n") == 4)
+    assert sorted(finished.read_text().splitlines()) == ["FAILED FAILED"] * 2 + ["SUCCESSFUL SUCCESSFUL"] * 2
+
+
+def test_no_process_outlives_the_worker(conclave_sandbox, start_worker, eventually, tmp_path):
+    worker = start_worker("--queue-name", "default")
+    tasks.hang.enqueue(str(path := tmp_path / "lock"))
+    eventually(has_text(path))
+    assert is_locked(path)
+    worker.kill()
+    eventually(lambda: not is_locked(path))
+
+
+def test_a_signal_to_every_process_waits_for_the_task(conclave_sandbox, start_worker, end, fifo):
+    """That is how systemd stops a service."""
+    worker = start_worker("--queue-name", "default")
+    child, result = end(tasks.process_id.enqueue()).return_value, tasks.block.enqueue(str(fifo))
+    with fifo.open("w"):
+        os.kill(child, signal.SIGTERM)
+        worker.terminate()
+    assert worker.wait(60) == 0 and end(result).status == "SUCCESSFUL"
+
+
+def test_a_rejected_outcome_is_not_announced(conclave_sandbox, monkeypatch, tmp_path):
+    """In a test's process, nothing ends a task that has lost its claim."""
+    monkeypatch.setenv("FINISHED", str(finished := tmp_path / "finished"))
+    monkeypatch.setattr(Path, "touch", lambda _: conclave_sandbox.lose_sessions())
+    tasks.touch.enqueue(str(tmp_path))
+    call_command("conclave_worker", "--batch")
+    assert finished.read_text() == "FAILED FAILED\n"
+
+
+@slow
+def test_reload(conclave_sandbox, start_worker, eventually, tmp_path):
+    source, code = tmp_path / "edited.py", f"from {framework} import task\n@task\ndef version(): return "
+    source.write_text(code + "1")
+    path = os.pathsep.join([str(tmp_path), *sys.path])
+    worker = start_worker("--reload", OPTIONS={"IMPORTS": ["edited"]}, PYTHONPATH=path)
+    queue = conclave_sandbox.client.queue("default")
+
+    def version():
+        return queue.wait(queue.enqueue('{"task": "edited.version"}', retain=60), timeout=60).result
+
+    assert version() == b"1"
+    source.write_text(code + "(")
+    with pytest.raises(subprocess.TimeoutExpired):
+        worker.wait(5)
+    source.write_text(code + "22")
+    eventually(lambda: version() == b"22")
+    worker.terminate()
+    assert worker.wait(60) == 0
