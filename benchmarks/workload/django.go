@@ -2,11 +2,15 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/conclavehq/conclave/benchmarks/system"
 )
 
 // djangoTasks compares conclave.django with django-tasks-db, which polls every 50 ms instead of every second.
@@ -23,10 +27,27 @@ func djangoTasks() []Workload {
 	}
 }
 
-func runDjango(ctx context.Context, b *Bench, measure string) error {
+// runDjango gives the project a PostgreSQL with either backend, so Conclave's tasks go through the outbox.
+func runDjango(ctx context.Context, b *Bench, measure string) (failure error) {
+	endpoints, database := strings.Join(b.Cluster.Endpoints(), ","), b.Cluster
+	if postgres := (system.Postgres{}); database.System() != postgres.Name() {
+		program, err := postgres.Program()
+		if err != nil {
+			return err
+		}
+		dir, err := os.MkdirTemp(filepath.Dir(b.Dir), "django-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		if database, err = system.Start(ctx, postgres, program, dir, system.Layout{Nodes: 1}); err != nil {
+			return err
+		}
+		defer func() { failure = errors.Join(failure, database.Stop()) }()
+	}
 	const script = `set -e; backport=$(../.ci/django-tasks); bin=$(../.ci/python)
 		PYTHONPATH=contenders:../clients/python/src:$backport exec "$bin/python3" -B -m django_site "$@"`
-	cmd := exec.CommandContext(ctx, "bash", "-c", script, "django", measure, b.Cluster.System(), strings.Join(b.Cluster.Endpoints(), ","))
+	cmd := exec.CommandContext(ctx, "bash", "-c", script, "django", measure, b.Cluster.System(), endpoints, database.Endpoints()[0])
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

@@ -1,1 +1,1 @@
-"""A Django project that measures a backend for tasks: `python -m django_site MEASURE SYSTEM ENDPOINT`."""
+"""Measures a backend for Django's tasks: `python -m django_site MEASURE SYSTEM ENDPOINT DATABASE`."""

@@ -40,8 +40,9 @@ def workers(system: str, slots: int) -> Iterator[TextIO]:
             process.wait()
 
 
-def main(measure: str, system: str, endpoint: str) -> float:
+def main(measure: str, system: str, endpoint: str, database: str) -> float:
     os.environ.update(DJANGO_SETTINGS_MODULE="django_site.settings", SYSTEM=system, ENDPOINT=endpoint)
+    os.environ["DATABASE"] = database
     django.setup()
     call_command("migrate", verbosity=0)
     from .tasks import report
