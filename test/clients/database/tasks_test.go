@@ -36,7 +36,7 @@ func TestDjangoTasks(t *testing.T) {
 		manual.EachVersion(t, func(t *testing.T, v manual.Version) { followDjangoPage(t, v.Root, env, strings.NewReplacer()) })
 	})
 	env = append(env, "RELEASED_CLIENT="+launch.Source(t, launch.LastRelease())+"/clients/python/src")
-	for _, s := range servers {
+	for _, s := range allServers {
 		t.Run(s.name, func(t *testing.T) { testTasks(t, s, env, pick(s, "", "test_database.py")) })
 	}
 }

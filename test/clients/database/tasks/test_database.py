@@ -86,15 +86,21 @@ def test_the_tables_and_rows_of_the_last_release(conclave_sandbox, manage):
     assert tasks.echo.get_result(id.strip()).return_value == 7
 
 
-@postgres_only
-def test_migrate_needs_no_rights_on_existing_tables(manage):
-    role = f"web_{uuid.uuid4().hex}"
-    sql(f"CREATE ROLE {role} LOGIN; GRANT ALL ON ALL TABLES IN SCHEMA public TO {role}")
-    sql("DROP INDEX conclave_outbox_id; DELETE FROM django_migrations")
+def test_migrate_needs_no_rights_to_change_existing_tables(manage):
+    user, rights = f"web_{uuid.uuid4().hex[:20]}", "SELECT, INSERT, UPDATE, DELETE"
+    postgres = connection.vendor == "postgresql"
+    account = user if postgres else f"{user}@'127.0.0.1'"
+    tables = "ALL TABLES IN SCHEMA public" if postgres else f"{connection.settings_dict['NAME']}.*"
+    sql(f"CREATE USER {account}")
+    sql(f"GRANT {rights} ON {tables} TO {account}")
+    sql("DROP INDEX conclave_outbox_id" + ("" if postgres else " ON conclave_outbox"))
+    sql("DELETE FROM django_migrations")
     try:
-        assert "CREATE INDEX conclave_outbox_id" in manage("migrate", DATABASE={"USER": role})
+        assert "CREATE INDEX conclave_outbox_id" in manage("migrate", DATABASE={"USER": user})
     finally:
-        sql(f"DELETE FROM django_migrations; DROP OWNED BY {role}; DROP ROLE {role}")
+        sql(f"REVOKE {rights} ON {tables} FROM {account}")
+        sql(f"DROP USER {account}")
+        sql("DELETE FROM django_migrations")
         call_command("migrate", verbosity=0)
 
 
@@ -208,6 +214,20 @@ def test_workers_and_a_relay_enqueue_each_task_once(production, start_worker, ev
         for each in running:
             each.kill()
             each.wait()
+
+
+def test_status_reports_that_no_worker_relays(production, start_worker, eventually):
+    variables, client = production
+
+    def is_reported():
+        return "relay" in str(client.call(api.GET_OVERVIEW, {}).get("findings")).lower()
+
+    worker = start_worker("--queue-name", "default", **variables)
+    eventually(lambda: any("/status/" in each.key for each in client.range("outbox/")))
+    assert not is_reported()
+    worker.terminate()
+    assert worker.wait(60) == 0
+    eventually(is_reported)
 
 
 def test_a_batch_whose_deletion_has_failed_is_not_repeated(conclave_sandbox, outbox, tmp_path):
