@@ -73,6 +73,7 @@ type Host struct {
 	replicas atomic.Pointer[[]*Replica]
 	alone    atomic.Bool
 	intake   intake
+	backlogs backlogs
 
 	// changing is held while replicas is replaced, and protects saved, the identity on disk.
 	changing sync.Mutex

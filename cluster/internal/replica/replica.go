@@ -28,7 +28,6 @@ type Replica struct {
 	shard, id uint64
 	record    datadir.Replica // as it was before the start
 	machine   *hosted
-	backlog   backlog
 	state     State // the part of machine that other packages may use
 	reads     *reads
 	// asLeader does the leader's work while this replica leads.

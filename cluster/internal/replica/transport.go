@@ -23,7 +23,7 @@ type hostTransports struct {
 func (f hostTransports) Create(c config.NodeHostConfig, onBatch raftio.MessageHandler, onChunk raftio.ChunkHandler) raftio.ITransport {
 	f.host.onBatch = onBatch
 	receive := func(batch pb.MessageBatch) {
-		f.host.limitBacklogs(batch, int64(c.MaxReceiveQueueSize))
+		f.host.limitBacklogs(&batch, int64(c.MaxReceiveQueueSize))
 		if f.host.intake.admit(batch) {
 			onBatch(batch)
 		}
