@@ -242,7 +242,7 @@ func TestUnsafeChangesOfMembers(t *testing.T) {
 	c.stop()
 	err := a.RemoveMember(within(t), "b")
 	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, err)
-	wantSentence(t, err, `node "b" cannot be removed`, `first start or replace c`)
+	wantSentence(t, err, `node "b" cannot be removed`, `first start, repair or replace c`)
 	wantRefusal(t, logv1.Reason_REASON_NODE_NOT_FOUND, a.RemoveMember(within(t), "nobody"))
 	wantRefusal(t, logv1.Reason_REASON_NODE_NOT_FOUND, a.PromoteMember(within(t), "nobody"))
 	if _, err := a.AddMember(within(t), "#7", "http://127.0.0.1:1", false); err == nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine"
@@ -34,7 +35,8 @@ func TestForceWhileOthersServeAShard(t *testing.T) {
 		t.Fatalf("--force-new-cluster beside a working shard: %v", err)
 	}
 	with[1].kill()
-	a.rearm()
+	// A plain start would give the other survivor time to get ahead.
+	testkit.Must(t, os.Remove(filepath.Join(a.config.Dir, "rejected-force")))
 	r.startAll(a)
 	a.wantValue("k", "v", api.ReadOptions{})
 }

@@ -93,7 +93,7 @@ func TestLaterBackupInARelease(t *testing.T) {
 
 	c.must(now, "upgrade", "finalize")
 	for name, cli := range map[string]string{"old": old, "new": now} {
-		for _, args := range [][]string{restore(c.save(cli, "--all")), {"snapshot", "restore", c.save(cli), "-n", name}} {
+		for _, args := range [][]string{restore(c.save(cli, "--all")), {"snapshot", "restore", c.save(cli, "-n", "default"), "-n", name}} {
 			if out, err := released.command(old, args...).CombinedOutput(); err == nil {
 				t.Errorf("the release restored a file of the %s CLI: %s", name, out)
 			}
@@ -104,15 +104,20 @@ func TestLaterBackupInARelease(t *testing.T) {
 	released.must(old, "put", "k", "v")
 }
 
-// A node that was rolled back after the finalization gets no state to rebuild from.
+// A node that was rolled back before it had recorded the finalization gets no state to rebuild from.
 //
 // Promise S4.
 func TestRebuildByAnOlderRelease(t *testing.T) {
 	testtier.Full(t)
 	t.Parallel()
 	old, now := launch.Release(t, launch.LastRelease()), launch.Conclave.Path(t)
-	c := startCluster(t, 3, now)
+	c := startCluster(t, 3, old)
+	c.restartAll(now)
+	identity := filepath.Join(c.nodes[0].Dir, "identity")
+	before := testkit.Value(os.ReadFile(identity))(t)
+	c.must(now, "upgrade", "finalize")
 	c.nodes[0].Kill()
+	testkit.Must(t, os.WriteFile(identity, before, 0o600))
 	if err := os.RemoveAll(filepath.Join(c.nodes[0].Dir, "sm", "1-1")); err != nil {
 		t.Fatal(err)
 	}

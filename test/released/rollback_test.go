@@ -214,6 +214,7 @@ func TestFinalize(t *testing.T) {
 	if code, err := c.nodes[0].Wait(); err != nil || code == 0 {
 		t.Fatalf("an old node exited with %d, %v", code, err)
 	}
+	c.wantOutput(c.nodes[0].Output(), "identity has format 4")
 	c.start(0, now)
 	c.restartAll(now)
 	c.wantOutput(c.upgradeStatus(), "a rollback is not possible")

@@ -90,7 +90,7 @@ func (d Dir) CheckLog(id Identity) error {
 	if err := d.CheckLogFiles(); err != nil {
 		return err
 	}
-	err := d.Load(startsFile, startsFinalVersion, new(History))
+	err := d.Load(startsFile, startsVersion, new(History))
 	if errors.Is(err, fs.ErrNotExist) {
 		if p := d.Peers(id.ClusterID); p == nil || p.Incarnation != id.Incarnation || len(p.URLs) == 0 {
 			return nil // it may never have had one, or no peer asks for it

@@ -14,10 +14,10 @@ import (
 const identityFile = "identity"
 
 // An identity is written with the lowest version that has its fields, because a binary that does not
-// know them must not open it: 2 for Learner or Seeded, and 3 for Placed.
-const identityVersion = 3
+// know them must not open it: 2 for Learner or Seeded, 3 for Placed, and 4 for Final.
+const identityVersion = 4
 
-// Identity identifies a data directory. It never changes, except for Complete, Forced, Placed and Replicas.
+// Identity identifies a data directory. It never changes, except for Complete, Forced, Placed, Replicas and Final.
 type Identity struct {
 	ClusterID uint64 `json:"cluster_id"`
 	// Members are the nodes that the cluster began with. Token is the
@@ -48,6 +48,8 @@ type Identity struct {
 	// and DataShards only says which shards the cluster began with.
 	Placed   bool      `json:"placed,omitempty"`
 	Replicas []Replica `json:"replicas,omitempty"`
+	// Final keeps older binaries out, which would apply their own rules to newer records.
+	Final bool `json:"final,omitempty"`
 }
 
 // NewIdentity returns the identity of a founder of a new cluster, with a new incarnation.
@@ -86,8 +88,10 @@ func (d Dir) Identity() (*Identity, error) {
 func (d Dir) SaveIdentity(id Identity) error {
 	version := 1
 	switch {
-	case id.Placed:
+	case id.Final:
 		version = identityVersion
+	case id.Placed:
+		version = 3
 	case id.Learner || id.Seeded:
 		version = 2
 	}

@@ -15,8 +15,7 @@ import (
 // "conclave-starts 1 CRC" and then JSON.
 const startsFile = "starts"
 
-// Version 2 has the same content. It keeps older binaries out, all of which read this file before they open a replica.
-const startsVersion, startsFinalVersion = 1, 2
+const startsVersion = 1
 
 // History is the starts of this node that its data directory knows of; see package
 // starts. It does not change while the process runs.
@@ -27,54 +26,39 @@ type History struct {
 	// begins again after a rollback.
 	Format  uint32 `json:"format,omitempty"`
 	SinceMS int64  `json:"since_ms,omitempty"`
-	// Skipped is set if this binary has followed one that cannot be its peer, and Final once no older
-	// binary may open the directory.
+	// Skipped is set if this binary has followed one that cannot be its peer.
 	Skipped bool `json:"skipped,omitempty"`
-	Final   bool `json:"final,omitempty"`
-}
-
-func (d Dir) saveStarts(h History) error {
-	if h.Final {
-		return d.Save(startsFile, startsFinalVersion, h)
-	}
-	return d.Save(startsFile, startsVersion, h)
-}
-
-// ForbidRollback makes older binaries reject the directory. They would apply their own rules to newer records.
-func (d Dir) ForbidRollback(h History) error {
-	h.Final = true
-	return d.saveStarts(h)
 }
 
 // BeginStart reads the directory's history and adds this start. The start is on disk
 // before any other node learns of it.
 func (d Dir) BeginStart() (History, error) {
 	var before History
-	err := d.Load(startsFile, startsFinalVersion, &before)
+	err := d.Load(startsFile, startsVersion, &before)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // new directories have none, nor have those of older versions
 		return History{}, fmt.Errorf("cannot read the history of starts: %w", err)
 	}
 	now := History{Count: before.Count + 1, Format: entry.Format, SinceMS: time.Now().UnixMilli()}
-	now.Final, now.Skipped = before.Final, before.Skipped || before.Count > 0 && before.Format < entry.MinFormat
+	now.Skipped = before.Skipped || before.Count > 0 && before.Format < entry.MinFormat
 	if before.Format == now.Format {
 		now.SinceMS = min(now.SinceMS, before.SinceMS)
 	}
 	now.Nonces[0] = max(1, rand.Uint64())
 	copy(now.Nonces[1:], before.Nonces[:])
-	return now, d.saveStarts(now)
+	return now, d.Save(startsFile, startsVersion, now)
 }
 
 // RanThisFormat reports whether the last start was one of a binary with this one's command format.
 func (d Dir) RanThisFormat() bool {
 	var last History
-	return d.Load(startsFile, startsFinalVersion, &last) == nil && last.Format == entry.Format
+	return d.Load(startsFile, startsVersion, &last) == nil && last.Format == entry.Format
 }
 
 // WithdrawStart removes a start that the other nodes rejected. Otherwise an old copy that is
 // started repeatedly would count up until it passes.
 func (d Dir) WithdrawStart(h History) {
-	before := History{Count: h.Count - 1, Format: h.Format, SinceMS: h.SinceMS, Skipped: h.Skipped, Final: h.Final}
+	before := History{Count: h.Count - 1, Format: h.Format, SinceMS: h.SinceMS, Skipped: h.Skipped}
 	copy(before.Nonces[:], h.Nonces[1:])
 	// If this fails, the copy is still recognized by its nonces.
-	_ = d.saveStarts(before)
+	_ = d.Save(startsFile, startsVersion, before)
 }

@@ -79,10 +79,10 @@ func (r *Registrar) register(ctx context.Context) {
 // forbidRollback closes the directory of a registered node to older binaries if they cannot use it any more: after an
 // upgrade that has skipped a release, or is finalized. It reports whether the directory is closed.
 func (r *Registrar) forbidRollback() bool {
-	if r.history.Final || !r.history.Skipped && r.catalog.Format() < entry.Format {
-		return r.history.Final
+	if !r.history.Skipped && r.catalog.Format() < entry.Format {
+		return false
 	}
-	err := r.opts.Dir.ForbidRollback(r.history)
+	err := r.replicas.ForbidRollback()
 	if err != nil {
 		r.log.Warn().Err(err).Msg("cannot record that this node must not be rolled back; retrying")
 	}

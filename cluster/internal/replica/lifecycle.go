@@ -188,6 +188,18 @@ func (h *Host) withoutLocked(shard uint64) datadir.Identity {
 	return next
 }
 
+// ForbidRollback makes older binaries reject the directory before they change it.
+func (h *Host) ForbidRollback() error {
+	h.changing.Lock()
+	defer h.changing.Unlock()
+	if h.saved.Final {
+		return nil
+	}
+	next := h.saved
+	next.Final = true
+	return h.saveLocked(next)
+}
+
 func (h *Host) saveLocked(next datadir.Identity) error {
 	if err := h.opts.Dir.SaveIdentity(next); err != nil {
 		return fmt.Errorf("cannot record this node's replicas: %w", err)
