@@ -8,11 +8,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/internal/callstack"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
@@ -42,7 +40,6 @@ func TestCatchingUpTakesOneSnapshot(t *testing.T) {
 	away := r.others(r.leader(r.nodes[0], shard))[0]
 	rest := r.others(away)
 	away.stop()
-	time.Sleep(peers.ReportLasts) // until then, the leader keeps its entries
 	for i := range 100 {
 		rest[0].put("k", numbered("", i))
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/admission"
 	"github.com/conclavehq/conclave/cluster/internal/backups"
 	"github.com/conclavehq/conclave/cluster/internal/bootstrap"
@@ -51,6 +52,7 @@ func (c *Cluster) assemble(tolerate bool) {
 		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes, Memory: cfg.RaftMemory, LogBudget: cfg.logBudget(),
 		Tolerate: tolerate, Fatal: c.fatal,
 		Progress:       func(shard uint64) map[string]uint64 { return c.peers.Progress(shard) },
+		Aside:          func(node string) bool { return !api.Counts(c.peers.Reports().Of(node).Status) },
 		AtLimit:        func(shard uint64, namespace uint32) bool { return c.gate.JobsAtLimit(shard, namespace) },
 		ResultsAtLimit: func(shard uint64, namespace uint32) bool { return c.gate.ResultsAtLimit(shard, namespace) },
 		Mux:            c.port.Mux(), Now: c.Now, Time: c.time, Format: func() uint32 { return c.catalog.Format() }, Stopping: stopping, Log: cfg.Log,

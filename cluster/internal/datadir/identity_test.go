@@ -94,10 +94,10 @@ func TestDerivedIDs(t *testing.T) {
 // An unknown format is refused.
 func TestIdentityOfTheFuture(t *testing.T) {
 	dir := Dir(t.TempDir())
-	if err := os.WriteFile(dir.File(identityFile), []byte("conclave-identity 3 00000000\n"), 0o600); err != nil {
+	if err := os.WriteFile(dir.File(identityFile), seal("conclave-identity", identityVersion+1, []byte("{}")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if id, err := dir.Identity(); err == nil {
-		t.Errorf("read %+v from a file of format 3", id)
+		t.Errorf("read %+v from a file of a later format", id)
 	}
 }

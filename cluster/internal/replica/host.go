@@ -47,6 +47,8 @@ type Options struct {
 	ResultsAtLimit func(shard uint64, namespace uint32) bool
 	// Progress returns the applied indexes of the reachable replicas of a shard, by node.
 	Progress func(shard uint64) map[string]uint64
+	// Aside reports whether a reachable node has stepped aside.
+	Aside func(node string) bool
 	// Tolerate makes a replica with a damaged file start degraded instead of quarantined, if its state opens.
 	Tolerate bool
 	// Fatal is called if a quarantine cannot be recorded.

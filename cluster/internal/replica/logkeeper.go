@@ -11,17 +11,21 @@ const alwaysKept = 64 << 20
 // The last overhead entries always stay for replicas that need them. If none does, large ones go
 // with the second next compaction: a node that starts reads its whole log.
 //
-// Further entries stay for each reachable replica that is behind. One that rebuilds its state from a snapshot needs
-// all entries since then, or it might start over forever. One that is aside for its disk may lack the space
-// for a snapshot.
+// A replica that is behind the beginning of the log rebuilds its state from a snapshot, and then
+// needs all entries since that snapshot. Without them, it would start over with another one, for
+// ever if the log is always compacted sooner than the state is rebuilt. So further entries stay until it
+// has caught up. So do those for a replica that is aside, whose disk may have no space for a snapshot.
 //
 // They take at most as much space as a snapshot, or alwaysKept: sending more than that
 // costs more than another snapshot.
 type logKeeper struct {
 	overhead uint64
+	aside    func(node string) bool
 
-	mu    sync.Mutex
-	sizes []logSize // ascending
+	mu sync.Mutex
+	// rebuilding has the nodes whose replica has needed a snapshot, and has not caught up since.
+	rebuilding map[string]bool
+	sizes      []logSize // ascending
 }
 
 // logSize is how many bytes of entries this process had applied up to an index.
@@ -45,9 +49,14 @@ func (k *logKeeper) cutTo(first uint64, applied logSize, limit int64, followers 
 			unneeded = max(unneeded, s.index)
 		}
 	}
-	for _, index := range followers {
-		needed, unneeded = min(needed, index), min(unneeded, index)
+	rebuilding := make(map[string]bool)
+	for node, index := range followers {
+		unneeded = min(unneeded, index)
+		if index < to && (k.rebuilding[node] || index+1 < first || k.aside(node)) {
+			rebuilding[node], needed = true, min(needed, index)
+		}
 	}
+	k.rebuilding = rebuilding
 	if needed < to && applied.bytes-k.sizeLocked(max(needed, first)) > max(limit, alwaysKept) {
 		return to, true
 	}

@@ -5,16 +5,16 @@ import (
 	"testing"
 )
 
-// The log is kept for a replica until it has caught up, but
+// The log is kept for a replica from when it needs a snapshot until it has caught up, but
 // not for a dead one, and not when that takes more room than another snapshot.
 func TestCutsOfTheLog(t *testing.T) {
 	const overhead, first, applied = 100, 5_000, 10_000
 	usual := uint64(applied - overhead)
 	for name, c := range map[string]struct {
-		replica uint64 // how far it is
-		since   uint64 // how far it was when it needed a snapshot, 0 if it did not
-		dead    bool
-		bytes   int64
+		replica     uint64 // how far it is
+		since       uint64 // how far it was when it needed a snapshot, 0 if it did not
+		dead, aside bool
+		bytes       int64
 		// overhead is how many entries stay, 0 for the usual number.
 		overhead uint64
 		want     uint64
@@ -23,7 +23,8 @@ func TestCutsOfTheLog(t *testing.T) {
 		"up to date":                {replica: applied, want: usual},
 		"large entries":             {replica: applied, overhead: applied, bytes: alwaysKept, want: first},
 		"behind by large entries":   {replica: 4_000, overhead: applied, bytes: alwaysKept, want: 4_000},
-		"behind in the log":         {replica: 6_000, want: 6_000},
+		"behind in the log":         {replica: 6_000, want: usual},
+		"aside":                     {replica: 6_000, aside: true, want: 6_000},
 		"rebuilding":                {replica: 10, since: 10, want: 10},
 		"catching up":               {replica: 6_000, since: 10, want: 6_000},
 		"caught up":                 {replica: usual, since: 10, want: usual},
@@ -31,7 +32,7 @@ func TestCutsOfTheLog(t *testing.T) {
 		"rebuilding for very long":  {replica: 10, since: 10, bytes: alwaysKept + 1, want: usual, dropped: true},
 		"catching up for very long": {replica: 5_500, since: 10, bytes: 2*alwaysKept + 1, want: usual, dropped: true},
 	} {
-		k := logKeeper{overhead: cmp.Or(c.overhead, overhead)}
+		k := logKeeper{overhead: cmp.Or(c.overhead, overhead), aside: func(string) bool { return c.aside }}
 		k.cutTo(1, logSize{index: first}, 0, nil)
 		if c.since > 0 {
 			k.cutTo(first, logSize{index: first + 1}, 0, follower(c.since, false))

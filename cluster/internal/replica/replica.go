@@ -78,7 +78,7 @@ func newReplica(h *Host, record datadir.Replica, dataShards int) *Replica {
 	opts, shard := &h.opts, record.Shard
 	r := &Replica{
 		host: h, shard: shard, id: record.ID, record: record,
-		keeper: logKeeper{overhead: opts.CompactionOverhead},
+		keeper: logKeeper{overhead: opts.CompactionOverhead, aside: opts.Aside},
 		log:    opts.Log.With().Uint64("shard", shard).Logger(),
 	}
 	r.serving.Store(shard == api.SystemShard || !opts.Identity.Placed && record.ID == opts.Identity.ReplicaID)
