@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/leases"
 	"github.com/conclavehq/conclave/internal/format/keys"
@@ -117,6 +119,13 @@ func (b *batch) classifyResponse(command *logv1.Command) limits {
 	return 0
 }
 
+// isStored reports whether a schedule exists as it is put. Applications put theirs at every start.
+func (b *batch) isStored(command *logv1.Command, put *logv1.PutSchedule) bool {
+	answer := b.ask(command, &queryv1.Query{Body: &queryv1.Query_GetSchedule{GetSchedule: &queryv1.GetSchedule{Name: put.GetName()}}})
+	stored := answer.GetGetSchedule().GetSchedule().GetSchedule()
+	return stored != nil && proto.Equal(stored, put.GetSchedule())
+}
+
 // classifyGrowing returns the limits that apply to a command with the mark "grows" (see marks.proto).
 func (b *batch) classifyGrowing(command *logv1.Command) limits {
 	switch body := command.GetBody().(type) {
@@ -143,6 +152,10 @@ func (b *batch) classifyGrowing(command *logv1.Command) limits {
 			return 0 // it deletes the counter
 		}
 		return coldLimits
+	case *logv1.Command_PutSchedule:
+		if b.isStored(command, body.PutSchedule) {
+			return 0
+		}
 	case *logv1.Command_SetRate:
 		if body.SetRate.GetRate() == nil {
 			return 0
