@@ -38,6 +38,9 @@ abstract class Dialect {
             String warning = "the SQL fence is not tested with " + about.getDriverName() + "; see docs/database.md";
             System.getLogger(Fence.class.getPackageName()).log(System.Logger.Level.WARNING, warning);
         }
+        if (String.valueOf(about.getURL()).contains("transactionReplay=true")) { // the driver normalizes its URL
+            throw Fence.misuse("a replayed transaction would skip the fence's check; remove transactionReplay");
+        }
         return switch (about.getDatabaseProductName()) {
             case "PostgreSQL" -> new Postgres(connection);
             case "MariaDB", "MySQL" ->

@@ -38,6 +38,7 @@ import java.util.concurrent.FutureTask;
 import java.util.function.BooleanSupplier;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.function.ThrowingConsumer;
 
 /** Covers what only JDBC has. The worker runs the cases of all languages. */
@@ -403,5 +404,20 @@ class FenceTest extends DatabaseCase {
                 FenceTest.class.getClassLoader(),
                 new Class<?>[] {type},
                 (self, method, args) -> method.getName().equals(name) ? result : method.invoke(target, args)));
+    }
+
+    @Test
+    @EnabledIfSystemProperty(named = "driver", matches = "mariadb")
+    void transactionReplayIsRejected() throws SQLException {
+        try (var byUrl = Databases.pool(URL + "&TransactionReplay", 1);
+                var byProperty = Databases.pool(URL, 1)) {
+            byProperty.addDataSourceProperty("transactionReplay", "true");
+            for (var replaying : List.of(byUrl, byProperty)) {
+                try (Connection connection = Fence.wrap(replaying).getConnection()) {
+                    client.mutex("m").run(hold -> assertFails("remove transactionReplay", () -> run(connection, ADD)));
+                }
+            }
+        }
+        assertValue(0, BALANCE);
     }
 }
