@@ -86,7 +86,8 @@ final class Certificates implements Supplier<SSLContext> {
             throw new IOException(file + " must be a regular file of at most " + maxBytes / 1024 + " KiB");
         }
         try (InputStream in = new FileInputStream(file.toFile())) {
-            return new String(in.readNBytes(maxBytes), StandardCharsets.ISO_8859_1);
+            String text = new String(in.readNBytes(maxBytes), StandardCharsets.ISO_8859_1);
+            return text.replace("\u00ef\u00bb\u00bf", ""); // byte order marks, also those of concatenated files
         }
     }
 
@@ -149,8 +150,10 @@ final class Certificates implements Supplier<SSLContext> {
         Signature signature = Signature.getInstance(
                 Map.of("RSA", "SHA256withRSA", "EC", "SHA256withECDSA").getOrDefault(algorithm, algorithm));
         signature.initSign(parsed);
+        signature.update((byte) 0); // JDK 17 cannot verify an empty message with Ed25519
         byte[] signed = signature.sign();
         signature.initVerify(certified);
+        signature.update((byte) 0);
         if (!signature.verify(signed)) {
             throw new GeneralSecurityException(key + " is not the key of " + cert);
         }

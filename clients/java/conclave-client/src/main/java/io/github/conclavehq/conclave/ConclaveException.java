@@ -45,7 +45,11 @@ public class ConclaveException extends RuntimeException {
     }
 
     ConclaveException copy() {
-        ConclaveException copy = Errors.of(reason, getMessage(), getCause());
+        return withMessage(getMessage());
+    }
+
+    ConclaveException withMessage(String message) {
+        ConclaveException copy = Errors.of(reason, message, getCause());
         copy.info = info;
         return copy;
     }

@@ -37,6 +37,19 @@ public final class Counter {
         return caller.call(new Wire.SetCounterRequest().name(name).value(value)).before;
     }
 
+    /** Sets the value if it is the expected one, and reports whether it was. */
+    public boolean compareAndSet(long expected, long value) {
+        try {
+            caller.call(new Wire.SetCounterRequest().name(name).value(value).ifValue(expected));
+            return true;
+        } catch (ConclaveException e) {
+            if (e.is(Reason.VALUE_CHANGED)) {
+                return false;
+            }
+            throw e;
+        }
+    }
+
     /** Takes consecutive numbers that nobody gets again, and returns the first. */
     public long takeIds(int count) {
         return caller.call(new Wire.TakeIdsRequest().name(name).count(Args.count("the count", count, 1_000_000_000)))

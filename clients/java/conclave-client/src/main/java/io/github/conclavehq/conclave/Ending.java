@@ -2,6 +2,7 @@ package io.github.conclavehq.conclave;
 
 import java.util.Arrays;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -73,6 +74,7 @@ record Ending<T extends @Nullable Object>(
 
     private static boolean isLazy(@Nullable Object value) {
         return value instanceof BaseStream
+                || (value instanceof Optional<?> optional && isLazy(optional.orElse(null)))
                 || value instanceof Flow.Publisher
                 || (value != null && isReactive(value.getClass()));
     }

@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Deque;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
@@ -37,6 +38,7 @@ final class Endpoint {
 
     private final URI uri;
     private final String host;
+    private final int port;
     private final @Nullable Supplier<SSLContext> tls;
     private final Threads threads;
     private final Deque<Connection> idle = new ArrayDeque<>();
@@ -50,7 +52,9 @@ final class Endpoint {
     Endpoint(URI uri, Supplier<SSLContext> tls, Threads threads) {
         this.uri = uri;
         this.url = uri.toString();
-        this.host = uri.getHost().replace("[", "").replace("]", "");
+        InetSocketAddress address = Objects.requireNonNull(Config.address(uri));
+        this.host = address.getHostString();
+        this.port = address.getPort();
         this.tls = uri.getScheme().equals("https") ? tls : null;
         this.threads = threads;
     }
@@ -125,7 +129,6 @@ final class Endpoint {
     /** Opens a connection that closes when the signal aborts. */
     Connection connect(Signal signal) throws IOException {
         List<InetAddress> candidates = resolve(signal);
-        int port = uri.getPort() >= 0 ? uri.getPort() : tls == null ? 80 : 443;
         SSLContext context = tls == null ? null : tls.get();
         for (int i = 0; ; i++) {
             boolean last = i == candidates.size() - 1;

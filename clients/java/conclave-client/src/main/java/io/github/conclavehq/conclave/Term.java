@@ -26,4 +26,20 @@ public final class Term extends Tenure {
     public <T extends @Nullable Object, E extends Throwable> T call(Task<Term, T, E> code) throws E {
         return Ending.run(this, code).<E>report(holding.loss());
     }
+
+    /** Changes the value that observers see. */
+    public void proclaim(String value) {
+        holding.checkHeld();
+        Wire.ProclaimRequest request =
+                new Wire.ProclaimRequest().name(name()).term(token()).value(Values.of(value));
+        try {
+            new Call<>(holding.lease.rpc, request).run();
+        } catch (ConclaveException e) {
+            if (Errors.isGone(e)) {
+                holding.missing(holding.key.loss(e.getMessage()));
+                holding.checkHeld();
+            }
+            throw e;
+        }
+    }
 }

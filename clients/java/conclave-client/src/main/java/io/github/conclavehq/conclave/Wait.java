@@ -91,10 +91,15 @@ final class Wait implements AutoCloseable {
     }
 
     private Won acquire(Lease lease, Seats.Seat seat, Function<Lease, Acquisition.Plan<?>> plan) {
-        Holding holding = new Acquisition<>(lease, seat, plan.apply(lease))
-                .run(signal)
-                .holdings()
-                .get(0);
+        Holding holding;
+        try {
+            holding = new Acquisition<>(lease, seat, plan.apply(lease))
+                    .run(signal)
+                    .holdings()
+                    .get(0);
+        } catch (BusyException e) {
+            throw e.getMessage().contains(what) ? e : e.withMessage(what + " was not granted: " + e.getMessage());
+        }
         if (!holding.held()) {
             holding.releaseLost();
             seat.close();

@@ -318,4 +318,29 @@ class BlockTest extends ClientTestBase {
                     term.token(), rival.election("e").leader().orElseThrow().token());
         }
     }
+
+    @Test
+    void aLeaderProclaims() {
+        try (Term term = client.election("e").campaign()) {
+            term.proclaim("new");
+            assertEquals("new", rival.election("e").leader().orElseThrow().value());
+        }
+    }
+
+    @Test
+    void aBusyLockIsNamed() {
+        try (Hold hold = client.mutex("invoice").acquire()) {
+            for (Duration timeout : List.of(Duration.ZERO, Duration.ofMillis(20))) {
+                String message = assertThrows(
+                                BusyException.class, rival.mutex("invoice").timeout(timeout)::acquire)
+                        .getMessage();
+                assertTrue(message.contains("lock \"invoice\""), message);
+            }
+        }
+    }
+
+    @Test
+    void aStreamInAnOptionalIsRejected() {
+        fails(Reason.INVALID_ARGUMENT, () -> client.withLock("m", hold -> Optional.of(Stream.empty())));
+    }
 }

@@ -172,7 +172,8 @@ class RecipeTest extends ClientTestBase {
         Counter counter = client.counter("c");
         assertEquals(0, counter.set(Long.MAX_VALUE - 1));
         assertEquals(Long.MAX_VALUE, counter.add(1));
-        assertEquals(Long.MAX_VALUE, counter.set(0));
+        assertFalse(counter.compareAndSet(0, 1));
+        assertTrue(counter.compareAndSet(Long.MAX_VALUE, 0));
         fails(Reason.OUT_OF_BOUNDS, () -> counter.add(-1, 0, 5));
         assertEquals(
                 client.counter("ids").takeIds(10) + 10, client.counter("ids").takeIds(1));

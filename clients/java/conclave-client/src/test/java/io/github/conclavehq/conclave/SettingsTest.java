@@ -39,6 +39,41 @@ class SettingsTest {
     }
 
     @Test
+    void hostsNeedNotBeValidInAUri() {
+        for (String host : List.of("shop_conclave", "node.1a")) {
+            assertEquals(
+                    InetSocketAddress.createUnresolved(host, 7400),
+                    Config.address(Config.parseEndpoints(host + ":7400", false).get(0)));
+        }
+        assertEquals(InetSocketAddress.createUnresolved("::1", 443), Config.address(URI.create("https://[::1]")));
+    }
+
+    @Test
+    void byteOrderMarkIsIgnored(@TempDir Path dir) throws Exception {
+        openssl(
+                dir,
+                "req",
+                "-x509",
+                "-subj",
+                "/CN=test",
+                "-newkey",
+                "ed25519",
+                "-nodes",
+                "-keyout",
+                "key",
+                "-out",
+                "pem");
+        Path pem = Files.writeString(dir.resolve("pem"), "\ufeff" + Files.readString(dir.resolve("pem")));
+        List<String> warnings = new ArrayList<>();
+        assertEquals(
+                "TLS",
+                new Certificates(pem, pem, dir.resolve("key"), warnings::add)
+                        .get()
+                        .getProtocol());
+        assertEquals(List.of(), warnings);
+    }
+
+    @Test
     void badVariablesAreExplained() {
         for (String endpoint : List.of("ftp://a", "http://a/path", "a:99999", "http://", "a b", "unix:///run/socket")) {
             rejects("is not a URL", Map.of("CONCLAVE_ENDPOINTS", endpoint));
@@ -75,8 +110,10 @@ class SettingsTest {
 
     @Test
     void traditionalKeysAreReadAndMustMatch(@TempDir Path dir) throws Exception {
-        for (List<String> kind :
-                List.of(List.of("ecparam", "-genkey", "-name", "prime256v1"), List.of("genrsa", "-traditional"))) {
+        for (List<String> kind : List.of(
+                List.of("ecparam", "-genkey", "-name", "prime256v1"),
+                List.of("genrsa", "-traditional"),
+                List.of("genpkey", "-algorithm", "ed25519"))) {
             for (String name : List.of("a", "b")) {
                 openssl(
                         dir,
