@@ -215,7 +215,7 @@ test/clients/conformance: build $(BUF) $(TSC) $(JAR)
 test/clients/database: build $(BUF) $(TSC) $(JAR) $(ORMS) $(if $(REGULAR),,$(OLDEST_ORMS))
 	$(if $(REGULAR),,$(MAVEN) install -Pboot4 -DskipTests)
 	cd clients/typescript && npm run --silent generate
-	cd $@ && $(PYTHON) $(DJANGO_TASKS) $(if $(REGULAR),,$(MYSQL) $(LIBRARIES)) $(TEST) $(if $(REGULAR),-parallel=8,-parallel=3 -timeout=60m) ./...
+	cd $@ && $(PYTHON) $(DJANGO_TASKS) $(if $(REGULAR),,$(MYSQL) $(LIBRARIES) $(NEWEST_JAVA)) $(TEST) $(if $(REGULAR),-parallel=8,-parallel=3 -timeout=60m) ./...
 
 test/compat: build test/compat/kubernetes ## Run etcd's tools and clients, Kubernetes and the Helm chart; needs root
 	cd $@ && $(TEST) -p=2 ./clientv3 ./converting ./differential ./etcdctl ./gateway ./gozero ./programs ./transcript ./tutorials

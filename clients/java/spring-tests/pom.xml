@@ -17,6 +17,7 @@
     <jar.skipIfEmpty>true</jar.skipIfEmpty>
     <maven.compiler.parameters>true</maven.compiler.parameters>
     <boot>boot3</boot>
+    <excluded.source>**/Retrying.java</excluded.source>
     <boot.version>3.5.16</boot.version>
     <cloud.version>2025.0.0</cloud.version>
     <shedlock.version>6.10.0</shedlock.version>
@@ -27,6 +28,7 @@
       <id>boot4</id>
       <properties>
         <boot>boot4</boot>
+        <excluded.source>none</excluded.source>
         <boot.version>4.2.0</boot.version>
         <cloud.version>2026.0.0</cloud.version>
         <shedlock.version>7.9.0</shedlock.version>
@@ -116,6 +118,19 @@
       <scope>test</scope>
     </dependency>
     <dependency>
+      <!-- Later versions are not published. -->
+      <groupId>net.javacrumbs.shedlock</groupId>
+      <artifactId>shedlock-test-support</artifactId>
+      <version>6.6.1</version>
+      <scope>test</scope>
+      <exclusions>
+        <exclusion>
+          <groupId>net.javacrumbs.shedlock</groupId>
+          <artifactId>shedlock-core</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
+    <dependency>
       <groupId>org.postgresql</groupId>
       <artifactId>postgresql</artifactId>
       <scope>test</scope>
@@ -138,6 +153,9 @@
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
         <configuration>
+          <testExcludes>
+            <testExclude>${excluded.source}</testExclude>
+          </testExcludes>
           <!-- Spring's classes have annotations whose types they do not bring. -->
           <compilerArgs combine.children="append">
             <arg>-Xlint:-classfile</arg>

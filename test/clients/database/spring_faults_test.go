@@ -56,7 +56,7 @@ func (s *shops) start(i int) {
 	_, port, _ := strings.Cut(s.addresses[i], ":")
 	cmd := spring(s, s.boot, springPackage+".Shop", "--spring.application.name=shop", "--server.address=127.0.0.1", "--server.port="+port,
 		"--spring.datasource.url="+s.db.jdbcURL(), "--spring.cloud.compatibility-verifier.enabled=false",
-		"--conclave.discovery.host=127.0.0.1", "--conclave.fence.data-source=dataSource", "--conclave.ttl=4s")
+		"--conclave.discovery.host=127.0.0.1", "--conclave.fence.data-source=dataSource", "--conclave.ttl=4s", "--spring.jpa.open-in-view=false")
 	cmd.Env = append(launch.Environment(), environment(s, s.cluster, profile.Work, profile.Register, profile.ReadServices)...)
 	s.running[i] = startLogged(s.T, cmd)
 	if !testkit.Poll(3*launch.Patience, func() bool { return !s.running[i].Runs() || s.post(i, "/book") == nil }) || !s.running[i].Runs() {

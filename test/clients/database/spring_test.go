@@ -42,13 +42,25 @@ func (d *schema) jdbcURL() string {
 // Promise R8.
 func TestSpring(t *testing.T) {
 	t.Parallel()
-	testSpring(t, "boot3", postgres, "--select-package", springPackage)
+	testSpring(t, "boot3", postgres, "--select-package", springPackage, "--exclude-tag", "slow")
 }
 
 // Promise R8.
 func TestSpringWithOtherVersions(t *testing.T) {
 	testtier.Full(t)
 	t.Run("boot4", func(t *testing.T) { testSpring(t, "boot4", postgres, "--select-package", springPackage) })
+	t.Run("boot3 slow", func(t *testing.T) {
+		testSpring(t, "boot3", postgres, "--select-package", springPackage, "--include-tag", "slow")
+	})
+	t.Run("virtual threads", func(t *testing.T) {
+		newest := os.Getenv("CONCLAVE_TEST_NEWEST_JAVA")
+		if newest == "" {
+			t.Fatal("CONCLAVE_TEST_NEWEST_JAVA is not set; run make test/clients/database")
+		}
+		cmd := junit(t, "boot4", nil, "--select-class", springPackage+".ListenerTest")
+		cmd.Path, cmd.Args[0] = newest, newest
+		testkit.Must(t, run(cmd))
+	})
 	for boot := range boots {
 		t.Run(boot+" mariadb", func(t *testing.T) { testSpring(t, boot, mariadb, "--select-class", springPackage+".DatabaseTest") })
 	}
@@ -57,10 +69,13 @@ func TestSpringWithOtherVersions(t *testing.T) {
 // testSpring runs JUnit tests of the module spring-tests.
 func testSpring(t *testing.T, boot string, s *server, selection ...string) {
 	b := newBank(t, s)
-	cmd := spring(t, boot, "-Djdbc.url="+b.db.jdbcURL(), "-Drelay="+b.url(),
-		"org.junit.platform.console.ConsoleLauncher", "execute", "--fail-if-no-tests", "--disable-ansi-colors")
+	testkit.Must(t, run(junit(t, boot, []string{"-Djdbc.url=" + b.db.jdbcURL(), "-Drelay=" + b.url()}, selection...)))
+}
+
+func junit(t *testing.T, boot string, options []string, selection ...string) *exec.Cmd {
+	cmd := spring(t, boot, append(options, "org.junit.platform.console.ConsoleLauncher", "execute", "--fail-if-no-tests", "--disable-ansi-colors")...)
 	cmd.Args, cmd.Env = append(cmd.Args, selection...), append(launch.Environment(), "CONCLAVE_TEST_BINARY="+conclaveBinary(t))
-	testkit.Must(t, run(cmd))
+	return cmd
 }
 
 const springProject = `<project xmlns="http://maven.apache.org/POM/4.0.0">
@@ -96,12 +111,17 @@ public class Application {
 // The project has neither JPA, nor Spring Cloud, nor ShedLock. Its libraries must have been installed.
 func TestSpringPage(t *testing.T) {
 	testtier.Full(t)
-	blocks := manual.Blocks(t, "spring.md", "Switch a project", 3)
+	manual.EachVersion(t, testSpringPage)
+}
+
+func testSpringPage(t *testing.T, page manual.Version) {
+	dependency := manual.Blocks(t, "spring.md", "Switch a project", 3)[0] // which has the current version
+	blocks := manual.BlocksIn(t, page.Root, "spring.md", "Switch a project", 3)
 	for boot, version := range boots {
 		t.Run(boot, func(t *testing.T) {
 			b, dir := newBank(t, postgres), t.TempDir()
 			for name, text := range map[string]string{
-				"pom.xml": fmt.Sprintf(springProject, version, blocks[0]),
+				"pom.xml": fmt.Sprintf(springProject, version, dependency),
 				"src/main/resources/application.properties": blocks[1],
 				"src/main/java/billing/Application.java":    springApplication + blocks[2],
 			} {

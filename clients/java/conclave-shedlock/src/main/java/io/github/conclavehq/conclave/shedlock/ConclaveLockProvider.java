@@ -14,8 +14,9 @@ import net.javacrumbs.shedlock.support.LockException;
 
 /**
  * Holds a task's lock for as long as the task runs, and for at most the client's TTL after its process has died. So
- * {@code lockAtMostFor} only causes a warning. The task's thread is a block of the hold, which {@link Hold#current}
- * returns, and which the SQL fence covers.
+ * {@code lockAtMostFor} only causes a warning. A task that ShedLock runs is a block of the hold, which
+ * {@link Hold#current} returns, and which the SQL fence covers. A direct call of {@link #lock} opens no block, because
+ * its result belongs to no thread.
  */
 public final class ConclaveLockProvider implements ExtensibleLockProvider {
     /** Precedes a task's name in that of its mutex, and of the key that implements {@code lockAtLeastFor}. */
@@ -45,7 +46,7 @@ public final class ConclaveLockProvider implements ExtensibleLockProvider {
             // The key has the end of lockAtLeastFor, because an outage extends its lease.
             Optional<Instant> until = client.get(hold.name()).map(key -> Instant.parse(key.text()));
             if (until.filter(ClockProvider.now()::isBefore).isEmpty()) {
-                return Optional.of(new TaskLock(client, hold, configuration));
+                return Optional.of(TaskLock.of(client, hold, configuration));
             }
         } catch (RuntimeException e) {
             try (hold) {

@@ -15,29 +15,61 @@ import net.javacrumbs.shedlock.core.ClockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.support.LockException;
+import org.jspecify.annotations.Nullable;
 
-/** The hold of one run of a task, and the block of its thread. */
-final class TaskLock implements SimpleLock {
+/** The hold of one run of a task. */
+final class TaskLock {
     private static final System.Logger LOG = System.getLogger(TaskLock.class.getPackageName());
-    private static final Duration MIN_LEASE = Duration.ofMillis(100);
     private static final Duration MAX_LEASE = Duration.ofHours(24);
+
+    /** The key is written after its lease is granted, which must outlast a slow write. */
+    private static final Duration LEASE_MARGIN = Duration.ofMinutes(1);
 
     private final Conclave client;
     private final Hold hold;
-    private final Block block;
+    private final @Nullable Block block;
 
     /** Completing it cancels the warning about {@code lockAtMostFor}. */
     private CompletableFuture<Boolean> inTime = new CompletableFuture<>();
 
     private boolean marked;
-    private boolean unlocked;
 
-    TaskLock(Conclave client, Hold hold, LockConfiguration configuration) {
+    /** The only handle that may extend or unlock. */
+    private @Nullable Handle current;
+
+    private TaskLock(Conclave client, Hold hold, LockConfiguration configuration) {
         this.client = client;
         this.hold = hold;
         mark(configuration);
-        block = hold.enter();
-        warnAfter(configuration.getLockAtMostFor());
+        block = TaskThread.isCurrent() ? hold.enter() : null;
+    }
+
+    static SimpleLock of(Conclave client, Hold hold, LockConfiguration configuration) {
+        return new TaskLock(client, hold, configuration).nextHandle(configuration.getLockAtMostFor());
+    }
+
+    private final class Handle implements SimpleLock {
+        @Override
+        public Optional<SimpleLock> extend(Duration lockAtMostFor, Duration lockAtLeastFor) {
+            return TaskLock.this.extend(this, lockAtMostFor, lockAtLeastFor);
+        }
+
+        @Override
+        public void unlock() {
+            TaskLock.this.unlock(this);
+        }
+    }
+
+    private synchronized SimpleLock nextHandle(Duration lockAtMostFor) {
+        warnAfter(lockAtMostFor);
+        current = new Handle();
+        return current;
+    }
+
+    private void requireCurrent(Handle handle) {
+        if (handle != current) {
+            throw new IllegalStateException(hold + " has already been unlocked or extended");
+        }
     }
 
     static void validate(LockConfiguration configuration) {
@@ -51,8 +83,9 @@ final class TaskLock implements SimpleLock {
     private void mark(LockConfiguration configuration) {
         Duration least = configuration.getLockAtLeastFor();
         if (!least.isZero()) {
-            long lease = client.grantLease(least.compareTo(MIN_LEASE) < 0 ? MIN_LEASE : least);
-            String until = configuration.getLockAtLeastUntil().toString();
+            String until = ClockProvider.now().plus(least).toString();
+            Duration ttl = least.plus(LEASE_MARGIN);
+            long lease = client.grantLease(ttl.compareTo(MAX_LEASE) > 0 ? MAX_LEASE : ttl);
             client.txn()
                     .guard(hold.guard())
                     .then(Op.put(hold.name(), until, lease))
@@ -73,9 +106,9 @@ final class TaskLock implements SimpleLock {
         });
     }
 
-    /** Returns this lock, or nothing if it was lost. In either case, it must still be unlocked. */
-    @Override
-    public synchronized Optional<SimpleLock> extend(Duration lockAtMostFor, Duration lockAtLeastFor) {
+    /** Returns the next handle. If the lock was lost, it returns nothing, and the old handle must still be unlocked. */
+    private synchronized Optional<SimpleLock> extend(Handle handle, Duration lockAtMostFor, Duration lockAtLeastFor) {
+        requireCurrent(handle);
         LockConfiguration next = new LockConfiguration(ClockProvider.now(), hold.name(), lockAtMostFor, lockAtLeastFor);
         validate(next);
         try {
@@ -87,17 +120,13 @@ final class TaskLock implements SimpleLock {
             }
             return Optional.empty();
         }
-        warnAfter(lockAtMostFor);
-        return Optional.of(this);
+        return Optional.of(nextHandle(lockAtMostFor));
     }
 
     /** Releases the hold, but only after the calling thread's Spring transaction, if there is one. */
-    @Override
-    public synchronized void unlock() {
-        if (unlocked) {
-            throw new IllegalStateException(hold + " is already unlocked");
-        }
-        unlocked = true;
+    private synchronized void unlock(Handle handle) {
+        requireCurrent(handle);
+        current = null;
         inTime.complete(true);
         if (!AfterTransaction.defer(this::release)) {
             release();
@@ -105,7 +134,9 @@ final class TaskLock implements SimpleLock {
     }
 
     private void release() {
-        block.close();
+        if (block != null) {
+            block.close();
+        }
         try {
             hold.close();
         } catch (LostException e) {

@@ -4,11 +4,8 @@ import java.lang.annotation.Annotation;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.CompletionStage;
-import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.Advisor;
 import org.springframework.aop.framework.Advised;
@@ -18,25 +15,17 @@ import org.springframework.aop.scope.ScopedProxyUtils;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.KotlinDetector;
 import org.springframework.core.MethodIntrospector;
+import org.springframework.core.ResolvableType;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.AnnotationUtils;
 import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.scheduling.annotation.Schedules;
+import org.springframework.util.Assert;
 import org.springframework.util.ClassUtils;
 
 /** Finds the beans' annotated methods, and stops the application's start if one of them would be unprotected. */
 record AnnotatedMethods(ConfigurableListableBeanFactory beans) {
-    /** The results whose code runs after the method has returned. */
-    private static final Set<String> LAZY = Set.of(
-            "java.util.stream.BaseStream",
-            "java.util.concurrent.Callable",
-            "java.util.concurrent.Flow$Publisher",
-            "org.reactivestreams.Publisher",
-            "kotlinx.coroutines.flow.Flow",
-            "org.springframework.web.context.request.async.DeferredResult",
-            "org.springframework.web.context.request.async.WebAsyncTask",
-            "org.springframework.web.servlet.mvc.method.annotation.ResponseBodyEmitter",
-            "org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody");
-
     private static final String BEAN_OVERRIDES =
             "org.springframework.test.context.bean.override.internalBeanOverrideRegistry";
 
@@ -51,6 +40,10 @@ record AnnotatedMethods(ConfigurableListableBeanFactory beans) {
         /** It takes a name, because an application need not have the annotation. */
         boolean has(String other) {
             return AnnotatedElementUtils.isAnnotated(method, other);
+        }
+
+        Set<Scheduled> schedules() {
+            return AnnotatedElementUtils.getMergedRepeatableAnnotations(method, Scheduled.class, Schedules.class);
         }
 
         boolean isAsync() {
@@ -71,6 +64,10 @@ record AnnotatedMethods(ConfigurableListableBeanFactory beans) {
         for (String bean : beans.getBeanNamesForType(Object.class)) {
             Class<?> type = ScopedProxyUtils.isScopedTarget(bean) ? null : typeOf(bean);
             if (type != null && AnnotationUtils.isCandidateClass(type, kind)) {
+                Assert.state(
+                        !AnnotatedElementUtils.hasAnnotation(type, kind),
+                        () -> type.getName() + " has @" + kind.getSimpleName()
+                                + " through an annotation of the class, where it has no effect; put that on its methods");
                 MethodIntrospector.MetadataLookup<A> lookup =
                         method -> AnnotatedElementUtils.findMergedAnnotation(method, kind);
                 MethodIntrospector.selectMethods(type, lookup)
@@ -90,6 +87,7 @@ record AnnotatedMethods(ConfigurableListableBeanFactory beans) {
         all.stream()
                 .filter(found -> beans.containsSingleton(found.bean) && !beans.isFactoryBean(found.bean))
                 .forEach(this::checkProxy);
+        OpenInView.checkMethods(beans, all);
         return all;
     }
 
@@ -108,19 +106,9 @@ record AnnotatedMethods(ConfigurableListableBeanFactory beans) {
                 !found.has("jakarta.annotation.PostConstruct") && !found.has("jakarta.annotation.PreDestroy"),
                 "is a lifecycle callback, which Spring calls without the proxy; use an ApplicationRunner");
         found.require(
-                !isLazy(method.getReturnType()) && !KotlinDetector.isSuspendingFunction(method),
-                "must finish its work before it returns, so it cannot be reactive or suspending, or return a stream or a callback");
-    }
-
-    static boolean isFuture(Class<?> type) {
-        return Future.class.isAssignableFrom(type) || CompletionStage.class.isAssignableFrom(type);
-    }
-
-    private static boolean isLazy(@Nullable Class<?> type) {
-        return type != null
-                && (LAZY.contains(type.getName())
-                        || isLazy(type.getSuperclass())
-                        || Arrays.stream(type.getInterfaces()).anyMatch(AnnotatedMethods::isLazy));
+                !LazyResults.isLazy(ResolvableType.forMethodReturnType(method, found.type))
+                        && !KotlinDetector.isSuspendingFunction(method),
+                "must finish its work before it returns, so it cannot be reactive or suspending, or return a stream, a callback or a wrapped future");
     }
 
     private void checkProxy(Found<?> found) {

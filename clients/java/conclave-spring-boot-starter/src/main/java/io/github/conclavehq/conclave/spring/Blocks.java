@@ -2,7 +2,6 @@ package io.github.conclavehq.conclave.spring;
 
 import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.Grant;
-import io.micrometer.observation.Observation;
 import java.lang.annotation.Annotation;
 import java.lang.reflect.Method;
 import java.util.Objects;
@@ -14,9 +13,6 @@ import org.springframework.core.annotation.AnnotatedElementUtils;
 
 /** Has the beans and the rules that {@link Locked} and {@link LeaderOnly} have in common. */
 record Blocks(Conclave client, AnnotatedMethods methods, Fencing fencing, OpenBlocks open, Observations observations) {
-    private static final boolean HAS_JPA = Transactions.isPresent("org.springframework.orm.jpa.EntityManagerHolder")
-            && Transactions.isPresent("jakarta.persistence.EntityManager");
-
     static Class<?> typeOf(MethodInvocation call) {
         return AopUtils.getTargetClass(Objects.requireNonNull(call.getThis()));
     }
@@ -37,20 +33,19 @@ record Blocks(Conclave client, AnnotatedMethods methods, Fencing fencing, OpenBl
                     describe(call) + " was called in a transaction, which would commit after its lock or term has"
                             + " ended; call it outside, or give it @Transactional(propagation = REQUIRES_NEW)");
         }
-        return open.during(() -> opener.invoke(call));
+        if (!reentrant) {
+            OpenInView.checkCall(describe(call));
+        }
+        return LazyResults.check(open.during(() -> opener.invoke(call)), describe(call)); // a future has its value now
     }
 
     /** Runs the method. The calling thread must be in a block of the grant. */
     @Nullable
-    Object run(MethodInvocation call, Grant grant, String template, boolean reentrant) throws Throwable {
-        Observation.CheckedCallable<@Nullable Object, Throwable> code = call::proceed;
-        if (HAS_JPA && !reentrant && !Transactions.isActive()) {
-            code = () -> OpenInView.around(describe(call), call::proceed);
-        }
-        return observations.block(template, grant, code);
+    Object run(MethodInvocation call, Grant grant, String template) throws Throwable {
+        return observations.block(template, grant, () -> LazyResults.check(call.proceed(), describe(call)));
     }
 
-    private static String describe(MethodInvocation call) {
+    static String describe(MethodInvocation call) {
         return typeOf(call).getName() + "." + call.getMethod().getName();
     }
 }

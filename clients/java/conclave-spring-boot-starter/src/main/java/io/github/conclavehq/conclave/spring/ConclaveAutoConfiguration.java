@@ -5,8 +5,6 @@ import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.sql.Outbox;
 import java.util.concurrent.atomic.AtomicReference;
 import javax.net.ssl.SSLContext;
-import javax.sql.DataSource;
-import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.aop.AopAutoConfiguration;
@@ -68,13 +66,13 @@ public final class ConclaveAutoConfiguration {
     @ConditionalOnClass(JdbcTemplate.class)
     static class Jdbc {
         @Bean
-        JobOutbox conclaveJobOutbox(
-                Conclave client, JobBodies bodies, BeanFactory beans, ConclaveProperties properties) {
-            String name = properties.fence().dataSource();
-            return new JobOutbox(
-                    new Outbox(client::jobHeaders),
-                    bodies,
-                    () -> name == null ? beans.getBean(DataSource.class) : beans.getBean(name, DataSource.class));
+        static OpenTransactions conclaveOpenTransactions() {
+            return new OpenTransactions();
+        }
+
+        @Bean
+        JobOutbox conclaveJobOutbox(Conclave client, JobBodies bodies, ConclaveProperties properties) {
+            return new JobOutbox(new Outbox(client::jobHeaders), bodies, properties.listeners());
         }
     }
 }

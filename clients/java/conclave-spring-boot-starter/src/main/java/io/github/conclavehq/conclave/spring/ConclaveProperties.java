@@ -2,10 +2,12 @@ package io.github.conclavehq.conclave.spring;
 
 import io.github.conclavehq.conclave.ClientBuilder;
 import io.github.conclavehq.conclave.Conclave;
+import io.github.conclavehq.conclave.NewJob;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.ConfigurationProperties;
@@ -29,6 +31,7 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param exitOnLoss Whether the JVM halts if code still runs under a lost lock or term.
  * @param interruptOnLoss Whether such code is interrupted.
  * @param fence The SQL fence.
+ * @param listeners The job listeners.
  * @param discovery The registration of this application.
  */
 @ConfigurationProperties("conclave")
@@ -48,15 +51,67 @@ public record ConclaveProperties(
         boolean exitOnLoss,
         boolean interruptOnLoss,
         @DefaultValue FenceSettings fence,
+        @DefaultValue ListenerSettings listeners,
         @DefaultValue DiscoverySettings discovery) {
     /**
      * The settings of the SQL fence.
      *
      * @param dataSource The name of the DataSource bean to fence, which is dataSource if Boot has created it.
      * @param idleTimeout How long a fenced transaction may be idle. By default, the TTL.
-     * @param shedlock Whether ShedLock's tasks are fenced.
+     * @param shedlock Whether ShedLock's tasks are fenced. By default, they are if a data source is named.
      */
-    public record FenceSettings(@Nullable String dataSource, @Nullable Duration idleTimeout, boolean shedlock) {}
+    public record FenceSettings(
+            @Nullable String dataSource, @Nullable Duration idleTimeout, @Nullable Boolean shedlock) {}
+
+    /**
+     * The settings of all job listeners.
+     *
+     * @param enabled Whether this process runs them.
+     * @param concurrency How many jobs each runs at a time, unless its annotation has a number.
+     * @param maxAttempts The number of attempts after which a failed job is dead-lettered. By default, the job's own.
+     * @param timeout The time limit of each attempt, which is stored in the queue's policy. 0 removes it.
+     * @param grace How long running jobs get to finish when the application stops.
+     * @param queues The settings that take precedence for single queues, by their names.
+     */
+    public record ListenerSettings(
+            @DefaultValue("true") boolean enabled,
+            @DefaultValue("1") int concurrency,
+            @Nullable Integer maxAttempts,
+            @Nullable Duration timeout,
+            @DefaultValue("20s") Duration grace,
+            @DefaultValue Map<String, QueueSettings> queues) {
+        /** Returns the settings of a queue's listener, whose annotation has a concurrency or 0. */
+        ListenerSettings of(String queue, int annotated) {
+            QueueSettings own = queues.getOrDefault(queue, new QueueSettings(null, null, null, null, null));
+            return new ListenerSettings(
+                    Objects.requireNonNullElse(own.enabled, enabled),
+                    Objects.requireNonNullElse(own.concurrency, annotated != 0 ? annotated : concurrency),
+                    own.maxAttempts != null ? own.maxAttempts : maxAttempts,
+                    own.timeout != null ? own.timeout : timeout,
+                    Objects.requireNonNullElse(own.grace, grace),
+                    Map.of());
+        }
+
+        NewJob withAttempts(NewJob job) {
+            return maxAttempts == null ? job : job.maxAttempts(maxAttempts);
+        }
+    }
+
+    /**
+     * The settings of one queue's listener. Each is by default that of all listeners.
+     *
+     * @param enabled Whether this process runs it.
+     * @param concurrency How many jobs it runs at a time.
+     * @param maxAttempts The number of attempts after which a failed job is dead-lettered.
+     * @param timeout The time limit of each attempt.
+     * @param grace How long running jobs get to finish when the application stops.
+     */
+    public record QueueSettings(
+            @Nullable Boolean enabled,
+            @Nullable Integer concurrency,
+            @Nullable Integer maxAttempts,
+            @Nullable Duration timeout,
+            @Nullable Duration grace) {}
 
     /**
      * The settings of service discovery, which needs Spring Cloud.
@@ -90,12 +145,12 @@ public record ConclaveProperties(
         set.accept("CACERT", cacert);
         set.accept("CERT", cert);
         set.accept("KEY", key);
-        ClientBuilder builder = Conclave.builder()
-                .environment(variables)
-                .timeout(timeout)
-                .ttl(ttl)
-                .exitOnLoss(exitOnLoss)
-                .interruptOnLoss(interruptOnLoss);
+        return configure(Conclave.builder().environment(variables).exitOnLoss(exitOnLoss));
+    }
+
+    /** Applies the settings that a test's client has too. */
+    ClientBuilder configure(ClientBuilder builder) {
+        builder.timeout(timeout).ttl(ttl).interruptOnLoss(interruptOnLoss);
         return releaseOnDisconnect == null ? builder : builder.releaseOnDisconnect(releaseOnDisconnect);
     }
 

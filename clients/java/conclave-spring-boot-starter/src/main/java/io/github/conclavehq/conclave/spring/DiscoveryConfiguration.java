@@ -26,7 +26,9 @@ class DiscoveryConfiguration {
     }
 
     @Bean
-    @ConditionalOnProperty(name = "conclave.discovery.register", matchIfMissing = true)
+    @ConditionalOnProperty(
+            name = {"conclave.discovery.register", "spring.cloud.service-registry.auto-registration.enabled"},
+            matchIfMissing = true)
     Registrar conclaveRegistrar(Conclave client, ApplicationContext context, ConclaveProperties properties) {
         return new Registrar(client, context, properties.discovery());
     }

@@ -3,6 +3,7 @@ package io.github.conclavehq.conclave.spring;
 import io.github.conclavehq.conclave.Tenure;
 import io.github.conclavehq.conclave.shedlock.ConclaveLockProvider;
 import io.github.conclavehq.conclave.sql.Fence;
+import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.sql.Connection;
 import java.util.Collections;
@@ -23,7 +24,7 @@ import org.springframework.util.function.SingletonSupplier;
 
 /**
  * Decides which holds and terms the data source fences: all exclusive ones, except those of annotations and of
- * ShedLock's tasks that do not ask for it.
+ * ShedLock's tasks that opt out.
  */
 final class Fencing {
     private static final String PROPERTY = "conclave.fence.data-source";
@@ -39,14 +40,23 @@ final class Fencing {
             throw new IllegalStateException(PROPERTY
                     + " must be the name of a DataSource bean, and no alias, but there is none named \"" + name + "\"");
         }
-        if (settings.shedlock()) {
+        if (Boolean.TRUE.equals(settings.shedlock())) {
             requireFor("conclave.fence.shedlock");
         }
         Fence selective = Fence.create().only(this::applies);
         fence = settings.idleTimeout() == null ? selective : selective.idleTimeout(settings.idleTimeout());
     }
 
-    void requireFor(Object user) {
+    /** Interprets the attribute {@code fenced}, which is an array so that it can be absent. */
+    boolean isWanted(boolean[] fenced, Method method) {
+        Assert.state(fenced.length <= 1, () -> method + " must have one value for fenced");
+        if (fenced.length == 1 && fenced[0]) {
+            requireFor(method);
+        }
+        return fenced.length == 0 || fenced[0];
+    }
+
+    private void requireFor(Object user) {
         if (settings.dataSource() == null) {
             throw new IllegalStateException(
                     user + " is fenced, so set " + PROPERTY + " to the name of a DataSource bean, such as dataSource");
@@ -65,7 +75,7 @@ final class Fencing {
         if (unfenced.contains(tenure) || !tenure.isExclusive()) {
             return false;
         }
-        return settings.shedlock() || !tenure.name().startsWith(ConclaveLockProvider.PREFIX);
+        return !Boolean.FALSE.equals(settings.shedlock()) || !tenure.name().startsWith(ConclaveLockProvider.PREFIX);
     }
 
     /** Fences the connections of one bean. It keeps the bean's class, by which others may inject it. */

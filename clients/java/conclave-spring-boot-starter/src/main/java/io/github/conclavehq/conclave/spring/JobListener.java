@@ -9,8 +9,8 @@ import java.lang.annotation.Target;
 
 /**
  * Calls a bean's method for each job of a queue. It takes the body, the {@link Job}, both or neither. The job is done
- * once the method and its transaction have succeeded, and a returned value becomes its result. All attributes may have
- * placeholders.
+ * once the method and its transaction have succeeded, and a returned value becomes its result. The text attributes may
+ * have placeholders, and the properties under conclave.listeners have further settings.
  */
 @Documented
 @Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
@@ -19,8 +19,8 @@ public @interface JobListener {
     /** The name of the queue. */
     String queue();
 
-    /** The number of jobs that this process runs at a time. */
-    int concurrency() default 1;
+    /** The number of jobs that this process runs at a time. By default, conclave.listeners.concurrency, or 1. */
+    int concurrency() default 0;
 
     /** Makes the server enqueue a job without a body at these times: five fields, or {@code @every 90s}. */
     String cron() default "";

@@ -3,11 +3,13 @@ package io.github.conclavehq.conclave.spring;
 import io.github.conclavehq.conclave.Bury;
 import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.Job;
+import io.github.conclavehq.conclave.NewJob;
+import io.github.conclavehq.conclave.Postpone;
 import io.github.conclavehq.conclave.Task;
+import io.github.conclavehq.conclave.WorkerBuilder;
 import java.lang.reflect.Method;
 import java.lang.reflect.Type;
 import java.time.ZoneId;
-import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
@@ -17,6 +19,7 @@ import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.context.ApplicationContext;
 import org.springframework.core.GenericTypeResolver;
+import org.springframework.core.task.VirtualThreadTaskExecutor;
 import org.springframework.util.ReflectionUtils;
 
 /** Implements {@link JobListener}. */
@@ -26,21 +29,24 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
     private final AnnotatedMethods methods;
     private final JobBodies bodies;
     private final Observations observations;
-    private final Schedules schedules;
+    private final ConclaveProperties.ListenerSettings defaults;
+    private final Declarations declarations;
 
     JobListeners(
             Conclave client,
             ApplicationContext context,
             AnnotatedMethods methods,
             JobBodies bodies,
-            Observations observations) {
+            Observations observations,
+            ConclaveProperties properties) {
         super(context);
         this.client = client;
         this.context = context;
         this.methods = methods;
         this.bodies = bodies;
         this.observations = observations;
-        schedules = new Schedules(client, this::isRunning, new ArrayList<>());
+        defaults = properties.listeners();
+        declarations = new Declarations(client, this::isStarted);
     }
 
     @Override
@@ -52,8 +58,7 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
                     queues.add(queue),
                     "is the second listener of the queue \"" + queue + "\", and each job would reach only one");
             found.require(
-                    !found.isAsync()
-                            && !AnnotatedMethods.isFuture(found.method().getReturnType()),
+                    !found.isAsync() && !LazyResults.isFuture(found.method().getReturnType()),
                     "must not be @Async or return a future, because its job would be done before its work; set concurrency instead");
             found.require(
                     !found.has(LeaderOnly.class.getName())
@@ -64,17 +69,38 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
                     .toList();
             found.require(body.size() <= 1, "can take only the body and the Job");
             body.forEach(bodies::require);
-            bodies.require(found.method().getReturnType());
+            if (!Throwable.class.isAssignableFrom(found.method().getReturnType())) {
+                bodies.require(found.method().getReturnType());
+            }
             String cron = resolve(found.annotation().cron()).strip();
             if (!cron.isEmpty()) {
                 found.require(body.isEmpty(), "has a cron, so its jobs have no body");
                 found.require(
                         cron.startsWith("@") || cron.split("\\s+").length == 5,
                         "needs a cron with five fields, without Spring's seconds");
-                schedules.add(queue, cron, ZoneId.of(resolve(found.annotation().zone())));
             }
-            listen(found, queue);
+            ConclaveProperties.ListenerSettings settings =
+                    defaults.of(queue, found.annotation().concurrency());
+            if (settings.enabled()) {
+                declare(queue, cron, ZoneId.of(resolve(found.annotation().zone())), settings);
+                listen(found, queue, settings);
+            }
         }
+    }
+
+    private void declare(String queue, String cron, ZoneId zone, ConclaveProperties.ListenerSettings settings) {
+        NewJob job = settings.withAttempts(NewJob.of("")); // which also validates the number
+        if (settings.timeout() != null) {
+            declarations.addTimeout(queue, settings.timeout());
+        }
+        if (!cron.isEmpty()) {
+            declarations.addSchedule(queue, cron, zone, job);
+        }
+    }
+
+    /** It waits for a start that is under way. */
+    private synchronized boolean isStarted() {
+        return isRunning();
     }
 
     private String resolve(String text) {
@@ -82,7 +108,8 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
     }
 
     /** It calls the bean's proxy, so that the ack follows the commit. */
-    private void listen(AnnotatedMethods.Found<JobListener> found, String queue) {
+    private void listen(
+            AnnotatedMethods.Found<JobListener> found, String queue, ConclaveProperties.ListenerSettings settings) {
         Object bean = context.getBean(found.bean());
         Method method = AopUtils.selectInvocableMethod(found.method(), bean.getClass());
         ReflectionUtils.makeAccessible(method);
@@ -92,15 +119,25 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
                             ? job
                             : bodies.decode(job, GenericTypeResolver.resolveType(type, found.type())))
                     .toArray();
-            return result(AopUtils.invokeJoinpointUsingReflection(bean, method, arguments));
+            Object value =
+                    Attempt.run(job, settings, () -> AopUtils.invokeJoinpointUsingReflection(bean, method, arguments));
+            return result(LazyResults.check(value, found));
         });
-        add(() -> client.queue(queue)
-                .worker()
-                .concurrency(found.annotation().concurrency())
-                .startCalling(handler));
+        WorkerBuilder worker =
+                client.queue(queue).worker().concurrency(settings.concurrency()).grace(settings.grace());
+        if (Runtime.version().feature() >= 21
+                && context.getEnvironment().getProperty("spring.threads.virtual.enabled", Boolean.class, false)) {
+            worker.threadFactory(new VirtualThreadTaskExecutor("conclave-handler-").getVirtualThreadFactory());
+        }
+        add(() -> worker.startCalling(handler));
     }
 
-    private byte @Nullable [] result(@Nullable Object value) {
+    private @Nullable Object result(@Nullable Object value) {
+        if (value instanceof Postpone
+                || value instanceof Bury
+                || (value != null && LazyResults.isFuture(value.getClass()))) {
+            return value; // the worker interprets these
+        }
         try {
             return value == null ? null : bodies.encode(value);
         } catch (RuntimeException e) { // a retry would repeat the work, and fail in the same way
@@ -110,7 +147,7 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
 
     @Override
     public synchronized void start() {
+        declarations.store(); // first, because a time limit applies only to later claims
         super.start();
-        schedules.set();
     }
 }

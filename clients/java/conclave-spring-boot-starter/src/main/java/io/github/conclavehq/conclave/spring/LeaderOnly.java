@@ -9,15 +9,18 @@ import java.lang.annotation.Target;
 
 /**
  * Runs a bean's method only in the process that leads an election. Elsewhere, a call does nothing, and returns null or
- * an empty {@code Optional}. {@link Term#current} returns the term.
+ * an empty {@code Optional}. {@link Term#current} returns the term. A process joins the election at its first call.
  */
 @Documented
 @Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
 @Retention(RetentionPolicy.RUNTIME)
 public @interface LeaderOnly {
-    /** The name of the election, which may have placeholders. */
-    String value() default "${spring.application.name}";
+    /**
+     * The name of the election, which may have placeholders. Methods with the same name have the same leader. By
+     * default, each method has its own: {@code APPLICATION/CLASS.METHOD}.
+     */
+    String value() default "";
 
     /** As for {@link Locked}. If one method of an election is fenced, all are. */
-    boolean fenced() default false;
+    boolean[] fenced() default {};
 }

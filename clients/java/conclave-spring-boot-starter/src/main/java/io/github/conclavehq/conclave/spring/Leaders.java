@@ -4,36 +4,113 @@ import io.github.conclavehq.conclave.Block;
 import io.github.conclavehq.conclave.Candidacy;
 import io.github.conclavehq.conclave.ConclaveException;
 import io.github.conclavehq.conclave.Term;
+import io.micrometer.core.instrument.Gauge;
+import io.micrometer.core.instrument.MeterRegistry;
+import java.lang.reflect.Method;
+import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.context.ApplicationContext;
-import org.springframework.core.env.Environment;
+import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.util.ClassUtils;
 
-/** Implements {@link LeaderOnly}. It campaigns in each election while the application runs. */
+/** Implements {@link LeaderOnly}. It campaigns in an election from the first call of one of its methods. */
 final class Leaders extends Loops implements MethodInterceptor, SmartInitializingSingleton {
-    private final Environment environment;
+    private static final Log LOG = LogFactory.getLog(Leaders.class);
+    private static final boolean HAS_METERS = Transactions.isPresent("io.micrometer.core.instrument.MeterRegistry");
+
+    private final ApplicationContext context;
     private final Blocks blocks;
     private final Map<String, Election> elections = new ConcurrentHashMap<>();
 
-    private static final class Election {
+    private final class Election {
+        final String name;
         volatile boolean fenced;
-        volatile @Nullable Candidacy candidacy;
-        /** Completes with the first term, or 5 s after the start. Otherwise, even a sole process would skip its first calls. */
-        volatile CompletableFuture<Boolean> first = new CompletableFuture<>();
+        private boolean joined;
+        private volatile @Nullable Candidacy candidacy;
+
+        /** Completes once a leader is known, or after 5 s. Otherwise, even a sole process would skip its first calls. */
+        private volatile CompletableFuture<Boolean> decided = CompletableFuture.completedFuture(false);
+
+        Election(String name) {
+            this.name = name;
+            if (HAS_METERS) {
+                Meters.gauge(context, name, () -> term().isPresent() ? 1 : 0);
+            }
+        }
+
+        Optional<Term> term() {
+            return Optional.ofNullable(candidacy).flatMap(Candidacy::term);
+        }
+
+        void join() {
+            synchronized (this) {
+                if (!joined) {
+                    add(this::campaign);
+                    joined = true;
+                }
+            }
+            if (isRunning()) {
+                decided.join();
+            }
+        }
+
+        private Candidacy campaign() {
+            decided = new CompletableFuture<Boolean>().completeOnTimeout(false, 5, TimeUnit.SECONDS);
+            try {
+                blocks.client()
+                        .withTimeout(Duration.ofSeconds(1))
+                        .election(name)
+                        .leader()
+                        .ifPresent(leader -> {
+                            LOG.info("another process leads the election \"" + name + "\", in term " + leader.token());
+                            decided.complete(false);
+                        });
+            } catch (ConclaveException e) { // the campaign reports it
+                LOG.debug("cannot read the leader of \"" + name + "\"", e);
+            }
+            // The term can begin before the field is set.
+            CompletableFuture<Boolean> led = new CompletableFuture<>();
+            Candidacy started = blocks.client().election(name).start(term -> {
+                LOG.info("this process leads the election \"" + name + "\", in term " + term.token());
+                led.complete(true);
+                try {
+                    term.sleep(ChronoUnit.FOREVER.getDuration());
+                } finally {
+                    LOG.info("this process no longer leads the election \"" + name + "\"");
+                }
+            });
+            candidacy = started;
+            led.thenAccept(decided::complete);
+            return started;
+        }
+    }
+
+    /** This class is loaded only if Micrometer's meters are present. */
+    private static final class Meters {
+        static void gauge(ApplicationContext context, String election, Supplier<Number> leads) {
+            context.getBeanProvider(MeterRegistry.class).ifUnique(registry -> Gauge.builder("conclave.leader", leads)
+                    .description("1 while this process leads the election, and otherwise 0")
+                    .tag("name", election)
+                    .register(registry));
+        }
     }
 
     Leaders(Blocks blocks, ApplicationContext context) {
         super(context);
         this.blocks = blocks;
-        environment = context.getEnvironment();
+        this.context = context;
     }
 
     @Override
@@ -43,45 +120,44 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
             found.require(
                     !result.isPrimitive() || result == void.class,
                     "cannot return a primitive, because a skipped call has no result");
-            String name = environment.resolvePlaceholders(found.annotation().value());
+            found.require(
+                    found.schedules().stream()
+                            .map(schedule -> resolve(schedule.cron()))
+                            .allMatch(cron -> cron.isEmpty() || cron.equals(Scheduled.CRON_DISABLED)),
+                    "has a cron, and would skip a time at which the leader changes; replace both annotations by"
+                            + " @JobListener with a cron, which runs each time once, or use fixedDelay");
+            String name = nameOf(found.annotation(), found.type(), found.method());
             found.require(
                     !name.isBlank() && !name.contains("${"),
                     "needs the name of an election; set spring.application.name, or name one");
-            if (found.annotation().fenced()) {
-                blocks.fencing().requireFor(found.method());
-            }
-            elections.computeIfAbsent(name, this::add).fenced |=
-                    found.annotation().fenced();
+            elections.computeIfAbsent(name, Election::new).fenced |=
+                    blocks.fencing().isWanted(found.annotation().fenced(), found.method());
         }
     }
 
-    private Election add(String name) {
-        Election election = new Election();
-        add(() -> {
-            election.first = new CompletableFuture<Boolean>().completeOnTimeout(false, 5, TimeUnit.SECONDS);
-            return election.candidacy = blocks.client().election(name).start(term -> {
-                election.first.complete(true);
-                term.sleep(ChronoUnit.FOREVER.getDuration());
-            });
-        });
-        return election;
+    private String resolve(String text) {
+        return context.getEnvironment().resolvePlaceholders(text);
+    }
+
+    private String nameOf(LeaderOnly annotation, Class<?> type, Method method) {
+        return annotation.value().isEmpty()
+                ? resolve("${spring.application.name}") + "/"
+                        + ClassUtils.getUserClass(type).getName() + "." + method.getName()
+                : resolve(annotation.value());
     }
 
     @Override
     public @Nullable Object invoke(MethodInvocation invocation) throws Throwable {
-        String name = environment.resolvePlaceholders(
-                Blocks.annotationOf(invocation, LeaderOnly.class).value());
+        String name = nameOf(
+                Blocks.annotationOf(invocation, LeaderOnly.class), Blocks.typeOf(invocation), invocation.getMethod());
         Election election = elections.get(name);
         if (election == null) {
             throw new IllegalStateException("this process is no candidate in the election \"" + name + "\"; "
                     + invocation.getMethod().getName()
                     + " was called before the application's start, or its bean was unknown then");
         }
-        if (isRunning()) {
-            election.first.join();
-        }
-        Term term =
-                Optional.ofNullable(election.candidacy).flatMap(Candidacy::term).orElse(null);
+        election.join();
+        Term term = election.term().orElse(null);
         boolean reentrant = term != null && Block.grants().contains(term);
         Object skipped = invocation.getMethod().getReturnType() == Optional.class ? Optional.empty() : null;
         return blocks.enter(invocation, reentrant, call -> {
@@ -90,7 +166,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
             }
             blocks.fencing().set(term, election.fenced);
             try {
-                return term.call(same -> blocks.run(call, term, name, reentrant));
+                return term.call(same -> blocks.run(call, term, name));
             } catch (ConclaveException e) {
                 if (e.ran()) {
                     throw e;

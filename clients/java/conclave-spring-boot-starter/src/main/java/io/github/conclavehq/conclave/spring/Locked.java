@@ -19,8 +19,11 @@ public @interface Locked {
     /** The name of the lock. It may have placeholders, and expressions of the parameters: {@code account/#{#id}}. */
     String value();
 
-    /** Whether the database rejects the method's transactions after a loss. It needs conclave.fence.data-source. */
-    boolean fenced() default false;
+    /**
+     * Whether the database rejects the method's transactions after a loss. By default, it does if
+     * conclave.fence.data-source is set. {@code false} opts out, and {@code true} requires that property.
+     */
+    boolean[] fenced() default {};
 
     /** How long to wait before a {@link BusyException}, such as {@code 5s}. {@code 0} does not wait. */
     String timeout() default "30s";

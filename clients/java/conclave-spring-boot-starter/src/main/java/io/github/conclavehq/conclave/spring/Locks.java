@@ -35,12 +35,10 @@ final class Locks implements MethodInterceptor, SmartInitializingSingleton {
     }
 
     private Settings settings(Locked locked, Method method) {
-        if (locked.fenced()) {
-            blocks.fencing().requireFor(method);
-        }
+        boolean fenced = blocks.fencing().isWanted(locked.fenced(), method);
         String template = environment.resolveRequiredPlaceholders(locked.value());
         Duration timeout = DurationStyle.detectAndParse(environment.resolveRequiredPlaceholders(locked.timeout()));
-        return new Settings(template, new LockName(template, method), timeout, locked.fenced());
+        return new Settings(template, new LockName(template, method), timeout, fenced);
     }
 
     @Override
@@ -65,7 +63,7 @@ final class Locks implements MethodInterceptor, SmartInitializingSingleton {
                     if (settings.fenced || !reentrant) {
                         blocks.fencing().set(hold, settings.fenced);
                     }
-                    return blocks.run(call, hold, settings.template, reentrant);
+                    return blocks.run(call, hold, settings.template);
                 });
             } finally {
                 granted.accept(false);

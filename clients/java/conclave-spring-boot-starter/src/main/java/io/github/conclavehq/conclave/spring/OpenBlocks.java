@@ -2,23 +2,27 @@ package io.github.conclavehq.conclave.spring;
 
 import io.micrometer.observation.Observation;
 import java.util.concurrent.TimeUnit;
-import org.aopalliance.intercept.MethodInterceptor;
-import org.aopalliance.intercept.MethodInvocation;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.context.SmartLifecycle;
 
 /**
  * Delays the end of the application until the annotated methods have returned. Spring does not wait for scheduled tasks
  * on virtual threads, and would close the client and the database's pool under them.
  */
-final class OpenBlocks implements SmartLifecycle, MethodInterceptor {
+final class OpenBlocks implements SmartLifecycle {
     private static final Log LOG = LogFactory.getLog(OpenBlocks.class);
     private static final long PATIENCE_NANOS = TimeUnit.SECONDS.toNanos(20);
 
+    private final ObjectProvider<JobListeners> listeners;
     private int open;
     private volatile boolean running;
+
+    OpenBlocks(ObjectProvider<JobListeners> listeners) {
+        this.listeners = listeners;
+    }
 
     @Nullable
     Object during(Observation.CheckedCallable<@Nullable Object, Throwable> block) throws Throwable {
@@ -28,11 +32,6 @@ final class OpenBlocks implements SmartLifecycle, MethodInterceptor {
         } finally {
             count(-1);
         }
-    }
-
-    @Override
-    public @Nullable Object invoke(MethodInvocation call) throws Throwable {
-        return during(call::proceed);
     }
 
     private synchronized void count(int change) {
@@ -51,8 +50,13 @@ final class OpenBlocks implements SmartLifecycle, MethodInterceptor {
     }
 
     @Override
-    public synchronized void stop() {
+    public void stop() {
         running = false;
+        listeners.getObject().stop(); // their grace may exceed the time that Spring gives their phase
+        awaitBlocks();
+    }
+
+    private synchronized void awaitBlocks() {
         try {
             for (long end = System.nanoTime() + PATIENCE_NANOS; open > 0 && end - System.nanoTime() > 0; ) {
                 TimeUnit.NANOSECONDS.timedWait(this, end - System.nanoTime());

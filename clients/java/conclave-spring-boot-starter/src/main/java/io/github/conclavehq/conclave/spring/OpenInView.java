@@ -1,96 +1,40 @@
 package io.github.conclavehq.conclave.spring;
 
-import io.micrometer.observation.Observation;
-import jakarta.persistence.EntityManager;
-import jakarta.persistence.EntityNotFoundException;
-import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
-import java.util.Map;
-import org.hibernate.engine.spi.SessionImplementor;
-import org.jspecify.annotations.Nullable;
-import org.springframework.orm.jpa.EntityManagerHolder;
-import org.springframework.transaction.support.TransactionSynchronizationManager;
+import java.util.Set;
+import org.springframework.beans.factory.ListableBeanFactory;
 
 /**
- * With open-in-view, an entity manager outlasts transactions. Under a lock, it would return what it has loaded before,
- * and a later transaction would write what was changed under the lock. Either can lose an update.
+ * Rejects open-in-view. A request's entities, its snapshot and its connection would outlast the lock, which loses
+ * updates, and lets the waiters take the whole pool.
  */
 final class OpenInView {
-    private static final boolean HAS_HIBERNATE = Transactions.isPresent("org.hibernate.Session");
-    private static final String REMEDY = ", or set spring.jpa.open-in-view=false";
+    private static final Set<String> OPENERS = Set.of(
+            "org.springframework.orm.jpa.support.OpenEntityManagerInViewInterceptor",
+            "org.springframework.orm.jpa.support.OpenEntityManagerInViewFilter");
+
+    private static final Set<String> HOLDER = Set.of("org.springframework.orm.jpa.EntityManagerHolder");
+    private static final String REMEDY = "which can lose updates under a lock; set spring.jpa.open-in-view=false";
 
     private OpenInView() {}
 
-    /** Runs a block with current entities, and fails if it leaves changes unwritten. */
-    static @Nullable Object around(String method, Observation.CheckedCallable<@Nullable Object, Throwable> block)
-            throws Throwable {
-        List<EntityManager> managers = new ArrayList<>();
-        for (Object resource :
-                TransactionSynchronizationManager.getResourceMap().values()) {
-            if (resource instanceof EntityManagerHolder holder) {
-                require(HAS_HIBERNATE, method + " cannot refresh the request's entities; use Hibernate");
-                managers.add(holder.getEntityManager());
-            }
-        }
-        for (EntityManager manager : managers) {
-            require(
-                    !Entities.areDirty(manager),
-                    "an entity was changed before the call of " + method + "; change it inside");
-            Entities.refresh(manager);
-        }
-        Object result;
-        boolean unwritten = false;
-        try {
-            result = block.call();
-        } finally {
-            for (EntityManager manager : managers) {
-                unwritten |= Entities.discardChanges(manager);
-            }
-        }
-        require(
-                !unwritten,
-                method
-                        + " has changed an entity outside a transaction, and the change is discarded; add @Transactional");
-        return result;
-    }
-
-    private static void require(boolean condition, String otherwise) {
-        if (!condition) {
-            throw new IllegalStateException(otherwise + REMEDY);
+    /** Stops the start if a request could call one of some methods on its own thread. */
+    static void checkMethods(ListableBeanFactory beans, List<? extends AnnotatedMethods.Found<?>> methods) {
+        boolean isOn = !methods.isEmpty()
+                && Arrays.stream(beans.getBeanDefinitionNames())
+                        .anyMatch(bean -> Types.isAny(beans.getType(bean, false), OPENERS));
+        for (AnnotatedMethods.Found<?> found : methods) {
+            found.require(
+                    !isOn || !found.schedules().isEmpty() || found.isAsync() || found.has(JobListener.class.getName()),
+                    "could be called with a request's entity manager, " + REMEDY);
         }
     }
 
-    /** This class is loaded only if Hibernate is present. */
-    private static final class Entities {
-        static boolean areDirty(EntityManager manager) {
-            return manager.unwrap(SessionImplementor.class).isDirty();
-        }
-
-        static void refresh(EntityManager manager) {
-            var context = manager.unwrap(SessionImplementor.class).getPersistenceContextInternal();
-            for (Map.Entry<Object, ?> entry :
-                    context.reentrantSafeEntityEntries().clone()) {
-                try {
-                    if (manager.contains(entry.getKey())) {
-                        manager.refresh(entry.getKey());
-                    }
-                } catch (EntityNotFoundException e) {
-                    manager.detach(entry.getKey());
-                }
-            }
-        }
-
-        /** Reports whether there were any. */
-        static boolean discardChanges(EntityManager manager) {
-            boolean dirty = true; // also if the check fails
-            try {
-                dirty = areDirty(manager);
-                return dirty;
-            } finally {
-                if (dirty) {
-                    manager.clear();
-                }
-            }
+    /** Rejects the calls that the start cannot foresee, such as a request's call of a scheduled method. */
+    static void checkCall(String method) {
+        if (!Transactions.isActive() && Transactions.isBound(HOLDER)) {
+            throw new IllegalStateException(method + " was called with an open entity manager, " + REMEDY);
         }
     }
 }

@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave.spring;
 
+import io.github.conclavehq.conclave.ClientBuilder;
 import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.junit.Sandbox;
 import io.github.conclavehq.conclave.junit.TestServer;
@@ -40,9 +41,15 @@ final class Sandboxes implements ContextCustomizerFactory {
                             .sandbox()));
             // This replaces the starter's client, and so ignores the application's endpoints and credentials.
             beans.registerBeanDefinition(
-                    "conclaveTest", new RootBeanDefinition(Conclave.class, () -> context.getBean(Sandbox.class)
-                            .connect()));
+                    "conclaveTest", new RootBeanDefinition(Conclave.class, () -> connect(context)));
             beans.getBeanDefinition("conclaveTest").setPrimary(true);
+        }
+
+        private static Conclave connect(ConfigurableApplicationContext context) {
+            ClientBuilder builder = context.getBean(Sandbox.class).builder();
+            context.getBeanProvider(ConclaveProperties.class).ifAvailable(properties -> properties.configure(builder));
+            context.getBeanProvider(Observations.class).ifAvailable(bean -> builder.jobHeaders(bean::jobHeaders));
+            return builder.build();
         }
     }
 }

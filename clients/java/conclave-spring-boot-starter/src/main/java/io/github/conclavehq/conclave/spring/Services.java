@@ -2,7 +2,9 @@ package io.github.conclavehq.conclave.spring;
 
 import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.Instance;
+import io.github.conclavehq.conclave.UnavailableException;
 import io.github.conclavehq.conclave.Watch;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -29,6 +31,7 @@ final class Services implements DiscoveryClient, DisposableBean {
 
     private final Conclave client;
     private final Map<String, Followed> followed = new ConcurrentHashMap<>();
+    private volatile List<String> names = List.of();
 
     Services(Conclave client) {
         this.client = client;
@@ -51,7 +54,14 @@ final class Services implements DiscoveryClient, DisposableBean {
 
     @Override
     public List<String> getServices() {
-        return client.registry().services();
+        try {
+            names = client.withTimeout(Duration.ofSeconds(PATIENCE_SECONDS))
+                    .registry()
+                    .services();
+        } catch (UnavailableException e) { // a gateway asks when it starts
+            LOG.warn("cannot list the services, so the last known ones apply: " + e.getMessage());
+        }
+        return names;
     }
 
     @Override

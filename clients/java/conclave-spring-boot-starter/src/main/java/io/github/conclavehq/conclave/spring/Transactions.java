@@ -1,6 +1,7 @@
 package io.github.conclavehq.conclave.spring;
 
 import java.lang.reflect.Method;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.Advisor;
 import org.springframework.transaction.TransactionDefinition;
@@ -23,6 +24,13 @@ final class Transactions {
 
     static boolean isActive() {
         return PRESENT && TransactionSynchronizationManager.isActualTransactionActive();
+    }
+
+    /** Reports whether the calling thread has a resource of one of some types. */
+    static boolean isBound(Set<String> types) {
+        return PRESENT
+                && TransactionSynchronizationManager.getResourceMap().values().stream()
+                        .anyMatch(resource -> Types.isAny(resource.getClass(), types));
     }
 
     /** Reports whether a method suspends its caller's transaction. */

@@ -14,34 +14,40 @@ import org.springframework.transaction.annotation.Transactional;
 @EnableAutoConfiguration
 @EnableSchedulerLock(defaultLockAtMostFor = "1m")
 class Bank {
-    @Locked(value = "account/#{#id}", fenced = true)
+    @Locked("account/#{#id}")
     @Transactional
     public void book(long id, Runnable code) {
         code.run();
     }
 
-    @Locked(value = "account/#{#id}", fenced = true)
+    @Locked("account/#{#id}")
     public void withoutTransaction(long id, Runnable code) {
         code.run();
     }
 
-    @Locked(value = "account/#{#id}", fenced = true)
+    @Locked("account/#{#id}")
     @Transactional(propagation = Propagation.REQUIRES_NEW)
     public void separately(long id, Runnable code) {
         code.run();
     }
 
-    @Locked(value = "account/#{#id}", timeout = "0")
+    @Locked(value = "account/#{#id}", timeout = "0", fenced = false)
     @Transactional
     public void unfenced(Long id, Runnable code) {
         code.run();
     }
 
-    @LeaderOnly(fenced = true)
+    @LeaderOnly
     @Transactional
     public Optional<Long> lead(Runnable code) {
         code.run();
         return Optional.of(Term.current().token());
+    }
+
+    @LeaderOnly(value = "unfenced", fenced = false)
+    @Transactional
+    public Optional<Long> leadUnfenced(Runnable code) {
+        return lead(code);
     }
 
     @SchedulerLock(name = "report")

@@ -31,11 +31,13 @@ import javax.sql.DataSource;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.springframework.boot.WebApplicationType;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.orm.jpa.EntityManagerHolder;
@@ -59,12 +61,22 @@ final class DatabaseTest {
 
     record Receipt(long account) {}
 
-    /** With this annotation, ShedLock's advice is inside the transaction's. */
-    @EnableTransactionManagement
-    static class Receipts {
+    /** The type of its body is known only from its subclass. */
+    abstract static class Listener<T> {
         @JobListener(queue = "receipts")
         @Transactional
-        public Receipt send(Receipt receipt, Job job) {
+        public T send(T body, Job job) {
+            return handle(body);
+        }
+
+        abstract T handle(T body);
+    }
+
+    /** With this annotation, ShedLock's advice is inside the transaction's. */
+    @EnableTransactionManagement
+    static class Receipts extends Listener<Receipt> {
+        @Override
+        Receipt handle(Receipt receipt) {
             accounts.findById(receipt.account()).orElseThrow().add(100);
             return receipt;
         }
@@ -76,7 +88,6 @@ final class DatabaseTest {
         context = Applications.on(sandbox, Receipts.class, Bank.class)
                 .properties(
                         "conclave.fence.data-source=dataSource",
-                        "conclave.fence.shedlock=true",
                         "spring.jpa.hibernate.ddl-auto=create",
                         "spring.datasource.hikari.maximum-pool-size=4")
                 .run();
@@ -138,19 +149,12 @@ final class DatabaseTest {
         });
     }
 
-    /** As many requests as the pool has connections each hold one, so the fence cannot use a second. */
+    /** As many threads as the pool has connections book at once. */
     @Test
-    void noUpdateIsLostInView() {
+    void noUpdateIsLost() {
         IntStream.range(0, 4)
                 .mapToObj(thread -> CompletableFuture.runAsync(
-                        () -> {
-                            for (int i = 0; i < 10; i++) {
-                                inView(() -> {
-                                    accounts.findById(id).orElseThrow();
-                                    bank.book(id, DatabaseTest::add);
-                                });
-                            }
-                        },
+                        () -> IntStream.range(0, 10).forEach(i -> bank.book(id, DatabaseTest::add)),
                         task -> new Thread(task).start()))
                 .toList()
                 .forEach(CompletableFuture::join);
@@ -158,25 +162,22 @@ final class DatabaseTest {
     }
 
     @Test
-    void entityDeletedBeforeTheLockIsGone() {
+    void callInViewIsRejectedBeforeItRuns() {
         inView(() -> {
-            accounts.findById(id).orElseThrow();
-            elsewhere(() -> accounts.deleteById(id));
-            bank.book(id, () -> assertTrue(accounts.findById(id).isEmpty()));
+            assertFails("spring.jpa.open-in-view=false", () -> bank.book(id, DatabaseTest::add));
+            assertFails("spring.jpa.open-in-view=false", () -> bank.lead(DatabaseTest::add));
+            assertFails("spring.jpa.open-in-view=false", () -> bank.report(DatabaseTest::add));
         });
+        assertEquals(0, balance());
     }
 
     @Test
-    void changesDoNotCrossTheEdgesOfABlock() {
-        inView(() -> {
-            add();
-            assertFails("changed before", () -> bank.book(id, () -> {}));
-        });
-        inView(() -> {
-            assertFails("outside a transaction", () -> bank.withoutTransaction(id, DatabaseTest::add));
-            transaction(() -> {});
-        });
-        assertEquals(0, balance());
+    @Tag("slow")
+    void bootsOpenInViewStopsTheStart() {
+        assertFails("spring.jpa.open-in-view=false", () -> Applications.on(sandbox, Bank.class)
+                .web(WebApplicationType.SERVLET)
+                .run("--server.port=0", "--server.address=127.0.0.1", "--logging.level.root=OFF")
+                .close());
     }
 
     @Test
@@ -218,14 +219,32 @@ final class DatabaseTest {
     }
 
     @Test
-    void onlyFencedMethodsUseTheTable() {
+    @Tag("slow")
+    void tasksOfShedLockCanOptOut() {
+        String rows = " FROM conclave_fence WHERE name = 'shedlock/report'";
+        jdbc.update("DELETE" + rows);
+        try (var other = Applications.on(sandbox, Bank.class)
+                .run("--conclave.fence.data-source=dataSource", "--conclave.fence.shedlock=false")) {
+            other.getBean(Bank.class).report(() -> other.getBean(JdbcTemplate.class)
+                    .update("UPDATE wallet SET balance = 10 WHERE id = ?", id));
+        }
+        assertEquals(10, balance());
+        assertEquals(0, jdbc.queryForObject("SELECT count(*)" + rows, Long.class));
+    }
+
+    @Test
+    void methodsAreFencedUnlessTheyOptOut() {
         String rows = "SELECT count(*) FROM conclave_fence WHERE name = ?";
         bank.unfenced(id, DatabaseTest::add);
         assertEquals(0, jdbc.queryForObject(rows, Long.class, "account/" + id));
-        context.getBean(Conclave.class).mutex("account/" + id).run(hold -> transaction(DatabaseTest::add));
+        eventually(() -> bank.leadUnfenced(DatabaseTest::add).isPresent());
+        assertEquals(0, jdbc.queryForObject(rows, Long.class, "unfenced"));
+        bank.book(id, DatabaseTest::add);
+        context.getBean(Conclave.class).mutex("client").run(hold -> transaction(DatabaseTest::add));
         eventually(() -> bank.lead(DatabaseTest::add).isPresent());
         bank.report(DatabaseTest::add);
-        for (String name : List.of("account/" + id, "shop", "shedlock/report")) {
+        for (String name :
+                List.of("account/" + id, "client", "shop/" + Bank.class.getName() + ".lead", "shedlock/report")) {
             assertEquals(1, jdbc.queryForObject(rows, Long.class, name), name);
         }
         assertInstanceOf(HikariDataSource.class, context.getBean(DataSource.class));
@@ -269,6 +288,7 @@ final class DatabaseTest {
         AtomicReference<RuntimeException> late = new AtomicReference<>();
         transaction(() -> onCompletion(() -> late.set(assertThrows(IllegalStateException.class, send::run))));
         assertInstanceOf(IllegalStateException.class, late.get());
+        assertFails("needs an open transaction", () -> transaction(() -> OutboxTest.afterCommit(send)));
         assertFails(
                 "undo",
                 () -> bank.book(id, () -> {

@@ -4,6 +4,7 @@ import static io.github.conclavehq.conclave.boot.Applications.assertFails;
 import static io.github.conclavehq.conclave.boot.Applications.eventually;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -29,6 +30,7 @@ import io.micrometer.observation.transport.ReceiverContext;
 import io.micrometer.observation.transport.SenderContext;
 import java.io.IOException;
 import java.time.Duration;
+import java.time.ZoneId;
 import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
@@ -37,18 +39,26 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.cloud.client.discovery.DiscoveryClient;
 import org.springframework.cloud.client.discovery.ReactiveDiscoveryClient;
 import org.springframework.context.ApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.http.ResponseEntity;
+import org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody;
+import reactor.core.publisher.Mono;
 
 @ConclaveTest
 @Timeout(120)
 final class LifecycleTest {
     static class Service {
-        @LeaderOnly
+        @LeaderOnly("shop")
         public Optional<String> lead(Runnable code) {
             code.run();
             return Optional.of("led");
@@ -129,7 +139,7 @@ final class LifecycleTest {
             assertFalse(leads(context));
             assertTrue(sandbox.client().election("shop").leader().isEmpty());
             context.start();
-            eventually(() -> leads(context));
+            assertTrue(leads(context), "the first call after a restart");
             assertEquals("again", echo(sandbox.client(), "again"));
         }
     }
@@ -141,6 +151,135 @@ final class LifecycleTest {
             try (var context = service(sandbox)
                     .run("--conclave.endpoints=127.0.0.1:" + unused.getLocalPort(), "--conclave.timeout=300ms")) {
                 assertFalse(leads(context));
+                assertEquals(List.of(), context.getBean(DiscoveryClient.class).getServices());
+                assertEquals(
+                        "false",
+                        context.getEnvironment()
+                                .getProperty("spring.cloud.discovery.client.health-indicator.use-services-query"));
+            }
+        }
+    }
+
+    @Test
+    void listenerThatIsOffSetsNoSchedule(Sandbox sandbox) {
+        service(sandbox).run("--conclave.listeners.enabled=false").close();
+        assertTrue(rejects(sandbox.client().schedule("spring/nightly")::pause));
+    }
+
+    @Test
+    void startsAtALimit(Sandbox sandbox) {
+        service(sandbox).run().close();
+        Conclave client = sandbox.client();
+        client.put("ballast", new byte[1 << 20]);
+        setQuota(sandbox, 1024);
+        eventually(() -> rejects(() -> client.put("more", "x")));
+        client.schedule("spring/nightly")
+                .zone(ZoneId.of("Europe/Berlin"))
+                .noOverlap()
+                .set("0 3 * * *", "nightly", NewJob.of(""));
+        client.schedule("spring/nightly").delete();
+        try (var context = service(sandbox).run()) {
+            assertTrue(rejects(client.schedule("spring/nightly")::pause));
+            setQuota(sandbox, 0);
+            eventually(() -> !rejects(client.schedule("spring/nightly")::pause));
+        }
+    }
+
+    private static void setQuota(Sandbox sandbox, int bytes) {
+        String namespace = sandbox.environment().get("CONCLAVE_NAMESPACE");
+        sandbox.client().call("TenantService/SetQuota", "{\"name\":\"" + namespace + "\",\"maxBytes\":" + bytes + "}");
+    }
+
+    private static boolean rejects(Runnable call) {
+        try {
+            call.run();
+            return false;
+        } catch (ConclaveException e) {
+            return true;
+        }
+    }
+
+    static class Tasks {
+        @LeaderOnly
+        public Optional<String> warm() {
+            return Optional.of(Term.current().name());
+        }
+
+        @LeaderOnly
+        public Optional<String> send() {
+            return Optional.of(Term.current().name());
+        }
+
+        @Bean
+        static MeterRegistry meters() {
+            return new SimpleMeterRegistry();
+        }
+    }
+
+    @Test
+    @ExtendWith(OutputCaptureExtension.class)
+    void processLeadsOnlyForMethodsThatItCalls(Sandbox sandbox, CapturedOutput log) {
+        String prefix = "shop/" + Tasks.class.getName() + ".";
+        Supplier<SpringApplicationBuilder> tasks = () -> Applications.on(sandbox, Applications.Plain.class, Tasks.class)
+                .properties("logging.level.io.github.conclavehq.conclave.spring=INFO");
+        try (var web = tasks.get().run();
+                var worker = tasks.get().run()) {
+            assertEquals(Optional.of(prefix + "warm"), web.getBean(Tasks.class).warm());
+            assertEquals(
+                    Optional.of(prefix + "send"), worker.getBean(Tasks.class).send());
+            assertEquals(Optional.empty(), web.getBean(Tasks.class).send());
+            MeterRegistry meters = web.getBean(MeterRegistry.class);
+            assertEquals(
+                    1,
+                    meters.get("conclave.leader")
+                            .tag("name", prefix + "warm")
+                            .gauge()
+                            .value());
+            assertEquals(
+                    0,
+                    meters.get("conclave.leader")
+                            .tag("name", prefix + "send")
+                            .gauge()
+                            .value());
+            assertTrue(log.getAll().contains("this process leads the election \"" + prefix + "warm"));
+        }
+        assertTrue(log.getAll().contains("this process no longer leads the election \"" + prefix + "warm"));
+    }
+
+    static class Downloads {
+        @Locked("export")
+        public Object export(Object result) {
+            return result;
+        }
+    }
+
+    @Test
+    void hiddenLazyResultIsRejected(Sandbox sandbox) {
+        try (var context = Applications.on(sandbox, Applications.Plain.class, Downloads.class)
+                .run()) {
+            Downloads downloads = context.getBean(Downloads.class);
+            StreamingResponseBody body = out -> {};
+            for (Object lazy : List.of(
+                    Mono.empty(),
+                    ResponseEntity.ok(body),
+                    Optional.of(ResponseEntity.ok(Mono.empty())),
+                    Optional.of(new CompletableFuture<>()),
+                    CompletableFuture.supplyAsync(
+                            () -> ResponseEntity.ok(body),
+                            CompletableFuture.delayedExecutor(200, TimeUnit.MILLISECONDS)))) {
+                assertFails("Downloads.export has run", () -> downloads.export(lazy));
+            }
+            Object plain = CompletableFuture.completedFuture(ResponseEntity.ok("text"));
+            assertSame(plain, downloads.export(plain));
+        }
+    }
+
+    @Test
+    void springCloudCanTurnTheRegistrationOff(Sandbox sandbox) {
+        for (boolean enabled : new boolean[] {true, false}) {
+            try (var context = Applications.on(sandbox, Applications.Plain.class)
+                    .run("--spring.cloud.service-registry.auto-registration.enabled=" + enabled)) {
+                assertEquals(enabled, context.containsBean("conclaveRegistrar"));
             }
         }
     }

@@ -2,10 +2,12 @@ package io.github.conclavehq.conclave.boot;
 
 import static io.github.conclavehq.conclave.boot.Applications.assertFails;
 import static io.github.conclavehq.conclave.boot.Applications.eventually;
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.github.conclavehq.conclave.Block;
 import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.Hold;
 import io.github.conclavehq.conclave.LostException;
@@ -15,8 +17,15 @@ import io.github.conclavehq.conclave.shedlock.ConclaveLockProvider;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
+import net.javacrumbs.shedlock.core.DefaultLockingTaskExecutor;
 import net.javacrumbs.shedlock.core.LockConfiguration;
+import net.javacrumbs.shedlock.core.LockExtender;
+import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.support.LockException;
 import org.junit.jupiter.api.Test;
@@ -35,14 +44,38 @@ final class ShedLockTest {
         return lock.isPresent();
     }
 
+    private static void execute(Conclave client, Duration most, Runnable task) {
+        LockProvider provider = new ConclaveLockProvider(client);
+        new DefaultLockingTaskExecutor(configuration -> provider.lock(configuration))
+                .executeWithLock(task, new LockConfiguration(Instant.now(), "task", most, Duration.ZERO));
+    }
+
+    @Test
+    void directLockBelongsToNoThread(Conclave client) {
+        SimpleLock lock = lock(client, Duration.ofMinutes(1), Duration.ZERO).orElseThrow();
+        assertEquals(List.of(), Block.grants());
+        CompletableFuture.runAsync(lock::unlock).join();
+
+        AtomicReference<List<String>> names = new AtomicReference<>();
+        execute(client, Duration.ofMinutes(1), () -> {
+            SimpleLock inner = new ConclaveLockProvider(client)
+                    .lock(new LockConfiguration(Instant.now(), "inner", Duration.ofMinutes(1), Duration.ZERO))
+                    .orElseThrow();
+            LockExtender.extendActiveLock(Duration.ofMinutes(1), Duration.ZERO);
+            names.set(Block.grants().stream().map(grant -> grant.name()).toList());
+            inner.unlock();
+        });
+        assertEquals(List.of("shedlock/task"), names.get());
+        assertEquals(List.of(), Block.grants());
+    }
+
     @Test
     void lockOutlastsLockAtMostFor(Sandbox sandbox) {
-        SimpleLock lock =
-                lock(sandbox.client(), Duration.ofMillis(1), Duration.ZERO).orElseThrow();
-        Hold.current().sleep(Duration.ofMillis(50));
-        assertFalse(runs(sandbox.client()));
-        assertFalse(runs(sandbox.connect()));
-        lock.unlock();
+        execute(sandbox.client(), Duration.ofMillis(1), () -> {
+            Hold.current().sleep(Duration.ofMillis(50));
+            assertFalse(runs(sandbox.client()));
+            assertFalse(runs(sandbox.connect()));
+        });
         assertThrows(IllegalStateException.class, Hold::current);
         assertTrue(runs(sandbox.connect()));
     }
@@ -53,21 +86,31 @@ final class ShedLockTest {
                 .orElseThrow()
                 .unlock();
         assertFalse(runs(sandbox.connect()));
-        sandbox.skip(Duration.ofMinutes(61));
+        sandbox.skip(Duration.ofMinutes(62));
         eventually(() -> runs(sandbox.connect()));
         assertFails("at most 24 hours", () -> lock(sandbox.client(), Duration.ofDays(3), Duration.ofDays(2)));
     }
 
-    /** An outage delays the expiry of the key's lease, which a start in the past imitates. */
+    /** A start in the past imitates a long wait for the grant. */
     @Test
-    void lockAtLeastForEndsByTheClock(Conclave client) {
+    void lockAtLeastForCountsFromTheGrant(Conclave client) {
         Duration hour = Duration.ofHours(1);
         new ConclaveLockProvider(client)
                 .lock(new LockConfiguration(Instant.now().minus(hour), "task", hour, hour))
                 .orElseThrow()
                 .unlock();
-        assertTrue(client.get("shedlock/task").isPresent());
-        assertTrue(runs(client));
+        assertFalse(runs(client));
+    }
+
+    /** The key's lease has a margin for a slow write, and an outage extends it. */
+    @Test
+    void lockAtLeastForEndsByTheClock(Sandbox sandbox) {
+        lock(sandbox.client(), Duration.ofMinutes(1), Duration.ofMillis(1))
+                .orElseThrow()
+                .unlock();
+        sandbox.skip(Duration.ofSeconds(5));
+        eventually(() -> runs(sandbox.connect()));
+        assertTrue(sandbox.client().get("shedlock/task").isPresent());
     }
 
     @Test
@@ -87,12 +130,19 @@ final class ShedLockTest {
 
     @Test
     void lossIsReported(Sandbox sandbox) {
-        SimpleLock lock =
-                lock(sandbox.client(), Duration.ofMinutes(1), Duration.ZERO).orElseThrow();
-        sandbox.breakLock("shedlock/task");
-        assertThrows(LostException.class, Hold.current()::verify);
-        assertTrue(lock.extend(Duration.ofMinutes(1), Duration.ZERO).isEmpty());
-        assertThrows(LockException.class, lock::unlock);
+        AtomicInteger ended = new AtomicInteger();
+        assertThrows(
+                LockException.class,
+                () -> execute(sandbox.client(), Duration.ofMinutes(1), () -> {
+                    sandbox.breakLock("shedlock/task");
+                    assertThrows(LostException.class, Hold.current()::verify);
+                    assertThrows(
+                            LockExtender.LockCanNotBeExtendedException.class,
+                            () -> LockExtender.extendActiveLock(Duration.ofMinutes(1), Duration.ZERO));
+                    ended.incrementAndGet();
+                }));
+        assertEquals(1, ended.get());
+        assertEquals(List.of(), Block.grants());
     }
 
     @Test

@@ -35,7 +35,7 @@ public class Shop {
         @Autowired
         JdbcTemplate jdbc;
 
-        @Locked(value = "account/#{#id}", fenced = true)
+        @Locked("account/#{#id}")
         @Transactional
         public long book(long id) {
             Account account = accounts.findById(id).orElseThrow();

@@ -1,17 +1,22 @@
 package io.github.conclavehq.conclave.boot;
 
 import static io.github.conclavehq.conclave.boot.Applications.assertFails;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.conclavehq.conclave.junit.ConclaveTest;
 import io.github.conclavehq.conclave.junit.Sandbox;
 import io.github.conclavehq.conclave.spring.JobListener;
 import io.github.conclavehq.conclave.spring.LeaderOnly;
 import io.github.conclavehq.conclave.spring.Locked;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIf;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -19,11 +24,16 @@ import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.http.ResponseEntity;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
+import org.springframework.orm.jpa.support.OpenEntityManagerInViewFilter;
 import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Transactional;
+import org.springframework.util.ClassUtils;
+import org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody;
 import reactor.core.publisher.Mono;
 
 /** An annotation that could not protect its method stops the application's start. */
@@ -162,8 +172,87 @@ final class StartupTest {
         public void run() {}
     }
 
+    static class Download {
+        @Locked("a")
+        public ResponseEntity<StreamingResponseBody> run() {
+            return null;
+        }
+    }
+
+    static class WrappedFuture {
+        @Locked("a")
+        public Optional<CompletableFuture<String>> run() {
+            return Optional.empty();
+        }
+    }
+
+    static class LeaderWithCron {
+        @LeaderOnly
+        @Scheduled(cron = "0 0 3 * * *")
+        public void run() {}
+    }
+
+    @Retention(RetentionPolicy.RUNTIME)
+    @Locked("a")
+    @interface Composed {}
+
+    @Composed
+    static class AnnotatedClass {
+        public void run() {}
+    }
+
+    static class InView {
+        @Bean
+        static OpenEntityManagerInViewFilter filter() {
+            return new OpenEntityManagerInViewFilter();
+        }
+    }
+
+    static class LockedInView extends InView {
+        @Locked("a")
+        public void run() {}
+    }
+
+    static class TaskInView extends InView {
+        @SchedulerLock(name = "a")
+        public void run() {}
+    }
+
+    static class ScheduledInView extends InView {
+        @Scheduled(fixedDelay = 1000)
+        @LeaderOnly
+        @Locked("a")
+        @SchedulerLock(name = "a")
+        public void run() {}
+    }
+
+    @Test
+    void scheduledMethodsStartWithOpenInView(Sandbox sandbox) {
+        try (var context = Applications.on(sandbox, Applications.Plain.class, ScheduledInView.class)
+                .run()) {
+            assertTrue(context.isRunning());
+        }
+    }
+
+    static boolean isBoot4() {
+        return ClassUtils.isPresent("org.springframework.resilience.annotation.Retryable", null);
+    }
+
+    @Test
+    @EnabledIf("isBoot4")
+    void retryOutsideTheLockIsReported(Sandbox sandbox) throws ClassNotFoundException {
+        Class<?> bean = Class.forName(getClass().getPackageName() + ".Retrying");
+        mistakeIsReported(bean, "put @Retryable on the caller", sandbox);
+    }
+
     static Stream<Arguments> mistakes() {
         return Stream.of(
+                Arguments.of(Download.class, "must finish its work"),
+                Arguments.of(WrappedFuture.class, "must finish its work"),
+                Arguments.of(LeaderWithCron.class, "would skip a time"),
+                Arguments.of(AnnotatedClass.class, "annotation of the class"),
+                Arguments.of(LockedInView.class, "spring.jpa.open-in-view=false"),
+                Arguments.of(TaskInView.class, "spring.jpa.open-in-view=false"),
                 Arguments.of(SkippingListener.class, "would finish the jobs"),
                 Arguments.of(Callback.class, "lifecycle callback"),
                 Arguments.of(Private.class, "must not be private"),
