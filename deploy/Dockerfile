@@ -11,5 +11,6 @@ ENV CONCLAVE_ENDPOINTS=http://127.0.0.1:2379
 EXPOSE 7400 7401 2379
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["conclave", "endpoint", "health"]
 # This needs CONCLAVE_AUTH_REQUIRED=true, or ALLOW_NONE_AUTHENTICATION=yes, which no image may set.
-CMD ["conclave", "server", "--data-dir", "/var/lib/conclave", \
+# The retention is explicit, because the default does not apply to the namespaces of an upgraded volume.
+CMD ["conclave", "server", "--data-dir", "/var/lib/conclave", "--auto-compaction-retention", "1h", \
      "--listen-client-urls", "http://0.0.0.0:7400", "--listen-etcd-urls", "http://0.0.0.0:2379"]

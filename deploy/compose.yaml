@@ -7,6 +7,8 @@ x-settings: &settings
   CONCLAVE_LISTEN_PEER_URLS: http://0.0.0.0:7401
   CONCLAVE_LISTEN_CLIENT_URLS: http://0.0.0.0:7400
   CONCLAVE_LISTEN_ETCD_URLS: http://0.0.0.0:2379
+  # The default is the same, but does not apply to the namespaces of an upgraded volume.
+  CONCLAVE_AUTO_COMPACTION_RETENTION: 1h
   # Whoever reaches these containers has full access. Their ports are published on loopback only.
   ALLOW_NONE_AUTHENTICATION: "yes"
 

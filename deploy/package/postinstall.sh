@@ -1,8 +1,13 @@
 #!/bin/sh
 # A new installation is not started, because the first start determines the node's cluster.
-# An upgrade restarts a running node.
+# An upgrade restarts a running node. It fails if the node does, so that a rollout ends at its first machine.
 set -e
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
-timeout 60 systemctl try-restart conclave.service ||
-  echo 'conclave is not ready yet; see journalctl -u conclave' >&2
+status=0
+timeout 60 systemctl try-restart conclave.service || status=$?
+case $status in
+  0) ;;
+  124) echo 'conclave is not ready yet; see journalctl -u conclave' >&2 ;; # it may be waiting for a quorum
+  *) echo 'conclave did not start; see journalctl -u conclave' >&2 && exit 1 ;;
+esac
