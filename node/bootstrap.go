@@ -7,6 +7,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/security/openports"
 )
 
 // How long a node waits for former peers before it founds a cluster alone. They probe it twice a
@@ -39,11 +40,10 @@ func defaultToken(token string) bool {
 	return token == config.Default().InitialClusterToken || token == config.EtcdDefault().InitialClusterToken
 }
 
-// secretToken reports whether a cluster token may be a secret. Guides for etcd use the default with a number, and so do their readers.
+// secretToken reports whether a cluster token may be a secret. Most are labels, often the default with a suffix.
 func secretToken(token string) bool {
-	const shortest = 8
 	for _, known := range []string{config.Default().InitialClusterToken, config.EtcdDefault().InitialClusterToken} {
 		token = strings.Replace(token, known, "", 1)
 	}
-	return len(token) >= shortest
+	return len(token) >= openports.ShortestToken
 }

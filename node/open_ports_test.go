@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"crypto/rand"
 	"errors"
 	"net"
 	"strings"
@@ -135,8 +136,10 @@ func TestPeerAutoTLSNeedsASecretToken(t *testing.T) {
 	s.TLS.PeerAutoTLS = true
 	s.ListenPeerURLs, s.InitialAdvertisePeerURLs, s.InitialCluster = "https://127.0.0.1:0", "https://127.0.0.1:1", "default=https://127.0.0.1:1"
 	e.wantRejected("the default token", e.start(openports.Forbidden), "peer port")
-	s.InitialClusterToken = "etcd-cluster-1"
-	e.wantRejected("the token of a guide", e.start(openports.Forbidden), "peer port")
-	s.InitialClusterToken = "a secret token"
+	for _, label := range []string{"etcd-cluster-1", "etcd-cluster-production", "my-etcd-token"} {
+		s.InitialClusterToken = label
+		e.wantRejected(label, e.start(openports.Forbidden), "20 random characters")
+	}
+	s.InitialClusterToken = rand.Text()
 	testkit.Must(t, e.start(openports.Forbidden))
 }

@@ -71,17 +71,12 @@ func (d *DNS) check() error {
 	return err
 }
 
-// warnOfDNS warns of DNS settings that have no effect, and of URLs that other hosts can query.
+// warnOfDNS warns of DNS settings that have no effect.
 func (g *given) warnOfDNS(d *DNS) {
 	urls := URLs(d.ListenURLs)
 	for _, flag := range []string{"dns-domain", "dns-user", "dns-ttl", "dns-max-stale"} {
 		if len(urls) == 0 && g.has(flag) {
 			g.warnings = append(g.warnings, "--"+flag+" has no effect without --listen-dns-urls")
-		}
-	}
-	for _, raw := range urls {
-		if Remote(raw) {
-			g.warnings = append(g.warnings, raw+" serves DNS without authentication or rate limits: restrict it to trusted networks")
 		}
 	}
 }

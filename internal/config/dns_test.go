@@ -48,13 +48,8 @@ func TestDNSMistakes(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", flag, err, want)
 		}
 	}
-	for flag, want := range map[string]string{
-		"--dns-user=dns":                     "has no effect without --listen-dns-urls",
-		"--listen-dns-urls=udp://0.0.0.0:53": "restrict it to trusted networks",
-	} {
-		s, err := load(t, nil, flag)
-		if err != nil || !slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, want) }) {
-			t.Errorf("%s: got %q, %v; want %q", flag, s.Warnings, err, want)
-		}
+	const want = "--dns-user has no effect without --listen-dns-urls"
+	if s, err := load(t, nil, "--dns-user=dns"); err != nil || !slices.Contains(s.Warnings, want) {
+		t.Errorf("got %q, %v; want %q", s.Warnings, err, want)
 	}
 }

@@ -13,6 +13,9 @@ import (
 // Variable is the environment variable that allows open ports. Images of etcd use the same name.
 const Variable = "ALLOW_NONE_AUTHENTICATION"
 
+// ShortestToken is the length from which a cluster token counts as a secret.
+const ShortestToken = 20
+
 // Policy is the value of Variable, or its default.
 type Policy = peerv1.OpenPorts_Policy
 
@@ -57,12 +60,16 @@ func Check(ports *peerv1.OpenPorts, authenticated bool) error {
 	}
 	var problems []string
 	if urls := ports.GetClientUrls(); len(urls) > 0 && !authenticated {
-		problems = append(problems, fmt.Sprintf("%s would serve every client without authentication: set --auth-required, or require certificates with https and --trusted-ca-file",
-			strings.Join(urls, ", ")))
+		remedy := "set --auth-required, or require certificates with https and --trusted-ca-file"
+		if ports.GetCertificates() {
+			remedy = "DNS has no certificates, so set --auth-required and --dns-user"
+		}
+		problems = append(problems, fmt.Sprintf("%s would serve every client without authentication: %s", strings.Join(urls, ", "), remedy))
 	}
 	if urls := ports.GetPeerUrls(); len(urls) > 0 {
 		problems = append(problems, fmt.Sprintf("the peer port %s would give anyone all data without authentication: "+
-			"use https with --peer-cert-file, or with --peer-auto-tls and a long, secret --initial-cluster-token", strings.Join(urls, ", ")))
+			"use https with --peer-cert-file, or with --peer-auto-tls and an --initial-cluster-token of at least %d random characters, as from `openssl rand -hex 16`",
+			strings.Join(urls, ", "), ShortestToken))
 	}
 	if problems == nil {
 		return nil

@@ -44,7 +44,7 @@ func TestDiscoveryByDNS(t *testing.T) {
 				n.set("initial-advertise-peer-urls", scheme+"://"+host+":"+at.Port())
 				if scheme == "https" {
 					n.set("peer-auto-tls", "true")
-					n.set("initial-cluster-token", "a secret")
+					n.set("initial-cluster-token", "a token that no stranger can guess")
 				}
 			}
 			serveDNS(t, service, records...)

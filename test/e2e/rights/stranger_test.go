@@ -46,7 +46,7 @@ func TestNoPortShowsStoredData(t *testing.T) {
 	s := newSite(t, p.need, func(s *config.Server) {
 		s.Auth.AuthRequired, s.TLS.ClientCertOptional, s.Auth.BcryptCost = true, true, 4
 		s.MemoryLimit, s.ListenMetricsURLs = "128MiB", "http://"+metrics.Addr().String()
-		s.TLS.PeerAutoTLS, s.InitialClusterToken = true, "a secret token"
+		s.TLS.PeerAutoTLS, s.InitialClusterToken = true, "a token that no stranger can guess"
 		for _, url := range []*string{&s.ListenPeerURLs, &s.InitialAdvertisePeerURLs, &s.InitialCluster} {
 			*url = strings.Replace(*url, "http://", "https://", 1)
 		}
