@@ -2,6 +2,8 @@ package rpc
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -92,8 +94,17 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 		}
 		out.Members = append(out.Members, view)
 	}
-	spare := leastSpare(members, status, placement)
-	out.HasQuorum, out.ToleratedFailures = spare >= 0 && len(leaderless(status)) == 0, max(0, spare)
+	spares := spareVoters(members, status, placement)
+	out.HasQuorum, out.ToleratedFailures = len(leaderless(status)) == 0, max(0, spares[systemShard])
+	for _, shard := range slices.Sorted(maps.Keys(spares)) { // the system shard is first
+		switch out.ToleratedFailures = min(out.ToleratedFailures, max(0, spares[shard])); {
+		case spares[shard] >= 0:
+		case shard == systemShard || !status.Placed:
+			out.HasQuorum = false
+		case out.HasQuorum:
+			out.ShardsWithoutQuorum = append(out.ShardsWithoutQuorum, shard)
+		}
+	}
 	return out, nil
 }
 
@@ -121,8 +132,8 @@ func available(m cluster.Member) (memory, disk *int64) {
 	return memory, disk
 }
 
-// leastSpare returns how many more voters may fail before some shard loses its quorum. It is negative if one has.
-func leastSpare(members []cluster.Member, status cluster.Status, placement api.Placement) int32 {
+// spareVoters returns how many more voters may fail before each shard loses its quorum. That is negative if it has.
+func spareVoters(members []cluster.Member, status cluster.Status, placement api.Placement) map[uint64]int32 {
 	reports, voters := make(map[string]*peerv1.StatusResponse), []string(nil)
 	for _, m := range members {
 		if reports[m.Node.GetName()] = m.Status; !m.Node.GetLearner() && m.Node.GetStage() != logv1.Node_STAGE_ADDING {
@@ -138,15 +149,15 @@ func leastSpare(members []cluster.Member, status cluster.Status, placement api.P
 		}
 		return int32(count)
 	}
-	least := spare(systemShard, voters)
+	spares := map[uint64]int32{systemShard: spare(systemShard, voters)}
 	for _, shard := range placement.Shards {
 		if !status.Placed {
-			least = min(least, spare(shard.ID, voters))
+			spares[shard.ID] = spare(shard.ID, voters)
 		} else if !shard.Creating {
-			least = min(least, spare(shard.ID, votersOf(shard)))
+			spares[shard.ID] = spare(shard.ID, votersOf(shard))
 		}
 	}
-	return least
+	return spares
 }
 
 func votersOf(shard api.PlacedShard) (voters []string) {

@@ -139,6 +139,8 @@ type ClusterView struct {
 	Node      string
 	Members   []MemberView
 	HasQuorum bool
+	// ShardsWithoutQuorum are the placed shards that have no quorum, although the cluster has one.
+	ShardsWithoutQuorum []uint64
 	// ToleratedFailures is how many more voters may fail without the loss of the quorum.
 	ToleratedFailures int
 	Problems          []string
@@ -181,7 +183,7 @@ func (c *Client) ClusterView(ctx context.Context) (*ClusterView, error) {
 	return &ClusterView{
 		Node: res.GetNode(), HasQuorum: res.GetHasQuorum(), ToleratedFailures: int(res.GetToleratedFailures()), Problems: res.GetProblems(),
 		Warnings: res.GetWarnings(), Now: res.GetNow().AsTime(), LastBackup: timeFrom(res.GetLastBackup()), LastBackupKnown: res.GetLastBackupKnown(),
-		DiskReserves: res.GetDiskReserves(),
+		DiskReserves: res.GetDiskReserves(), ShardsWithoutQuorum: res.GetShardsWithoutQuorum(),
 		Members: each(res.GetMembers(), func(m *conclavev1.MemberView) MemberView {
 			return MemberView{
 				Member: memberFrom(m.GetMember()), Lag: m.GetLag(), Uptime: m.GetUptime().AsDuration(), FreeBytes: m.FreeBytes,

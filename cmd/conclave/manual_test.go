@@ -24,8 +24,8 @@ var (
 	plainWord  = regexp.MustCompile(`^[a-z][a-z-]*$`)
 	// testPages are about the flags of test programs, which they name without a command.
 	testPages = []string{"fault-testing.md", "simulation.md", "testing.md"}
-	// otherFlags appear without a command. They belong to other programs, or are former names that still work.
-	otherFlags = strings.Fields("etcd-prefix force-confold preload quorum workers hold log-output set-file queue-name concurrency batch backend")
+	// otherFlags appear without a command. They belong to other programs, or are former names that the changelog mentions.
+	otherFlags = strings.Fields("etcd-prefix force-confold preload quorum workers hold log-output set-file queue-name concurrency batch backend reload")
 )
 
 // wrongArguments returns why arguments name no command or flag, or "".

@@ -37,6 +37,7 @@ function stateOf({ member, lag, condition, learnerLag }: MemberView): [Tone, str
 export function tolerance(): string {
   const view = cluster.value;
   if (!view || clusterError.value) return "";
+  if (view.shardsWithoutQuorum.length) return `No quorum in ${plural(view.shardsWithoutQuorum.length, "shard")}`;
   return !view.hasQuorum ? "No quorum" : view.toleratedFailures ? `Tolerates ${plural(view.toleratedFailures, "failure")}` : "Tolerates no failure";
 }
 

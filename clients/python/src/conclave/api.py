@@ -207,7 +207,7 @@ GetKeyHistoryRequest = TypedDict("GetKeyHistoryRequest", {"namespace": str, "key
 GetKeyHistoryResponse = TypedDict("GetKeyHistoryResponse", {"revision": Int64, "versions": list[KeyVersion], "more": bool, "compactedRevision": Int64}, total=False)
 GetClusterViewRequest = TypedDict("GetClusterViewRequest", {}, total=False)
 MemberView = TypedDict("MemberView", {"member": Member, "shards": list[ShardStatus], "lag": Int64, "uptime": Duration, "freeBytes": Int64, "availableMemoryBytes": Int64, "availableDiskBytes": Int64, "condition": str, "learnerLag": Duration}, total=False)
-GetClusterViewResponse = TypedDict("GetClusterViewResponse", {"now": Timestamp, "node": str, "clusterId": Int64, "members": list[MemberView], "shards": list[ShardStatus], "hasQuorum": bool, "toleratedFailures": int, "problems": list[str], "warnings": list[str], "lastBackup": Timestamp, "lastBackupKnown": bool, "diskReserves": dict[str, Int64]}, total=False)
+GetClusterViewResponse = TypedDict("GetClusterViewResponse", {"now": Timestamp, "node": str, "clusterId": Int64, "members": list[MemberView], "shards": list[ShardStatus], "hasQuorum": bool, "toleratedFailures": int, "problems": list[str], "warnings": list[str], "lastBackup": Timestamp, "lastBackupKnown": bool, "diskReserves": dict[str, Int64], "shardsWithoutQuorum": list[Int64]}, total=False)
 GetPermissionsRequest = TypedDict("GetPermissionsRequest", {}, total=False)
 GetPermissionsResponse = TypedDict("GetPermissionsResponse", {"authEnabled": bool, "user": str, "roles": list[str], "root": bool, "permissions": list[Permission]}, total=False)
 WaitJobRequest = TypedDict("WaitJobRequest", {"namespace": str, "queue": str, "jobId": Int64, "dedupId": str, "wait": Duration, "expect": bool}, total=False)

@@ -35,8 +35,8 @@ as far as --timeout permits, and lists what it has not examined. In JSON, they a
 all_namespaces, and the counts and findings at the top level are those of default.
 
 Findings do not change the exit code. If a node sees no quorum or has stepped aside, the
-other endpoints are asked. If none serves, this omits the unavailable namespaces, and
-exits with code 3. A login with --user needs a quorum.`,
+other endpoints are asked. If none serves, or a shard has no quorum, this omits the
+unavailable namespaces, and exits with code 3. A login with --user needs a quorum.`,
 		Args: cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			a.Inspect()
@@ -68,6 +68,9 @@ exits with code 3. A login with --user needs a quorum.`,
 					} else if len(s.rows()) == 0 {
 						return failed
 					}
+					if len(view.ShardsWithoutQuorum) > 0 {
+						failed = cli.Exit(cli.ExitUnavailable, s.lostShards()+"; see `conclave shard list`")
+					}
 				}
 				rows := append(s.rows(), []string{"note", "last backup: " + s.backup(), ""})
 				return cmp.Or(a.Print(output.Result{Data: s, Header: []string{"LEVEL", "FINDING", "DETAIL"}, Rows: rows, Plain: s.print}), failed)
@@ -79,6 +82,7 @@ exits with code 3. A login with --user needs a quorum.`,
 type status struct {
 	Node              string          `json:"node"`
 	HasQuorum         bool            `json:"has_quorum"`
+	LostShards        []uint64        `json:"shards_without_quorum,omitempty"`
 	ToleratedFailures int             `json:"tolerated_failures"`
 	Problems          []string        `json:"problems"`
 	Warnings          []string        `json:"warnings"`
@@ -122,7 +126,7 @@ func newStatus(view *conclave.ClusterView, namespace string) *status {
 	s := &status{
 		Node: view.Node, HasQuorum: view.HasQuorum, ToleratedFailures: view.ToleratedFailures, Problems: append([]string{}, view.Problems...),
 		Warnings: append([]string{}, view.Warnings...), LastBackup: view.LastBackup, LastBackupKnown: view.LastBackupKnown,
-		Namespace: namespace, summary: newSummary(), now: view.Now,
+		LostShards: view.ShardsWithoutQuorum, Namespace: namespace, summary: newSummary(), now: view.Now,
 	}
 	for _, m := range view.Members {
 		s.Members = append(s.Members, member{
@@ -163,11 +167,21 @@ func (s *status) rows() (rows [][]string) {
 	return rows
 }
 
+func (s *status) lostShards() string {
+	if len(s.LostShards) == 1 {
+		return fmt.Sprintf("no quorum in shard %d", s.LostShards[0])
+	}
+	return fmt.Sprintf("no quorum in %d shards", len(s.LostShards))
+}
+
 func (s *status) print(w io.Writer) {
-	if s.HasQuorum {
-		fmt.Fprintf(w, "cluster: has a quorum, and tolerates %s\n", output.Count(int64(s.ToleratedFailures), "failure"))
-	} else {
+	switch {
+	case !s.HasQuorum:
 		fmt.Fprintf(w, "cluster: no quorum, as seen by %s\n", s.Node)
+	case len(s.LostShards) > 0:
+		fmt.Fprintf(w, "cluster: %s, as seen by %s; the others serve\n", s.lostShards(), s.Node)
+	default:
+		fmt.Fprintf(w, "cluster: has a quorum, and tolerates %s\n", output.Count(int64(s.ToleratedFailures), "failure"))
 	}
 	for _, m := range s.Members {
 		fmt.Fprintf(w, "  %s: %s\n", m.Name, m.describe())
@@ -199,7 +213,7 @@ func (s *status) printSummary(w io.Writer, of *summary) {
 		empty = "no resources found"
 	}
 	fmt.Fprintf(w, "%s: %s\n", namespaces(of.Examined), cmp.Or(strings.Join(of.counts(), ", "), empty))
-	if len(s.rows()) == 0 && s.HasQuorum {
+	if len(s.rows()) == 0 && s.HasQuorum && len(s.LostShards) == 0 {
 		fmt.Fprintln(w, "  nothing needs attention")
 	}
 	for _, f := range of.Findings {

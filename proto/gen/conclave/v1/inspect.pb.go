@@ -3402,7 +3402,7 @@ type GetClusterViewResponse struct {
 	Members []*MemberView `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
 	// The contacted node's replicas.
 	Shards []*ShardStatus `protobuf:"bytes,5,rep,name=shards,proto3" json:"shards,omitempty"`
-	// The node knows a leader of each shard, and reaches a quorum of the voters.
+	// Each shard that is on all voters has a quorum, and a leader that the node knows.
 	HasQuorum bool `protobuf:"varint,6,opt,name=has_quorum,json=hasQuorum,proto3" json:"has_quorum,omitempty"`
 	// How many more voters may fail without the loss of the quorum.
 	ToleratedFailures int32 `protobuf:"varint,7,opt,name=tolerated_failures,json=toleratedFailures,proto3" json:"tolerated_failures,omitempty"`
@@ -3417,9 +3417,11 @@ type GetClusterViewResponse struct {
 	// All members have reported their backups. Unreachable ones do not.
 	LastBackupKnown bool `protobuf:"varint,11,opt,name=last_backup_known,json=lastBackupKnown,proto3" json:"last_backup_known,omitempty"`
 	// How many bytes backups must leave free on the members' disks, by an opaque ID of the file system.
-	DiskReserves  map[string]int64 `protobuf:"bytes,12,rep,name=disk_reserves,json=diskReserves,proto3" json:"disk_reserves,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	DiskReserves map[string]int64 `protobuf:"bytes,12,rep,name=disk_reserves,json=diskReserves,proto3" json:"disk_reserves,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The placed shards that have no quorum, although the cluster has one. Their namespaces are unavailable.
+	ShardsWithoutQuorum []uint64 `protobuf:"varint,13,rep,packed,name=shards_without_quorum,json=shardsWithoutQuorum,proto3" json:"shards_without_quorum,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *GetClusterViewResponse) Reset() {
@@ -3532,6 +3534,13 @@ func (x *GetClusterViewResponse) GetLastBackupKnown() bool {
 func (x *GetClusterViewResponse) GetDiskReserves() map[string]int64 {
 	if x != nil {
 		return x.DiskReserves
+	}
+	return nil
+}
+
+func (x *GetClusterViewResponse) GetShardsWithoutQuorum() []uint64 {
+	if x != nil {
+		return x.ShardsWithoutQuorum
 	}
 	return nil
 }
@@ -4037,7 +4046,7 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\bversions\x18\x02 \x03(\v2\x17.conclave.v1.KeyVersionR\bversions\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12-\n" +
 	"\x12compacted_revision\x18\x04 \x01(\x03R\x11compactedRevision\"\x17\n" +
-	"\x15GetClusterViewRequest\"\xea\x04\n" +
+	"\x15GetClusterViewRequest\"\x9e\x05\n" +
 	"\x16GetClusterViewResponse\x12,\n" +
 	"\x03now\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1d\n" +
@@ -4054,7 +4063,8 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"lastBackup\x12*\n" +
 	"\x11last_backup_known\x18\v \x01(\bR\x0flastBackupKnown\x12Z\n" +
-	"\rdisk_reserves\x18\f \x03(\v25.conclave.v1.GetClusterViewResponse.DiskReservesEntryR\fdiskReserves\x1a?\n" +
+	"\rdisk_reserves\x18\f \x03(\v25.conclave.v1.GetClusterViewResponse.DiskReservesEntryR\fdiskReserves\x122\n" +
+	"\x15shards_without_quorum\x18\r \x03(\x04R\x13shardsWithoutQuorum\x1a?\n" +
 	"\x11DiskReservesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xe3\x03\n" +
