@@ -14,6 +14,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -82,7 +83,7 @@ class LockTest extends ClientTestBase {
     }
 
     @Test
-    void reentryAndUnlockReportALoss() {
+    void reentryAndUnlockReportALoss() throws InterruptedException {
         Lock lock = client.lock("m");
         lock.lock();
         Hold hold = client.withLock("m", same -> same);
@@ -90,7 +91,7 @@ class LockTest extends ClientTestBase {
         TestNode.until("the loss", () -> !hold.isHeld());
         assertThrows(LostException.class, lock::lock);
         assertThrows(LostException.class, lock::unlock);
-        assertTrue(lock.tryLock());
+        assertTrue(lock.tryLock(1, TimeUnit.MINUTES)); // a lost hold is released in the background
     }
 
     @Test

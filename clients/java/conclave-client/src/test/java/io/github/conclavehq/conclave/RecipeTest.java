@@ -95,9 +95,11 @@ class RecipeTest extends ClientTestBase {
             assertEquals(
                     JobEnd.Outcome.DEAD,
                     queue.await(jobs.get(1).id(), TestNode.PATIENCE).outcome());
-            assertEquals(
-                    "result 129",
-                    queue.await(jobs.get(129).id(), TestNode.PATIENCE).resultText());
+            for (int i = 2; i < jobs.size(); i++) {
+                assertEquals(
+                        "result " + i,
+                        queue.await(jobs.get(i).id(), TestNode.PATIENCE).resultText());
+            }
         }
         assertEquals(new QueueStats(0, 0, 0, 0, 2, 128, 0), queue.stats());
     }
