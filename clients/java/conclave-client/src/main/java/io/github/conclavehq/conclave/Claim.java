@@ -182,7 +182,8 @@ final class Claim {
             report(giveBack(holding.key).reason(reason).delay(postpone.delay));
             return;
         }
-        lease.rpc.log.warn(holding.key + " failed in attempt " + job.attempt + ": " + reason, error);
+        String outcome = error instanceof Bury ? " is dead-lettered: " : " failed in attempt " + job.attempt + ": ";
+        lease.rpc.log.warn(holding.key + outcome + reason, error);
         StringWriter trace = new StringWriter();
         error.printStackTrace(new PrintWriter(trace));
         String stack = Values.clip(trace.toString(), MAX_STACK_BYTES);

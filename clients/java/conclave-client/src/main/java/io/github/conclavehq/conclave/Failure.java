@@ -97,7 +97,7 @@ final class Failure extends Exception {
         String advice = reason == Reason.UNAUTHENTICATED
                 ? "; check the user and password (CONCLAVE_USER, CONCLAVE_PASSWORD), the ID token or the certificate"
                 : "";
-        Failure failure = new Failure(Errors.of(reason, text + advice));
+        Failure failure = new Failure(Errors.of(reason, text.replace("; set a wait", "; set a timeout") + advice));
         failure.error.info = info;
         // At its connection limit, only this node is overloaded.
         failure.failOver |= reason == Reason.OVERLOADED && code.equals("unavailable");

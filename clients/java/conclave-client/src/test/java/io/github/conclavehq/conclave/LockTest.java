@@ -60,6 +60,14 @@ class LockTest extends ClientTestBase {
     }
 
     @Test
+    void aBusyErrorNamesTheOption() {
+        rival.mutex("m").acquire();
+        String message = assertThrows(BusyException.class, client.mutex("m").timeout(Duration.ZERO)::acquire)
+                .getMessage();
+        assertTrue(message.contains("set a timeout"), message);
+    }
+
+    @Test
     void aThreadTakesItsLockAgain() {
         Lock lock = client.lock("m");
         lock.lock();

@@ -52,7 +52,7 @@ abstract class Dialect {
     /** In autocommit mode, records a token once the transactions of earlier holders have ended or were closed. */
     abstract void advance(Stamp stamp) throws Exception;
 
-    /** Begins a transaction that has the idle timeout and shared locks on the holders' rows, and returns those. */
+    /** Begins a transaction with shared locks on the holders' rows, and returns those. An idle time of 0 sets none. */
     abstract Map<Long, Stamp.Row> check(List<Stamp> stamps, long idleMs) throws SQLException;
 
     /** Throws unless the transaction is still that of {@link #check}, and restores the connection's settings. */
@@ -62,13 +62,14 @@ abstract class Dialect {
     void restore() throws SQLException {}
 
     /** Begins a transaction in which the rows have the holders' tokens. Autocommit must be off. */
-    final void begin(List<Stamp> stamps) throws Exception {
+    final void begin(List<Stamp> stamps, boolean closesIdle) throws Exception {
         for (Stamp stamp : stamps) {
             if (!ADVANCED.containsKey(stamp.holder())) {
                 record(stamp, stamp.row());
             }
         }
-        long idleMs = stamps.stream().mapToLong(Stamp::idleMs).min().orElseThrow();
+        long idleMs =
+                closesIdle ? stamps.stream().mapToLong(Stamp::idleMs).min().orElseThrow() : 0;
         for (int attempt = 0; attempt <= stamps.size(); attempt++) {
             Map<Long, Stamp.Row> rows = check(stamps, idleMs);
             List<Stamp> rejected = stamps.stream()

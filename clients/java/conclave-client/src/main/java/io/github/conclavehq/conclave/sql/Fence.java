@@ -28,10 +28,12 @@ public final class Fence {
 
     private final Predicate<? super Tenure> selected;
     private final @Nullable Duration idle;
+    final boolean closesIdle;
 
-    private Fence(Predicate<? super Tenure> selected, @Nullable Duration idle) {
+    private Fence(Predicate<? super Tenure> selected, @Nullable Duration idle, boolean closesIdle) {
         this.selected = selected;
         this.idle = idle;
+        this.closesIdle = closesIdle;
     }
 
     /** Returns a data source that fences all holds and terms. The target must connect to the primary. */
@@ -41,12 +43,12 @@ public final class Fence {
 
     /** Returns a fence for all holds and terms, whose options can be set. It rejects shared holds. */
     public static Fence create() {
-        return new Fence(tenure -> true, null);
+        return new Fence(tenure -> true, null, true);
     }
 
     /** Ignores the holds and terms that fail a test, which runs on the thread of each statement in their blocks. */
     public Fence only(Predicate<? super Tenure> test) {
-        return new Fence(Objects.requireNonNull(test), idle);
+        return new Fence(Objects.requireNonNull(test), idle, closesIdle);
     }
 
     /**
@@ -57,7 +59,12 @@ public final class Fence {
         if (timeout.compareTo(Duration.ofMillis(1)) < 0 || timeout.compareTo(MAX_IDLE) > 0) {
             throw new IllegalArgumentException("the idle timeout must be from 1 ms to 24 days, not " + timeout);
         }
-        return new Fence(selected, timeout);
+        return new Fence(selected, timeout, closesIdle);
+    }
+
+    /** Lets a transaction be idle for longer than the idle timeout, until a successor closes its connection. */
+    public Fence keepIdleTransactions() {
+        return new Fence(selected, idle, false);
     }
 
     /** Returns a data source whose connections are wrapped by {@link #connection}. */

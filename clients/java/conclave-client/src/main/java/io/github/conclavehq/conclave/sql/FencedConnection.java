@@ -1,6 +1,7 @@
 package io.github.conclavehq.conclave.sql;
 
 import io.github.conclavehq.conclave.Tenure;
+import java.lang.reflect.InvocationTargetException;
 import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
@@ -16,6 +17,9 @@ import org.jspecify.annotations.Nullable;
 final class FencedConnection {
     private static final Pattern BEGIN =
             Pattern.compile("(?i)\\s*(START\\s+TRANSACTION|BEGIN\\s*(;|$|WORK|TRANSACTION|ISOLATION|READ))");
+    private static final String NO_TRANSACTION = "Conclave's SQL fence runs each statement in a transaction, which this"
+            + " one does not allow; exempt its lock with Fence.only, or in Spring with fenced = false, or for ShedLock with"
+            + " conclave.fence.unfenced-tasks: ";
 
     final Connection proxy;
     private final Fence fence;
@@ -135,6 +139,13 @@ final class FencedConnection {
             Object result = statement.call();
             proxy.commit();
             return result;
+        } catch (InvocationTargetException e) {
+            // PostgreSQL's states for VACUUM in a transaction, and for a procedure that commits.
+            if (e.getCause() instanceof SQLException cause
+                    && ("25001".equals(cause.getSQLState()) || "2D000".equals(cause.getSQLState()))) {
+                throw new SQLException(NO_TRANSACTION + cause.getMessage(), cause.getSQLState(), cause);
+            }
+            throw e;
         }
     }
 
@@ -154,7 +165,7 @@ final class FencedConnection {
                 dialect = dialect == null ? Dialect.of(target) : dialect;
                 checked = holders;
                 requireValid();
-                dialect.begin(fence.stamps(holders));
+                dialect.begin(fence.stamps(holders), fence.closesIdle);
             } catch (Exception e) {
                 failure = e instanceof SQLException cause ? cause : new SQLException(e);
                 throw failure;

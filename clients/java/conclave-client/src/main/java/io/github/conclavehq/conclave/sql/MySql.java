@@ -99,7 +99,9 @@ final class MySql extends Dialect {
     @Override
     Map<Long, Stamp.Row> check(List<Stamp> stamps, long idleMs) throws SQLException {
         List<String> statements = new ArrayList<>();
-        statements.add("SET @conclave_idle = @@%1$s, %1$s = %2$s".formatted(timeout, seconds(idleMs)));
+        if (idleMs > 0) {
+            statements.add("SET @conclave_idle = @@%1$s, %1$s = %2$s".formatted(timeout, seconds(idleMs)));
+        }
         // A deadlock or a DDL statement ends a transaction implicitly, which the savepoint reveals.
         statements.add("SAVEPOINT conclave_fence");
         for (Stamp stamp : stamps) {

@@ -48,8 +48,10 @@ final class Postgres extends Dialect {
     private static final String CHECK =
             """
             SELECT id, origin, token, set_config('conclave.fenced', 'on', true)
-            || set_config('idle_in_transaction_session_timeout', '%s', true) || pg_advisory_xact_lock_shared(id)::text
+            %s || pg_advisory_xact_lock_shared(id)::text
             FROM conclave_fence WHERE id = %s FOR SHARE""";
+
+    private static final String IDLE = "|| set_config('idle_in_transaction_session_timeout', '%s', true)";
 
     Postgres(Connection connection) {
         super(connection);
@@ -69,7 +71,7 @@ final class Postgres extends Dialect {
     @Override
     Map<Long, Stamp.Row> check(List<Stamp> stamps, long idleMs) throws SQLException {
         String checks = stamps.stream()
-                .map(stamp -> CHECK.formatted(idleMs, stamp.id()))
+                .map(stamp -> CHECK.formatted(idleMs > 0 ? IDLE.formatted(idleMs) : "", stamp.id()))
                 .collect(Collectors.joining("; "));
         // A read-only transaction cannot lock a row, so it becomes read-only after the check.
         boolean readOnly = connection.isReadOnly();
