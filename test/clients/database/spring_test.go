@@ -69,7 +69,11 @@ func TestSpringWithOtherVersions(t *testing.T) {
 // testSpring runs JUnit tests of the module spring-tests.
 func testSpring(t *testing.T, boot string, s *server, selection ...string) {
 	b := newBank(t, s)
-	testkit.Must(t, run(junit(t, boot, []string{"-Djdbc.url=" + b.db.jdbcURL(), "-Drelay=" + b.url()}, selection...)))
+	options := []string{"-Djdbc.url=" + b.db.jdbcURL(), "-Drelay=" + b.url()}
+	for _, variable := range environment(t, b.cluster) {
+		options = append(options, "-Dsecure."+variable)
+	}
+	testkit.Must(t, run(junit(t, boot, options, selection...)))
 }
 
 func junit(t *testing.T, boot string, options []string, selection ...string) *exec.Cmd {

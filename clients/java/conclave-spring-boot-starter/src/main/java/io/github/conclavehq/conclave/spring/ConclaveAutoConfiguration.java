@@ -71,6 +71,11 @@ public final class ConclaveAutoConfiguration {
         }
 
         @Bean
+        static TransactionsInView conclaveTransactionsInView() {
+            return new TransactionsInView();
+        }
+
+        @Bean
         JobOutbox conclaveJobOutbox(Conclave client, JobBodies bodies, ConclaveProperties properties) {
             return new JobOutbox(new Outbox(client::jobHeaders), bodies, properties.listeners());
         }

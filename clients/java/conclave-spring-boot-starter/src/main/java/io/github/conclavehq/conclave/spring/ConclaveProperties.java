@@ -6,9 +6,12 @@ import io.github.conclavehq.conclave.NewJob;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
-import java.util.Objects;
+import java.util.Optional;
 import java.util.function.BiConsumer;
+import java.util.function.Function;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.boot.context.properties.bind.DefaultValue;
@@ -57,11 +60,15 @@ public record ConclaveProperties(
      * The settings of the SQL fence.
      *
      * @param dataSource The name of the DataSource bean to fence, which is dataSource if Boot has created it.
-     * @param idleTimeout How long a fenced transaction may be idle. By default, the TTL.
+     * @param idleTimeout How long a fenced transaction may be idle. By default, only a successor ends it, after the TTL.
      * @param shedlock Whether ShedLock's tasks are fenced. By default, they are if a data source is named.
+     * @param unfencedTasks The names of ShedLock's tasks that are not fenced.
      */
     public record FenceSettings(
-            @Nullable String dataSource, @Nullable Duration idleTimeout, @Nullable Boolean shedlock) {}
+            @Nullable String dataSource,
+            @Nullable Duration idleTimeout,
+            @Nullable Boolean shedlock,
+            @DefaultValue List<String> unfencedTasks) {}
 
     /**
      * The settings of all job listeners.
@@ -82,14 +89,25 @@ public record ConclaveProperties(
             @DefaultValue Map<String, QueueSettings> queues) {
         /** Returns the settings of a queue's listener, whose annotation has a concurrency or 0. */
         ListenerSettings of(String queue, int annotated) {
-            QueueSettings own = queues.getOrDefault(queue, new QueueSettings(null, null, null, null, null));
             return new ListenerSettings(
-                    Objects.requireNonNullElse(own.enabled, enabled),
-                    Objects.requireNonNullElse(own.concurrency, annotated != 0 ? annotated : concurrency),
-                    own.maxAttempts != null ? own.maxAttempts : maxAttempts,
-                    own.timeout != null ? own.timeout : timeout,
-                    Objects.requireNonNullElse(own.grace, grace),
+                    own(queue, QueueSettings::enabled).orElse(enabled),
+                    own(queue, QueueSettings::concurrency).orElse(annotated != 0 ? annotated : concurrency),
+                    own(queue, QueueSettings::maxAttempts).orElse(maxAttempts),
+                    own(queue, QueueSettings::timeout).orElse(timeout),
+                    own(queue, QueueSettings::grace).orElse(grace),
                     Map.of());
+        }
+
+        /** Boot drops punctuation from a key, and from an environment variable also the case. */
+        private <T> Optional<T> own(String queue, Function<QueueSettings, @Nullable T> setting) {
+            return Stream.concat(Stream.of(queue), queues.keySet().stream().filter(key -> relax(key)
+                            .equals(relax(queue))))
+                    .flatMap(key -> Optional.ofNullable(queues.get(key)).map(setting).stream())
+                    .findFirst();
+        }
+
+        private static String relax(String name) {
+            return name.toLowerCase(Locale.ROOT).replaceAll("\\p{Punct}", "");
         }
 
         NewJob withAttempts(NewJob job) {

@@ -44,7 +44,9 @@ final class Fencing {
             requireFor("conclave.fence.shedlock");
         }
         Fence selective = Fence.create().only(this::applies);
-        fence = settings.idleTimeout() == null ? selective : selective.idleTimeout(settings.idleTimeout());
+        fence = settings.idleTimeout() == null
+                ? selective.keepIdleTransactions()
+                : selective.idleTimeout(settings.idleTimeout());
     }
 
     /** Interprets the attribute {@code fenced}, which is an array so that it can be absent. */
@@ -75,7 +77,10 @@ final class Fencing {
         if (unfenced.contains(tenure) || !tenure.isExclusive()) {
             return false;
         }
-        return !Boolean.FALSE.equals(settings.shedlock()) || !tenure.name().startsWith(ConclaveLockProvider.PREFIX);
+        String prefix = ConclaveLockProvider.PREFIX;
+        return !tenure.name().startsWith(prefix)
+                || !(Boolean.FALSE.equals(settings.shedlock())
+                        || settings.unfencedTasks().contains(tenure.name().substring(prefix.length())));
     }
 
     /** Fences the connections of one bean. It keeps the bean's class, by which others may inject it. */

@@ -1,11 +1,14 @@
 package io.github.conclavehq.conclave.spring;
 
 import java.util.Arrays;
+import java.util.HashSet;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Future;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.BeanWrapperImpl;
 import org.springframework.core.ReactiveAdapterRegistry;
@@ -37,22 +40,34 @@ final class LazyResults {
         return Future.class.isAssignableFrom(type) || CompletionStage.class.isAssignableFrom(type);
     }
 
-    /** Checks a declared type and its type arguments. */
+    /** Checks a declared type, its type arguments and the components of its records. */
     static boolean isLazy(ResolvableType type) {
-        return isLazy(type, true, MAX_DEPTH);
+        return isLazy(type, true, MAX_DEPTH, new HashSet<>());
     }
 
-    private static boolean isLazy(ResolvableType type, boolean awaited, int depth) {
-        boolean innerAwaited = awaited && isFuture(type.toClass());
-        return isLazy(type.toClass(), awaited)
-                || (depth > 0
-                        && Arrays.stream(type.getGenerics()).anyMatch(inner -> isLazy(inner, innerAwaited, depth - 1)));
+    private static boolean isLazy(ResolvableType type, boolean awaited, int depth, Set<Class<?>> records) {
+        Class<?> raw = type.toClass();
+        Stream<ResolvableType> parts = Arrays.stream(type.getGenerics());
+        if (raw.isRecord() && records.add(raw)) {
+            parts = Stream.concat(
+                    parts,
+                    Arrays.stream(raw.getRecordComponents())
+                            .map(part -> ResolvableType.forType(part.getGenericType())));
+        }
+        return isLazy(raw, awaited)
+                || (depth > 0 && parts.anyMatch(part -> isLazy(part, awaited && isFuture(raw), depth - 1, records)));
+    }
+
+    /** Other classes that implement Supplier can have their values, as Spring Data's Page does. */
+    private static boolean isSupplier(Class<?> type) {
+        return type == Supplier.class || (type.isSynthetic() && Supplier.class.isAssignableFrom(type));
     }
 
     private static boolean isLazy(Class<?> type, boolean awaited) {
         return isFuture(type)
                 ? !awaited
                 : Types.isAny(type, LAZY)
+                        || isSupplier(type)
                         || ReactiveAdapterRegistry.getSharedInstance().getAdapter(type) != null;
     }
 
@@ -60,7 +75,8 @@ final class LazyResults {
     static @Nullable Object check(@Nullable Object result, Object method) {
         boolean awaited = true;
         for (Object value = result; value != null; value = content(value)) {
-            if (isLazy(value.getClass(), awaited)) {
+            if (isLazy(value.getClass(), awaited)
+                    || (value instanceof Record && isLazy(ResolvableType.forInstance(value)))) {
                 throw new IllegalStateException(method + " has run, but its result is rejected, because the "
                         + value.getClass().getName()
                         + " would run after the release; finish the work inside the method");

@@ -8,8 +8,9 @@ import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 
 /**
- * Runs a bean's method only in the process that leads an election. Elsewhere, a call does nothing, and returns null or
- * an empty {@code Optional}. {@link Term#current} returns the term. A process joins the election at its first call.
+ * Runs a scheduled method only in the process that leads an election. Elsewhere, a call does nothing, and returns null
+ * or an empty {@code Optional}. {@link Term#current} returns the term. The method needs {@code @Scheduled} with a
+ * period of at most an hour. A process that schedules it joins the election at its first call.
  */
 @Documented
 @Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})

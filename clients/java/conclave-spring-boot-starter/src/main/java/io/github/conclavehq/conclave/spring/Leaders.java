@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
@@ -22,13 +23,16 @@ import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.context.ApplicationContext;
-import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.util.ClassUtils;
 
-/** Implements {@link LeaderOnly}. It campaigns in an election from the first call of one of its methods. */
+/**
+ * Implements {@link LeaderOnly}. It campaigns in an election from the first call of one of its methods, if the
+ * application schedules one of them. Otherwise, a call gets a term of its own, unless another process leads.
+ */
 final class Leaders extends Loops implements MethodInterceptor, SmartInitializingSingleton {
     private static final Log LOG = LogFactory.getLog(Leaders.class);
     private static final boolean HAS_METERS = Transactions.isPresent("io.micrometer.core.instrument.MeterRegistry");
+    private static final Set<String> REPOSITORY = Set.of("org.springframework.data.repository.Repository");
 
     private final ApplicationContext context;
     private final Blocks blocks;
@@ -37,6 +41,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
     private final class Election {
         final String name;
         volatile boolean fenced;
+        volatile boolean scheduled;
         private boolean joined;
         private volatile @Nullable Candidacy candidacy;
 
@@ -121,17 +126,15 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                     !result.isPrimitive() || result == void.class,
                     "cannot return a primitive, because a skipped call has no result");
             found.require(
-                    found.schedules().stream()
-                            .map(schedule -> resolve(schedule.cron()))
-                            .allMatch(cron -> cron.isEmpty() || cron.equals(Scheduled.CRON_DISABLED)),
-                    "has a cron, and would skip a time at which the leader changes; replace both annotations by"
-                            + " @JobListener with a cron, which runs each time once, or use fixedDelay");
+                    !Types.isAny(found.type(), REPOSITORY),
+                    "belongs to a Spring Data repository; move it to a service");
             String name = nameOf(found.annotation(), found.type(), found.method());
             found.require(
                     !name.isBlank() && !name.contains("${"),
                     "needs the name of an election; set spring.application.name, or name one");
-            elections.computeIfAbsent(name, Election::new).fenced |=
-                    blocks.fencing().isWanted(found.annotation().fenced(), found.method());
+            Election election = elections.computeIfAbsent(name, Election::new);
+            election.scheduled |= new Periods(blocks.methods().beans()).isScheduled(found);
+            election.fenced |= blocks.fencing().isWanted(found.annotation().fenced(), found.method());
         }
     }
 
@@ -156,23 +159,51 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                     + invocation.getMethod().getName()
                     + " was called before the application's start, or its bean was unknown then");
         }
-        election.join();
-        Term term = election.term().orElse(null);
+        if (election.scheduled) {
+            election.join();
+        }
+        Term term = election.scheduled ? election.term().orElse(null) : enclosingTerm(name);
         boolean reentrant = term != null && Block.grants().contains(term);
-        Object skipped = invocation.getMethod().getReturnType() == Optional.class ? Optional.empty() : null;
-        return blocks.enter(invocation, reentrant, call -> {
-            if (term == null) {
-                return skipped;
-            }
-            blocks.fencing().set(term, election.fenced);
+        return blocks.enter(
+                invocation,
+                reentrant,
+                call -> election.scheduled || reentrant ? run(call, election, term) : runInOwnTerm(call, election));
+    }
+
+    private static @Nullable Term enclosingTerm(String name) {
+        return Block.grants().stream()
+                .filter(grant -> grant instanceof Term && grant.name().equals(name))
+                .map(Term.class::cast)
+                .findFirst()
+                .orElse(null);
+    }
+
+    private @Nullable Object runInOwnTerm(MethodInvocation call, Election election) throws Throwable {
+        Optional<Term> own = blocks.client().election(election.name).tryCampaign(Duration.ZERO);
+        try {
+            return run(call, election, own.orElse(null));
+        } finally {
             try {
-                return term.call(same -> blocks.run(call, term, name));
-            } catch (ConclaveException e) {
-                if (e.ran()) {
-                    throw e;
-                }
-                return skipped; // the term has just ended
+                own.ifPresent(Term::close);
+            } catch (ConclaveException e) { // the block reports a loss, and the release continues in the background
+                LOG.debug("cannot resign from \"" + election.name + "\"", e);
             }
-        });
+        }
+    }
+
+    private @Nullable Object run(MethodInvocation call, Election election, @Nullable Term term) throws Throwable {
+        Object skipped = call.getMethod().getReturnType() == Optional.class ? Optional.empty() : null;
+        if (term == null) {
+            return skipped;
+        }
+        blocks.fencing().set(term, election.fenced);
+        try {
+            return term.call(same -> blocks.run(call, term, election.name));
+        } catch (ConclaveException e) {
+            if (e.ran()) {
+                throw e;
+            }
+            return skipped; // the term has just ended
+        }
     }
 }

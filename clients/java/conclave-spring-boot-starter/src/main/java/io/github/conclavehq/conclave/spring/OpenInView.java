@@ -15,7 +15,7 @@ final class OpenInView {
             "org.springframework.orm.jpa.support.OpenEntityManagerInViewFilter");
 
     private static final Set<String> HOLDER = Set.of("org.springframework.orm.jpa.EntityManagerHolder");
-    private static final String REMEDY = "which can lose updates under a lock; set spring.jpa.open-in-view=false";
+    static final String REMEDY = "which can lose updates under a lock; set spring.jpa.open-in-view=false";
 
     private OpenInView() {}
 

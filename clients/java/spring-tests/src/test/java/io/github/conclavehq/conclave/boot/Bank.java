@@ -7,10 +7,11 @@ import java.util.Optional;
 import net.javacrumbs.shedlock.spring.annotation.EnableSchedulerLock;
 import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
 
-/** Runs any code under each combination of annotations. */
+/** Runs any code under each combination of annotations. Scheduling is off. */
 @EnableAutoConfiguration
 @EnableSchedulerLock(defaultLockAtMostFor = "1m")
 class Bank {
@@ -37,6 +38,7 @@ class Bank {
         code.run();
     }
 
+    @Scheduled(fixedDelay = 1000)
     @LeaderOnly
     @Transactional
     public Optional<Long> lead(Runnable code) {
@@ -44,6 +46,7 @@ class Bank {
         return Optional.of(Term.current().token());
     }
 
+    @Scheduled(fixedDelay = 1000)
     @LeaderOnly(value = "unfenced", fenced = false)
     @Transactional
     public Optional<Long> leadUnfenced(Runnable code) {

@@ -13,6 +13,7 @@ import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.Job;
 import io.github.conclavehq.conclave.JobEnd;
 import io.github.conclavehq.conclave.LostException;
+import io.github.conclavehq.conclave.Mutex;
 import io.github.conclavehq.conclave.junit.Sandbox;
 import io.github.conclavehq.conclave.junit.TestServer;
 import io.github.conclavehq.conclave.spring.JobListener;
@@ -169,6 +170,33 @@ final class DatabaseTest {
             assertFails("spring.jpa.open-in-view=false", () -> bank.report(DatabaseTest::add));
         });
         assertEquals(0, balance());
+    }
+
+    @Test
+    void transactionInViewIsRejectedUnderALockOfTheClient() {
+        Mutex mutex = context.getBean(Conclave.class).mutex("account/" + id);
+        inView(() -> {
+            assertFails("spring.jpa.open-in-view=false", () -> mutex.run(hold -> transaction(DatabaseTest::add)));
+            transaction(DatabaseTest::add);
+        });
+        mutex.run(hold -> transaction(TransactionDefinition.PROPAGATION_SUPPORTS, () -> {
+            context.getBean(EntityManager.class).find(Account.class, id);
+            transaction(DatabaseTest::add);
+        }));
+        assertEquals(2, balance());
+    }
+
+    @Test
+    @Tag("slow")
+    void successorEndsAnIdleTransaction() {
+        assertThrows(
+                LostException.class,
+                () -> bank.book(id, () -> {
+                    jdbc.update("UPDATE wallet SET balance = 1000 WHERE id = ?", id);
+                    sandbox.breakLock("account/" + id);
+                    elsewhere(() -> bank.book(id, DatabaseTest::add));
+                }));
+        assertEquals(1, balance());
     }
 
     @Test

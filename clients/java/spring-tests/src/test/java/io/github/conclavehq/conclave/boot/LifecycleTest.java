@@ -50,16 +50,27 @@ import org.springframework.cloud.client.discovery.DiscoveryClient;
 import org.springframework.cloud.client.discovery.ReactiveDiscoveryClient;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.data.domain.PageImpl;
 import org.springframework.http.ResponseEntity;
+import org.springframework.scheduling.annotation.EnableScheduling;
+import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody;
 import reactor.core.publisher.Mono;
 
 @ConclaveTest
 @Timeout(120)
 final class LifecycleTest {
+    @EnableScheduling
+    static class Scheduling {}
+
     static class Service {
+        private static final ThreadLocal<Runnable> CODE = ThreadLocal.withInitial(() -> () -> {});
+
+        @Scheduled(initialDelay = 1, fixedDelay = 1, timeUnit = TimeUnit.HOURS)
         @LeaderOnly("shop")
-        public Optional<String> lead(Runnable code) {
+        public Optional<String> lead() {
+            Runnable code = CODE.get();
+            CODE.remove();
             code.run();
             return Optional.of("led");
         }
@@ -79,11 +90,16 @@ final class LifecycleTest {
     }
 
     private static SpringApplicationBuilder service(Sandbox sandbox) {
-        return Applications.on(sandbox, Applications.Plain.class, Service.class);
+        return Applications.on(sandbox, Applications.Plain.class, Service.class, Scheduling.class);
+    }
+
+    private static boolean leads(ApplicationContext context, Runnable code) {
+        Service.CODE.set(code);
+        return context.getBean(Service.class).lead().isPresent();
     }
 
     private static boolean leads(ApplicationContext context) {
-        return context.getBean(Service.class).lead(() -> {}).isPresent();
+        return leads(context, () -> {});
     }
 
     private static String echo(Conclave client, String body) {
@@ -98,7 +114,7 @@ final class LifecycleTest {
         try (var first = service(sandbox).run()) {
             assertTrue(leads(first), "the first call of a sole process");
             try (var second = service(sandbox).run()) {
-                first.getBean(Service.class).lead(() -> {
+                leads(first, () -> {
                     new Thread(first::close).start();
                     assertThrows(ConclaveException.class, () -> Term.current().sleep(Duration.ofMinutes(1)));
                     assertTrue(sandbox.client()
@@ -108,6 +124,21 @@ final class LifecycleTest {
                     assertFalse(leads(second));
                 });
                 eventually(() -> leads(second));
+            }
+        }
+    }
+
+    @Test
+    void processWithoutSchedulingLeadsOnlyDuringItsCall(Sandbox sandbox) {
+        try (var web = Applications.on(sandbox, Applications.Plain.class, Service.class)
+                .run()) {
+            assertTrue(leads(web, () -> assertTrue(leads(web), "a nested call")));
+            try (var worker = service(sandbox).run()) {
+                assertTrue(leads(worker));
+                assertFalse(leads(web));
+            }
+            try (var restarted = service(sandbox).run()) {
+                assertTrue(leads(restarted));
             }
         }
     }
@@ -199,12 +230,15 @@ final class LifecycleTest {
         }
     }
 
+    @EnableScheduling
     static class Tasks {
+        @Scheduled(initialDelay = 1, fixedDelay = 1, timeUnit = TimeUnit.HOURS)
         @LeaderOnly
         public Optional<String> warm() {
             return Optional.of(Term.current().name());
         }
 
+        @Scheduled(initialDelay = 1, fixedDelay = 1, timeUnit = TimeUnit.HOURS)
         @LeaderOnly
         public Optional<String> send() {
             return Optional.of(Term.current().name());
@@ -246,6 +280,8 @@ final class LifecycleTest {
         assertTrue(log.getAll().contains("this process no longer leads the election \"" + prefix + "warm"));
     }
 
+    record Tree(Tree parent, List<Tree> children) {}
+
     static class Downloads {
         @Locked("export")
         public Object export(Object result) {
@@ -261,6 +297,8 @@ final class LifecycleTest {
             StreamingResponseBody body = out -> {};
             for (Object lazy : List.of(
                     Mono.empty(),
+                    (Supplier<String>) () -> "late",
+                    new StartupTest.Report(null, null),
                     ResponseEntity.ok(body),
                     Optional.of(ResponseEntity.ok(Mono.empty())),
                     Optional.of(new CompletableFuture<>()),
@@ -271,6 +309,9 @@ final class LifecycleTest {
             }
             Object plain = CompletableFuture.completedFuture(ResponseEntity.ok("text"));
             assertSame(plain, downloads.export(plain));
+            for (Object eager : List.of(new PageImpl<>(List.of("row")), new Tree(null, List.of()))) {
+                assertSame(eager, downloads.export(eager));
+            }
         }
     }
 

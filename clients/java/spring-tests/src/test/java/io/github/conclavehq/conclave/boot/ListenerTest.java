@@ -2,8 +2,10 @@ package io.github.conclavehq.conclave.boot;
 
 import static io.github.conclavehq.conclave.boot.Applications.eventually;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.github.conclavehq.conclave.ConclaveException;
 import io.github.conclavehq.conclave.JobEnd;
 import io.github.conclavehq.conclave.NewJob;
 import io.github.conclavehq.conclave.Postpone;
@@ -11,6 +13,8 @@ import io.github.conclavehq.conclave.junit.ConclaveTest;
 import io.github.conclavehq.conclave.junit.Sandbox;
 import io.github.conclavehq.conclave.spring.JobListener;
 import java.time.Duration;
+import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -20,11 +24,16 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledForJreRange;
 import org.junit.jupiter.api.condition.JRE;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.boot.availability.ApplicationAvailability;
 import org.springframework.boot.availability.ApplicationAvailabilityBean;
 import org.springframework.boot.availability.LivenessState;
 import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.support.DefaultLifecycleProcessor;
+import org.springframework.core.env.StandardEnvironment;
+import org.springframework.core.env.SystemEnvironmentPropertySource;
 
 @ConclaveTest
 @Timeout(120)
@@ -91,7 +100,8 @@ final class ListenerTest {
     }
 
     @Test
-    void propertiesSetConcurrencyAttemptsAndTimeLimit(Sandbox sandbox) throws InterruptedException {
+    @ExtendWith(OutputCaptureExtension.class)
+    void propertiesSetConcurrencyAttemptsAndTimeLimit(Sandbox sandbox, CapturedOutput log) throws InterruptedException {
         try (var context = listeners(
                         sandbox,
                         "queues.parallel.concurrency=3",
@@ -113,6 +123,45 @@ final class ListenerTest {
             assertEquals(4, bean.calls.get(), "a job that is retried by hand has all its attempts again");
             assertEquals(JobEnd.Outcome.DEAD, run(sandbox, "slow", "600000").outcome());
             assertTrue(bean.interrupted.await(30, TimeUnit.SECONDS));
+            eventually(() -> log.getAll().contains("is dead-lettered: the job has had its 1 attempts"));
+        }
+    }
+
+    static class Punctuated {
+        @JobListener(queue = "sendSms", cron = "@daily")
+        public void sms() {}
+
+        @JobListener(queue = "send-mail", cron = "@daily")
+        public void mail() {}
+
+        @JobListener(queue = "mail:eu", cron = "@daily")
+        public void europe() {}
+
+        @JobListener(queue = "mail:us", cron = "@daily")
+        public void america() {}
+    }
+
+    @Test
+    void propertiesReachQueuesWhoseNamesBootChanges(Sandbox sandbox) {
+        StandardEnvironment environment = new StandardEnvironment();
+        environment
+                .getPropertySources()
+                .addFirst(new SystemEnvironmentPropertySource(
+                        "test-systemEnvironment",
+                        Map.of(
+                                "CONCLAVE_LISTENERS_QUEUES_SENDSMS_ENABLED",
+                                "false",
+                                "CONCLAVE_LISTENERS_QUEUES_SENDMAIL_ENABLED",
+                                "false")));
+        Applications.on(sandbox, Applications.Plain.class, Punctuated.class)
+                .environment(environment)
+                .run(
+                        "--conclave.listeners.queues.mail:eu.enabled=false",
+                        "--conclave.listeners.queues[sendSms].concurrency=2")
+                .close();
+        sandbox.client().schedule("spring/mail:us").pause();
+        for (String queue : List.of("sendSms", "send-mail", "mail:eu")) {
+            assertThrows(ConclaveException.class, sandbox.client().schedule("spring/" + queue)::pause, queue);
         }
     }
 

@@ -13,6 +13,8 @@ import java.lang.annotation.RetentionPolicy;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
 import org.junit.jupiter.api.Test;
@@ -24,11 +26,13 @@ import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.data.repository.Repository;
 import org.springframework.http.ResponseEntity;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
 import org.springframework.orm.jpa.support.OpenEntityManagerInViewFilter;
 import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Transactional;
@@ -186,6 +190,65 @@ final class StartupTest {
         }
     }
 
+    record Report(Report previous, Stream<String> rows) {}
+
+    static class LazyComponent {
+        @Locked("a")
+        public List<Report> run() {
+            return List.of();
+        }
+    }
+
+    static class Supplying {
+        @Locked("a")
+        public Supplier<String> run() {
+            return () -> "late";
+        }
+    }
+
+    static class UnscheduledLeader {
+        @LeaderOnly
+        public void run() {}
+    }
+
+    @EnableScheduling
+    static class DailyLeader {
+        @LeaderOnly
+        @Scheduled(fixedDelayString = "${period:24}", timeUnit = TimeUnit.HOURS)
+        public void run() {}
+    }
+
+    @EnableScheduling
+    static class OneTimeLeader {
+        @LeaderOnly
+        @Scheduled(initialDelay = 1000)
+        public void run() {}
+    }
+
+    static class LeadingRepository implements Repository<Account, Long> {
+        @LeaderOnly
+        @Scheduled(fixedDelay = 1000)
+        public void run() {}
+    }
+
+    @EnableScheduling
+    static class FrequentLeader {
+        @LeaderOnly
+        @Scheduled(fixedRateString = "PT1H")
+        @Scheduled(fixedDelayString = "${period:30s}")
+        @Scheduled(fixedDelayString = "#{60 * 1000}")
+        @Scheduled(cron = "${cron:-}")
+        public void run() {}
+    }
+
+    @Test
+    void shortPeriodsStartInEachNotation(Sandbox sandbox) {
+        Applications.on(sandbox, Applications.Plain.class, FrequentLeader.class)
+                .run()
+                .close();
+    }
+
+    @EnableScheduling
     static class LeaderWithCron {
         @LeaderOnly
         @Scheduled(cron = "0 0 3 * * *")
@@ -250,6 +313,12 @@ final class StartupTest {
                 Arguments.of(Download.class, "must finish its work"),
                 Arguments.of(WrappedFuture.class, "must finish its work"),
                 Arguments.of(LeaderWithCron.class, "would skip a time"),
+                Arguments.of(DailyLeader.class, "would skip a time"),
+                Arguments.of(OneTimeLeader.class, "would skip a time"),
+                Arguments.of(UnscheduledLeader.class, "needs @Scheduled"),
+                Arguments.of(LeadingRepository.class, "Spring Data repository"),
+                Arguments.of(LazyComponent.class, "must finish its work"),
+                Arguments.of(Supplying.class, "must finish its work"),
                 Arguments.of(AnnotatedClass.class, "annotation of the class"),
                 Arguments.of(LockedInView.class, "spring.jpa.open-in-view=false"),
                 Arguments.of(TaskInView.class, "spring.jpa.open-in-view=false"),
