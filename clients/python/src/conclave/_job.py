@@ -83,7 +83,8 @@ class Job(Fenced, Payload):
         self._result: Data | None = None
         self._report = report
         self._settled = Signal()  # the outcome is reported or discarded
-        self._stored = False  # the cluster has accepted the attempt's success or failure
+        self._ended: bool | None = None  # whether the outcome has ended the job; None unless it was accepted
+        self._confirm: Callable[[], None] = lambda: None  # for a run that leaves that to its handler
 
     def progress(self, note: str) -> None:
         """Stores a note, which the console and `Queue.get` show. It is cut to 1,024 printable bytes."""
@@ -127,7 +128,7 @@ def _stack(error: BaseException) -> str:
     return printable.encode()[-_MAX_STACK:].decode(errors="ignore")
 
 
-def _describe(error: BaseException) -> str:
+def describe(error: BaseException) -> str:
     """Names the class as a traceback does."""
     kind = type(error)
     name = f"{kind.__module__}.{kind.__qualname__}".removeprefix("builtins.").removeprefix("__main__.")
@@ -174,6 +175,7 @@ class Run:
         self._failure: BaseException | None = None
         self._unrunnable: Exception | None = None
         self._settled = self._job._settled
+        self._stop_reporting = lease.ended
         lease.core.delay_close(self._settled)  # revoking the session would cost the job an attempt
 
     def supervise(self, worker: Owner, ack: AckAndClaim) -> None:
@@ -287,7 +289,7 @@ class Run:
                 self._finish(api.ACK_JOB)
             case failure:
                 log.error("%s failed in attempt %d", self._grant.key, self._job.attempt, exc_info=failure)
-                self._finish(api.NACK_JOB, reason=_truncate(_describe(failure)), stack=_stack(failure))
+                self._finish(api.NACK_JOB, reason=_truncate(describe(failure)), stack=_stack(failure))
 
     def _return(self, reason: str) -> None:
         self._finish(api.NACK_JOB, reason=reason, notFailed=True)
@@ -302,10 +304,11 @@ class Run:
         try:
             if self._grant.acked:
                 return
+            dead = False
             if ack is None or not ack(request):
-                with interrupted_by(self._lease.ended):
-                    call(self._lease.core, method, request, math.inf)
-            self._job._stored = "notFailed" not in fields
+                with interrupted_by(self._stop_reporting):
+                    dead = call(self._lease.core, method, request, math.inf).get("dead", False)
+            self._job._ended = dead or method is not api.NACK_JOB
         except Error as error:
             log.warning("cannot record the outcome of %s, so it may run again: %s", key, error)
         finally:

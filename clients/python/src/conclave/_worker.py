@@ -94,6 +94,7 @@ class Worker:
         self._until_idle = until_idle
         self.threads = Threads(on_thread_exit)
         """Runs only the handlers, and keeps its threads, because each may have a database connection."""
+        self.run_type = Run
         self._lease: Lease | None = None
         self._running: list[Signal] = []  # the ends of the runs, including those of lost sessions
         self.stopping = Signal()
@@ -211,7 +212,7 @@ class Worker:
     def _runs(self, claim: _JobWait[Any, Res], response: Res, grants: list[Grant]) -> list[Run]:
         claim.line.leave()
         granted = zip(grants, claim.jobs(response), strict=True)
-        return [Run(claim, grant, job, self._claim_for) for grant, job in granted]
+        return [self.run_type(claim, grant, job, self._claim_for) for grant, job in granted]
 
     def _fill_slot(self, lease: Lease, first: Run) -> None:
         """Runs a job, and then each one that an ack claims."""

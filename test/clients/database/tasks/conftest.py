@@ -28,8 +28,8 @@ def _tables():
 @pytest.fixture(autouse=True)
 def _empty_outbox():
     with connection.cursor() as cursor:
-        for table in ("conclave_outbox", "conclave_outbox_relay", "conclave_outbox_relayed"):
-            cursor.execute(f"DELETE FROM {table}")
+        for table in ("outbox", "outbox_relay", "outbox_relayed", "task"):
+            cursor.execute(f"DELETE FROM conclave_{table}")
 
 
 @pytest.fixture

@@ -41,6 +41,7 @@ _options = {
     "PER_TASK": {
         "shop.tasks.flaky": {"max_attempts": 3, "backoff": 0.001},
         "shop.tasks.unstorable": {"max_attempts": 3, "backoff": 0.001},
+        "shop.tasks.overflow": {"max_attempts": 2, "backoff": 0.001},
         "shop.tasks.limited": {"job_timeout": 0.2},
         "shop.tasks.overrun": {"job_timeout": 1, "max_attempts": 2, "backoff": 0.3},
     },

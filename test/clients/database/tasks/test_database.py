@@ -8,6 +8,7 @@ import time
 import unittest
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from unittest import mock
@@ -15,7 +16,7 @@ from unittest import mock
 import pytest
 from django.core.management import call_command
 from django.core.signals import request_finished, request_started
-from django.db import connection, connections, transaction
+from django.db import DatabaseError, connection, connections, transaction
 from django.test import TestCase
 from django.utils import timezone
 from shop import tasks
@@ -78,6 +79,7 @@ def test_the_migration_equals_the_command_and_adopts_its_tables(manage):
 @pytest.mark.skipif("RELEASED_CLIENT" not in os.environ, reason="it needs the last release")
 def test_the_tables_and_rows_of_the_last_release(conclave_sandbox, manage):
     sql("DROP TABLE conclave_outbox, conclave_outbox_relay, conclave_outbox_relayed, django_migrations")
+    sql("DROP TABLE conclave_task")
     released = {"PYTHONPATH": os.environ["RELEASED_CLIENT"], "OPTIONS": {"OUTBOX": True}}
     manage("migrate", **released)
     id = manage("shell", "-v0", "-c", "from shop.tasks import echo; print(echo.enqueue(7).id)", **released)
@@ -251,7 +253,8 @@ def test_the_worker_keeps_rows_and_replays_them_once(conclave_sandbox, options, 
     for _ in range(2):
         assert "added 1 row" in cli("outbox", "replay", "--since", since)
         batch()
-    assert (tmp_path / "ran").read_text() == "xx"
+    assert conclave_sandbox.client.queue("default").stats().done == 2
+    assert (tmp_path / "ran").read_text() == "x"
 
     sql("UPDATE conclave_outbox_relayed SET relayed_at = relayed_at - INTERVAL '71' HOUR")
     batch()
@@ -261,6 +264,88 @@ def test_the_worker_keeps_rows_and_replays_them_once(conclave_sandbox, options, 
     assert rows("conclave_outbox_relayed") == 0
     with pytest.raises(subprocess.CalledProcessError):  # rows of that period are missing
         cli("outbox", "replay", "--since", since)
+
+
+def test_a_replay_repeats_no_task(conclave_sandbox, manage, options, tmp_path):
+    since, queue = (
+        (datetime.now(UTC) - timedelta(minutes=1)).isoformat(),
+        conclave_sandbox.client.queue("default"),
+    )
+    path, finished = tmp_path / "ran", tmp_path / "finished"
+    results = [
+        tasks.append_and.enqueue(str(path), how[0], how) for how in ("return", "fail", "crash", "postpone")
+    ]
+    manage("conclave_worker", "--batch")
+    for result in results:  # a restore loses them
+        conclave_sandbox.client.call(
+            api.CANCEL_JOB, {"queue": "default", "jobId": queue.get(dedup_id=result.id).id}
+        )
+    cli("outbox", "replay", "--since", since)
+    manage("conclave_worker", "--batch", FINISHED=str(finished))
+    assert path.read_text() == "rfcp" + "p"
+    for result in results:
+        result.refresh()
+    assert results[0].return_value == "own"
+    assert [each.errors[0].exception_class for each in results[1:3]] == [tasks.Declined, conclave.ClaimLost]
+    assert finished.read_text() == "FAILED FAILED\n"  # the crashed task had no recorded outcome
+
+    conclave_sandbox.client.call(
+        api.KICK_JOBS, {"queue": "default", "jobId": queue.get(dedup_id=results[1].id).id}
+    )
+    batch()
+    assert path.read_text() == "rfcp" + "p" + "f"
+
+    sql("UPDATE conclave_task SET seen_at = seen_at - INTERVAL '71' HOUR")
+    for keep, left in ((72 * 3600, 4), (3600, 2)):
+        options(OUTBOX_KEEP=keep)
+        tasks.echo.enqueue()
+        batch()
+        assert rows("conclave_task") == left
+
+
+@pytest.mark.parametrize("max_age", [0, 600])
+@pytest.mark.parametrize("outbox_option", [True, False])
+def test_tasks_wait_for_the_database(
+    conclave_sandbox, start_worker, manage, end, eventually, options, max_age, outbox_option
+):
+    """The worker has its own database user, which is locked out."""
+    user, postgres = f"worker_{uuid.uuid4().hex[:20]}", connection.vendor == "postgresql"
+    account = user if postgres else f"{user}@'127.0.0.1'"
+    sql(f"CREATE USER {account}" + (" SUPERUSER" if postgres else ""))
+    if not postgres:
+        sql(f"GRANT ALL ON {connection.settings_dict['NAME']}.* TO {account}")
+    variables = {"DATABASE": {"USER": user, "CONN_MAX_AGE": max_age}, "OPTIONS": {"OUTBOX": outbox_option}}
+    options(OUTBOX=False)  # so that tasks arrive while the worker's relay is locked out
+    queue, worker = (
+        conclave_sandbox.client.queue("default"),
+        start_worker("--queue-name", "default", **variables),
+    )
+    try:
+        assert end(tasks.query.enqueue()).status == "SUCCESSFUL"
+        sql(f"ALTER USER {account} " + ("NOLOGIN" if postgres else "ACCOUNT LOCK"))
+        if postgres:
+            sql("SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = %s", user)
+        for (id,) in (
+            () if postgres else sql("SELECT id FROM information_schema.processlist WHERE user = %s", user)
+        ):
+            with suppress(DatabaseError):  # it has just been closed
+                sql(f"KILL {id}")
+        results = [tasks.query.enqueue() for _ in range(5)]
+        eventually(lambda: queue.get(dedup_id=results[0].id).history)
+        if not outbox_option and postgres:
+            assert "wait for the database" in manage("conclave_worker", "--batch", code=1, **variables)
+        assert not queue.get(dedup_id=results[-1].id).history
+        sql(f"ALTER USER {account} " + ("LOGIN" if postgres else "ACCOUNT UNLOCK"))
+        assert [(end(each).status, each.attempts) for each in results] == [("SUCCESSFUL", 1)] * 5
+    finally:
+        worker.kill()
+        sql(f"DROP USER {account}")
+
+
+@postgres_only
+def test_a_forked_process_has_its_own_connection(conclave_sandbox, start_worker, end):
+    start_worker("--queue-name", "default")
+    assert len(set(end(tasks.forked_backend_pids.enqueue()).return_value)) == 2
 
 
 def test_the_worker_relays_the_rows_of_other_programs(conclave_sandbox):

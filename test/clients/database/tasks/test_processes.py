@@ -115,6 +115,22 @@ def test_a_rejected_outcome_is_not_announced(conclave_sandbox, monkeypatch, tmp_
     assert finished.read_text() == "FAILED FAILED\n"
 
 
+def test_a_kill_in_a_receiver_costs_the_next_task_nothing(conclave_sandbox, start_worker, eventually, fifo):
+    tasks.echo.enqueue("block the receiver")
+    following, queue = tasks.echo.enqueue(1), conclave_sandbox.client.queue("default")
+    worker = start_worker("--queue-name", "default", FIFO=str(fifo))
+    with fifo.open("w"):
+        eventually(lambda: queue.get(dedup_id=following.id).state == "claimed")
+        with pytest.raises(subprocess.TimeoutExpired):
+            worker.wait(0.5)  # a running job is confirmed within 250 ms
+        worker.kill()
+        worker.wait()
+        conclave_sandbox.lose_sessions()
+    call_command("conclave_worker", "--batch")
+    following.refresh()
+    assert (following.status, following.attempts) == ("SUCCESSFUL", 1)
+
+
 @slow
 def test_reload(conclave_sandbox, start_worker, eventually, tmp_path):
     source, code = tmp_path / "edited.py", f"from {framework} import task\n@task\ndef version(): return "

@@ -213,6 +213,51 @@ def test_a_task_survives_an_outage(conclave_sandbox, start_worker, fifo, end):
     assert end(result).status == "SUCCESSFUL"
 
 
+@pytest.mark.skipif(not os.environ.get("SLOW"), reason="it waits for a session to expire")
+def test_a_finished_task_survives_its_session(
+    conclave_sandbox, start_worker, fifo, end, eventually, tmp_path
+):
+    finished, server = tmp_path / "finished", conclave_sandbox.server._process
+    worker = start_worker("--queue-name", "default", "--ttl", "5", FINISHED=str(finished))
+    result = tasks.block.enqueue(str(fifo))
+    with fifo.open("w"):
+        server.send_signal(signal.SIGSTOP)
+    try:
+        with pytest.raises(subprocess.TimeoutExpired):
+            worker.wait(7)
+    finally:
+        server.send_signal(signal.SIGCONT)
+    assert end(result).status == "SUCCESSFUL"
+    assert eventually(lambda: finished.exists() and finished.read_text()) == "SUCCESSFUL SUCCESSFUL\n"
+
+
+def test_a_batch_runs_at_a_quota(conclave_sandbox, eventually):
+    client, result = conclave_sandbox.client, tasks.echo.enqueue(1)
+    conclave_sandbox.drain_outbox(os.environ["DATABASE_URL"])
+    client.put("filler", os.urandom(100_000))
+    client.call(api.SET_QUOTA, {"name": conclave_sandbox.namespace, "maxBytes": 50_000})
+
+    def is_full():
+        try:
+            client.put("a", "b")
+        except conclave.LimitExceeded:
+            return True
+
+    eventually(is_full)
+    batch()
+    result.refresh()
+    assert result.status == "SUCCESSFUL"
+
+
+def test_an_attempt_that_does_not_count_is_not_announced(conclave_sandbox, eventually, capfd):
+    conclave_sandbox.client.call(api.SET_QUOTA, {"name": conclave_sandbox.namespace, "maxBytes": 300_000})
+    result, queue = tasks.overflow.enqueue(), conclave_sandbox.client.queue("default")
+    eventually(lambda: batch() or queue.get(dedup_id=result.id).history[-1].outcome == "returned")
+    result.refresh()
+    out = capfd.readouterr().out
+    assert result.status == "READY" and "signal started RUNNING 2" in out and "signal finished" not in out
+
+
 def test_threads_share_a_client(conclave_sandbox):
     with ThreadPoolExecutor(1) as thread:
         other = thread.submit(lambda: task_backends["default"]).result()

@@ -20,15 +20,18 @@ from .._client import Client
 from .._enqueue import JobOptions
 from .._follow import JobInfo
 from .._outbox import job_row
+from .._values import check_seconds
 from ._calls import Call, find_task
 from ._checks import QUEUE_NAME, problems
 from ._framework import BaseTaskBackend, InvalidTask, TaskResultDoesNotExist, signals
 from ._results import add_state, new_result
-from ._table import VENDORS, Table
+from ._statements import VENDORS
+from ._table import Table
 from ._transactions import open_elsewhere
 
 SANDBOX_HEADER = "django-sandbox"
 """Names the sandbox of a task in the outbox, which outlasts a test."""
+DEFAULT_KEEP = 72 * 3600
 
 _JOB_DEFAULTS: JobOptions = {"max_attempts": 1, "retain": 24 * 3600}
 _RESULT_ID = re.compile(rf"({QUEUE_NAME.pattern})-(?:([0-9a-f]{{32}})|j([1-9][0-9]{{0,17}}))")
@@ -74,6 +77,11 @@ class Backend(BaseTaskBackend):
     @property
     def uses_outbox(self) -> bool:
         return bool(self.options.get("OUTBOX", connections[self.database].vendor in VENDORS))
+
+    @property
+    def keep(self) -> float:
+        """How many seconds the database keeps relayed rows and the records of tasks."""
+        return check_seconds("OUTBOX_KEEP", self.options.get("OUTBOX_KEEP", DEFAULT_KEEP))
 
     def load_tasks(self) -> None:
         """Imports the modules in which a worker finds tasks."""

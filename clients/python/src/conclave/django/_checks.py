@@ -14,7 +14,7 @@ from .._outbox import job_row
 from .._values import check_seconds
 from ._calls import Call, find_task
 from ._framework import task_backends
-from ._table import VENDORS
+from ._statements import VENDORS
 
 QUEUE_NAME = re.compile(r"[A-Za-z0-9_.:-]{1,30}")
 """Its length keeps the ID of a result within Django's 64 characters."""

@@ -1,5 +1,6 @@
 """Gives each process of the worker its own database connections, and each task live ones."""
 
+import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
@@ -10,7 +11,10 @@ from django.core.cache import close_caches
 from django.db import close_old_connections, connections, reset_queries
 from django.db.backends.signals import connection_created
 
+from ._statements import VENDORS
+
 _of_all_threads: WeakSet[Any] = WeakSet()
+_inherited: list[object] = []
 
 
 def close_before_fork() -> None:
@@ -35,6 +39,15 @@ def configure_for_tasks() -> None:
     for settings in connections.settings.values():
         settings["CONN_HEALTH_CHECKS"] = True
     connection_created.connect(_track)
+    os.register_at_fork(after_in_child=_disown)
+
+
+def _disown() -> None:
+    """Makes a process that a task has forked open its own connections, and leave the others untouched."""
+    for each in _of_all_threads:
+        if each.vendor in VENDORS and not each.in_atomic_block:
+            _inherited.append(each.connection)
+            each.connection = None
 
 
 def _track(connection: Any, **_: object) -> None:

@@ -2,46 +2,108 @@
 
 import traceback
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from functools import partial
-from typing import Any, NoReturn
+from typing import Any, NoReturn, Protocol
 
+from django import db
 from django.utils import timezone
 
+from .. import api
+from .._call import addressed
 from .._client import Client
 from .._follow import JobInfo
-from .._job import Bury, Job, Later
+from .._job import Bury, Job, Later, describe
 from .._log import log
+from .._signal import Stop
 from ..errors import InvalidArgument, Unavailable
 from ._backend import Backend
 from ._calls import Call, encode, find_task
 from ._framework import InvalidTask, TaskResultDoesNotExist, base, normalize_json, signals
+from ._records import Record, Records
 from ._results import add_state, new_result, update
 
 _UNFIT = "this worker cannot run it"
 _MAX_POSTPONED = 15
 """How often a job waits for a newer worker. With the delays, that is about 40 minutes."""
 _MAX_DELAY = 300
+_MAX_REASON = 1024
+_NO_OUTCOME = "conclave.ClaimLost: the task had started before a restore or a replay, and has no outcome"
+
+
+class Host(Protocol):
+    """What a runner needs of its slot."""
+
+    stop: Stop
+
+    def later(self, function: Callable[[], None]) -> None:
+        """Runs a function in the handler's thread, after the handler."""
+
+    def pause(self, error: Exception) -> None:
+        """Claims no job until the database works again."""
+
+    def limited(self, job: Job) -> AbstractContextManager[None]:
+        """Ends the block's code with the job's claim."""
 
 
 class Runner:
-    """The handler of a worker's jobs. `later` runs a function in the handler's thread, after the handler."""
+    """The handler of a worker's jobs."""
 
-    def __init__(
-        self, backend: Backend, client: Client, worker_id: str, later: Callable[[Callable[[], None]], object]
-    ) -> None:
-        self._backend, self._client, self._id, self._later = backend, client, worker_id, later
+    def __init__(self, backend: Backend, client: Client, records: Records, host: Host) -> None:
+        self._backend, self._client, self._records, self._host = backend, client, records, host
+        self._id = client._core.config.identity
 
     def __call__(self, job: Job) -> None:
-        result, error = self._prepare(job), None
+        result, name = self._prepare(job), self._name(job)
         try:
-            self._run(job, result)
+            earlier = self._records.start(job, name)
+        except db.Error as failure:
+            self._host.pause(failure)
+            raise Later(0, f"the database is unavailable: {failure}") from failure
+        if earlier and self._repeats(job, earlier, name):
+            self._restore(job, earlier)
+            return
+        ended, error = None, None
+        try:
+            job._confirm()
+            job._settled.subscribe(partial(self._host.later, lambda: self._announce(job, result, error)))
+            with self._host.limited(job):
+                ended = Record(name, True, self._run(job, result))
         except BaseException as raised:
             error = raised
+            if not isinstance(error, Later):
+                reason = str(error) if isinstance(error, Bury) else describe(error)
+                ended = Record(name, False, reason[:_MAX_REASON].encode(errors="replace"))
             raise
         finally:
-            job._settled.subscribe(partial(self._later, partial(self._announce, job, result, error)))
+            self._records.finish(job, ended)
+
+    def _name(self, job: Job) -> str:
+        """Returns what distinguishes a job from its copies in a restore or a replay."""
+        target = addressed(self._client._core, api.TXN, api.TxnRequest(), self._client._caller.deadline())
+        return f"{session_of(job).cluster}/{target['namespace']}/{job.id}"
+
+    def _repeats(self, job: Job, earlier: Record, name: str) -> bool:
+        """Reports whether the job would repeat a task that has succeeded, or has used its only attempt."""
+        if earlier.succeeded:
+            return True
+        return earlier.job != name and job.max_attempts == 1 and not self._has_failed(job)
+
+    def _has_failed(self, job: Job) -> bool:
+        """Reports whether the job itself has had an attempt. With only one, a user has then retried it."""
+        info = self._read(job)
+        return any(each.outcome != "returned" for each in (info.history if info else ()))
+
+    def _restore(self, job: Job, earlier: Record) -> None:
+        """Gives the job the recorded outcome. It is announced only if that may be new."""
+        log.info("job %d of queue %r does not run, because its task has run before", job.id, job.queue)
+        if earlier.succeeded is None or self._has_failed(job):
+            announce = partial(self.announce_stored, job.queue, job.id, job.attempt)
+            job._settled.subscribe(partial(self._host.later, announce))
+        if not earlier.succeeded:
+            raise Bury(earlier.outcome.decode(errors="replace") or _NO_OUTCOME)
+        job.set_result(earlier.outcome)
 
     def _prepare(self, job: Job) -> Any:
         """Returns the result of the attempt that is about to start."""
@@ -82,14 +144,15 @@ class Runner:
             raise Bury(f"no worker could run it: {problem}")
         raise Later(min(2**count, _MAX_DELAY), f"{_UNFIT}: {problem}")
 
-    def _run(self, job: Job, result: Any) -> None:
+    def _run(self, job: Job, result: Any) -> bytes:
+        """Returns the JSON of the task's return value."""
         task, returned = result.task, False
         signals.task_started.send_robust(type(self._backend), task_result=result)
         context = [base.TaskContext(task_result=result)] if task.takes_context else []
         try:
             value = task.call(*context, *result.args, **result.kwargs)
             returned = True
-            _store(job, value)
+            _store(job, stored := encode(value))
         except Later:
             raise
         except BaseException as error:
@@ -102,17 +165,15 @@ class Runner:
                 raise
             raise Bury(f"{path}: {'cannot store the return value: ' if returned else ''}{error}") from error
         _finish(result, "SUCCESSFUL", _return_value=normalize_json(value))
+        return stored
 
     def _announce(self, job: Job, result: Any, error: BaseException | None) -> None:
         """Sends `task_finished`, once the cluster has accepted or rejected the attempt's outcome."""
-        if not job._stored:
-            try:
-                self.announce_stored(job.queue, job.id, job.attempt)
-            except Unavailable as failure:
-                log.warning("cannot read the outcome of task %s: %s", result.id, failure)
+        if job._ended is None:
+            self.announce_stored(job.queue, job.id, job.attempt)
         elif error is None:
             self._send_finished(result)
-        elif result.is_finished:
+        elif job._ended:
             try:
                 raise error
             except BaseException:  # Django's receiver logs the exception that is being handled
@@ -120,7 +181,14 @@ class Runner:
 
     def announce_stored(self, queue: str, job_id: int, attempt: int) -> None:
         """Sends `task_finished` if the job has ended with an attempt whose outcome this process lacks."""
-        info = self._client.queue(queue).get(job_id)
+        while True:
+            try:
+                info = self._client.queue(queue).get(job_id)
+                break
+            except Unavailable as error:
+                log.warning("cannot read the outcome of job %d of queue %r: %s", job_id, queue, error)
+                if self._host.stop.wait(1):
+                    return
         if info and info.attempt == attempt and info.state in ("done", "dead"):
             with suppress(TaskResultDoesNotExist):
                 self._send_finished(self._backend.result_of(queue, info))
@@ -129,9 +197,13 @@ class Runner:
         signals.task_finished.send_robust(type(self._backend), task_result=result)
 
 
-def _store(job: Job, value: object) -> None:
+def session_of(job: Job) -> Any:
+    return job._grant._session
+
+
+def _store(job: Job, value: bytes) -> None:
     try:
-        job.set_result(encode(value))
+        job.set_result(value)
     except InvalidArgument as error:  # a result names the class, so that must be public
         raise InvalidArgument(str(error), error.reason) from None
 

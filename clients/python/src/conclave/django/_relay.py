@@ -21,14 +21,14 @@ from .._call import addressed
 from .._client import Client
 from .._clock import now
 from .._log import log
-from .._values import check_seconds, number, to_duration, to_value
+from .._values import number, to_duration, to_value
 from ..errors import InvalidArgument, LimitExceeded, NotUpgraded, PermissionDenied
 from ..txn import Delete, Key, Put
-from ._backend import SANDBOX_HEADER, Backend
+from ._backend import DEFAULT_KEEP, SANDBOX_HEADER, Backend
 from ._calls import Call
-from ._table import MAX_PRUNED, Row, Table
+from ._statements import MAX_PRUNED
+from ._table import Row, Table
 
-_DEFAULT_KEEP = 72 * 3600
 _MAX_ROWS = 100
 _MAX_REPLAYED = 40
 """Limits a batch with replayed rows, each of which takes three operations."""
@@ -40,7 +40,7 @@ _FIELDS = api.EnqueueRequest.__annotations__.keys() - {"namespace", "requestId",
 class Relay:
     def __init__(self, backend: Backend, client: Client, table: Table) -> None:
         self._client, self._table, self._sandbox = client, table, backend.sandbox
-        self._keep = check_seconds("OUTBOX_KEEP", backend.options.get("OUTBOX_KEEP", _DEFAULT_KEEP))
+        self._keep = backend.keep
         self.key = ""
         self._revision: int | None = None  # of the key; None if it must be read
         self._listed: list[str] = []
@@ -61,7 +61,7 @@ class Relay:
             self._table.rebind(bound := origin)
         try:
             if bound == origin:  # a user without permission must not take the table
-                self._client.txn(when=[Key(key).version < 0], then=[Put(key, "")])
+                self._client.txn(when=[Key(key).version < 0], then=[Delete(key)])  # a quota rejects a Put
                 self._table.bind(origin, key)
                 bound, key = self._table.binding() or ("", "")
         except PermissionDenied as error:
@@ -168,7 +168,7 @@ class Relay:
     def prune(self) -> bool:
         """Deletes some of the kept rows and marks that have expired. Returns whether more may be left."""
         stamp = self._client.get(self._marks)
-        if stamp and time.time() - int(stamp.text) > max(self._keep, _DEFAULT_KEEP):
+        if stamp and time.time() - int(stamp.text) > max(self._keep, DEFAULT_KEEP):
             unchanged = Key(self._marks).mod_revision == stamp.mod_revision
             self._client.txn(when=[unchanged], then=[Delete(self._marks, prefix=True)])
         return self._keep > 0 and self._table.prune(self._keep) == MAX_PRUNED

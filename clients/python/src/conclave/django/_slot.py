@@ -4,10 +4,12 @@ import math
 import os
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from contextvars import Context
 from queue import SimpleQueue
-from typing import Any
+
+from django import db
+from django.core.management import CommandError
 
 from .. import api
 from .._client import Client
@@ -19,8 +21,10 @@ from .._threads import Threads
 from ..errors import OutcomeUnknown, SessionLost, Unavailable
 from ._backend import Backend
 from ._connections import like_a_commit, like_a_request
-from ._execution import Runner
+from ._execution import Runner, session_of
 from ._processes import State
+from ._records import Records
+from ._run import TaskRun
 
 _NO_LIMIT = 366 * 86400.0
 """A task cannot see that its job is taken away, so a worker that stops waits for it."""
@@ -49,26 +53,31 @@ class _OneThread(Threads):
 class Slot:
     """With `supervised`, a parent kills this process at the state's deadline. Otherwise it is a test's."""
 
-    def __init__(self, backend: Backend, client: Client, queue: str, state: State, supervised: bool) -> None:
+    def __init__(
+        self, backend: Backend, client: Client, queue: str, state: State, stop: Stop, supervised: bool
+    ) -> None:
         self._client, self._queue, self._state, self._supervised = client, queue, state, supervised
+        self.stop = stop
         self._around = like_a_request if supervised else like_a_commit
         self._thread = _OneThread()
-        self._runner = Runner(backend, client, client._core.config.identity, self._later)
+        self._records = Records(backend, supervised)
+        self._runner = Runner(backend, client, self._records, self)
         self._lock = threading.RLock()
         self._job: Job | None = None
         self._pid = os.getpid()
 
-    def run(self, stop: Stop, ttl: float, until_idle: bool) -> None:
-        self._end_predecessor(stop)
-        worker = self._client.queue(self._queue)._worker(
+    def run(self, ttl: float, until_idle: bool) -> None:
+        self._end_predecessor()
+        self._until_idle = until_idle
+        self._worker = worker = self._client.queue(self._queue)._worker(
             self._handle, 1, ttl, _NO_LIMIT, ttl, None, until_idle
         )
-        worker.threads = self._thread
+        worker.threads, worker.run_type = self._thread, TaskRun
         ended, failures = Signal(), list[Exception]()
 
         def work() -> None:
             try:
-                worker.run(signal_of(stop))
+                worker.run(signal_of(self.stop))
             except Exception as error:
                 failures.append(error)
             finally:
@@ -84,7 +93,7 @@ class Slot:
         if failures:
             raise failures[0]
 
-    def _end_predecessor(self, stop: Stop) -> None:
+    def _end_predecessor(self) -> None:
         """Revokes the session of a process that has died, so that its job need not wait for the TTL."""
         state, backoff = self._state, Backoff()
         lease, job, state.lease, state.job = state.lease, state.job, 0, 0
@@ -99,24 +108,46 @@ class Slot:
                 return
             except (Unavailable, OutcomeUnknown) as error:
                 log.warning("cannot end the session of a process that has died: %s", error)
-                if stop.wait(backoff.next()):
+                if self.stop.wait(backoff.next()):
                     return
 
     def _handle(self, job: Job) -> None:
         self._state.jobs += 1
-        with self._around(), self._limited(job) if self._supervised else nullcontext():
+        with self._around():
             self._runner(job)
 
-    def _later(self, function: Callable[[], None]) -> None:
+    def pause(self, error: Exception) -> None:
+        advice = (
+            " (it needs the tables of `manage.py migrate`)" if isinstance(error, db.ProgrammingError) else ""
+        )
+        problem = f"the tasks of queue {self._queue!r} wait for the database{advice}: {error}"
+        if self._until_idle:
+            self._worker.fail(CommandError(problem))
+        else:
+            log.warning("%s", problem)
+            self._worker.ready = self._thread.spawn(self._await_database)
+
+    def _await_database(self) -> None:
+        backoff = Backoff()
+        while not self.stop.wait(5 * backoff.next()):
+            with suppress(db.Error), self._around():
+                self._records.check()
+                log.info("the tasks of queue %r continue", self._queue)
+                return
+
+    def later(self, function: Callable[[], None]) -> None:
         def run() -> None:
             with self._around():
                 function()
 
         self._thread.spawn(run)
 
+    def limited(self, job: Job) -> AbstractContextManager[None]:
+        return self._limited(job) if self._supervised else nullcontext()
+
     @contextmanager
     def _limited(self, job: Job) -> Iterator[None]:
-        state, session = self._state, _session(job)
+        state, session = self._state, session_of(job)
         state.lease, state.attempt, state.job, self._job = session.id, job.attempt, job.id, job
         self._publish_deadline()
         unsubscribe = job._grant.ended.subscribe(self._publish_deadline)
@@ -139,9 +170,5 @@ class Slot:
         with self._lock:
             if (job := self._job) and now() < self._state.deadline:
                 grant = job._grant
-                ends = grant.until, grant.time_limit, _session(job).until
+                ends = grant.until, grant.time_limit, session_of(job).until
                 self._state.deadline = 0 if grant.ended.fired else min(ends)
-
-
-def _session(job: Job) -> Any:
-    return job._grant._session

@@ -10,9 +10,8 @@ from uuid import UUID
 
 from django.db import transaction
 
-VENDORS = ("postgresql", "mysql")
+from ._statements import Statements
 
-MAX_PRUNED = 1000
 _ROW_ID = re.compile(r"-?\d+ [0-9A-Fa-f-]{32,36}")
 """It admits nothing that would need quoting in SQL."""
 _BATCH_BYTES = 1 << 20
@@ -36,13 +35,11 @@ class Row:
         return f"{self.seq} {self.uuid}"
 
 
-class Table:
+class Table(Statements):
     """The outbox, through a connection of Django."""
 
     def __init__(self, connection: Any) -> None:
-        self._db = connection
-        self._postgres = connection.vendor == "postgresql"
-        self._now = self._pick("now()", "utc_timestamp(6)")
+        super().__init__(connection)
         # InnoDB would otherwise scan a small table, and wait for the uncommitted rows of the application.
         self._by_seq = self._pick("conclave_outbox", "conclave_outbox FORCE INDEX (PRIMARY)")
         self._listener: object = None
@@ -147,12 +144,7 @@ class Table:
     def prune(self, keep: float) -> int:
         """Deletes up to MAX_PRUNED kept rows that have expired, and returns their number."""
         ms = int(keep * 1000)
-        age = self._pick(f"interval '{ms} milliseconds'", f"INTERVAL {ms}000 MICROSECOND")
-        expired = f"relayed_at < {self._now} - {age} ORDER BY relayed_at, seq LIMIT {MAX_PRUNED}"
-        where = self._pick(
-            f"id = ANY (ARRAY(SELECT id FROM conclave_outbox_relayed WHERE {expired}))", expired
-        )
-        if deleted := self._execute(f"DELETE FROM conclave_outbox_relayed WHERE {where}"):
+        if deleted := self._delete_older("conclave_outbox_relayed", "relayed_at", "relayed_at, seq", ms):
             self._raise_kept_since(ms)
         return deleted
 
@@ -209,21 +201,3 @@ class Table:
                 raise ValueError(f"{id[:80]!r} is not the sequence number and the UUID of a row")
         seqs, uuids = zip(*(id.split() for id in ids), strict=True)
         return "WHERE seq IN ({}) AND id IN ('{}')".format(",".join(seqs), "','".join(uuids))
-
-    def _pick(self, postgres: str, mysql: str) -> str:
-        return postgres if self._postgres else mysql
-
-    def _query(self, text: str, values: Sequence[object] = ()) -> list[Any]:
-        with self._db.wrap_database_errors, self._cursor() as cursor:
-            cursor.execute(text, values or None)
-            return list(cursor.fetchall())
-
-    def _execute(self, text: str, values: Sequence[object] = ()) -> int:
-        with self._db.wrap_database_errors, self._cursor() as cursor:
-            cursor.execute(text, values or None)
-            return int(cursor.rowcount)
-
-    def _cursor(self) -> Any:
-        """Returns the driver's cursor, which keeps the polls out of Django's query log."""
-        self._db.ensure_connection()
-        return self._db.connection.cursor()

@@ -15,6 +15,8 @@ from django.db import connection
 from django.dispatch import receiver
 from django.utils.functional import SimpleLazyObject
 
+import conclave
+
 from .framework import signals, task
 
 lazy = SimpleLazyObject(lambda: Path(os.environ["EVIDENCE"]).touch())
@@ -142,6 +144,39 @@ def backend_pid(where="here"):
     return _threads.submit(query).result() if where == "thread" else query()
 
 
+@task
+def query():
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT 1")
+
+
+@task
+def forked_backend_pids():
+    with multiprocessing.get_context("fork").Pool(1) as pool:
+        return [pool.apply(_backend_pid), _backend_pid()]
+
+
+def _backend_pid():
+    return backend_pid.call()
+
+
+@task
+def append_and(path, text, how):
+    append.call(path, text)
+    if how == "postpone":
+        raise conclave.Later(3600)
+    return {"return": echo, "fail": fail, "crash": crash}[how].call("own")
+
+
+@task(takes_context=True)
+def overflow(context):
+    if context.attempt == 1:
+        raise Declined("so that the next attempt is the last")
+    with conclave.Client() as client:
+        for _ in range(1000):
+            client.queue("other").enqueue(os.urandom(50_000))
+
+
 @receiver([signals.task_started, signals.task_finished])
 def record(signal, task_result, **_):
     name = "started" if signal is signals.task_started else "finished"
@@ -149,5 +184,7 @@ def record(signal, task_result, **_):
     if name == "finished" and (path := os.environ.get("FINISHED")):
         with open(path, "a") as file:
             print(task_result.status, task_result.task.get_result(task_result.id).status, file=file)
+    if name == "finished" and task_result.args[:1] == ["block the receiver"]:
+        Path(os.environ["FIFO"]).read_text()
     if task_result.args == ["break the receiver"]:
         raise RuntimeError("the receiver is broken")

@@ -5,7 +5,7 @@ from typing import Any
 from django.db import migrations
 
 from .._schema import run_if_owner
-from .._table import VENDORS
+from .._statements import VENDORS
 
 _INDEX = "conclave_outbox_id"
 

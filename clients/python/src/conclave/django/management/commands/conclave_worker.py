@@ -75,7 +75,7 @@ class Command(BackendCommand):
             if forks:
                 _connections.configure_for_tasks()
             with Client(**arguments) as client:
-                Slot(backend, client, queue, state, forks).run(stop, options["ttl"], batch)
+                Slot(backend, client, queue, state, stop, forks).run(options["ttl"], batch)
 
         def relay(state: State, stop: Stop) -> None:
             if forks:

@@ -1,0 +1,52 @@
+"""The supervision of a task's job. A task often has one attempt, so no wait or outage may cost it that."""
+
+import math
+from typing import Any
+
+from .. import api
+from .._grants import Grant
+from .._job import AckAndClaim, Job, Later, Owner, Run
+from .._signal import Signal, wait_any
+from .._waits import Wait
+
+_NOT_STARTED = "the worker could not start the job"
+
+
+class TaskRun(Run):
+    """Leaves the confirmation to the handler, and offers the outcome until the server accepts or rejects it.
+
+    It never abandons a handler, because the parent kills a process whose task outlasts its claim.
+    """
+
+    def __init__(self, wait: Wait[Any, Any], grant: Grant, claimed: api.ClaimedJob, claim_for: float) -> None:
+        super().__init__(wait, grant, claimed, claim_for)
+        self._job._confirm = self._confirm
+        self._stop_reporting = Signal()  # the server's clock stops in an outage, so the claim may be valid
+        self._handled = False
+
+    def supervise(self, worker: Owner, ack: AckAndClaim) -> None:
+        def handler(job: Job) -> None:
+            self._handled = True
+            worker.handler(job)
+
+        closing = self._lease.core.closing
+        if not (worker.stopping.fired or closing.fired):
+            finished = worker.threads.spawn(lambda: self._handle(handler))
+            self._keep_claim(math.inf, finished, closing)
+            if not finished.fired:
+                wait_any((finished, closing))
+            if not finished.fired:
+                self._settled.fire()
+                return
+        if self._handled:
+            self._report(ack, worker.stopping.fired or closing.fired)
+        else:
+            self._return(_NOT_STARTED)
+
+    def _confirm(self) -> None:
+        if (self._doubtful and not super()._extend()) or not self._grant.alive():
+            raise Later(0, _NOT_STARTED)
+        self._doubtful = False
+
+    def _extend(self, *signals: Signal) -> bool:
+        return not self._doubtful and super()._extend(*signals)  # an extension would confirm the claim
