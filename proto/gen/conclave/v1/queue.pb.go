@@ -184,7 +184,10 @@ type EnqueueRequest struct {
 	Timeout *durationpb.Duration `protobuf:"bytes,15,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	// For a job that is added again after a restore. It is a duplicate only if the job that has its dedup_id
 	// also has the key in its header conclave-key. Otherwise it takes the dedup_id from that job.
-	DedupByKey    bool `protobuf:"varint,16,opt,name=dedup_by_key,json=dedupByKey,proto3" json:"dedup_by_key,omitempty"`
+	DedupByKey bool `protobuf:"varint,16,opt,name=dedup_by_key,json=dedupByKey,proto3" json:"dedup_by_key,omitempty"`
+	// The job may have been finished before the restore, and its handler would then skip it. So a later job
+	// with its dedup_id is added too, and a cancellation by that ID removes both.
+	Replayed      bool `protobuf:"varint,17,opt,name=replayed,proto3" json:"replayed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -327,6 +330,13 @@ func (x *EnqueueRequest) GetTimeout() *durationpb.Duration {
 func (x *EnqueueRequest) GetDedupByKey() bool {
 	if x != nil {
 		return x.DedupByKey
+	}
+	return false
+}
+
+func (x *EnqueueRequest) GetReplayed() bool {
+	if x != nil {
+		return x.Replayed
 	}
 	return false
 }
@@ -2884,7 +2894,7 @@ var File_conclave_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x17conclave/v1/queue.proto\x12\vconclave.v1\x1a\x16conclave/v1/rate.proto\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaf\x05\n" +
+	"\x17conclave/v1/queue.proto\x12\vconclave.v1\x1a\x16conclave/v1/rate.proto\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xcb\x05\n" +
 	"\x0eEnqueueRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2904,7 +2914,8 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x04lane\x18\x0e \x01(\tR\x04lane\x123\n" +
 	"\atimeout\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12 \n" +
 	"\fdedup_by_key\x18\x10 \x01(\bR\n" +
-	"dedupByKey\x1a:\n" +
+	"dedupByKey\x12\x1a\n" +
+	"\breplayed\x18\x11 \x01(\bR\breplayed\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\x01\n" +

@@ -227,7 +227,9 @@ type Enqueue struct {
 	// With evict, at the limit: also remove recent jobs, and reject the job unless its own space is freed.
 	AtLimit bool `protobuf:"varint,16,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
 	// A job with another key is not a duplicate: this one takes its deduplication ID.
-	DedupByKey    bool `protobuf:"varint,17,opt,name=dedup_by_key,json=dedupByKey,proto3" json:"dedup_by_key,omitempty"`
+	DedupByKey bool `protobuf:"varint,17,opt,name=dedup_by_key,json=dedupByKey,proto3" json:"dedup_by_key,omitempty"`
+	// The job may have been finished before, so a job with another key is never a duplicate of it.
+	Replayed      bool `protobuf:"varint,18,opt,name=replayed,proto3" json:"replayed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -377,6 +379,13 @@ func (x *Enqueue) GetAtLimit() bool {
 func (x *Enqueue) GetDedupByKey() bool {
 	if x != nil {
 		return x.DedupByKey
+	}
+	return false
+}
+
+func (x *Enqueue) GetReplayed() bool {
+	if x != nil {
+		return x.Replayed
 	}
 	return false
 }
@@ -1022,7 +1031,7 @@ type NackJob struct {
 	Stack     string `protobuf:"bytes,7,opt,name=stack,proto3" json:"stack,omitempty"`
 	// Set by the leader at a limit: the attempt replaces the oldest one in the job's history.
 	AtLimit bool `protobuf:"varint,8,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
-	// Set by the leader if the handler has failed because a limit rejected its request: the attempt does not count.
+	// Set by the leader if the handler has failed because a limit rejected its request. The job then waits longer.
 	LackedSpace   bool `protobuf:"varint,9,opt,name=lacked_space,json=lackedSpace,proto3" json:"lacked_space,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2826,7 +2835,7 @@ var File_conclave_log_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\xca\x04\n" +
+	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\xf0\x04\n" +
 	"\aEnqueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12\x1a\n" +
@@ -2848,7 +2857,8 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x05evict\x18\x0f \x01(\x05R\x05evict\x12\x19\n" +
 	"\bat_limit\x18\x10 \x01(\bR\aatLimit\x12*\n" +
 	"\fdedup_by_key\x18\x11 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\n" +
-	"dedupByKey\x1a:\n" +
+	"dedupByKey\x12$\n" +
+	"\breplayed\x18\x12 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\breplayed\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +

@@ -1199,8 +1199,12 @@ type StatusResponse struct {
 	// A quarantined replica is listed here, and not in shards.
 	Damage []*Damage `protobuf:"bytes,30,rep,name=damage,proto3" json:"damage,omitempty"`
 	// The number of times that the node has rebuilt damaged data in the last 24 hours.
-	RecentRebuilds uint32  `protobuf:"varint,31,opt,name=recent_rebuilds,json=recentRebuilds,proto3" json:"recent_rebuilds,omitempty"`
-	Clocks         *Clocks `protobuf:"bytes,40,opt,name=clocks,proto3" json:"clocks,omitempty"`
+	RecentRebuilds uint32 `protobuf:"varint,31,opt,name=recent_rebuilds,json=recentRebuilds,proto3" json:"recent_rebuilds,omitempty"`
+	// The peers that run as members of another cluster, each with a sentence that has the cause and the remedy.
+	Conflicts map[string]string `protobuf:"bytes,32,rep,name=conflicts,proto3" json:"conflicts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The ID of a cluster that --force-new-cluster made from this one, or 0.
+	Successor uint64  `protobuf:"fixed64,33,opt,name=successor,proto3" json:"successor,omitempty"`
+	Clocks    *Clocks `protobuf:"bytes,40,opt,name=clocks,proto3" json:"clocks,omitempty"`
 	// When the newest backup of the cluster that was confirmed to the node was taken, 0 if there is none.
 	LastBackupMs *int64 `protobuf:"varint,50,opt,name=last_backup_ms,json=lastBackupMs,proto3,oneof" json:"last_backup_ms,omitempty"`
 	// What takes the most of the in-memory state, once that is above half of its limit.
@@ -1405,6 +1409,20 @@ func (x *StatusResponse) GetDamage() []*Damage {
 func (x *StatusResponse) GetRecentRebuilds() uint32 {
 	if x != nil {
 		return x.RecentRebuilds
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetConflicts() map[string]string {
+	if x != nil {
+		return x.Conflicts
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetSuccessor() uint64 {
+	if x != nil {
+		return x.Successor
 	}
 	return 0
 }
@@ -2356,7 +2374,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\x88\f\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xb3\r\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -2384,7 +2402,9 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\rdisk_reserves\x18\x1b \x03(\v22.conclave.peer.v1.StatusResponse.DiskReservesEntryR\fdiskReserves\x12T\n" +
 	"\x13client_certificates\x18\x1c \x03(\v2#.conclave.peer.v1.ClientCertificateR\x12clientCertificates\x120\n" +
 	"\x06damage\x18\x1e \x03(\v2\x18.conclave.peer.v1.DamageR\x06damage\x12'\n" +
-	"\x0frecent_rebuilds\x18\x1f \x01(\rR\x0erecentRebuilds\x120\n" +
+	"\x0frecent_rebuilds\x18\x1f \x01(\rR\x0erecentRebuilds\x12M\n" +
+	"\tconflicts\x18  \x03(\v2/.conclave.peer.v1.StatusResponse.ConflictsEntryR\tconflicts\x12\x1c\n" +
+	"\tsuccessor\x18! \x01(\x06R\tsuccessor\x120\n" +
 	"\x06clocks\x18( \x01(\v2\x18.conclave.peer.v1.ClocksR\x06clocks\x12)\n" +
 	"\x0elast_backup_ms\x182 \x01(\x03H\x02R\flastBackupMs\x88\x01\x01\x12<\n" +
 	"\vmost_memory\x187 \x01(\v2\x1b.conclave.peer.v1.MemoryUseR\n" +
@@ -2397,7 +2417,10 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x10results_at_limit\x18; \x01(\bR\x0eresultsAtLimit\x1a?\n" +
 	"\x11DiskReservesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x0e\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a<\n" +
+	"\x0eConflictsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0e\n" +
 	"\f_spare_bytesB\r\n" +
 	"\v_free_bytesB\x11\n" +
 	"\x0f_last_backup_ms\"\xef\x02\n" +
@@ -2501,7 +2524,7 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
 	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
@@ -2532,7 +2555,8 @@ var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(*TransferLeaderResponse)(nil), // 26: conclave.peer.v1.TransferLeaderResponse
 	(*OpenPorts)(nil),              // 27: conclave.peer.v1.OpenPorts
 	nil,                            // 28: conclave.peer.v1.StatusResponse.DiskReservesEntry
-	nil,                            // 29: conclave.peer.v1.Fitness.RoundTripsUsEntry
+	nil,                            // 29: conclave.peer.v1.StatusResponse.ConflictsEntry
+	nil,                            // 30: conclave.peer.v1.Fitness.RoundTripsUsEntry
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	5,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
@@ -2549,29 +2573,30 @@ var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	28, // 11: conclave.peer.v1.StatusResponse.disk_reserves:type_name -> conclave.peer.v1.StatusResponse.DiskReservesEntry
 	19, // 12: conclave.peer.v1.StatusResponse.client_certificates:type_name -> conclave.peer.v1.ClientCertificate
 	21, // 13: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
-	20, // 14: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
-	18, // 15: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
-	17, // 16: conclave.peer.v1.StatusResponse.fitness:type_name -> conclave.peer.v1.Fitness
-	27, // 17: conclave.peer.v1.StatusResponse.open_ports:type_name -> conclave.peer.v1.OpenPorts
-	29, // 18: conclave.peer.v1.Fitness.round_trips_us:type_name -> conclave.peer.v1.Fitness.RoundTripsUsEntry
-	2,  // 19: conclave.peer.v1.OpenPorts.policy:type_name -> conclave.peer.v1.OpenPorts.Policy
-	6,  // 20: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	10, // 21: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	13, // 22: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	15, // 23: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	25, // 24: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	3,  // 25: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
-	8,  // 26: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	11, // 27: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	14, // 28: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	16, // 29: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	26, // 30: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	4,  // 31: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
-	26, // [26:32] is the sub-list for method output_type
-	20, // [20:26] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	29, // 14: conclave.peer.v1.StatusResponse.conflicts:type_name -> conclave.peer.v1.StatusResponse.ConflictsEntry
+	20, // 15: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
+	18, // 16: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
+	17, // 17: conclave.peer.v1.StatusResponse.fitness:type_name -> conclave.peer.v1.Fitness
+	27, // 18: conclave.peer.v1.StatusResponse.open_ports:type_name -> conclave.peer.v1.OpenPorts
+	30, // 19: conclave.peer.v1.Fitness.round_trips_us:type_name -> conclave.peer.v1.Fitness.RoundTripsUsEntry
+	2,  // 20: conclave.peer.v1.OpenPorts.policy:type_name -> conclave.peer.v1.OpenPorts.Policy
+	6,  // 21: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	10, // 22: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	13, // 23: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	15, // 24: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	25, // 25: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	3,  // 26: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
+	8,  // 27: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	11, // 28: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	14, // 29: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	16, // 30: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	26, // 31: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	4,  // 32: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
+	27, // [27:33] is the sub-list for method output_type
+	21, // [21:27] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -2588,7 +2613,7 @@ func file_conclave_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -341,9 +341,11 @@ type BrokenHold struct {
 	LeaseId int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	Token   int64                  `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
 	// The number of releases that a reentrant holder still sends.
-	Count         int64 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Count int64 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	// The log clock at which the hold's own lock-delay ends, 0 if it has none. No release shortens that.
+	LockDelayUntilMs int64 `protobuf:"varint,4,opt,name=lock_delay_until_ms,json=lockDelayUntilMs,proto3" json:"lock_delay_until_ms,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *BrokenHold) Reset() {
@@ -393,6 +395,13 @@ func (x *BrokenHold) GetToken() int64 {
 func (x *BrokenHold) GetCount() int64 {
 	if x != nil {
 		return x.Count
+	}
+	return 0
+}
+
+func (x *BrokenHold) GetLockDelayUntilMs() int64 {
+	if x != nil {
+		return x.LockDelayUntilMs
 	}
 	return 0
 }
@@ -549,12 +558,13 @@ const file_conclave_storage_v1_mutex_proto_rawDesc = "" +
 	"\x06ticket\x18\x06 \x01(\x03R\x06ticket\x12\x10\n" +
 	"\x03ask\x18\a \x01(\x04R\x03ask\x12(\n" +
 	"\x10delayed_until_ms\x18\b \x01(\x03R\x0edelayedUntilMs\x127\n" +
-	"\x06broken\x18\t \x01(\v2\x1f.conclave.storage.v1.BrokenHoldR\x06broken\"S\n" +
+	"\x06broken\x18\t \x01(\v2\x1f.conclave.storage.v1.BrokenHoldR\x06broken\"\x82\x01\n" +
 	"\n" +
 	"BrokenHold\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x03R\x05token\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x03R\x05count\"\xc8\x02\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05count\x12-\n" +
+	"\x13lock_delay_until_ms\x18\x04 \x01(\x03R\x10lockDelayUntilMs\"\xc8\x02\n" +
 	"\x11MutexWaiterRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12)\n" +
 	"\x04card\x18\x02 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\"\n" +

@@ -110,6 +110,7 @@ func (m *BrokenHold) CloneVT() *BrokenHold {
 	r.LeaseId = m.LeaseId
 	r.Token = m.Token
 	r.Count = m.Count
+	r.LockDelayUntilMs = m.LockDelayUntilMs
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -484,6 +485,11 @@ func (m *BrokenHold) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LockDelayUntilMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LockDelayUntilMs))
+		i--
+		dAtA[i] = 0x20
+	}
 	if m.Count != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Count))
 		i--
@@ -777,6 +783,9 @@ func (m *BrokenHold) SizeVT() (n int) {
 	}
 	if m.Count != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Count))
+	}
+	if m.LockDelayUntilMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LockDelayUntilMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1685,6 +1694,25 @@ func (m *BrokenHold) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Count |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LockDelayUntilMs", wireType)
+			}
+			m.LockDelayUntilMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LockDelayUntilMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

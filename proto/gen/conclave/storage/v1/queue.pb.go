@@ -517,8 +517,10 @@ type JobRecord struct {
 	KeySuffix uint64 `protobuf:"fixed64,31,opt,name=key_suffix,json=keySuffix,proto3" json:"key_suffix,omitempty"`
 	// CLAIMED only: the log clock until which this suspect excludes others from its process.
 	IsolatedUntilMs int64 `protobuf:"varint,32,opt,name=isolated_until_ms,json=isolatedUntilMs,proto3" json:"isolated_until_ms,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// As enqueued.
+	Replayed      bool `protobuf:"varint,33,opt,name=replayed,proto3" json:"replayed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobRecord) Reset() {
@@ -775,6 +777,13 @@ func (x *JobRecord) GetIsolatedUntilMs() int64 {
 	return 0
 }
 
+func (x *JobRecord) GetReplayed() bool {
+	if x != nil {
+		return x.Replayed
+	}
+	return false
+}
+
 // JobLostResultRecord is a removed job that had a result, or whose result was dropped.
 type JobLostResultRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1029,7 +1038,7 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\x05floor\x18\x02 \x01(\x03R\x05floor\x12$\n" +
 	"\x0efloor_clock_ms\x18\x03 \x01(\x03R\ffloorClockMs\x12\x18\n" +
 	"\askipped\x18\x04 \x01(\x04R\askipped\x12\x1b\n" +
-	"\tjob_floor\x18\x05 \x01(\x04R\bjobFloor\"\xd6\b\n" +
+	"\tjob_floor\x18\x05 \x01(\x04R\bjobFloor\"\xf2\b\n" +
 	"\tJobRecord\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x15\n" +
 	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12\x1a\n" +
@@ -1070,7 +1079,8 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\adone_ms\x18\x1e \x01(\x03R\x06doneMs\x12\x1d\n" +
 	"\n" +
 	"key_suffix\x18\x1f \x01(\x06R\tkeySuffix\x12*\n" +
-	"\x11isolated_until_ms\x18  \x01(\x03R\x0fisolatedUntilMs\x1a:\n" +
+	"\x11isolated_until_ms\x18  \x01(\x03R\x0fisolatedUntilMs\x12\x1a\n" +
+	"\breplayed\x18! \x01(\bR\breplayed\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +

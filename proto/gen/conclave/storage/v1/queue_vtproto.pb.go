@@ -152,6 +152,7 @@ func (m *JobRecord) CloneVT() *JobRecord {
 	r.DoneMs = m.DoneMs
 	r.KeySuffix = m.KeySuffix
 	r.IsolatedUntilMs = m.IsolatedUntilMs
+	r.Replayed = m.Replayed
 	if rhs := m.Headers; rhs != nil {
 		tmpContainer := make(map[string]string, len(rhs))
 		for k, v := range rhs {
@@ -648,6 +649,18 @@ func (m *JobRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Replayed {
+		i--
+		if m.Replayed {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x88
 	}
 	if m.IsolatedUntilMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.IsolatedUntilMs))
@@ -1395,6 +1408,9 @@ func (m *JobRecord) SizeVT() (n int) {
 	}
 	if m.IsolatedUntilMs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.IsolatedUntilMs))
+	}
+	if m.Replayed {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3267,6 +3283,26 @@ func (m *JobRecord) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 33:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Replayed", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Replayed = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
