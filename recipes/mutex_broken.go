@@ -7,7 +7,8 @@ import (
 
 // The holder of a broken hold runs until it learns of the break. The hold ends at once, so its guards
 // fail, but it leaves a delay of one TTL, after which the holder has stopped (promise R6). The holder's
-// release, or the close of its session, ends that delay early.
+// release, or the close of its session, ends that delay early. The hold's own lock-delay continues, because it
+// is for the requests that the holder still has in flight (guarantee M9).
 
 // awaitsRelease reports whether a break or a handover waits for a holder, whose session has not ended.
 func awaitsRelease(tx Tx, leaseID int64, now bool) bool {
@@ -19,16 +20,51 @@ func stopTime(r Reader, leaseID int64) int64 { return loadLease(r, leaseID).GetT
 
 // delayHold makes the end of an exclusive hold wait for its release.
 func delayHold(tx Tx, name string, m *storagev1.MutexRecord) {
-	m.Broken = &storagev1.BrokenHold{LeaseId: m.LeaseId, Token: m.Token, Count: m.Count}
+	m.Broken = &storagev1.BrokenHold{LeaseId: m.LeaseId, Token: m.Token, Count: m.Count, LockDelayUntilMs: lockDelayEnd(tx, m.LockDelayMs)}
 	m.LockDelayMs = max(m.LockDelayMs, stopTime(tx, m.LeaseId))
 	own(tx, m.LeaseId, ownedBrokenMutex, nameColumn(name))
 }
 
 // delayShare is delayHold for a share.
 func delayShare(tx Tx, name string, slot uint32, share *storagev1.MutexShareRecord) {
-	share.Broken = &storagev1.BrokenHold{LeaseId: share.LeaseId, Token: share.Token, Count: 1}
+	share.Broken = &storagev1.BrokenHold{LeaseId: share.LeaseId, Token: share.Token, Count: 1, LockDelayUntilMs: lockDelayEnd(tx, share.LockDelayMs)}
 	share.LockDelayMs = max(share.LockDelayMs, stopTime(tx, share.LeaseId))
 	own(tx, share.LeaseId, ownedBrokenShare, brokenShareColumns(name, slot))
+}
+
+func lockDelayEnd(tx Tx, delayMS int64) int64 {
+	if delayMS == 0 {
+		return 0
+	}
+	return int64(later(tx, delayMS))
+}
+
+// holderStopped shortens the delay of a broken hold to its lock-delay.
+func holderStopped(tx Tx, name string, m *storagev1.MutexRecord) {
+	until := Clock(m.Broken.LockDelayUntilMs)
+	if until <= tx.Clock() {
+		endDelay(tx, name, m)
+		return
+	}
+	stopDelay(tx, name, m)
+	m.DelayedUntilMs = int64(until)
+	setTimer(tx, until, timerMutexDelay, nameColumn(name))
+	saveMutex(tx, name, m)
+}
+
+// sharerStopped is holderStopped for a share.
+func sharerStopped(tx Tx, name string, m *storagev1.MutexRecord, slot uint32, share *storagev1.MutexShareRecord) {
+	until := Clock(share.Broken.LockDelayUntilMs)
+	if until <= tx.Clock() {
+		stopShareDelay(tx, name, m, slot, share)
+		handOn(tx, handOver(tx, name, m)...)
+		return
+	}
+	clearTimer(tx, Clock(share.DelayedUntilMs), timerShareDelay, shareColumns(name, slot))
+	disown(tx, share.Broken.LeaseId, ownedBrokenShare, brokenShareColumns(name, slot))
+	share.Broken, share.DelayedUntilMs = nil, int64(until)
+	setTimer(tx, until, timerShareDelay, shareColumns(name, slot))
+	save(tx, shareKey(tx, name, slot), share)
 }
 
 func brokenShareColumns(name string, slot uint32) []byte { return askColumns(name, 0, int64(slot)) }
@@ -44,7 +80,7 @@ func releaseBroken(tx Tx, m *storagev1.MutexRecord, hold *logv1.HoldRef) bool {
 		if m.Broken.Count--; m.Broken.Count > 0 {
 			saveMutex(tx, name, m)
 		} else {
-			endDelay(tx, name, m)
+			holderStopped(tx, name, m)
 		}
 		return true
 	}
@@ -53,17 +89,16 @@ func releaseBroken(tx Tx, m *storagev1.MutexRecord, hold *logv1.HoldRef) bool {
 		return false
 	}
 	tx.NextRevision()
-	stopShareDelay(tx, name, m, slot, share)
-	handOn(tx, handOver(tx, name, m)...)
+	sharerStopped(tx, name, m, slot, share)
 	return true
 }
 
-// loseBrokenMutex ends the delay of a broken hold if its session was closed. After an expiry, the delay
-// continues, because it includes the lock-delay.
+// loseBrokenMutex shortens the delay of a broken hold if its session was closed. After an expiry, the delay
+// continues.
 func loseBrokenMutex(tx Tx, p possession, end sessionEnd) {
 	m := loadMutex(tx, p.name)
 	if end.clean {
-		endDelay(tx, p.name, m)
+		holderStopped(tx, p.name, m)
 		return
 	}
 	m.Broken = nil
@@ -74,8 +109,7 @@ func loseBrokenMutex(tx Tx, p possession, end sessionEnd) {
 func loseBrokenShare(tx Tx, p possession, end sessionEnd) {
 	m, share := loadMutex(tx, p.name), loadShare(tx, p.name, p.slot)
 	if end.clean {
-		stopShareDelay(tx, p.name, m, p.slot, share)
-		handOn(tx, handOver(tx, p.name, m)...)
+		sharerStopped(tx, p.name, m, p.slot, share)
 		return
 	}
 	share.Broken = nil
