@@ -16,12 +16,19 @@ import (
 // NewLogger makes the node's logger: JSON lines, or text for a terminal. The settings may
 // have other outputs than standard.
 func NewLogger(settings config.Server, standard io.Writer) (zerolog.Logger, error) {
-	out, err := outputs(&settings, standard)
+	all, err := outputs(&settings, standard)
 	if err != nil {
 		return zerolog.Nop(), err
 	}
 	zerolog.TimeFieldFormat = time.RFC3339Nano
-	console := settings.LogFormat == "console" || settings.LogFormat == "auto" && isTerminal(out)
+	console := settings.LogFormat == "console" || settings.LogFormat == "auto" && len(all) == 1 && isTerminal(all[0])
+	var logger zerolog.Logger
+	for i, to := range all {
+		all[i] = &logQueue{out: to, report: func(lines int) {
+			logger.Warn().Int("lines", lines).Msg("lines of the log were dropped, because an output did not accept them")
+		}}
+	}
+	out := io.MultiWriter(all...)
 	if console {
 		out = zerolog.ConsoleWriter{Out: out, TimeFormat: "15:04:05.000"}
 	}
@@ -29,7 +36,7 @@ func NewLogger(settings config.Server, standard io.Writer) (zerolog.Logger, erro
 	if err != nil {
 		level = zerolog.InfoLevel
 	}
-	logger := zerolog.New(out).Level(level).With().Timestamp().Str("node", settings.Name).Logger()
+	logger = zerolog.New(out).Level(level).With().Timestamp().Str("node", settings.Name).Logger()
 	if settings.AsEtcd && !console {
 		logger = logger.Hook(etcdFields{})
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // outputs returns where the log goes: the names in --log-outputs are etcd's.
-func outputs(settings *config.Server, standard io.Writer) (io.Writer, error) {
+func outputs(settings *config.Server, standard io.Writer) ([]io.Writer, error) {
 	var (
 		writers []io.Writer
 		files   []string
@@ -48,8 +48,5 @@ func outputs(settings *config.Server, standard io.Writer) (io.Writer, error) {
 		}
 		writers = append(writers, rotating)
 	}
-	if len(writers) == 1 {
-		return writers[0], nil
-	}
-	return io.MultiWriter(writers...), nil
+	return writers, nil
 }
