@@ -204,6 +204,26 @@ func TestStandbyOfVotersThatHaveMoved(t *testing.T) {
 	standby.ready()
 }
 
+// A member that has joined after a failover does not know the old voters, but reports them too. Promise H2
+func TestLaterMemberReportsTheOldCluster(t *testing.T) {
+	testtier.Timed(t)
+	r := newRig(t, 1)
+	voter, standby := r.nodes[0], r.addLearner("standby")
+	voter.kill()
+	standby.kill()
+	standby.config.ForceNewCluster, standby.config.AcceptDataLoss = true, true
+	standby.start()
+	standby.ready()
+	r.nodes = []*node{standby}
+	later := r.grow("later")
+	r.nodes = append(r.nodes, voter)
+	voter.start()
+	testkit.Until(t, patience, "the conflict", func() bool {
+		conflicts := later.Status().Conflicts
+		return len(conflicts) == 1 && conflicts[0].Node == voter.config.Name
+	})
+}
+
 // A rejected flag does not apply later. The nodes that were taken for lost come back, and do not serve. Then
 // they join the new cluster, while the flag is still there. Promise H2
 func TestLostNodesComeBack(t *testing.T) {

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -46,12 +48,31 @@ type Status struct {
 // Status returns this node's view of itself and its shards, without asking other nodes.
 func (c *Cluster) Status() Status {
 	noSpace, noMemory := c.gate.Alarms()
+	conflicts, successor := c.otherClusters()
 	return Status{
 		Name: c.id.Name, ClusterID: c.id.ClusterID, ReplicaID: c.id.ReplicaID, Version: c.cfg.Version,
 		Placed: c.catalog.Placed(), Shards: c.shards(), Members: c.catalog.Nodes(), Unstarted: c.catalog.Unstarted(),
-		Conflicts: c.registrar.Conflicts(), Successor: c.registrar.Successor(),
+		Conflicts: conflicts, Successor: successor,
 		NoSpace: noSpace, NoMemory: noMemory, MostMemory: c.gate.MostMemory(), Damage: c.damage(), KeyHistory: c.disk.KeyHistory(),
 	}
+}
+
+// otherClusters returns the conflicts and the successor that this node or a reachable member knows. After a
+// failover, only the former standby has the addresses of the old cluster.
+func (c *Cluster) otherClusters() (conflicts []Conflict, successor uint64) {
+	conflicts, successor = c.registrar.Conflicts(), c.registrar.Successor()
+	for _, r := range c.peers.Reports() {
+		if r.Node == c.id.Name || !r.Current(peers.ReportLasts) {
+			continue
+		}
+		successor = cmp.Or(successor, r.Status.GetSuccessor())
+		for _, node := range slices.Sorted(maps.Keys(r.Status.GetConflicts())) {
+			if node != c.id.Name && !slices.ContainsFunc(conflicts, func(known Conflict) bool { return known.Node == node }) {
+				conflicts = append(conflicts, Conflict{Node: node, Reason: r.Status.GetConflicts()[node]})
+			}
+		}
+	}
+	return conflicts, successor
 }
 
 // report returns this node's status for the other nodes and for the planner.
@@ -67,6 +88,10 @@ func (c *Cluster) report() *peerv1.StatusResponse {
 		LastBackupMs: new(c.backups.Confirmed().Cluster.Load() * 1000), OpenPorts: c.cfg.OpenPorts,
 	}
 	status.DiskReserves = c.disk.Reserves()
+	status.Conflicts, status.Successor = make(map[string]string), c.registrar.Successor()
+	for _, conflict := range c.registrar.Conflicts() {
+		status.Conflicts[conflict.Node] = conflict.Reason
+	}
 	if disk.Least > 0 {
 		status.FreeBytes = new(disk.Free)
 	}

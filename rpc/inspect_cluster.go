@@ -95,7 +95,8 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 		out.Members = append(out.Members, view)
 	}
 	spares := spareVoters(members, status, placement)
-	out.HasQuorum, out.ToleratedFailures = len(leaderless(status)) == 0, max(0, spares[systemShard])
+	// A node that is aside may know no leader, but the reports tell it that the others have a quorum.
+	out.HasQuorum, out.ToleratedFailures = len(leaderless(status)) == 0 || h.edge.Aside() != nil, max(0, spares[systemShard])
 	for _, shard := range slices.Sorted(maps.Keys(spares)) { // the system shard is first
 		switch out.ToleratedFailures = min(out.ToleratedFailures, max(0, spares[shard])); {
 		case spares[shard] >= 0:

@@ -233,8 +233,10 @@ func (v statusJSON) problem() string {
 }
 
 // leaderless reports whether a reachable node has no leader for any shard.
+// leaderless reports whether a node sees no quorum. One that is aside may know no leader, although there is one.
 func (v statusJSON) leaderless() bool {
-	return !v.unreachable && !slices.ContainsFunc(v.Shards, func(s shardJSON) bool { return s.Leader != "" })
+	aside := slices.ContainsFunc(v.Problems, func(problem string) bool { return strings.Contains(problem, "has stepped aside") })
+	return !v.unreachable && !aside && !slices.ContainsFunc(v.Shards, func(s shardJSON) bool { return s.Leader != "" })
 }
 
 // size formats a number of bytes.
