@@ -123,7 +123,7 @@ var holdCases = map[string]func(*rig){
 	"BrokenHoldCommitsNothing": func(r *rig) {
 		r.Handle("WatchLease", (*proxy.Call).Hang)
 		hold := r.lock(longTTL)
-		r.breakHold("m")
+		r.breakHold("m", conclave.Immediately())
 		successor := r.take("m")
 		r.start("commit", fields{"of": hold, "key": "k"}).fails()
 		r.require(!r.committed(), "a former holder has written")

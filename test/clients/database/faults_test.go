@@ -47,7 +47,7 @@ func (l *workload) inject(f fault, holder *attempt) (resume func()) {
 }
 
 func (l *workload) breakHold(a *attempt) {
-	_, err := l.cluster.Root.BreakMutex(l.Context(), counterLock, "test", "test", conclave.OnlyToken(a.token))
+	_, err := l.cluster.Root.BreakMutex(l.Context(), counterLock, "test", "test", conclave.OnlyToken(a.token), conclave.Immediately())
 	testkit.Must(l, err)
 }
 

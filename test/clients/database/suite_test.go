@@ -7,6 +7,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
+	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -148,7 +149,7 @@ func (s *scene) id() int64 { return fenceID("mutex", s.name) }
 
 func (s *scene) breakLock() {
 	s.Helper()
-	_, err := s.cluster.Root.BreakMutex(s.Context(), s.name, "test", "test")
+	_, err := s.cluster.Root.BreakMutex(s.Context(), s.name, "test", "test", conclave.Immediately())
 	testkit.Must(s, err)
 }
 
