@@ -122,10 +122,8 @@ func (q *openQueue) duplicate(cmd *logv1.Enqueue) *logv1.EnqueueResult {
 	if frees && holder.rec.State == logv1.JobState_JOB_STATE_DEAD {
 		return nil
 	}
-	if key := cmd.GetHeaders()[jobmeta.KeyHeader]; cmd.GetDedupByKey() && key != holder.key() {
-		if holder = q.sharerWithKey(cmd.GetDedupId(), key); holder == nil {
-			return nil
-		}
+	if holder = q.absorbing(cmd, holder); holder == nil {
+		return nil
 	}
 	result := &logv1.EnqueueResult{JobId: holder.id, Duplicate: true}
 	if frees || since(q.tx, format15) {
@@ -161,6 +159,7 @@ func newJob(tx Tx, id uint64, cmd *logv1.Enqueue) *job {
 		RetainMs:     cmd.GetRetainMs(),
 		AnyOrder:     cmd.GetAnyOrder() && cmd.GetGroup() != "",
 		Lane:         cmd.GetLane(),
+		Replayed:     cmd.GetReplayed(),
 		TimeoutMs:    max(cmd.GetTimeoutMs(), 0),
 		Headers:      cmd.GetHeaders(),
 		EnqueuedMs:   tx.WallMS(),

@@ -51,6 +51,31 @@ func (q *openQueue) passDedup(j *job) {
 	}
 }
 
+// absorbing returns the job of which an Enqueue is a duplicate, or nil. holder is the one that its ID selects.
+// A handler may skip a replayed job by its key, so that cannot stand for a new one.
+func (q *openQueue) absorbing(cmd *logv1.Enqueue, holder *job) *job {
+	switch key := cmd.GetHeaders()[jobmeta.KeyHeader]; {
+	case !cmd.GetDedupByKey() && !holder.rec.Replayed, key == holder.key():
+		return holder
+	case cmd.GetDedupByKey():
+		return q.sharerWithKey(cmd.GetDedupId(), key)
+	}
+	if j := q.firstSharer(dedupKey(q.tx, q.name, cmd.GetDedupId())); j != nil && !j.rec.Replayed {
+		return j
+	}
+	return nil
+}
+
+// cancelTwin follows the cancellation of a job by its deduplication ID. A replayed job and a new one that it
+// has not absorbed are one job to their producer, so the other is canceled too.
+func (q *openQueue) cancelTwin(canceled *job, reason string) {
+	if id, found := dedupJob(q.tx, q.name, canceled.rec.DedupId); found && since(q.tx, format17) {
+		if twin := mustJob(q.tx, q.name, id); canceled.rec.Replayed || twin.rec.Replayed {
+			q.cancel(twin, reason)
+		}
+	}
+}
+
 // sharerWithKey returns the sharer of a deduplication ID that has a job key, or nil.
 func (q *openQueue) sharerWithKey(dedupID, key string) *job {
 	if j := q.firstSharer(q.sharerPrefix(dedupID, key)); j != nil && j.key() == key {

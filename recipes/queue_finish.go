@@ -68,7 +68,7 @@ func NackJob(tx Tx, cmd *logv1.NackJob) (*logv1.NackJobResult, *logv1.Refusal) {
 	if refusal != nil {
 		return nil, refusal
 	}
-	if cmd.GetAtLimit() && len(j.rec.History) > 0 {
+	if cmd.GetAtLimit() && !cmd.GetLackedSpace() && len(j.rec.History) > 0 {
 		j.rec.History = j.rec.History[1:]
 	}
 	q := open(tx, cmd.GetQueue())
@@ -82,12 +82,10 @@ func NackJob(tx Tx, cmd *logv1.NackJob) (*logv1.NackJobResult, *logv1.Refusal) {
 		delay = j.backoff()
 	}
 	if cmd.GetLackedSpace() {
-		q.giveBack(j, cmd.GetReason(), later(tx, max(delay, spaceRetryMS)))
-		q.close()
-		return &logv1.NackJobResult{}, nil
+		delay = max(delay, j.spaceBackoff())
 	}
 	q.rec.NackedTotal++
-	dead := q.fail(j, failure{attemptNacked, cmd.GetReason(), cmd.GetStack()}, later(tx, delay))
+	dead := q.fail(j, failure{attemptNacked, cmd.GetReason(), cmd.GetStack(), cmd.GetLackedSpace()}, later(tx, delay))
 	q.close()
 	return &logv1.NackJobResult{Dead: dead}, nil
 }
@@ -169,6 +167,9 @@ func CancelJob(tx Tx, cmd *logv1.CancelJob) (*logv1.CancelJobResult, *logv1.Refu
 	}
 	q := open(tx, cmd.GetQueue())
 	q.cancel(j, cmd.GetReason())
+	if cmd.GetDedupId() != "" {
+		q.cancelTwin(j, cmd.GetReason())
+	}
 	q.close()
 	return result, nil
 }
@@ -213,7 +214,11 @@ func (q *openQueue) giveBack(j *job, reason string, due Clock) {
 }
 
 // failure is how an attempt has failed.
-type failure struct{ outcome, reason, stack string }
+type failure struct {
+	outcome, reason, stack string
+	// lackedSpace keeps it out of the history, unless the job dies. A whole backlog may fail in that way.
+	lackedSpace bool
+}
 
 // fail ends an attempt. It returns true if that was the last one. The loss of an
 // unconfirmed claim does not count, because its worker may never have started the job.
@@ -234,7 +239,9 @@ func (q *openQueue) fail(j *job, how failure, due Clock) (dead bool) {
 		q.bury(j, how.outcome, how.reason)
 		return true
 	}
-	j.remember(q.tx, how.outcome, how.reason)
+	if !how.lackedSpace {
+		j.remember(q.tx, how.outcome, how.reason)
+	}
 	q.clearState(j)
 	q.schedule(j, due)
 	return false

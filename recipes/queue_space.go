@@ -8,8 +8,16 @@ package recipes
 // spaceCheckMS is the period of that timer.
 const spaceCheckMS = 1_000
 
-// spaceRetryMS is the shortest delay of a job whose handler was rejected for lack of space.
-const spaceRetryMS = 5_000
+// spaceBackoff returns the shortest delay of a job whose handler was rejected for lack of space: 5 s, and three
+// times as long after each further attempt, up to an hour. The default attempts then outlast hours at a limit.
+func (j *job) spaceBackoff() int64 {
+	const first, longest = 5_000, 3_600_000
+	wait := int64(first)
+	for n := int32(1); n < j.rec.Attempt && wait < longest; n++ {
+		wait *= 3
+	}
+	return min(wait, longest)
+}
 
 // makeSpace prepares the ack of a job at a limit. A job that is kept only for its result loses its body.
 func (q *openQueue) makeSpace(j *job, result []byte, retained bool) {

@@ -32,7 +32,7 @@ func (h *inspectHandler) quotaFindings(s *overview.Scan) (found []*conclavev1.Fi
 			}
 			found = append(found, &conclavev1.Finding{
 				Kind: conclavev1.Finding_KIND_SIZE_QUOTA, Critical: a.OverSize, Summary: sentence.New(summary, a.Name),
-				Detail: sentence.New(usage + "Finish jobs, purge done ones, delete keys and compact, or raise --max-size"),
+				Detail: sentence.New(usage + "Finish jobs, purge done and dead ones, delete keys and compact, or raise --max-size"),
 			})
 		}
 		if a.Throttled {

@@ -148,7 +148,7 @@ func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 	switch nearQuota := limit > 0 && state > limit/100*nearPercent; {
 	case status.GetNoSpace(), !api.Counts(status):
 	case nearQuota && status.GetNearNoSpace():
-		w.add("members near their quota: {}; new jobs are rejected, so compact and defragment, purge done jobs, or raise --quota-backend-bytes", name)
+		w.add("members near their quota: {}; new jobs are rejected, so compact and defragment, purge done and dead jobs, or raise --quota-backend-bytes", name)
 	case nearQuota:
 		w.add("members near their quota: {}; compact and defragment, or raise --quota-backend-bytes", name)
 	case status.GetNearNoSpace():

@@ -25,7 +25,7 @@ func Page() []Section {
 			"The time in a workload's name is the round trip between nodes. Those requests arrive at random, 500 a second unless noted\n"+
 				"([plot](load-latency.svg)). CPU time is per request, for all nodes together. The failovers kill a process, whose sockets the\n"+
 				"kernel closes. If a machine fails instead, both systems wait for the election timeout."),
-		section("One unwell node of three", `unwell-disk-leader unwell-cpu-leader unwell-links-leader
+		section("One unwell node of three", `unwell-disk-leader unwell-disk-follower unwell-cpu-leader unwell-cpu-follower unwell-links-leader unwell-links-follower
 			unwell-space-leader unwell-space-follower unwell-hung-leader unwell-hung-follower`,
 			"A client that knows all nodes starts 50 puts a second, with a timeout of 5 s. The figures are for seconds 10 to 14 of the\n"+
 				"[fault](../docs/unwell.md). The round trip between nodes is 2 ms. etcd has no minimum of disk space, and uses a disk until it is full."),

@@ -26,6 +26,7 @@ func EnqueueCommand(req *conclavev1.EnqueueRequest) *logv1.Enqueue {
 		Lane:        req.GetLane(),
 		TimeoutMs:   Millis(req.GetTimeout()),
 		DedupByKey:  req.GetDedupByKey(),
+		Replayed:    req.GetReplayed(),
 	}
 	// Absent is the default; a zero that is given means no back-off at all.
 	if initial := req.GetBackoff().GetInitial(); initial != nil {

@@ -56,7 +56,8 @@ func (t table) replayStatement(since string) string {
 		"$SINCE", since,
 		"$KEY", "coalesce(nullif("+option("headers,"+jobmeta.KeyHeader, `headers."`+jobmeta.KeyHeader+`"`)+", ''), concat('"+keyPrefix+"', id))",
 		"$DEDUP", "coalesce("+option("dedupId", "dedupId")+", "+option("dedup_id", "dedup_id")+")",
-		"$WITH", t.pick(`(options::jsonb || '{"dedupByKey":true}')::text`, `JSON_MERGE_PATCH(options, '{"dedupByKey":true}')`),
+		"$WITH", t.pick(`(options::jsonb || '{"dedupByKey":true,"replayed":true}')::text`,
+			`JSON_MERGE_PATCH(options, '{"dedupByKey":true,"replayed":true}')`),
 		"$BARE", t.pick(`(options::jsonb - 'dedupId' - 'dedup_id' || '{"dedupByKey":true}')::text`,
 			`JSON_MERGE_PATCH(options, '{"dedupId":null,"dedup_id":null,"dedupByKey":true}')`),
 	).Replace(`INSERT INTO conclave_outbox (id, queue, body, options)

@@ -129,7 +129,7 @@ func (b *batch) isStored(command *logv1.Command, put *logv1.PutSchedule) bool {
 // classifyGrowing returns the limits that apply to a command with the mark "grows" (see marks.proto).
 func (b *batch) classifyGrowing(command *logv1.Command) limits {
 	switch body := command.GetBody().(type) {
-	case *logv1.Command_Put, *logv1.Command_Txn:
+	case *logv1.Command_Put, *logv1.Command_Txn, *logv1.Command_Enqueue:
 		return b.classifyWrites(command)
 	case *logv1.Command_GrantLease:
 		if body.GrantLease.GetTtlMs() > liveTTL.Milliseconds() && (b.nodes.nearCritical || b.fills(command, keys.KindSessions, keys.KindLeasedKeys)) {
@@ -210,16 +210,17 @@ func addsMetadata(update *logv1.UpdateInstance) bool {
 	return false
 }
 
-// classifyWrites returns the limits that apply to a put, or to both branches of a transaction. Leased keys are
-// the locks, terms and instances of etcd's clients, unless they are what fills the memory.
+// classifyWrites returns the limits that apply to a put, a job, or both branches of a transaction. Leased keys are
+// the locks, terms and instances of etcd's clients, unless they are what fills the memory. Next steps fit until
+// memory is halfway to critical.
 func (b *batch) classifyWrites(command *logv1.Command) limits {
-	apply := coldLimits
+	apply, stepsFit := coldLimits, !b.nodes.nearCritical && b.areNextSteps(command)
 	eachOperation(command, func(op operation) {
 		switch leased := op.GetPut().GetLeaseId() != 0; {
-		case op.GetEnqueue() != nil,
+		case op.GetEnqueue() != nil && !stepsFit,
 			leased && (b.nodes.most == nil || b.fills(command, keys.KindLeasedKeys)):
 			apply = allLimits
-		case leased:
+		case leased, op.GetEnqueue() != nil:
 			apply |= liveLimits
 		}
 	})

@@ -54,9 +54,9 @@ type Gate struct {
 	// pressure is this node's peerv1.MemoryPressure.
 	pressure atomic.Int32
 	// most is what takes the most memory on this node, nil while that is below half of the limit.
-	most     atomic.Pointer[peerv1.MemoryUse]
-	deletes  deleteGrants
-	steppers steppers
+	most    atomic.Pointer[peerv1.MemoryUse]
+	deletes deleteGrants
+	stalls  stalls
 	// The reserves of new sessions, of waits for jobs, and of queues that a policy or a pause creates.
 	sessions, waits, queues reserve
 	// used is the last measurement of the memory.
@@ -135,7 +135,7 @@ func (b *batch) check(c *candidate) error {
 		reached |= sizeQuota
 	}
 	if reached != 0 || b.watchesJobs(tenant) {
-		if err := b.spareAttempts(c); err != nil {
+		if err := b.markStalls(c); err != nil {
 			return err
 		}
 	}

@@ -30,7 +30,7 @@ func (b *batch) checkJobs(c *candidate, tenant *quota.Tenant) (err error) {
 	if !b.watchesJobs(tenant) {
 		return nil
 	}
-	command, jobs, acks := c.decode(), 0, false
+	command, jobs := c.decode(), 0
 	if command.GetRunSchedule() != nil {
 		jobs++
 	}
@@ -38,12 +38,10 @@ func (b *batch) checkJobs(c *candidate, tenant *quota.Tenant) (err error) {
 		if op.GetEnqueue() != nil {
 			jobs++
 		}
-		acks = acks || op.GetAckJob() != nil
 	})
 	c.size = int64(len(c.encoded) + jobs*jobOverhead)
 	if jobs > 0 {
-		nextSteps := acks || b.gate.steppers.has(command.GetRequestId().GetClient())
-		if err := b.rejectJobs(tenant, c.size, nextSteps); err != nil && !b.resent(c) {
+		if err := b.rejectJobs(tenant, c.size, b.areNextSteps(command)); err != nil && !b.resent(c) {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
@@ -75,7 +76,7 @@ func TestLeasedKeysAtTheMemoryLimit(t *testing.T) {
 		{NamespaceId: 1, Kind: keys.KindLeasedKeys.String()}: true,
 		nil: true, // a node that has not reported yet
 	} {
-		if got := (&batch{nodes: nodes{most: most}}).classifyWrites(command); (got&memoryLimit != 0) != rejected || got&criticalMemory == 0 {
+		if got := (&batch{gate: new(Gate), nodes: nodes{most: most}}).classifyWrites(command); (got&memoryLimit != 0) != rejected || got&criticalMemory == 0 {
 			t.Errorf("with %v, the limits are %b", most, got)
 		}
 	}
@@ -106,7 +107,7 @@ func TestLongLeasesAtTheMemoryLimit(t *testing.T) {
 	}
 }
 
-// Guarantee Q23: a handler that a limit has rejected loses no attempt, and its next steps may use the reserve.
+// Guarantee Q23: after a limit has rejected a handler, its next steps may use the reserve, but not its queue's producer.
 func TestRejectedHandlers(t *testing.T) {
 	rejections := []string{
 		noEffect + `namespace "a" uses 9 bytes and is over its size quota of 8`,
@@ -121,17 +122,37 @@ func TestRejectedHandlers(t *testing.T) {
 				s.format, s.model.Format = format, format
 				s.must(0, `enqueue{queue:"x" max_attempts:1}; claim_jobs{queue:"x" lease_id:1}`)
 				result, err := s.apply(diskLimit, s.parse(fmt.Sprintf(`nack_job{queue:"x" job_id:1 receipt:$rev %s:%q} request_id{client:"worker" sequence:1}`, field, text)))
-				spared := format == 17 && slices.Contains(rejections, text)
-				if err != nil || result.GetNackJob().GetDead() == spared {
-					t.Errorf("format %d, %s %q: %v, %v", format, field, text, result, err)
+				testkit.Must(t, err)
+				if !result.GetNackJob().GetDead() {
+					t.Errorf("format %d, %s %q: the attempt did not count", format, field, text)
 				}
-				for client, fits := range map[string]bool{"worker": spared, "producer": false} {
-					child := candidate{encoded: encode(t, `namespace_id:1 enqueue{queue:"y"} request_id{client:"`+client+`" sequence:2}`)}
-					if err := (&batch{gate: s.Gate, to: s, nodes: nodes{near: true}}).check(&child); (err == nil) != fits {
-						t.Errorf("format %d, %s %q: a job of the %s: %v", format, field, text, client, err)
+				stalled := format == 17 && slices.Contains(rejections, text)
+				for job, fits := range map[string]bool{
+					`namespace_id:1 enqueue{queue:"x"} request_id{client:"worker" sequence:2}`:   stalled,
+					`namespace_id:1 enqueue{queue:"y"} request_id{client:"nested" sequence:2}`:   stalled,
+					`namespace_id:1 enqueue{queue:"x"} request_id{client:"producer" sequence:2}`: false,
+					`namespace_id:1 enqueue{queue:"x"}`:                                          false,
+					`namespace_id:2 enqueue{queue:"y"} request_id{client:"worker" sequence:2}`:   false,
+					`namespace_id:1 run_schedule{name:"s"}`:                                      false,
+				} {
+					for _, of := range []nodes{{near: true}, {reached: memoryLimit}} {
+						if err := (&batch{gate: s.Gate, to: s, nodes: of}).check(&candidate{encoded: encode(t, job)}); (err == nil) != fits {
+							t.Errorf("format %d, %s %q: %s with %+v: %v", format, field, text, job, of, err)
+						}
 					}
 				}
 			}
+		}
+	}
+}
+
+// Guarantee Q23: at the memory limit, next steps fit, but are rejected before locks.
+func TestNextStepsAtTheMemoryLimit(t *testing.T) {
+	for of, fits := range map[nodes]bool{{reached: memoryLimit}: true, {reached: memoryLimit, nearCritical: true}: false, {reached: memoryLimits}: false} {
+		r := newRig(t)
+		step := candidate{encoded: encode(t, `txn{success{ack_job{queue:"x"}} success{enqueue{queue:"y"}}}`)}
+		if err := (&batch{gate: r.Gate, to: r, nodes: of}).check(&step); (err == nil) != fits {
+			t.Errorf("with %+v: %v", of, err)
 		}
 	}
 }

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// A handler fails if a limit rejects one of its requests, such as the enqueue of a child. That is no fault of
-// its job, which must not die of it (guarantee Q23). Clients send the handler's error with the nack, so the
-// leader recognizes its own rejection there. The attempt then does not count, and for a while the jobs of that
-// client count as next steps, so that the backlog can drain.
+// A backlog that has reached a limit cannot drain without the jobs that its handlers add, so these next steps may
+// use the reserve (guarantee Q23). A transaction with an ack is one. Otherwise a handler first fails with the
+// rejection, and its client sends that error with the nack, where the leader recognizes it. For a while, next
+// steps are then the jobs of that client, and those for the namespace's queues whose handlers have not failed so.
 
 // noEffect begins the message of each rejection, and lackOfSpace matches those of the limits on space.
 const noEffect = "the request had no effect, because "
@@ -22,14 +24,14 @@ var lackOfSpace = regexp.MustCompile(noEffect + `(a node is (low on disk space|n
 const (
 	// lackedSpace is the reason that is stored for such an attempt.
 	lackedSpace = "a request of the handler was rejected for lack of space"
-	// stepsPeriod outlasts the delay of the job.
-	stepsPeriod = 2 * time.Minute
-	// maxSteppers limits the clients that are remembered.
-	maxSteppers = 1000
+	// stepsPeriod outlasts the first delays of the job.
+	stepsPeriod = 10 * time.Minute
+	// maxStalled limits the clients, namespaces and queues that are remembered.
+	maxStalled = 1000
 )
 
-// spareAttempts marks the nacks of handlers that a limit has rejected.
-func (b *batch) spareAttempts(c *candidate) (err error) {
+// markStalls marks the nacks of handlers that a limit has rejected.
+func (b *batch) markStalls(c *candidate) (err error) {
 	if !bytes.Contains(c.encoded, []byte(noEffect)) || b.gate.opts.Format() < reserveFormat {
 		return nil
 	}
@@ -37,37 +39,67 @@ func (b *batch) spareAttempts(c *candidate) (err error) {
 	eachOperation(command, func(op operation) {
 		if nack := op.GetNackJob(); !nack.GetNotFailed() && (lackOfSpace.MatchString(nack.GetReason()) || lackOfSpace.MatchString(nack.GetStack())) {
 			nack.LackedSpace, nack.AtLimit, nack.Reason, nack.Stack, marked = true, true, lackedSpace, "", true
+			b.gate.stalls.add(command, nack.GetQueue())
 		}
 	})
 	if marked {
-		b.gate.steppers.add(command.GetRequestId().GetClient())
 		c.trimmed = true
 		c.encoded, err = command.MarshalVT()
 	}
 	return err
 }
 
-// steppers has the clients whose new jobs count as next steps, and until when.
-type steppers struct {
-	mu    sync.Mutex
-	until map[string]time.Time
+// areNextSteps reports whether the jobs that a command may add count as next steps.
+func (b *batch) areNextSteps(command *logv1.Command) bool {
+	stalls, namespace := &b.gate.stalls, command.GetNamespaceId()
+	acks, toBacklog := false, command.GetRunSchedule() != nil
+	eachOperation(command, func(op operation) {
+		acks = acks || op.GetAckJob() != nil
+		if job := op.GetEnqueue(); job != nil && stalls.has(stalled{namespace: namespace, queue: job.GetQueue()}) {
+			toBacklog = true
+		}
+	})
+	if client := command.GetRequestId().GetClient(); acks || client != "" && stalls.has(stalled{namespace: namespace, client: client}) {
+		return true
+	}
+	return !toBacklog && stalls.has(stalled{namespace: namespace})
 }
 
-func (s *steppers) add(client string) {
+// stalled is a namespace, or one of its queues or clients, in which a limit has rejected a handler.
+type stalled struct {
+	namespace     uint32
+	queue, client string
+}
+
+// stalls has what is stalled, and until when.
+type stalls struct {
+	mu    sync.Mutex
+	until map[stalled]time.Time
+}
+
+// add records the nack of a job of a queue. The names are cloned, because they are part of the command's buffer.
+func (s *stalls) add(nack *logv1.Command, queue string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.until == nil {
-		s.until = make(map[string]time.Time)
+		s.until = make(map[stalled]time.Time)
 	}
-	now := time.Now()
-	maps.DeleteFunc(s.until, func(_ string, until time.Time) bool { return now.After(until) })
-	if client != "" && len(s.until) < maxSteppers {
-		s.until[strings.Clone(client)] = now.Add(stepsPeriod) // the name is part of the command's buffer
+	now, namespace := time.Now(), nack.GetNamespaceId()
+	maps.DeleteFunc(s.until, func(_ stalled, until time.Time) bool { return now.After(until) })
+	for _, key := range []stalled{
+		{namespace: namespace, queue: strings.Clone(queue)},
+		{namespace: namespace},
+		{namespace: namespace, client: strings.Clone(nack.GetRequestId().GetClient())},
+	} {
+		if _, known := s.until[key]; !known && len(s.until) >= maxStalled {
+			return
+		}
+		s.until[key] = now.Add(stepsPeriod)
 	}
 }
 
-func (s *steppers) has(client string) bool {
+func (s *stalls) has(key stalled) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Now().Before(s.until[client])
+	return time.Now().Before(s.until[key])
 }

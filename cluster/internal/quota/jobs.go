@@ -54,7 +54,7 @@ func (t *Tenant) CheckJobs(bytes int64, nextSteps bool) error {
 	}
 	t.rejectedBySize.Add(1)
 	return &api.QuotaError{Message: fmt.Sprintf("namespace %q uses %d bytes, and new jobs may fill only 90%% of its size quota of %d; "+
-		"finish jobs, purge done ones or let their retention end, or raise --max-size", name, t.size.used.Load(), t.quota().GetMaxBytes())}
+		"finish jobs, purge done and dead ones or let their retention end, or raise --max-size", name, t.size.used.Load(), t.quota().GetMaxBytes())}
 }
 
 // JobsAtLimit reports whether no job fits. The tenant may be nil.

@@ -13,11 +13,11 @@ const backlogQuota, backlogBodyBytes = 512 << 10, 10 << 10
 
 // drainBacklogs checks that a backlog which has filled its quota still drains.
 func (s *site) drainBacklogs() {
-	// Each job has one attempt, and waits for a child that does not fit at first.
-	_, parents := s.fill("parents")
+	// Each job has two attempts, and waits for a child that does not fit at first. Another client adds that.
+	producer, parents := s.fill("parents")
 	client := s.dial(conclave.WithNamespace("parents"))
 	s.drain(client, parents, func(ctx context.Context, job *conclave.Job) error {
-		child, err := client.Queue("children").Enqueue(ctx, job.Body)
+		child, err := producer.Queue("children").Enqueue(ctx, job.Body)
 		if err != nil {
 			return err
 		}
@@ -39,7 +39,7 @@ func (s *site) fill(namespace string) (client *conclave.Client, jobs int64) {
 	must(s.root.CreateNamespaceWith(s.ctx, namespace, conclave.NamespaceOptions{MaxBytes: backlogQuota}))
 	client = s.dial(conclave.WithNamespace(namespace))
 	for ; ; jobs++ {
-		_, err := client.Queue("backlog").Enqueue(s.ctx, noise(backlogBodyBytes), conclave.WithMaxAttempts(1))
+		_, err := client.Queue("backlog").Enqueue(s.ctx, noise(backlogBodyBytes), conclave.WithMaxAttempts(2))
 		if errors.Is(err, conclave.ErrQuotaExceeded) {
 			return client, jobs
 		}

@@ -9,7 +9,7 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// A job loses no attempt if its nack has the rejection of a limit on space. A worker sees only the exit code of
+// A backlog can drain at a limit on space once a nack has the rejection. A worker sees only the exit code of
 // its command, so a nested conclave leaves that rejection in a file.
 const rejectionVariable = "CONCLAVE_REJECTION_FILE"
 
@@ -37,6 +37,6 @@ func (f RejectionFile) Take() string {
 func ReportRejection(err error) {
 	name := os.Getenv(rejectionVariable)
 	if e, ok := errors.AsType[*conclave.Error](err); ok && name != "" && (errors.Is(e, conclave.ErrQuotaExceeded) || errors.Is(e, conclave.ErrNoSpace)) {
-		_ = os.WriteFile(name, []byte(e.Message), 0o600) // without it, the attempt counts
+		_ = os.WriteFile(name, []byte(e.Message), 0o600) // without it, this is an ordinary failure
 	}
 }

@@ -225,9 +225,7 @@ func (w *worker) record(ctx context.Context, job *conclave.Job, code int, more b
 		return job.Ack(ctx)
 	}
 	next := "will be retried"
-	if w.noSpace != "" {
-		next = "was returned, because a limit has rejected its request"
-	} else if job.Attempt >= job.MaxAttempts {
+	if job.Attempt >= job.MaxAttempts {
 		next = "was dead-lettered after its last attempt"
 	}
 	if err := job.Nack(ctx, conclave.WithReason(fmt.Sprintf("exit code %d", code)), conclave.WithStack(w.noSpace)); err != nil {
