@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/conclavehq/conclave/cluster/leader"
+	"github.com/conclavehq/conclave/cluster/transport"
 )
 
 // RemoveOwnReplica removes this node's replica from the system shard. A leader is certain to apply
@@ -41,3 +42,6 @@ func FirstLogIndex(c *Cluster, shard uint64) uint64 {
 	r, _ := c.replicas.Replica(shard)
 	return r.FirstLogIndex()
 }
+
+// NoteFormer acts as if a node of a replaced cluster had connected.
+func NoteFormer(c *Cluster, name string) { c.registrar.NoteFormer(transport.Hello{Name: name}) }

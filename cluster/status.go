@@ -67,7 +67,7 @@ func (c *Cluster) otherClusters() (conflicts []Conflict, successor uint64) {
 		}
 		successor = cmp.Or(successor, r.Status.GetSuccessor())
 		for _, node := range slices.Sorted(maps.Keys(r.Status.GetConflicts())) {
-			if node != c.id.Name && !slices.ContainsFunc(conflicts, func(known Conflict) bool { return known.Node == node }) {
+			if !slices.ContainsFunc(conflicts, func(known Conflict) bool { return known.Node == node }) {
 				conflicts = append(conflicts, Conflict{Node: node, Reason: r.Status.GetConflicts()[node]})
 			}
 		}
@@ -90,7 +90,9 @@ func (c *Cluster) report() *peerv1.StatusResponse {
 	status.DiskReserves = c.disk.Reserves()
 	status.Conflicts, status.Successor = make(map[string]string), c.registrar.Successor()
 	for _, conflict := range c.registrar.Conflicts() {
-		status.Conflicts[conflict.Node] = conflict.Reason
+		if conflict.IsFormer() { // each member finds the others itself, and a stray would blame the wrong side
+			status.Conflicts[conflict.Node] = conflict.Reason
+		}
 	}
 	if disk.Least > 0 {
 		status.FreeBytes = new(disk.Free)

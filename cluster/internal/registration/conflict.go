@@ -26,6 +26,11 @@ type Conflict struct {
 	Reason string
 }
 
+const formerPrefix = "former "
+
+// IsFormer reports whether the node belongs to the cluster that this one has replaced.
+func (c Conflict) IsFormer() bool { return strings.HasPrefix(c.Node, formerPrefix) }
+
 // conflicts holds the current conflicts, by peer name. It is safe for concurrent use.
 type conflicts struct {
 	mu sync.Mutex
@@ -146,7 +151,7 @@ func (r *Registrar) RejectedBy(peer transport.Hello, reason string) {
 func (r *Registrar) NoteFormer(peer transport.Hello) {
 	conflict := fmt.Sprintf("node %q of the replaced cluster %s is running, so two clusters may grant the same locks: stop and disable all nodes of that cluster",
 		peer.Name, api.FormatID(peer.ClusterID))
-	if _, isNew := r.conflicts.reject("former "+peer.Name, rejection{peer.ClusterID, conflict, time.Now()}); isNew {
+	if _, isNew := r.conflicts.reject(formerPrefix+peer.Name, rejection{peer.ClusterID, conflict, time.Now()}); isNew {
 		r.log.Error().Str("peer", peer.Name).Msg(conflict)
 	}
 }

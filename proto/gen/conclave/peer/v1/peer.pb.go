@@ -1200,7 +1200,7 @@ type StatusResponse struct {
 	Damage []*Damage `protobuf:"bytes,30,rep,name=damage,proto3" json:"damage,omitempty"`
 	// The number of times that the node has rebuilt damaged data in the last 24 hours.
 	RecentRebuilds uint32 `protobuf:"varint,31,opt,name=recent_rebuilds,json=recentRebuilds,proto3" json:"recent_rebuilds,omitempty"`
-	// The peers that run as members of another cluster, each with a sentence that has the cause and the remedy.
+	// The conflicts with running nodes of the cluster that this one has replaced, each with its sentence.
 	Conflicts map[string]string `protobuf:"bytes,32,rep,name=conflicts,proto3" json:"conflicts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The ID of a cluster that --force-new-cluster made from this one, or 0.
 	Successor uint64  `protobuf:"fixed64,33,opt,name=successor,proto3" json:"successor,omitempty"`
