@@ -100,7 +100,7 @@ func TestUnwellAlerts(t *testing.T) {
 	n.Flags = []string{fmt.Sprintf("--min-free-space=%.0f", scrape(t, c, n).value("conclave_disk_free_bytes")*1.02)}
 	testkit.Must(t, n.Restart())
 	p.fires("ConclaveNodeAside", `member="n3"`, `condition="low_disk"`)
-	wantWarnings(t, c, "low on disk space: n3")
+	wantWarnings(t, c, "n3 has stepped aside because it is low on disk space: free ", " MiB on the disk of ")
 }
 
 // A standby loses its voters, and then restarts.
