@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
+	"github.com/conclavehq/conclave/internal/api/condition"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -86,6 +87,9 @@ func (n Namespace) Fit(need Need) error {
 		}
 	}
 	for _, m := range n.nodes {
+		if m.IsLearner || condition.Condition(m.Condition).Aside() { // its limits reject no write
+			continue
+		}
 		memory, remedy := need.Memory(m.Name)
 		if err := check(memory, m.AvailableMemory, "memory on node "+m.Name, remedy); err != nil {
 			return err
