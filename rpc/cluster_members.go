@@ -41,7 +41,7 @@ func member(m cluster.Member, leader string, placement api.Placement) *conclavev
 		Name:       m.Node.GetName(),
 		PeerUrl:    m.Node.GetPeerUrl(),
 		ClientUrls: m.Node.GetClientUrls(),
-		Version:    m.Node.GetVersion(),
+		Version:    m.Version(),
 		ReplicaId:  m.Node.GetReplicaId(),
 		Generation: m.Node.GetGeneration(),
 		IsLeader:   m.Node.GetName() == leader,

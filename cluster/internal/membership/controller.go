@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -98,6 +99,9 @@ type Member struct {
 	// TimeGuessed reports that no quorum of clocks confirms that cluster time.
 	TimeGuessed bool
 }
+
+// Version returns the version that the node runs. Its record has an earlier one until it has registered, which it cannot while it is aside.
+func (m Member) Version() string { return cmp.Or(m.Status.GetVersion(), m.Node.GetVersion()) }
 
 // List returns the members, by name, each with its current status.
 func (c *Controller) List(ctx context.Context) ([]Member, error) {

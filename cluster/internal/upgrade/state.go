@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/membership"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
@@ -33,7 +34,7 @@ func (s State) Finalized() bool { return s.Active >= s.Newest }
 func stateOf(active uint32, members []membership.Member) State {
 	s := State{Active: active, Newest: entry.Format}
 	for _, m := range members {
-		s.Nodes = append(s.Nodes, Node{Name: m.Node.GetName(), Version: m.Node.GetVersion(), Format: m.Binary.GetFormat()})
+		s.Nodes = append(s.Nodes, Node{Name: m.Node.GetName(), Version: m.Version(), Format: m.Binary.GetFormat()})
 		s.Newest = max(s.Newest, m.Binary.GetFormat())
 	}
 	if s.Finalized() {
@@ -61,6 +62,8 @@ func obstacle(m membership.Member, format uint32) string {
 		return fmt.Sprintf("node %q is unreachable; start it, or remove it with `conclave member remove`", name)
 	case m.Binary.GetFormat() < format:
 		return fmt.Sprintf("node %q runs an older version; upgrade it", name)
+	case m.Binary.GetStart() != m.Node.GetStarts() && m.Status != nil && !api.Counts(m.Status):
+		return fmt.Sprintf("node %q has stepped aside, so it cannot register its version; repair it as `conclave status` says", name)
 	case m.Binary.GetStart() != m.Node.GetStarts():
 		return fmt.Sprintf("node %q is starting; wait until it is ready", name)
 	}

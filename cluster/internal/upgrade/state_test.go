@@ -19,6 +19,11 @@ func TestState(t *testing.T) {
 	upgraded := func(finalizeInMS *int64) membership.Member {
 		return member(&peerv1.Binary{Format: entry.Format, Start: 2, FinalizeInMs: finalizeInMS})
 	}
+	aside := member(&peerv1.Binary{Format: entry.Format, Start: 3})
+	aside.Status = &peerv1.StatusResponse{Version: "new", Fitness: &peerv1.Fitness{Condition: "low_disk"}}
+	if version := stateOf(entry.MinFormat, []membership.Member{aside}).Nodes[0].Version; version != "new" {
+		t.Errorf("a node that is aside has the version %q", version)
+	}
 	const never = time.Duration(-1)
 	for name, c := range map[string]struct {
 		other   membership.Member
@@ -30,6 +35,7 @@ func TestState(t *testing.T) {
 		"disabled":    {other: upgraded(nil), in: never},
 		"old":         {other: member(&peerv1.Binary{Format: entry.MinFormat, Start: 2}), blocked: "older version", in: never},
 		"unreachable": {other: membership.Member{Node: &logv1.Node{Format: entry.Format}}, blocked: "unreachable", in: never},
+		"aside":       {other: aside, blocked: "stepped aside", in: never},
 		"restarted":   {other: member(&peerv1.Binary{Format: entry.Format, Start: 3}), blocked: "is starting", in: never},
 	} {
 		members := []membership.Member{upgraded(new(int64(1000))), c.other}
