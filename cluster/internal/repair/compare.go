@@ -2,6 +2,7 @@ package repair
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/internal/api/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
@@ -133,13 +135,19 @@ func (r *Repairer) hashOf(ctx context.Context, node string, shard, index uint64,
 	if p == nil {
 		return "", api.ErrUnavailable
 	}
-	if !r.Peers.Reports().Of(node).Current(2 * peers.StatusTimeout) { // fails sooner if the node is down
-		if err := p.Refresh(ctx); err != nil {
+	if last := r.Peers.Reports().Of(node); !last.Current(2*peers.StatusTimeout) || !api.Counts(last.Status) { // fails sooner if the node is down
+		status, err := p.Status(ctx, &peerv1.StatusRequest{})
+		if err != nil {
 			return "", err
+		}
+		if peers.Condition(status) == condition.Stale || !api.Counts(status) && peers.ShardOf(status, shard).GetStale() {
+			return "", errAside
 		}
 	}
 	return p.Hash(ctx, shard, index, background)
 }
+
+var errAside = errors.New("the node has stepped aside, and is not current")
 
 // MayCopy reports whether no replica of a shard is found to differ. A copy of a diverged leader would
 // give it a majority. Without scrubs, it does not compare them.
