@@ -77,7 +77,7 @@ func (c *Cluster) otherClusters() (conflicts []Conflict, successor uint64) {
 
 // report returns this node's status for the other nodes and for the planner.
 func (c *Cluster) report() *peerv1.StatusResponse {
-	disk := c.fitness.Disk()
+	disk := c.fitness.DiskIn(api.SystemShard)
 	status := &peerv1.StatusResponse{
 		Name: c.id.Name, Version: c.cfg.Version, Binary: c.registrar.Binary(), UptimeMs: time.Since(c.started).Milliseconds(),
 		EtcdUrls: c.cfg.EtcdURLs, EtcdNamespace: c.cfg.EtcdNamespace, Shards: c.peers.Report(), Clocks: c.time.Report(),

@@ -2,9 +2,11 @@ package cluster_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,6 +15,8 @@ import (
 	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/statemachine"
 )
 
@@ -70,6 +74,55 @@ func TestFullNodeStepsAside(t *testing.T) {
 	r.wantShort()
 	wantAside(t, r.nodes, nil, condition.Well)
 	full.put("k", "4")
+}
+
+// Guarantee N1: a full node has missed more entries than its disk holds, and the quorum needs it. It returns
+// with a snapshot. If that does not fit either, it reports how much space it lacks.
+func TestFullNodeCatchesUpWithinItsSpace(t *testing.T) {
+	testtier.Timed(t)
+	const space, entries = 16 << 20, 80
+	for name, stored := range map[string]bool{"small state": false, "large state": true} {
+		t.Run(name, func(t *testing.T) {
+			free, watch := watched("a", "b", "c")
+			for _, disk := range free {
+				disk.Store(4 * least)
+			}
+			r := newRig(t, 3, watch)
+			well, failing, full := r.nodes[0], r.nodes[1], r.nodes[2]
+			free["c"].Store(space)
+			wantAside(t, r.nodes, full, condition.LowDisk)
+			report := func(check func(*peerv1.StatusResponse) bool) (status *peerv1.StatusResponse) {
+				testkit.Eventually(t, patience, func(ctx context.Context) error {
+					members := well.MembersView(ctx)
+					if status = members[slices.IndexFunc(members, func(m cluster.Member) bool { return m.Node.GetName() == "c" })].Status; !check(status) {
+						return fmt.Errorf("the full node reports %v", status.GetFitness())
+					}
+					return nil
+				})
+				return status
+			}
+			report(func(s *peerv1.StatusResponse) bool {
+				return slices.ContainsFunc(s.GetShards(), (*peerv1.ShardStatus).GetStale)
+			})
+			for i := range entries {
+				cmd, random := putCommand(numbered("k", i), ""), make([]byte, 256<<10)
+				if testkit.Value(rand.Read(random))(t); stored {
+					cmd.GetPut().Value = random
+				} else {
+					cmd.Body = &logv1.Command_DeleteRange{DeleteRange: &logv1.DeleteRange{Key: random}}
+				}
+				testkit.Value(well.Propose(within(t), shard, cmd))(t)
+			}
+			well.put("k", "last")
+			failing.kill()
+			if stored {
+				free["c"].Add(report(func(s *peerv1.StatusResponse) bool {
+					return api.Counts(s) && s.GetFitness().GetMissingBytes() > 0
+				}).GetFitness().GetMissingBytes())
+			}
+			full.wantValue("k", "last", api.ReadOptions{})
+		})
+	}
 }
 
 // Guarantees N1 and N2: a leader that cannot apply notices that, hands over, and returns by itself.

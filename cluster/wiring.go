@@ -53,6 +53,7 @@ func (c *Cluster) assemble(tolerate bool) {
 		Tolerate: tolerate, Fatal: c.fatal,
 		Progress:       func(shard uint64) map[string]uint64 { return c.peers.Progress(shard) },
 		Aside:          func(node string) bool { return !api.Counts(c.peers.Reports().Of(node).Status) },
+		SpaceToCatchUp: func(shard uint64) map[string]int64 { return c.peers.SpaceToCatchUp(shard) },
 		AtLimit:        func(shard uint64, namespace uint32) bool { return c.gate.JobsAtLimit(shard, namespace) },
 		ResultsAtLimit: func(shard uint64, namespace uint32) bool { return c.gate.ResultsAtLimit(shard, namespace) },
 		Mux:            c.port.Mux(), Now: c.Now, Time: c.time, Format: func() uint32 { return c.catalog.Format() }, Stopping: stopping, Log: cfg.Log,
@@ -74,7 +75,8 @@ func (c *Cluster) assemble(tolerate bool) {
 	})
 	c.gate = admission.New(admission.Options{
 		Name: cfg.Name, MemoryLimit: cfg.StateMemory, MemoryUsed: c.replicas.StateMemory, MostMemory: c.MostMemory,
-		Disk: c.fitness.Disk, Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Format: c.catalog.Format, Log: cfg.Log,
+		Disk: c.fitness.Disk, DiskIn: c.fitness.DiskIn,
+		Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Format: c.catalog.Format, Log: cfg.Log,
 		Learner: func(node string) bool { return catalog.IsLearner(c.catalog.Node(node)) },
 	})
 	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, c.gate)
@@ -97,7 +99,8 @@ func (c *Cluster) assemble(tolerate bool) {
 	c.tables = system.New(stopping, c.registrar.Ready(), c.replicas, c.catalog, c.router, c.reader)
 	c.backups = backups.New(backups.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Disk: c.disk, Locator: c.locator, Reader: c.reader, Router: c.router, Tables: c.tables,
-		Peers: c.peers, Status: c.report, Create: c.CreateNamespace, Recovery: cfg.recovery(), Version: cfg.Version, Log: cfg.Log,
+		Peers: c.peers, Status: c.report, Binds: c.gate.Binds,
+		Create: c.CreateNamespace, Recovery: cfg.recovery(), Version: cfg.Version, Log: cfg.Log,
 	})
 	c.reconciler = reconciler.New(reconciler.Options{
 		Replicas: c.replicas, Catalog: c.catalog, Peers: c.peers, Router: c.router, Leadership: c.leadership, Members: c.members,

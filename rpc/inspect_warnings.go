@@ -73,7 +73,7 @@ func clusterWarnings(members []cluster.Member, placement api.Placement, alarms [
 		case m.Status.GetFitness() != nil && (!known || lag > lagNotice):
 			w.add("learners that are behind or cut off: {}; check their link to the voters, or fail over as in docs/standby.md", m.Node.GetName())
 		}
-		if version := m.Node.GetVersion(); version != "" && !slices.Contains(versions, version) {
+		if version := m.Version(); version != "" && !slices.Contains(versions, version) {
 			versions = append(versions, version)
 		}
 	}
@@ -114,6 +114,9 @@ func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 	}
 	switch c, fitness := api.ConditionOf(status), status.GetFitness(); {
 	case c == condition.Well, m.Node.GetLearner() && (c == condition.Stale || c == condition.Unconfirmed):
+	case fitness.GetMissingBytes() > 0 && !c.Aside():
+		w.add(fmt.Sprintf("{} is not current, and is low on disk space: free %d MiB on the disk of %s, so that it can catch up",
+			fitness.GetMissingBytes()>>20+1, fitness.GetLowDir()), name)
 	case fitness.GetMissingBytes() > 0:
 		w.add(fmt.Sprintf("{} has stepped aside because it is low on disk space: free %d MiB on the disk of %s, and restart no other node until it returns",
 			fitness.GetMissingBytes()>>20+1, fitness.GetLowDir()), name)

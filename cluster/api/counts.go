@@ -15,9 +15,14 @@ func Counts(report *peerv1.StatusResponse) bool {
 	return report != nil && !condition.Condition(report.GetFitness().GetCondition()).Aside()
 }
 
-// CountsIn reports whether a member counts, and has a replica of a shard that can confirm that it is current.
+// NeededIn reports whether a shard needs a member that is short of disk space, although the cluster can do without it.
+func NeededIn(report *peerv1.StatusResponse, shard uint64) bool {
+	return slices.Contains(report.GetFitness().GetNeededIn().GetShardIds(), shard)
+}
+
+// CountsIn reports whether a member counts or a shard needs it, and it has a replica there that can confirm that it is current.
 func CountsIn(report *peerv1.StatusResponse, shard uint64) bool {
-	return Counts(report) && slices.ContainsFunc(report.GetShards(), func(s *peerv1.ShardStatus) bool {
+	return (Counts(report) || NeededIn(report, shard)) && slices.ContainsFunc(report.GetShards(), func(s *peerv1.ShardStatus) bool {
 		return s.GetShardId() == shard && !s.GetStale()
 	})
 }

@@ -32,6 +32,8 @@ type Options struct {
 	Disk    func() *diskspace.Measurement
 	Reports func() peers.Reports
 	Tenant  func(namespace uint32) *quota.Tenant
+	// DiskIn is Disk as far as it limits one shard.
+	DiskIn func(shard uint64) *diskspace.Measurement
 	// Hosts reports whether a node has a replica of a shard.
 	Hosts func(node string, shard uint64) bool
 	// Learner reports whether a node has no vote. It may be nil.

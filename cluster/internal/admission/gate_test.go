@@ -41,7 +41,7 @@ func newRig(t *testing.T) *rig {
 	r.Gate = New(Options{
 		Name: "self", Disk: func() *diskspace.Measurement { return &r.disk }, Reports: func() peers.Reports { return r.reports },
 		Tenant: func(uint32) *quota.Tenant { return nil }, Hosts: func(node string, _ uint64) bool { return node != "elsewhere" },
-		Format: func() uint32 { return r.format },
+		Format: func() uint32 { return r.format }, DiskIn: func(uint64) *diskspace.Measurement { return &r.disk },
 	})
 	r.leader = leader.New(r, r.state, leader.Config{MaxOps: 1 << 20, MaxBytes: 1 << 30})
 	return r
@@ -128,6 +128,17 @@ func TestWorstNodeOfAShard(t *testing.T) {
 	}
 	if got := fmt.Sprint(r.Alarms()); got != "[elsewhere z] [elsewhere y z]" {
 		t.Errorf("alarms: %s", got)
+	}
+}
+
+// Guarantee N1: a node that is aside limits only the shards that need it.
+func TestAsideNodeLimitsTheShardsThatNeedIt(t *testing.T) {
+	r := newRig(t)
+	r.reports = peers.Reports{{Node: "full", Asked: time.Now(), Status: &peerv1.StatusResponse{
+		Fitness: &peerv1.Fitness{Condition: "low_disk", NeededIn: &peerv1.NeededIn{ShardIds: []uint64{4}, NoSpace: true}},
+	}}}
+	if spared, needed, alarms := r.nodesOf(2).reached, r.nodesOf(4).reached, fmt.Sprint(r.Alarms()); spared != 0 || needed != diskLimit || alarms != "[full] []" {
+		t.Errorf("the limits are %v and %v, and the alarms %s", spared, needed, alarms)
 	}
 }
 

@@ -45,33 +45,34 @@ type nodes struct {
 
 // nodesOf returns the state of a shard of which this node has a replica.
 func (g *Gate) nodesOf(shard uint64) nodes {
-	disk := g.opts.Disk()
+	disk := g.opts.DiskIn(shard)
 	// No delete moves more than the whole state. Twice that also covers the writes until the next measurement.
 	tight := func(spare *int64) bool { return spare != nil && (disk.State == 0 || *spare < 2*disk.State) }
 	worst, highest := nodes{spare: math.MaxInt64, nearing: disk.Nearing}, none
-	add := func(name string, s *peerv1.StatusResponse, memory int64) {
-		if s.NoSpace {
+	add := func(name string, d peers.DiskLimits, s *peerv1.StatusResponse, memory int64) {
+		if d.NoSpace {
 			worst.reached |= diskLimit
 		}
-		worst.near, worst.resultsAtLimit = worst.near || s.NearNoSpace, worst.resultsAtLimit || s.ResultsAtLimit
+		worst.near, worst.resultsAtLimit = worst.near || d.NearNoSpace, worst.resultsAtLimit || d.ResultsAtLimit
 		if limit := s.MemoryLimitBytes; s.MemoryPressure != none && limit > 0 && memory >= limit+limit/16 {
 			worst.nearCritical = true
 		}
 		if s.MemoryPressure > highest {
 			worst.fullest, worst.most, highest = name, s.MostMemory, s.MemoryPressure
 		}
-		if tight(s.SpareBytes) {
-			worst.tight, worst.spare = true, min(worst.spare, *s.SpareBytes)
+		if tight(d.SpareBytes) {
+			worst.tight, worst.spare = true, min(worst.spare, *d.SpareBytes)
 		}
 	}
-	add(g.opts.Name, &peerv1.StatusResponse{
-		NoSpace: disk.Short, NearNoSpace: disk.Near, ResultsAtLimit: disk.ResultsAtLimit, SpareBytes: disk.Spare,
+	own := peers.DiskLimits{NoSpace: disk.Short, NearNoSpace: disk.Near, ResultsAtLimit: disk.ResultsAtLimit, SpareBytes: disk.Spare}
+	add(g.opts.Name, own, &peerv1.StatusResponse{
 		MemoryPressure: g.Pressure(), MostMemory: g.most.Load(), MemoryLimitBytes: g.opts.MemoryLimit,
 	}, g.used.Load())
 	for _, r := range g.opts.Reports() {
-		if s := r.Status; (s.NoSpace || s.NearNoSpace || s.MemoryPressure != none || tight(s.SpareBytes)) && g.binding(r) && g.opts.Hosts(r.Node, shard) {
+		s, d := r.Status, peers.DiskIn(r.Status, shard)
+		if (d.NoSpace || d.NearNoSpace || s.MemoryPressure != none || tight(d.SpareBytes)) && r.Node != g.opts.Name && g.Binds(r, shard) {
 			_, memory := peers.Totals(s)
-			add(r.Node, s, memory)
+			add(r.Node, d, s, memory)
 		}
 	}
 	if highest >= critical {
@@ -88,10 +89,15 @@ func (g *Gate) atLimit(shard uint64, namespace uint32) bool {
 	return g.nodesOf(shard).reached != 0 || tenant.OverSize() || tenant.Throttled()
 }
 
-// binding reports whether a status is a current one of another node that votes. A node that is aside applies
-// no deletes, so its alarms would never end.
+// Binds reports whether the limits in a status apply to the writes of a shard.
+func (g *Gate) Binds(r peers.NodeStatus, shard uint64) bool {
+	return g.binding(r) && (api.Counts(r.Status) || api.NeededIn(r.Status, shard)) && g.opts.Hosts(r.Node, shard)
+}
+
+// binding reports whether a status is a current one of a voter that replicates. A node that is aside in all shards
+// applies no deletes, so its alarms would never end.
 func (g *Gate) binding(r peers.NodeStatus) bool {
-	return r.Node != g.opts.Name && r.Current(peers.ReportLasts) && api.Counts(r.Status) &&
+	return r.Current(peers.ReportLasts) && (api.Counts(r.Status) || r.Status.GetFitness().GetNeededIn() != nil) &&
 		(g.opts.Learner == nil || !g.opts.Learner(r.Node))
 }
 
@@ -108,8 +114,8 @@ func (g *Gate) Alarms() (noSpace, noMemory []string) {
 	}
 	add(g.opts.Name, g.opts.Disk().Alarm, g.Pressure())
 	for _, r := range g.opts.Reports() {
-		if g.binding(r) {
-			add(r.Node, r.Status.GetNoSpace(), r.Status.GetMemoryPressure())
+		if r.Node != g.opts.Name && g.binding(r) {
+			add(r.Node, r.Status.GetNoSpace() || r.Status.GetFitness().GetNeededIn().GetNoSpace(), r.Status.GetMemoryPressure())
 		}
 	}
 	slices.Sort(noSpace)
@@ -121,7 +127,7 @@ func (g *Gate) Alarms() (noSpace, noMemory []string) {
 func (g *Gate) MostMemory() map[string]*peerv1.MemoryUse {
 	most := map[string]*peerv1.MemoryUse{g.opts.Name: g.most.Load()}
 	for _, r := range g.opts.Reports() {
-		if g.binding(r) {
+		if r.Node != g.opts.Name && g.binding(r) {
 			most[r.Node] = r.Status.GetMostMemory()
 		}
 	}

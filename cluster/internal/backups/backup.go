@@ -40,6 +40,8 @@ type Options struct {
 	Tables   *system.Tables
 	// Status returns the status of this node.
 	Status func() *peerv1.StatusResponse
+	// Binds reports whether the limits in a status apply to the writes of a shard.
+	Binds func(r peers.NodeStatus, shard uint64) bool
 	// Create creates a namespace.
 	Create func(context.Context, string, api.NamespaceOptions) (*logv1.Namespace, error)
 	// Recovery configures the staging of a namespace.

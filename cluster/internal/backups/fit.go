@@ -3,6 +3,8 @@ package backups
 import (
 	"context"
 	"io"
+	"slices"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/peers"
@@ -28,24 +30,19 @@ func (o *Options) refreshPeers(ctx context.Context, shard uint64) {
 	}
 }
 
-// fitShard checks all running nodes of a shard.
+// fitShard checks the nodes whose limits apply to a shard.
 func (o *Options) fitShard(shard uint64, added size) error {
-	nodes := []*peerv1.StatusResponse{o.Status()}
-	for _, r := range o.Peers.Reports() {
-		if r.Current(peers.ReportLasts) {
-			nodes = append(nodes, r.Status)
-		}
-	}
-	for _, node := range nodes {
-		if err := added.fit(node); err != nil && o.Catalog.Hosts(node.GetName(), shard) {
+	own := peers.NodeStatus{Node: o.Catalog.Identity().Name, Status: o.Status(), Asked: time.Now()}
+	for _, r := range slices.Concat(peers.Reports{own}, o.Peers.Reports()) {
+		if err := added.fit(r.Status, peers.DiskIn(r.Status, shard).SpareBytes != nil); err != nil && o.Binds(r, shard) {
 			return err
 		}
 	}
 	return nil
 }
 
-// fit returns an api.FitError unless a node keeps a margin to each of its limits.
-func (s size) fit(node *peerv1.StatusResponse) error {
+// fit returns an api.FitError unless a node keeps a margin to each of its limits. Its free space counts only with onDisk.
+func (s size) fit(node *peerv1.StatusResponse, onDisk bool) error {
 	disk, memory := peers.Totals(node)
 	below := func(limit, used int64) int64 { return limit - limit/16 - used }
 	for _, limit := range []struct {
@@ -60,7 +57,7 @@ func (s size) fit(node *peerv1.StatusResponse) error {
 			Resource: "the storage quota", Needed: s.disk, Available: below(node.GetQuotaBytes(), disk),
 			Remedy: "delete, compact and defragment data, or raise its --quota-backend-bytes",
 		}},
-		{node.FreeBytes != nil, api.FitError{
+		{onDisk, api.FitError{
 			Resource: "disk space", Needed: s.disk + min(s.disk, maxLogBytes), Available: spareBytes(node.GetFreeBytes(), node.GetMinFreeBytes()),
 			Remedy: "free disk space",
 		}},

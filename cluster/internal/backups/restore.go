@@ -34,7 +34,7 @@ func (b *Backups) RestoreNamespace(ctx context.Context, name string, bump int64,
 		ClusterID: b.opts.Catalog.Identity().ClusterID,
 		Admit: func(needs backup.Needs) error {
 			memory = store.HotMemory(needs.HotRecords, needs.HotBytes)
-			return cmp.Or(b.checkFormat(needs), size{memory: memory}.fit(b.opts.Status()))
+			return cmp.Or(b.checkFormat(needs), size{memory: memory}.fit(b.opts.Status(), false))
 		},
 	}, &spaceReader{&b.opts, in})
 	if err != nil {

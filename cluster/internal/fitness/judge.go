@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 )
 
@@ -53,8 +54,17 @@ type observation struct {
 	lowDisk bool
 	// noSnapshot is set if the disk cannot hold the snapshot that a replica needs.
 	noSnapshot bool
-	// spared is set if each of the node's shards has a quorum without it. With roomy, those also have ample disk space.
+	// shards has those of which it has a replica.
+	shards []support
+}
+
+// support is what the other voters of a shard can do without this node.
+type support struct {
+	shard uint64
+	// spared is set if they have a quorum. With roomy, that also has ample disk space.
 	spared, roomy bool
+	// crowded is set if some of them run, and none has ample disk space.
+	crowded bool
 }
 
 // verdict is the result of one step.
@@ -64,6 +74,8 @@ type verdict struct {
 	delay, cost time.Duration
 	// excused is set if the node steps aside when its disk is low.
 	excused bool
+	// neededIn has the shards that its disk limits nevertheless, and that it keeps replicating.
+	neededIn []uint64
 	// needed is set if one of its shards has no quorum without it.
 	needed bool
 	// asideSince is when the node stepped aside, if it is aside.
@@ -79,6 +91,7 @@ type judge struct {
 	// recovery is the number of steps for which the node must be fast again, and well the step since which it is well.
 	recovery, well int
 	lowDisk        bool
+	neededIn       []uint64
 	// freezes has the steps of the last two freezes, the earlier first; 0 is none.
 	freezes [2]int
 }
@@ -111,11 +124,11 @@ func (j *judge) next(o observation) (v verdict) {
 		return other.cost
 	})))
 	// The replicas of idle shards stay current without their disk, but would fail at the next write.
-	j.stale.set(o.stale || j.slow.on && o.spared && o.write >= hung, staleSteps, staleSteps)
+	v.needed = slices.ContainsFunc(o.shards, func(s support) bool { return !s.spared })
+	j.stale.set(o.stale || j.slow.on && !v.needed && o.write >= hung, staleSteps, staleSteps)
 
-	// A node that has dropped entries may lack the disk space for them, so it stays aside while the others can do without it.
-	v.excused, v.needed = o.roomy || j.lowDisk && o.spared, !o.spared
-	switch j.lowDisk = o.lowDisk && v.excused; {
+	v.excused, v.neededIn = j.excuse(o.shards)
+	switch j.lowDisk, j.neededIn = o.lowDisk && v.excused, v.neededIn; {
 	case j.lowDisk, j.stale.on && o.noSnapshot:
 		v.condition = condition.LowDisk
 	case j.stale.on:
@@ -124,6 +137,22 @@ func (j *judge) next(o observation) (v verdict) {
 		v.condition = j.cause
 	}
 	return v
+}
+
+// excuse reports whether the cluster can do without this node's disk, and in which shards it cannot. The system shard has all
+// voters, so it decides the former, unless the disks of a shard fill together.
+func (j *judge) excuse(shards []support) (excused bool, neededIn []uint64) {
+	for _, s := range shards {
+		// A node that has dropped entries may lack the disk space for them, so it stays aside while the others can do without it.
+		if s.roomy || s.spared && j.lowDisk && !slices.Contains(j.neededIn, s.shard) {
+			continue
+		}
+		if s.shard == api.SystemShard || s.crowded && !j.lowDisk {
+			return false, nil
+		}
+		neededIn = append(neededIn, s.shard)
+	}
+	return true, neededIn
 }
 
 func (j *judge) judgeSpeed(cause condition.Condition, slow bool) {

@@ -2,12 +2,14 @@ package fitness
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/catalog"
 	"github.com/conclavehq/conclave/cluster/internal/diskspace"
 	"github.com/conclavehq/conclave/cluster/internal/leadership"
@@ -71,7 +73,7 @@ func (m *Monitor) Run(ctx context.Context) {
 			m.reads.begin(ctx, &work, m.opts.Replicas.All())
 		}
 		handovers.next(ctx, v)
-		intake.next(m.opts.Replicas, m.opts.Disk(), v, m.anyStale())
+		intake.next(m.opts.Replicas, m.opts.Disk(), v, m.Stale)
 	}
 }
 
@@ -88,13 +90,26 @@ func (m *Monitor) log(before condition.Condition, v verdict) {
 	}
 }
 
-// Disk returns the state of this node's disk as far as it limits the cluster's writes. A disk without ample
+// DiskIn returns the state of this node's disk as far as it limits the writes of a shard. A disk without ample
 // space limits nothing if the node can step aside, since a quorum with ample space then sets the limits.
 // It takes no lock.
-func (m *Monitor) Disk() *diskspace.Measurement {
-	disk := m.opts.Disk()
-	if (disk.LowOnDisk || disk.Free < ampleFactor*disk.Least) && m.verdict.Load().excused {
+func (m *Monitor) DiskIn(shard uint64) *diskspace.Measurement {
+	disk, v := m.opts.Disk(), m.verdict.Load()
+	if cramped(disk) && v.excused && !slices.Contains(v.neededIn, shard) {
 		return disk.QuotaOnly()
 	}
 	return disk
+}
+
+// Disk is DiskIn for the shard that the disk limits most.
+func (m *Monitor) Disk() *diskspace.Measurement {
+	if len(m.verdict.Load().neededIn) > 0 {
+		return m.opts.Disk()
+	}
+	return m.DiskIn(api.SystemShard)
+}
+
+// cramped reports whether a disk lacks ample space.
+func cramped(disk *diskspace.Measurement) bool {
+	return disk.LowOnDisk || disk.Free < ampleFactor*disk.Least
 }

@@ -1,7 +1,6 @@
 package fitness
 
 import (
-	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
@@ -26,13 +25,13 @@ func (m *Monitor) observe(late time.Duration) observation {
 	self, voters := m.opts.Catalog.Identity().Name, m.opts.Catalog.Voters()
 	o := observation{
 		write: m.opts.Replicas.LogWriteTime(), late: late, quorum: len(voters)/2 + 1,
-		learner: catalog.IsLearner(m.opts.Catalog.Node(self)), lowDisk: m.opts.Disk().LowOnDisk, spared: true, roomy: true,
+		learner: catalog.IsLearner(m.opts.Catalog.Node(self)), lowDisk: m.opts.Disk().LowOnDisk,
 		noSnapshot: m.opts.MissingForSnapshot() > 0,
 	}
 	reports := m.present()
 	for _, name := range voters {
 		status, peer := reports[name], m.opts.Peers.Get(name)
-		if status == nil || peer == nil {
+		if !api.Counts(status) || peer == nil {
 			continue
 		}
 		// Each node sends on connections of its own, and a proxy can delay those of one side only.
@@ -44,17 +43,19 @@ func (m *Monitor) observe(late time.Duration) observation {
 	for _, r := range m.opts.Replicas.All() {
 		working, quorum := m.working(r.Shard(), reports, false)
 		o.stale = o.stale || len(working) >= quorum && m.Stale(r.Shard())
-		o.spared = o.spared && len(working) >= quorum
-		o.roomy = o.roomy && len(slices.DeleteFunc(working, cramped)) >= quorum
+		running, _ := m.working(r.Shard(), reports, true)
+		o.shards = append(o.shards, support{
+			shard: r.Shard(), spared: len(working) >= quorum, roomy: countRoomy(working) >= quorum, crowded: len(running) > 0 && countRoomy(running) == 0,
+		})
 	}
 	return o
 }
 
-// present returns the current reports of the other nodes that are not aside.
+// present returns the current reports of the other nodes.
 func (m *Monitor) present() map[string]*peerv1.StatusResponse {
 	reports := make(map[string]*peerv1.StatusResponse)
 	for _, r := range m.opts.Peers.Reports() {
-		if r.Node != m.opts.Catalog.Identity().Name && r.Current(reportLasts) && api.Counts(r.Status) {
+		if r.Node != m.opts.Catalog.Identity().Name && r.Current(reportLasts) {
 			reports[r.Node] = r.Status
 		}
 	}
@@ -71,16 +72,21 @@ func (m *Monitor) working(shard uint64, reports map[string]*peerv1.StatusRespons
 		}
 		voters++
 		status := reports[r.GetNode()]
-		if api.CountsIn(status, shard) || mayBeStale && peers.ShardOf(status, shard) != nil {
+		if api.CountsIn(status, shard) || mayBeStale && api.Counts(status) && peers.ShardOf(status, shard) != nil {
 			working = append(working, status)
 		}
 	}
 	return working, voters/2 + 1
 }
 
-// cramped reports whether a node's disk lacks ample space.
-func cramped(status *peerv1.StatusResponse) bool {
-	return status.FreeBytes != nil && status.GetFreeBytes() < ampleFactor*status.GetMinFreeBytes() || status.GetReserveUsed()
+// countRoomy returns how many of the nodes have ample disk space.
+func countRoomy(nodes []*peerv1.StatusResponse) (count int) {
+	for _, node := range nodes {
+		if api.Counts(node) && !node.GetReserveUsed() && (node.FreeBytes == nil || node.GetFreeBytes() >= ampleFactor*node.GetMinFreeBytes()) {
+			count++
+		}
+	}
+	return count
 }
 
 // Report returns this node's fitness for the other nodes.
@@ -95,9 +101,14 @@ func (m *Monitor) Report() *peerv1.Fitness {
 	if v.condition.Aside() {
 		report.AsideMs = max(1, time.Since(v.asideSince).Milliseconds())
 	}
-	if v.condition == condition.LowDisk {
-		disk := m.opts.Disk()
-		report.LowDir, report.MissingBytes = disk.LowDir, max(disk.Missing(m.largestState()), m.opts.MissingForSnapshot())
+	disk, forSnapshot := m.opts.Disk(), m.opts.MissingForSnapshot()
+	if v.condition == condition.LowDisk || forSnapshot > 0 || (disk.LowOnDisk || disk.Least > 0 && disk.Free < disk.Least+mostUnflushed) && m.anyStale() {
+		report.LowDir, report.MissingBytes = disk.LowDir, max(disk.Missing(m.largestState()), forSnapshot)
+	}
+	if len(v.neededIn) > 0 && cramped(disk) && v.condition != condition.Stale {
+		report.NeededIn = &peerv1.NeededIn{
+			ShardIds: v.neededIn, NoSpace: disk.Short, NearNoSpace: disk.Near, ResultsAtLimit: disk.ResultsAtLimit, SpareBytes: disk.Spare,
+		}
 	}
 	if lag, known := m.Lag(); known {
 		report.LagUs = new(lag.Microseconds())

@@ -29,6 +29,8 @@ func (g *Governor) view(table *catalog.Table) planner.View {
 	for i, record := range records {
 		r := reporter{Node: &view.Nodes[i]}
 		*r.Node, r.status = g.node(record)
+		_, silent := g.Locator.Report(r.Name)
+		r.responds = silent == 0 || r.Name == g.self
 		nodes[record.GetName()] = r
 	}
 	// Leaders move in this order. The first data shard, which has the default namespace, is the last.
@@ -49,6 +51,8 @@ func (g *Governor) view(table *catalog.Table) planner.View {
 type reporter struct {
 	*planner.Node
 	status *peerv1.StatusResponse
+	// responds is set if that is current, even if the node is aside.
+	responds bool
 }
 
 // node returns a node for the planner, and its last status.
@@ -89,6 +93,7 @@ func (g *Governor) shard(row *logv1.Shard, nodes map[string]reporter) planner.Sh
 			ID: r.GetId(), Node: r.GetNode(), Role: roles[r.GetRole()], Replaces: r.GetReplaces(),
 			Lost:        g.Catalog.Node(r.GetNode()).GetGeneration() != r.GetGeneration(),
 			Quarantined: peers.Quarantined(nodes[r.GetNode()].status, shard.ID),
+			Needed:      nodes[r.GetNode()].responds && api.NeededIn(nodes[r.GetNode()].status, shard.ID),
 		})
 		// The last size on a dead node would block a repair even after the shard has shrunk.
 		if n, ok := nodes[r.GetNode()]; ok && (n.Silent == 0 || shard.Leader == "") {

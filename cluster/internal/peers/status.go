@@ -116,6 +116,18 @@ func (p *Pool) Progress(shard uint64) map[string]uint64 {
 	return applied
 }
 
+// SpaceToCatchUp returns the free disk space per replica of each node that is stale in a shard, or low on disk space.
+func (p *Pool) SpaceToCatchUp(shard uint64) map[string]int64 {
+	space := make(map[string]int64)
+	for _, r := range p.Reports() {
+		node := r.Status
+		if s := ShardOf(node, shard); s != nil && r.Current(ReportLasts) && node.FreeBytes != nil && (s.GetStale() || node.GetFreeBytes() < node.GetMinFreeBytes()) {
+			space[r.Node] = node.GetFreeBytes() / int64(len(node.GetShards()))
+		}
+	}
+	return space
+}
+
 // ShardOf returns a node's status of a shard, nil if it has no replica.
 func ShardOf(node *peerv1.StatusResponse, shard uint64) *peerv1.ShardStatus {
 	if i := slices.IndexFunc(node.GetShards(), func(s *peerv1.ShardStatus) bool { return s.GetShardId() == shard }); i >= 0 {
@@ -130,6 +142,21 @@ func Totals(node *peerv1.StatusResponse) (bytes, memoryBytes int64) {
 		bytes, memoryBytes = bytes+s.GetStateBytes(), memoryBytes+s.GetMemoryBytes()
 	}
 	return bytes, memoryBytes
+}
+
+// DiskLimits is how a node's disk and quota limit the writes of a shard. The fields are those of its status.
+type DiskLimits struct {
+	NoSpace, NearNoSpace, ResultsAtLimit bool
+	// SpareBytes is nil if its free space does not limit the shard.
+	SpareBytes *int64
+}
+
+// DiskIn returns the limits that a node reports for a shard.
+func DiskIn(node *peerv1.StatusResponse, shard uint64) DiskLimits {
+	if in := node.GetFitness().GetNeededIn(); api.NeededIn(node, shard) {
+		return DiskLimits{in.NoSpace, in.NearNoSpace, in.ResultsAtLimit, in.SpareBytes}
+	}
+	return DiskLimits{node.NoSpace, node.NearNoSpace, node.ResultsAtLimit, node.SpareBytes}
 }
 
 // Condition returns the condition that a node reports.

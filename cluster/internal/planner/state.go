@@ -116,7 +116,9 @@ func (s *shard) count() {
 // available reports whether the node can get a replica now, if it has room.
 func (n *node) available() bool { return n.Eligible && n.Silent == 0 }
 
-func (r *replica) responds() bool { return !r.Lost && !r.Quarantined && r.node.Silent == 0 }
+func (r *replica) responds() bool {
+	return !r.Lost && !r.Quarantined && (r.node.Silent == 0 || r.Needed)
+}
 
 func (r *replica) leads() bool { return r.shard.Leader == r.Node }
 

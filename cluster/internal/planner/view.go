@@ -64,6 +64,8 @@ type Replica struct {
 	Lost bool
 	// Quarantined is set while its node rebuilds it.
 	Quarantined bool
+	// Needed is set if it replicates although its node is aside.
+	Needed bool
 }
 
 // Shard is a shard with its replicas.

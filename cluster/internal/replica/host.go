@@ -49,6 +49,8 @@ type Options struct {
 	Progress func(shard uint64) map[string]uint64
 	// Aside reports whether a reachable node has stepped aside.
 	Aside func(node string) bool
+	// SpaceToCatchUp returns the disk space that each replica of a shard has, by node, if it may be behind.
+	SpaceToCatchUp func(shard uint64) map[string]int64
 	// Tolerate makes a replica with a damaged file start degraded instead of quarantined, if its state opens.
 	Tolerate bool
 	// Fatal is called if a quarantine cannot be recorded.
@@ -169,7 +171,10 @@ func (h *Host) Run(ctx context.Context) {
 		r.work(ctx)
 	}
 	h.changing.Unlock()
-	h.keepLogBudget(ctx)
+	var cutting sync.WaitGroup
+	cutting.Go(func() { h.keepLogBudget(ctx) })
+	cutting.Go(func() { h.cutForFullNodes(ctx) })
+	cutting.Wait()
 	<-ctx.Done()
 	h.changing.Lock()
 	defer h.changing.Unlock()

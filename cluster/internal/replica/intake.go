@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"sync/atomic"
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
@@ -9,25 +10,40 @@ import (
 // intake limits what the replicas accept from other nodes, so that their logs do not fill the disk. Raft
 // sends again what was not accepted. The zero value has no limit.
 type intake struct {
-	closed, limited atomic.Bool
+	// only has the shards that still get messages; nil is all.
+	only    atomic.Pointer[[]uint64]
+	limited atomic.Bool
 	// left is how many bytes of entries are still accepted while limited is set. The last entry can overdraw it.
 	left atomic.Int64
+	// taken is how many were accepted since the last call of LimitEntries.
+	taken atomic.Int64
 }
 
-// DropMessages makes the replicas ignore all Raft messages of other nodes. A leader then sends only heartbeats.
-func (h *Host) DropMessages(drop bool) { h.intake.closed.Store(drop) }
+// DropMessages makes the replicas ignore all Raft messages of other nodes, except in some shards. A leader then sends only heartbeats.
+func (h *Host) DropMessages(drop bool, except []uint64) {
+	if drop {
+		h.intake.only.Store(&except)
+	} else {
+		h.intake.only.Store(nil)
+	}
+}
 
 // LimitEntries makes the replicas accept some more bytes of entries, less what they have overdrawn, or any amount if limited is false.
-func (h *Host) LimitEntries(limited bool, bytes int64) {
+// It returns how many they have accepted under the previous limit.
+func (h *Host) LimitEntries(limited bool, bytes int64) (taken int64) {
 	h.intake.left.Store(min(h.intake.left.Load(), 0) + bytes)
 	h.intake.limited.Store(limited)
+	return h.intake.taken.Swap(0)
 }
 
 // admit removes the entries beyond the limit from a batch, and reports whether to deliver it. Any prefix of a
 // message's entries is a valid message.
-func (in *intake) admit(batch pb.MessageBatch) bool {
-	if in.closed.Load() {
-		return false
+func (in *intake) admit(batch *pb.MessageBatch) bool {
+	if only := in.only.Load(); only != nil {
+		batch.Requests = slices.DeleteFunc(batch.Requests, func(m pb.Message) bool { return !slices.Contains(*only, m.ShardID) })
+		if len(batch.Requests) == 0 {
+			return false
+		}
 	}
 	for i := 0; in.limited.Load() && i < len(batch.Requests); i++ {
 		m := &batch.Requests[i]
@@ -36,6 +52,7 @@ func (in *intake) admit(batch pb.MessageBatch) bool {
 				m.Entries = m.Entries[:j]
 			} else {
 				in.left.Add(-int64(len(m.Entries[j].Cmd)))
+				in.taken.Add(int64(len(m.Entries[j].Cmd)))
 			}
 		}
 	}

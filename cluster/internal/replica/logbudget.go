@@ -55,10 +55,10 @@ func cutLongestLogs(ctx context.Context, all []*Replica, budget int64) {
 	var cuts []logCut
 	excess, step, keep := -budget, budget/budgetSteps, budget/int64(2*len(all))
 	for _, r := range all {
-		if !r.machine.isOpen() || r.Closed() || r.Quarantined() != nil || r.retainsLog() {
+		if !r.mayCutLog() {
 			continue
 		}
-		r.measureInherited.Do(func() { r.keeper.prepend(r.inheritedSizes(ctx, step)) })
+		r.includeInherited(ctx, step)
 		excess += r.keeper.measure(r.FirstLogIndex(), r.appliedSize(), step)
 		cuts = append(cuts, logCut{replica: r})
 	}
@@ -75,6 +75,17 @@ func cutLongestLogs(ctx context.Context, all []*Replica, budget int64) {
 		if excess > 0 && cut.frees >= keep/2 && cut.apply(ctx) {
 			excess -= cut.frees
 		}
+	}
+}
+
+func (r *Replica) mayCutLog() bool {
+	return r.machine.isOpen() && !r.Closed() && r.Quarantined() == nil && !r.retainsLog()
+}
+
+// includeInherited tells the keeper the sizes of the entries that earlier processes applied, if any are left.
+func (r *Replica) includeInherited(ctx context.Context, step int64) {
+	if r.FirstLogIndex() <= r.machine.openIndex+1 {
+		r.measureInherited.Do(func() { r.keeper.prepend(r.inheritedSizes(ctx, step)) })
 	}
 }
 

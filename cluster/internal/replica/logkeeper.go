@@ -6,6 +6,10 @@ import "sync"
 // that are behind.
 const alwaysKept = 64 << 20
 
+// A replica that catches up needs disk space for replayFactor times the entries, or snapshotFactor times a snapshot.
+// An entry is in the log and in the state, and both are rewritten.
+const replayFactor, snapshotFactor = 4, 2
+
 // logKeeper decides how much of a shard's Raft log stays when the state has it.
 //
 // The last overhead entries always stay for replicas that need them. If none does, large ones go
@@ -103,6 +107,29 @@ func (k *logKeeper) shorten(first uint64, applied logSize, keep, limit int64, fo
 	}
 	// Dragonboat only removes entries before the last applied one.
 	return min(to, applied.index-1), k.sizeLocked(to) - k.sizeLocked(first)
+}
+
+// forceSnapshot returns the last entry to remove so that Raft sends a snapshot to each replica whose space cannot hold the
+// entries that it lacks, if a snapshot takes less. It returns 0 if there is no such replica. It must follow measure.
+func (k *logKeeper) forceSnapshot(first uint64, applied logSize, snapshot int64, followers map[string]uint64, space map[string]int64) uint64 {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	// Dragonboat only removes entries before the last applied one.
+	to, behind := max(applied.index, 1)-1, applied.index
+	for node, index := range followers {
+		free, limited := space[node]
+		switch {
+		case index+1 < first: // it gets a snapshot anyway
+		case limited && replayFactor*(applied.bytes-k.sizeLocked(index)) > max(free, snapshotFactor*snapshot):
+			behind = min(behind, index)
+		default:
+			to = min(to, index)
+		}
+	}
+	if to <= behind {
+		return 0
+	}
+	return to
 }
 
 // recordLocked records the size of a log that begins at first.

@@ -73,6 +73,31 @@ func TestShortenedLog(t *testing.T) {
 	}
 }
 
+// A replica gets a snapshot if its disk cannot hold the entries that it lacks, and the snapshot is smaller.
+func TestSnapshotForAFullNode(t *testing.T) {
+	const first = 101
+	applied := logSize{index: 200, bytes: 100 << 20} // 1 MiB per entry
+	for name, c := range map[string]struct {
+		replica, want uint64
+		free, state   int64
+	}{
+		"the entries do not fit":  {replica: 150, free: 100 << 20, want: 190},
+		"they fit":                {replica: 180, free: 100 << 20},
+		"the snapshot is larger":  {replica: 150, free: 100 << 20, state: 1 << 30},
+		"it needs one already":    {replica: 50, free: 100 << 20},
+		"it is current, and full": {replica: 200},
+	} {
+		var k logKeeper
+		for i := range int64(101) {
+			k.measure(first, logSize{index: uint64(100 + i), bytes: i << 20}, 0)
+		}
+		followers := map[string]uint64{"full": c.replica, "well": 190}
+		if to := k.forceSnapshot(first, applied, c.state, followers, map[string]int64{"full": c.free}); to != c.want {
+			t.Errorf("%s: cut to %d, want %d", name, to, c.want)
+		}
+	}
+}
+
 func follower(applied uint64, dead bool) map[string]uint64 {
 	if dead {
 		return nil

@@ -24,7 +24,7 @@ func (f hostTransports) Create(c config.NodeHostConfig, onBatch raftio.MessageHa
 	f.host.onBatch = onBatch
 	receive := func(batch pb.MessageBatch) {
 		f.host.limitBacklogs(&batch, int64(c.MaxReceiveQueueSize))
-		if f.host.intake.admit(batch) {
+		if f.host.intake.admit(&batch) {
 			onBatch(batch)
 		}
 	}

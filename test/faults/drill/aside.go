@@ -1,8 +1,10 @@
 package drill
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -47,6 +49,23 @@ func (s *site) commonCommands() []command {
 		}},
 		{"namespace create, set and delete", func(ctx context.Context, c *conclave.Client, _, _ *rig.Node) error {
 			return s.useNamespace(ctx, c, conclave.NamespaceOptions{})
+		}},
+		{"snapshot restore", func(ctx context.Context, c *conclave.Client, _, other *rig.Node) error {
+			name, file := fmt.Sprint("ns", s.rand.Uint32()), s.backup(c, conclave.BackupOptions{})
+			if _, err := s.at(other, conclave.WithNamespace(name)).RestoreNamespace(ctx, bytes.NewReader(file), defaultBump); err != nil {
+				return err
+			}
+			must(c.ProtectNamespace(ctx, name, false))
+			return c.DeleteNamespace(ctx, name)
+		}},
+		{"endpoint hash", func(ctx context.Context, c *conclave.Client, _, _ *rig.Node) error {
+			ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+			defer cancel()
+			began := time.Now()
+			if err := errOf(c.CompareHashes(ctx)); err != nil || time.Since(began) < 15*time.Second {
+				return err
+			}
+			return context.DeadlineExceeded
 		}},
 	}
 }
@@ -184,4 +203,54 @@ func returnOfFullNode(s *site) {
 	s.Accepted("N1", "a read after a second failure", errOf(via.Get(s.ctx, "k")))
 	s.OK(full.Disk().Free())
 	s.start(others[1])
+}
+
+// fullNodeInPlacedShards fails two nodes of a shard: one is full, and the other stops or is full too. Only
+// the shards that they share may reject writes, and those keep their quorum.
+func fullNodeInPlacedShards(s *site) {
+	for _, n := range s.Nodes() {
+		n.SetFlag("--min-free-space", fullMinimum)
+	}
+	blue, shard := s.place()
+	names := map[uint64]string{shard: "blue"}
+	for i := range 5 {
+		name := fmt.Sprint("ns", i)
+		names[must(s.root.CreateNamespaceWith(s.ctx, name, conclave.NamespaceOptions{OwnShard: true})).Shard] = name
+	}
+	s.OK(s.Settled(s.ctx))
+	for _, id := range slices.Sorted(maps.Keys(names)) {
+		must(s.dial(conclave.WithNamespace(names[id])).Put(s.ctx, "k", ""))
+	}
+	hosts := must(s.Hosts(s.ctx, shard))
+	full := oneOf(s, hosts...)
+	second := oneOf(s, slices.DeleteFunc(hosts, func(n *rig.Node) bool { return n == full })...)
+	via := oneOf(s, s.except(full, second)...)
+	s.root = s.at(via)
+	hold := s.hold(blue, time.Minute)
+	check := func(fault string) {
+		s.sleep(2 * givesWayWithin)
+		for _, id := range slices.Sorted(maps.Keys(names)) {
+			c, hosts := s.at(via, conclave.WithNamespace(names[id])), must(s.Hosts(s.ctx, id))
+			if err := errOf(c.Put(s.ctx, "k", "")); slices.Contains(hosts, full) && slices.Contains(hosts, second) {
+				s.Rejected("S5", "a put in a shard that needs a full node, beside "+fault, err, conclave.ErrNoSpace)
+				s.Accepted("N1", "a read in that shard", errOf(c.Get(s.ctx, "k")))
+			} else {
+				s.Accepted("N1", "a put in a shard that needs no full node, beside "+fault, err)
+			}
+		}
+		s.Accepted("N1", "a new namespace beside "+fault, s.useNamespace(s.ctx, s.root, conclave.NamespaceOptions{OwnShard: true}))
+	}
+	full.Disk().(rig.SimulatedDisk).Crowd()
+	s.sleep(givesWayWithin)
+	s.crash(second)
+	check("a stopped one")
+	s.start(second)
+	s.sleep(givesWayWithin)
+	second.Disk().(rig.SimulatedDisk).Crowd()
+	check("another full one")
+	s.OK(full.Disk().Free())
+	s.OK(second.Disk().Free())
+	s.sleep(givesWayWithin) // Healthy would also wait for the shard that was just dropped
+	s.OK(s.Healthy(s.ctx))
+	s.Accepted("N1", "a write under a hold from before the faults", s.tryGuard(blue, hold))
 }

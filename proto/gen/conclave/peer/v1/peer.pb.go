@@ -194,7 +194,7 @@ func (x OpenPorts_Policy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OpenPorts_Policy.Descriptor instead.
 func (OpenPorts_Policy) EnumDescriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{24, 0}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{25, 0}
 }
 
 type PollRequest struct {
@@ -1498,9 +1498,12 @@ type Fitness struct {
 	LagUs *int64 `protobuf:"varint,5,opt,name=lag_us,json=lagUs,proto3,oneof" json:"lag_us,omitempty"`
 	// How long the node has been aside.
 	AsideMs int64 `protobuf:"varint,6,opt,name=aside_ms,json=asideMs,proto3" json:"aside_ms,omitempty"`
-	// With the condition low_disk: a directory on the disk that is short, and how many more bytes it needs to return.
-	LowDir        string `protobuf:"bytes,7,opt,name=low_dir,json=lowDir,proto3" json:"low_dir,omitempty"`
-	MissingBytes  int64  `protobuf:"varint,8,opt,name=missing_bytes,json=missingBytes,proto3" json:"missing_bytes,omitempty"`
+	// If the node is aside for its disk, or lacks the space to catch up: a directory on the disk that is short, and how many
+	// more bytes it needs.
+	LowDir       string `protobuf:"bytes,7,opt,name=low_dir,json=lowDir,proto3" json:"low_dir,omitempty"`
+	MissingBytes int64  `protobuf:"varint,8,opt,name=missing_bytes,json=missingBytes,proto3" json:"missing_bytes,omitempty"`
+	// Set if the others can do without a node that is short of disk space, except in some shards. Absent in 0.6.0.
+	NeededIn      *NeededIn `protobuf:"bytes,9,opt,name=needed_in,json=neededIn,proto3" json:"needed_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1591,6 +1594,91 @@ func (x *Fitness) GetMissingBytes() int64 {
 	return 0
 }
 
+func (x *Fitness) GetNeededIn() *NeededIn {
+	if x != nil {
+		return x.NeededIn
+	}
+	return nil
+}
+
+// NeededIn lists the shards in which a node counts even while it is aside. In those, its other fields replace the
+// fields of StatusResponse that have the same names.
+type NeededIn struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	ShardIds       []uint64               `protobuf:"varint,1,rep,packed,name=shard_ids,json=shardIds,proto3" json:"shard_ids,omitempty"`
+	NoSpace        bool                   `protobuf:"varint,2,opt,name=no_space,json=noSpace,proto3" json:"no_space,omitempty"`
+	NearNoSpace    bool                   `protobuf:"varint,3,opt,name=near_no_space,json=nearNoSpace,proto3" json:"near_no_space,omitempty"`
+	ResultsAtLimit bool                   `protobuf:"varint,4,opt,name=results_at_limit,json=resultsAtLimit,proto3" json:"results_at_limit,omitempty"`
+	SpareBytes     *int64                 `protobuf:"varint,5,opt,name=spare_bytes,json=spareBytes,proto3,oneof" json:"spare_bytes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *NeededIn) Reset() {
+	*x = NeededIn{}
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NeededIn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NeededIn) ProtoMessage() {}
+
+func (x *NeededIn) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NeededIn.ProtoReflect.Descriptor instead.
+func (*NeededIn) Descriptor() ([]byte, []int) {
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *NeededIn) GetShardIds() []uint64 {
+	if x != nil {
+		return x.ShardIds
+	}
+	return nil
+}
+
+func (x *NeededIn) GetNoSpace() bool {
+	if x != nil {
+		return x.NoSpace
+	}
+	return false
+}
+
+func (x *NeededIn) GetNearNoSpace() bool {
+	if x != nil {
+		return x.NearNoSpace
+	}
+	return false
+}
+
+func (x *NeededIn) GetResultsAtLimit() bool {
+	if x != nil {
+		return x.ResultsAtLimit
+	}
+	return false
+}
+
+func (x *NeededIn) GetSpareBytes() int64 {
+	if x != nil && x.SpareBytes != nil {
+		return *x.SpareBytes
+	}
+	return 0
+}
+
 // MemoryUse is the memory that one kind of record takes in one namespace.
 type MemoryUse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -1606,7 +1694,7 @@ type MemoryUse struct {
 
 func (x *MemoryUse) Reset() {
 	*x = MemoryUse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1618,7 +1706,7 @@ func (x *MemoryUse) String() string {
 func (*MemoryUse) ProtoMessage() {}
 
 func (x *MemoryUse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1631,7 +1719,7 @@ func (x *MemoryUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUse.ProtoReflect.Descriptor instead.
 func (*MemoryUse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MemoryUse) GetNamespaceId() uint32 {
@@ -1677,7 +1765,7 @@ type ClientCertificate struct {
 
 func (x *ClientCertificate) Reset() {
 	*x = ClientCertificate{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1689,7 +1777,7 @@ func (x *ClientCertificate) String() string {
 func (*ClientCertificate) ProtoMessage() {}
 
 func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1702,7 +1790,7 @@ func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientCertificate.ProtoReflect.Descriptor instead.
 func (*ClientCertificate) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ClientCertificate) GetUser() string {
@@ -1745,7 +1833,7 @@ type Clocks struct {
 
 func (x *Clocks) Reset() {
 	*x = Clocks{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1757,7 +1845,7 @@ func (x *Clocks) String() string {
 func (*Clocks) ProtoMessage() {}
 
 func (x *Clocks) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1770,7 +1858,7 @@ func (x *Clocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Clocks.ProtoReflect.Descriptor instead.
 func (*Clocks) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Clocks) GetSystemUs() int64 {
@@ -1804,7 +1892,7 @@ type Damage struct {
 
 func (x *Damage) Reset() {
 	*x = Damage{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1816,7 +1904,7 @@ func (x *Damage) String() string {
 func (*Damage) ProtoMessage() {}
 
 func (x *Damage) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1829,7 +1917,7 @@ func (x *Damage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damage.ProtoReflect.Descriptor instead.
 func (*Damage) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Damage) GetNode() string {
@@ -1873,7 +1961,7 @@ type QuotaAlarm struct {
 
 func (x *QuotaAlarm) Reset() {
 	*x = QuotaAlarm{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1885,7 +1973,7 @@ func (x *QuotaAlarm) String() string {
 func (*QuotaAlarm) ProtoMessage() {}
 
 func (x *QuotaAlarm) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1898,7 +1986,7 @@ func (x *QuotaAlarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAlarm.ProtoReflect.Descriptor instead.
 func (*QuotaAlarm) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *QuotaAlarm) GetNamespaceId() uint32 {
@@ -1937,7 +2025,7 @@ type Binary struct {
 
 func (x *Binary) Reset() {
 	*x = Binary{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1949,7 +2037,7 @@ func (x *Binary) String() string {
 func (*Binary) ProtoMessage() {}
 
 func (x *Binary) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1962,7 +2050,7 @@ func (x *Binary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Binary.ProtoReflect.Descriptor instead.
 func (*Binary) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Binary) GetFormat() uint32 {
@@ -2008,7 +2096,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2020,7 +2108,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2033,7 +2121,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ShardStatus) GetShardId() uint64 {
@@ -2118,7 +2206,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2130,7 +2218,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2143,7 +2231,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TransferLeaderRequest) GetShardId() uint64 {
@@ -2175,7 +2263,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2187,7 +2275,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2200,7 +2288,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 // OpenPorts has the ports of a node that other machines can reach without a certificate.
@@ -2218,7 +2306,7 @@ type OpenPorts struct {
 
 func (x *OpenPorts) Reset() {
 	*x = OpenPorts{}
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2230,7 +2318,7 @@ func (x *OpenPorts) String() string {
 func (*OpenPorts) ProtoMessage() {}
 
 func (x *OpenPorts) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_conclave_peer_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2243,7 +2331,7 @@ func (x *OpenPorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenPorts.ProtoReflect.Descriptor instead.
 func (*OpenPorts) Descriptor() ([]byte, []int) {
-	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_conclave_peer_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *OpenPorts) GetPolicy() OpenPorts_Policy {
@@ -2423,7 +2511,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0e\n" +
 	"\f_spare_bytesB\r\n" +
 	"\v_free_bytesB\x11\n" +
-	"\x0f_last_backup_ms\"\xef\x02\n" +
+	"\x0f_last_backup_ms\"\xa8\x03\n" +
 	"\aFitness\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\tR\tcondition\x12\x19\n" +
 	"\bdelay_us\x18\x02 \x01(\x03R\adelayUs\x12\x17\n" +
@@ -2432,11 +2520,20 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x06lag_us\x18\x05 \x01(\x03H\x00R\x05lagUs\x88\x01\x01\x12\x19\n" +
 	"\baside_ms\x18\x06 \x01(\x03R\aasideMs\x12\x17\n" +
 	"\alow_dir\x18\a \x01(\tR\x06lowDir\x12#\n" +
-	"\rmissing_bytes\x18\b \x01(\x03R\fmissingBytes\x1a?\n" +
+	"\rmissing_bytes\x18\b \x01(\x03R\fmissingBytes\x127\n" +
+	"\tneeded_in\x18\t \x01(\v2\x1a.conclave.peer.v1.NeededInR\bneededIn\x1a?\n" +
 	"\x11RoundTripsUsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\t\n" +
-	"\a_lag_us\"v\n" +
+	"\a_lag_us\"\xc6\x01\n" +
+	"\bNeededIn\x12\x1b\n" +
+	"\tshard_ids\x18\x01 \x03(\x04R\bshardIds\x12\x19\n" +
+	"\bno_space\x18\x02 \x01(\bR\anoSpace\x12\"\n" +
+	"\rnear_no_space\x18\x03 \x01(\bR\vnearNoSpace\x12(\n" +
+	"\x10results_at_limit\x18\x04 \x01(\bR\x0eresultsAtLimit\x12$\n" +
+	"\vspare_bytes\x18\x05 \x01(\x03H\x00R\n" +
+	"spareBytes\x88\x01\x01B\x0e\n" +
+	"\f_spare_bytes\"v\n" +
 	"\tMemoryUse\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -2524,7 +2621,7 @@ func file_conclave_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_conclave_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(MemoryPressure)(0),            // 0: conclave.peer.v1.MemoryPressure
 	(Outcome_Status)(0),            // 1: conclave.peer.v1.Outcome.Status
@@ -2544,59 +2641,61 @@ var file_conclave_peer_v1_peer_proto_goTypes = []any{
 	(*StatusRequest)(nil),          // 15: conclave.peer.v1.StatusRequest
 	(*StatusResponse)(nil),         // 16: conclave.peer.v1.StatusResponse
 	(*Fitness)(nil),                // 17: conclave.peer.v1.Fitness
-	(*MemoryUse)(nil),              // 18: conclave.peer.v1.MemoryUse
-	(*ClientCertificate)(nil),      // 19: conclave.peer.v1.ClientCertificate
-	(*Clocks)(nil),                 // 20: conclave.peer.v1.Clocks
-	(*Damage)(nil),                 // 21: conclave.peer.v1.Damage
-	(*QuotaAlarm)(nil),             // 22: conclave.peer.v1.QuotaAlarm
-	(*Binary)(nil),                 // 23: conclave.peer.v1.Binary
-	(*ShardStatus)(nil),            // 24: conclave.peer.v1.ShardStatus
-	(*TransferLeaderRequest)(nil),  // 25: conclave.peer.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil), // 26: conclave.peer.v1.TransferLeaderResponse
-	(*OpenPorts)(nil),              // 27: conclave.peer.v1.OpenPorts
-	nil,                            // 28: conclave.peer.v1.StatusResponse.DiskReservesEntry
-	nil,                            // 29: conclave.peer.v1.StatusResponse.ConflictsEntry
-	nil,                            // 30: conclave.peer.v1.Fitness.RoundTripsUsEntry
+	(*NeededIn)(nil),               // 18: conclave.peer.v1.NeededIn
+	(*MemoryUse)(nil),              // 19: conclave.peer.v1.MemoryUse
+	(*ClientCertificate)(nil),      // 20: conclave.peer.v1.ClientCertificate
+	(*Clocks)(nil),                 // 21: conclave.peer.v1.Clocks
+	(*Damage)(nil),                 // 22: conclave.peer.v1.Damage
+	(*QuotaAlarm)(nil),             // 23: conclave.peer.v1.QuotaAlarm
+	(*Binary)(nil),                 // 24: conclave.peer.v1.Binary
+	(*ShardStatus)(nil),            // 25: conclave.peer.v1.ShardStatus
+	(*TransferLeaderRequest)(nil),  // 26: conclave.peer.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil), // 27: conclave.peer.v1.TransferLeaderResponse
+	(*OpenPorts)(nil),              // 28: conclave.peer.v1.OpenPorts
+	nil,                            // 29: conclave.peer.v1.StatusResponse.DiskReservesEntry
+	nil,                            // 30: conclave.peer.v1.StatusResponse.ConflictsEntry
+	nil,                            // 31: conclave.peer.v1.Fitness.RoundTripsUsEntry
 }
 var file_conclave_peer_v1_peer_proto_depIdxs = []int32{
 	5,  // 0: conclave.peer.v1.PollResponse.positions:type_name -> conclave.peer.v1.LogPosition
 	7,  // 1: conclave.peer.v1.ProposeRequest.proposals:type_name -> conclave.peer.v1.Proposal
 	9,  // 2: conclave.peer.v1.ProposeResponse.outcomes:type_name -> conclave.peer.v1.Outcome
 	1,  // 3: conclave.peer.v1.Outcome.status:type_name -> conclave.peer.v1.Outcome.Status
-	18, // 4: conclave.peer.v1.Outcome.most_memory:type_name -> conclave.peer.v1.MemoryUse
+	19, // 4: conclave.peer.v1.Outcome.most_memory:type_name -> conclave.peer.v1.MemoryUse
 	12, // 5: conclave.peer.v1.IdentifyResponse.nodes:type_name -> conclave.peer.v1.IdentifiedNode
 	12, // 6: conclave.peer.v1.IdentifyResponse.self:type_name -> conclave.peer.v1.IdentifiedNode
-	24, // 7: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
+	25, // 7: conclave.peer.v1.StatusResponse.shards:type_name -> conclave.peer.v1.ShardStatus
 	0,  // 8: conclave.peer.v1.StatusResponse.memory_pressure:type_name -> conclave.peer.v1.MemoryPressure
-	23, // 9: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
-	22, // 10: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
-	28, // 11: conclave.peer.v1.StatusResponse.disk_reserves:type_name -> conclave.peer.v1.StatusResponse.DiskReservesEntry
-	19, // 12: conclave.peer.v1.StatusResponse.client_certificates:type_name -> conclave.peer.v1.ClientCertificate
-	21, // 13: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
-	29, // 14: conclave.peer.v1.StatusResponse.conflicts:type_name -> conclave.peer.v1.StatusResponse.ConflictsEntry
-	20, // 15: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
-	18, // 16: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
+	24, // 9: conclave.peer.v1.StatusResponse.binary:type_name -> conclave.peer.v1.Binary
+	23, // 10: conclave.peer.v1.StatusResponse.quota_alarms:type_name -> conclave.peer.v1.QuotaAlarm
+	29, // 11: conclave.peer.v1.StatusResponse.disk_reserves:type_name -> conclave.peer.v1.StatusResponse.DiskReservesEntry
+	20, // 12: conclave.peer.v1.StatusResponse.client_certificates:type_name -> conclave.peer.v1.ClientCertificate
+	22, // 13: conclave.peer.v1.StatusResponse.damage:type_name -> conclave.peer.v1.Damage
+	30, // 14: conclave.peer.v1.StatusResponse.conflicts:type_name -> conclave.peer.v1.StatusResponse.ConflictsEntry
+	21, // 15: conclave.peer.v1.StatusResponse.clocks:type_name -> conclave.peer.v1.Clocks
+	19, // 16: conclave.peer.v1.StatusResponse.most_memory:type_name -> conclave.peer.v1.MemoryUse
 	17, // 17: conclave.peer.v1.StatusResponse.fitness:type_name -> conclave.peer.v1.Fitness
-	27, // 18: conclave.peer.v1.StatusResponse.open_ports:type_name -> conclave.peer.v1.OpenPorts
-	30, // 19: conclave.peer.v1.Fitness.round_trips_us:type_name -> conclave.peer.v1.Fitness.RoundTripsUsEntry
-	2,  // 20: conclave.peer.v1.OpenPorts.policy:type_name -> conclave.peer.v1.OpenPorts.Policy
-	6,  // 21: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
-	10, // 22: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
-	13, // 23: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
-	15, // 24: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
-	25, // 25: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
-	3,  // 26: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
-	8,  // 27: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
-	11, // 28: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
-	14, // 29: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
-	16, // 30: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
-	26, // 31: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
-	4,  // 32: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
-	27, // [27:33] is the sub-list for method output_type
-	21, // [21:27] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	28, // 18: conclave.peer.v1.StatusResponse.open_ports:type_name -> conclave.peer.v1.OpenPorts
+	31, // 19: conclave.peer.v1.Fitness.round_trips_us:type_name -> conclave.peer.v1.Fitness.RoundTripsUsEntry
+	18, // 20: conclave.peer.v1.Fitness.needed_in:type_name -> conclave.peer.v1.NeededIn
+	2,  // 21: conclave.peer.v1.OpenPorts.policy:type_name -> conclave.peer.v1.OpenPorts.Policy
+	6,  // 22: conclave.peer.v1.PeerService.Propose:input_type -> conclave.peer.v1.ProposeRequest
+	10, // 23: conclave.peer.v1.PeerService.Identify:input_type -> conclave.peer.v1.IdentifyRequest
+	13, // 24: conclave.peer.v1.PeerService.Hash:input_type -> conclave.peer.v1.HashRequest
+	15, // 25: conclave.peer.v1.PeerService.Status:input_type -> conclave.peer.v1.StatusRequest
+	26, // 26: conclave.peer.v1.PeerService.TransferLeader:input_type -> conclave.peer.v1.TransferLeaderRequest
+	3,  // 27: conclave.peer.v1.FailoverService.Poll:input_type -> conclave.peer.v1.PollRequest
+	8,  // 28: conclave.peer.v1.PeerService.Propose:output_type -> conclave.peer.v1.ProposeResponse
+	11, // 29: conclave.peer.v1.PeerService.Identify:output_type -> conclave.peer.v1.IdentifyResponse
+	14, // 30: conclave.peer.v1.PeerService.Hash:output_type -> conclave.peer.v1.HashResponse
+	16, // 31: conclave.peer.v1.PeerService.Status:output_type -> conclave.peer.v1.StatusResponse
+	27, // 32: conclave.peer.v1.PeerService.TransferLeader:output_type -> conclave.peer.v1.TransferLeaderResponse
+	4,  // 33: conclave.peer.v1.FailoverService.Poll:output_type -> conclave.peer.v1.PollResponse
+	28, // [28:34] is the sub-list for method output_type
+	22, // [22:28] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_conclave_peer_v1_peer_proto_init() }
@@ -2606,14 +2705,15 @@ func file_conclave_peer_v1_peer_proto_init() {
 	}
 	file_conclave_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{}
 	file_conclave_peer_v1_peer_proto_msgTypes[14].OneofWrappers = []any{}
-	file_conclave_peer_v1_peer_proto_msgTypes[20].OneofWrappers = []any{}
+	file_conclave_peer_v1_peer_proto_msgTypes[15].OneofWrappers = []any{}
+	file_conclave_peer_v1_peer_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_peer_v1_peer_proto_rawDesc), len(file_conclave_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
