@@ -118,7 +118,7 @@ func asideOfFive(s *site) {
 			return s.retry(func() error { return c.DropShard(s.ctx, added[0]) })
 		}},
 		{"shard move to the node", func(ctx context.Context, c *conclave.Client, failed, _ *rig.Node) error {
-			return c.MoveShard(ctx, shard, must(s.Hosts(ctx, shard))[0].Name(), failed.Name())
+			return c.MoveShard(ctx, shard, s.holders(shard)[0], failed.Name())
 		}},
 		{"member drain", func(ctx context.Context, c *conclave.Client, _, other *rig.Node) error {
 			if err := c.DrainMember(ctx, other.Name()); err != nil {
@@ -177,6 +177,18 @@ func (s *site) compareWithStopped(commands []command) {
 	}))
 }
 
+// holders names the nodes with a replica of a shard. Unlike Hosts, it does not ask the first node, which may have failed.
+func (s *site) holders(shard uint64) (names []string) {
+	for _, placed := range must(s.root.Placement(s.ctx)).Shards {
+		for _, r := range placed.Replicas {
+			if placed.Shard == shard {
+				names = append(names, r.Node)
+			}
+		}
+	}
+	return names
+}
+
 func (s *site) conditionOf(via *conclave.Client, n *rig.Node) string {
 	members := must(via.ClusterView(s.ctx)).Members
 	return members[slices.IndexFunc(members, func(m conclave.MemberView) bool { return m.Name == n.Name() })].Condition
@@ -230,8 +242,8 @@ func fullNodeInPlacedShards(s *site) {
 	check := func(fault string) {
 		s.sleep(2 * givesWayWithin)
 		for _, id := range slices.Sorted(maps.Keys(names)) {
-			c, hosts := s.at(via, conclave.WithNamespace(names[id])), must(s.Hosts(s.ctx, id))
-			if err := errOf(c.Put(s.ctx, "k", "")); slices.Contains(hosts, full) && slices.Contains(hosts, second) {
+			c, hosts := s.at(via, conclave.WithNamespace(names[id])), s.holders(id)
+			if err := errOf(c.Put(s.ctx, "k", "")); slices.Contains(hosts, full.Name()) && slices.Contains(hosts, second.Name()) {
 				s.Rejected("S5", "a put in a shard that needs a full node, beside "+fault, err, conclave.ErrNoSpace)
 				s.Accepted("N1", "a read in that shard", errOf(c.Get(s.ctx, "k")))
 			} else {
