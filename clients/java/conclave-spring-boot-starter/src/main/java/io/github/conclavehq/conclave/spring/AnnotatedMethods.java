@@ -43,7 +43,7 @@ record AnnotatedMethods(ConfigurableListableBeanFactory beans) {
         }
 
         Set<Scheduled> schedules() {
-            return AnnotatedElementUtils.getMergedRepeatableAnnotations(method, Scheduled.class, Schedules.class);
+            return AnnotatedMethods.schedules(method);
         }
 
         boolean isAsync() {
@@ -56,6 +56,10 @@ record AnnotatedMethods(ConfigurableListableBeanFactory beans) {
             return "@" + annotation.annotationType().getSimpleName() + " method " + type.getName() + "."
                     + method.getName();
         }
+    }
+
+    static Set<Scheduled> schedules(Method method) {
+        return AnnotatedElementUtils.getMergedRepeatableAnnotations(method, Scheduled.class, Schedules.class);
     }
 
     /** Returns the methods with an annotation, also of lazy beans, and checks that a proxy can intercept them. */

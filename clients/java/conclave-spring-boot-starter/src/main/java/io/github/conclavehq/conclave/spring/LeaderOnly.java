@@ -8,9 +8,9 @@ import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 
 /**
- * Runs a scheduled method only in the process that leads an election. Elsewhere, a call does nothing, and returns null
- * or an empty {@code Optional}. {@link Term#current} returns the term. The method needs {@code @Scheduled} with a
- * period of at most an hour. A process that schedules it joins the election at its first call.
+ * Runs a method only in the process that leads an election. Elsewhere, a call does nothing, and returns null
+ * or an empty {@code Optional}. {@link Term#current} returns the term. A process joins the election at its first
+ * call. A schedule of the method, or of a task that calls it, needs a period of at most an hour.
  */
 @Documented
 @Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})

@@ -26,8 +26,8 @@ import org.springframework.context.ApplicationContext;
 import org.springframework.util.ClassUtils;
 
 /**
- * Implements {@link LeaderOnly}. It campaigns in an election from the first call of one of its methods, if the
- * application schedules one of them. Otherwise, a call gets a term of its own, unless another process leads.
+ * Implements {@link LeaderOnly}. It campaigns in an election from the first call of one of its methods. If those
+ * have schedules that this application does not run, a call gets a term of its own, unless another process leads.
  */
 final class Leaders extends Loops implements MethodInterceptor, SmartInitializingSingleton {
     private static final Log LOG = LogFactory.getLog(Leaders.class);
@@ -41,7 +41,9 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
     private final class Election {
         final String name;
         volatile boolean fenced;
-        volatile boolean scheduled;
+        /** Whether one of its methods has a schedule, has one that runs here, or has none. */
+        volatile boolean hasSchedule, scheduled, calledByOthers;
+
         private boolean joined;
         private volatile @Nullable Candidacy candidacy;
 
@@ -133,7 +135,10 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                     !name.isBlank() && !name.contains("${"),
                     "needs the name of an election; set spring.application.name, or name one");
             Election election = elections.computeIfAbsent(name, Election::new);
+            boolean hasSchedule = !found.schedules().isEmpty();
+            election.hasSchedule |= hasSchedule;
             election.scheduled |= new Periods(blocks.methods().beans()).isScheduled(found);
+            election.calledByOthers |= !hasSchedule;
             election.fenced |= blocks.fencing().isWanted(found.annotation().fenced(), found.method());
         }
     }
@@ -159,15 +164,19 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                     + invocation.getMethod().getName()
                     + " was called before the application's start, or its bean was unknown then");
         }
-        if (election.scheduled) {
+        if (election.calledByOthers) {
+            new Periods(blocks.methods().beans()).checkCaller(invocation.getMethod());
+        }
+        boolean candidate = election.scheduled || !election.hasSchedule;
+        if (candidate) {
             election.join();
         }
-        Term term = election.scheduled ? election.term().orElse(null) : enclosingTerm(name);
+        Term term = candidate ? election.term().orElse(null) : enclosingTerm(name);
         boolean reentrant = term != null && Block.grants().contains(term);
         return blocks.enter(
                 invocation,
                 reentrant,
-                call -> election.scheduled || reentrant ? run(call, election, term) : runInOwnTerm(call, election));
+                call -> candidate || reentrant ? run(call, election, term) : runInOwnTerm(call, election));
     }
 
     private static @Nullable Term enclosingTerm(String name) {

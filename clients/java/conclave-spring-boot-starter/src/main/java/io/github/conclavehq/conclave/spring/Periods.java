@@ -1,8 +1,10 @@
 package io.github.conclavehq.conclave.spring;
 
+import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.beans.factory.config.EmbeddedValueResolver;
@@ -10,31 +12,45 @@ import org.springframework.format.annotation.DurationFormat;
 import org.springframework.format.datetime.standard.DurationFormatterUtils;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.scheduling.annotation.ScheduledAnnotationBeanPostProcessor;
+import org.springframework.util.ReflectionUtils;
 
 /**
- * Checks the schedules of {@link LeaderOnly} methods. A skipped call is not repeated, so a process may be a candidate
- * only if its next call follows soon.
+ * Checks the schedules of {@link LeaderOnly} methods. A skipped call is not repeated, so the next one must
+ * follow soon.
  */
 record Periods(ConfigurableListableBeanFactory beans) {
     private static final Duration LONGEST = Duration.ofHours(1);
+    private static final String REMEDY =
+            "would skip a time at which the leader changes; give it a fixedDelay or fixedRate of at most an hour,"
+                    + " or replace both annotations by @JobListener with a cron, which runs each time once";
 
     /** Reports whether this application schedules a method, and rejects a schedule that could miss its time. */
     boolean isScheduled(AnnotatedMethods.Found<LeaderOnly> found) {
-        found.require(
-                !found.schedules().isEmpty(),
-                "needs @Scheduled, because a leader that stops calling it would keep all others from running it;"
-                        + " move @LeaderOnly to the scheduled method, or use @Locked or the client's election");
-        if (beans.getBeanNamesForType(ScheduledAnnotationBeanPostProcessor.class, true, false).length == 0) {
-            return false;
+        List<Scheduled> active = active(found.method());
+        found.require(active.stream().allMatch(this::isFrequent), REMEDY);
+        return !active.isEmpty();
+    }
+
+    /** Rejects the call of a method from a task whose schedule could miss its time. */
+    void checkCaller(Method called) {
+        StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE).forEach(frame -> {
+            Method caller = ReflectionUtils.findMethod(frame.getDeclaringClass(), frame.getMethodName());
+            if (caller != null && !active(caller).stream().allMatch(this::isFrequent)) {
+                throw new IllegalStateException("@LeaderOnly method " + called.getName() + ", which the task "
+                        + frame.getClassName() + "." + caller.getName() + " calls, " + REMEDY);
+            }
+        });
+    }
+
+    private List<Scheduled> active(Method method) {
+        Set<Scheduled> all = AnnotatedMethods.schedules(method);
+        if (all.isEmpty()
+                || beans.getBeanNamesForType(ScheduledAnnotationBeanPostProcessor.class, true, false).length == 0) {
+            return List.of();
         }
-        List<Scheduled> active = found.schedules().stream()
+        return all.stream()
                 .filter(schedule -> !resolve(schedule.cron()).equals(Scheduled.CRON_DISABLED))
                 .toList();
-        found.require(
-                active.stream().allMatch(this::isFrequent),
-                "would skip a time at which the leader changes; give it a fixedDelay or fixedRate of at most an hour,"
-                        + " or replace both annotations by @JobListener with a cron, which runs each time once");
-        return !active.isEmpty();
     }
 
     private boolean isFrequent(Scheduled schedule) {

@@ -1,6 +1,7 @@
 package io.github.conclavehq.conclave.boot;
 
 import static io.github.conclavehq.conclave.boot.Applications.assertFails;
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.conclavehq.conclave.junit.ConclaveTest;
@@ -208,7 +209,40 @@ final class StartupTest {
 
     static class UnscheduledLeader {
         @LeaderOnly
-        public void run() {}
+        public Optional<String> run() {
+            return Optional.of("led");
+        }
+    }
+
+    @EnableScheduling
+    static class Triggers {
+        private final UnscheduledLeader leader;
+
+        Triggers(UnscheduledLeader leader) {
+            this.leader = leader;
+        }
+
+        @Scheduled(initialDelay = 1, fixedDelay = 1, timeUnit = TimeUnit.HOURS)
+        public Optional<String> hourly() {
+            return leader.run();
+        }
+
+        @Scheduled(cron = "0 0 3 29 2 *")
+        public void byCron() {
+            leader.run();
+        }
+    }
+
+    @Test
+    void onlyAFrequentTaskMayCallALeadersMethod(Sandbox sandbox) {
+        try (var context = Applications.on(sandbox, Applications.Plain.class, UnscheduledLeader.class, Triggers.class)
+                .run()) {
+            Triggers triggers = context.getBean(Triggers.class);
+            assertEquals(Optional.of("led"), triggers.hourly());
+            assertEquals(
+                    Optional.of("led"), context.getBean(UnscheduledLeader.class).run());
+            assertFails("would skip a time", triggers::byCron);
+        }
     }
 
     @EnableScheduling
@@ -315,7 +349,6 @@ final class StartupTest {
                 Arguments.of(LeaderWithCron.class, "would skip a time"),
                 Arguments.of(DailyLeader.class, "would skip a time"),
                 Arguments.of(OneTimeLeader.class, "would skip a time"),
-                Arguments.of(UnscheduledLeader.class, "needs @Scheduled"),
                 Arguments.of(LeadingRepository.class, "Spring Data repository"),
                 Arguments.of(LazyComponent.class, "must finish its work"),
                 Arguments.of(Supplying.class, "must finish its work"),
