@@ -45,5 +45,6 @@ func secretToken(token string) bool {
 	for _, known := range []string{config.Default().InitialClusterToken, config.EtcdDefault().InitialClusterToken} {
 		token = strings.Replace(token, known, "", 1)
 	}
-	return len(token) >= openports.ShortestToken
+	unexpanded := strings.Contains(token, "${") || strings.Contains(token, "$(")
+	return len(token) >= openports.ShortestToken && !unexpanded
 }

@@ -136,7 +136,7 @@ func TestPeerAutoTLSNeedsASecretToken(t *testing.T) {
 	s.TLS.PeerAutoTLS = true
 	s.ListenPeerURLs, s.InitialAdvertisePeerURLs, s.InitialCluster = "https://127.0.0.1:0", "https://127.0.0.1:1", "default=https://127.0.0.1:1"
 	e.wantRejected("the default token", e.start(openports.Forbidden), "peer port")
-	for _, label := range []string{"etcd-cluster-1", "etcd-cluster-production", "my-etcd-token"} {
+	for _, label := range []string{"etcd-cluster-1", "etcd-cluster-production", "my-etcd-token", "${INITIAL_CLUSTER_TOKEN}", "$(openssl rand -hex 16)"} {
 		s.InitialClusterToken = label
 		e.wantRejected(label, e.start(openports.Forbidden), "20 random characters")
 	}
