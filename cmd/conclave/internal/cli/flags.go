@@ -39,6 +39,9 @@ func (a *App) check(cmd *cobra.Command, _ []string) error {
 	if !slices.Contains([]string{output.Simple, output.JSON, output.Table}, a.format) {
 		return UsageErrorf("--write-out %q: must be simple, json or table", a.format)
 	}
+	if flag := cmd.Root().PersistentFlags().Lookup("namespace"); flag.Changed && a.namespace == "" { // probably an unset variable
+		return UsageErrorf("--namespace is empty; give a name, such as default")
+	}
 	if a.timeout < 0 {
 		return UsageErrorf("--timeout %s: must be 0 (no limit) or more", a.timeout)
 	}

@@ -103,10 +103,10 @@ func newSnapshotRestoreCommand(a *cli.App) *cobra.Command {
 
 func (r *restoring) check(cmd *cobra.Command, a *cli.App) error {
 	switch {
-	case cmd.Flags().Changed("from-namespace") && (r.source == "" || r.node.dir != "" || !namesNamespace(cmd, a)):
+	case cmd.Flags().Changed("from-namespace") && (r.source == "" || r.node.dir != "" || !cmd.Flags().Changed("namespace")):
 		return cli.UsageErrorf("--from-namespace needs a name, and --namespace for the destination; it cannot be combined with --data-dir")
 	case r.node.dir != "":
-		if namesNamespace(cmd, a) {
+		if cmd.Flags().Changed("namespace") {
 			a.Warnf("--namespace has no effect with --data-dir, which restores everything")
 		}
 	case r.bump < 1 || r.bump > maxBump:
@@ -115,11 +115,6 @@ func (r *restoring) check(cmd *cobra.Command, a *cli.App) error {
 		return cli.UsageErrorf("--lease-hold %s: must be %s to %s", output.FormatDuration(r.hold), output.FormatDuration(minHold), output.FormatDuration(cli.MaxTTL))
 	}
 	return nil
-}
-
-// namesNamespace reports whether the command line itself has a namespace.
-func namesNamespace(cmd *cobra.Command, a *cli.App) bool {
-	return cmd.Flags().Changed("namespace") && a.Namespace() != ""
 }
 
 func notWholeError(in *input) error {
@@ -146,7 +141,7 @@ func (r *restoring) restoreBackup(cmd *cobra.Command, a *cli.App, in *input) err
 		return restoreAll(cmd.Context(), a, in, r.node, start.Header().Made)
 	case r.node.dir != "":
 		return notWholeError(in)
-	case whole && !namesNamespace(cmd, a):
+	case whole && !cmd.Flags().Changed("namespace"):
 		return cli.UsageErrorf("%s is a backup of a whole cluster: set --namespace to restore one of its namespaces, or set --data-dir to the data directory of a new node", in.name)
 	}
 	found, err := readBackup(in)

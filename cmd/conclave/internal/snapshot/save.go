@@ -110,7 +110,7 @@ func newSnapshotSaveCommand(a *cli.App) *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.command = args[1:]
-			s.hasScope = s.all || s.rescue || namesNamespace(cmd, a) || a.NamespaceName() != "default"
+			s.hasScope = s.all || s.rescue || cmd.Flags().Changed("namespace") || a.NamespaceName() != "default"
 			if err := s.check(cmd, args[0]); err != nil {
 				return err
 			}
