@@ -122,7 +122,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		Failover: c.failover, Registrar: c.registrar, Repairs: c.repairer, Status: c.report,
 		Remote: &reader.Server{
 			Replicas: c.replicas, ElectionTimeout: c.cfg.electionTimeout(), Stopping: c.life.stopping,
-			Format: c.catalog.Format, Rescue: c.backups.RescueReplica, Stale: c.Stale,
+			Format: c.catalog.Format, Rescue: c.backups.RescueReplica, Stale: c.Stale, Condition: c.Condition,
 		},
 	})
 	if err := c.guard.Err(); err != nil {

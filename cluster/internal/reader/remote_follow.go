@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/peers"
 	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/internal/api/condition"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -43,6 +44,7 @@ func (s *Server) Follow(ctx context.Context, stream *connect.BidiStream[peerv1.F
 
 	ticker := time.NewTicker(checkPause)
 	defer ticker.Stop()
+	lastResort := s.gaveWay(r) // a stream begins at the leader if it can
 	for {
 		select {
 		case <-out.filled:
@@ -55,13 +57,19 @@ func (s *Server) Follow(ctx context.Context, stream *connect.BidiStream[peerv1.F
 				return err
 			}
 		case <-ticker.C:
-			if !s.usable(r) || s.isolated(r) {
+			if !s.usable(r) || s.isolated(r) || !lastResort && s.gaveWay(r) {
 				return errNoReplica
 			}
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+}
+
+// gaveWay reports whether this node is unwell and another one leads the shard. That one has its events sooner.
+func (s *Server) gaveWay(r *replica.Replica) bool {
+	info, _ := r.Leadership()
+	return s.Condition() != condition.Well && info.Leader != 0 && info.Leader != r.ID()
 }
 
 // isolated reports whether a replica is stale, or has known no leader for so long that the others may have one.

@@ -9,6 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/conclavehq/conclave/cluster/internal/replica"
+	"github.com/conclavehq/conclave/internal/api/condition"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
 )
@@ -24,6 +25,8 @@ type Server struct {
 	Stopping context.Context
 	// Stale reports whether this node cannot confirm that its replica of a shard is current.
 	Stale func(shard uint64) bool
+	// Condition returns this node's condition.
+	Condition func() condition.Condition
 	// Format returns the active command format.
 	Format func() uint32
 	// Rescue writes a namespace as of the end of a replica's log.
