@@ -30,6 +30,7 @@ func TestBlockedLog(t *testing.T) {
 		for read.Scan() && strings.Contains(read.Text(), fmt.Sprintf(`"n":%d,`, kept)) {
 			kept++
 		}
+		testkit.Must(t, read.Err())
 		if kept < 900 || kept > 1100 || !strings.Contains(read.Text(), fmt.Sprintf(`"lines":%d,`, lines-kept)) {
 			t.Errorf("after %d lines: %.200s", kept, read.Text())
 		}
