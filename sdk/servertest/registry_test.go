@@ -87,7 +87,6 @@ func TestServices(t *testing.T) {
 		}
 	}
 	for service, err := range c.Services(t.Context(), "services/") {
-		//lint:ignore SA1019 released programs read this field
 		want := conclave.ServiceInfo{Service: "services/x", Instances: 2, Serving: 1}
 		if err != nil || service != want {
 			t.Errorf("%+v, %v", service, err)
