@@ -119,6 +119,7 @@ func told(n *node, text string) func(context.Context) error {
 // written meanwhile.
 func TestRegressionEtcd14685KilledWhileItDefragments(t *testing.T) {
 	n := prepareCluster(t, 1).nodes[0]
+	n.Flags = append(n.Flags, "--auto-compaction-retention", "0")
 	n.start()
 	n.waitReady()
 	client := dial(t, n.ClientURL)
