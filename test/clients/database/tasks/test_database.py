@@ -343,8 +343,10 @@ def test_tasks_wait_for_the_database(
 
 
 @postgres_only
-def test_a_forked_process_has_its_own_connection(conclave_sandbox, start_worker, end):
-    start_worker("--queue-name", "default")
+@pytest.mark.parametrize("pool", [False, True])
+def test_a_forked_process_has_its_own_connection(conclave_sandbox, start_worker, end, pool):
+    settings = {"CONN_MAX_AGE": 0, "OPTIONS": {"pool": {"min_size": 1, "max_size": 1}}} if pool else {}
+    start_worker("--queue-name", "default", DATABASE=settings)
     assert len(set(end(tasks.forked_backend_pids.enqueue()).return_value)) == 2
 
 

@@ -48,6 +48,7 @@ def _disown() -> None:
         if each.vendor in VENDORS and not each.in_atomic_block:
             _inherited.append(each.connection)
             each.connection = None
+            _inherited.append(getattr(each, "_connection_pools", {}).pop(each.alias, None))
 
 
 def _track(connection: Any, **_: object) -> None:
