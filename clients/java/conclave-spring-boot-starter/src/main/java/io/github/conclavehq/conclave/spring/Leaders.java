@@ -3,6 +3,7 @@ package io.github.conclavehq.conclave.spring;
 import io.github.conclavehq.conclave.Block;
 import io.github.conclavehq.conclave.Candidacy;
 import io.github.conclavehq.conclave.ConclaveException;
+import io.github.conclavehq.conclave.Job;
 import io.github.conclavehq.conclave.Term;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -136,8 +137,11 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                     "needs the name of an election; set spring.application.name, or name one");
             Election election = elections.computeIfAbsent(name, Election::new);
             boolean hasSchedule = !found.schedules().isEmpty();
-            election.hasSchedule |= hasSchedule;
-            election.scheduled |= new Periods(blocks.methods().beans()).isScheduled(found);
+            Periods periods = new Periods(blocks.methods().beans());
+            // With scheduling off, a task that usually calls the method may run in other processes.
+            election.hasSchedule |= hasSchedule
+                    || (!periods.isSchedulingOn() && blocks.methods().hasSchedules());
+            election.scheduled |= periods.isScheduled(found);
             election.calledByOthers |= !hasSchedule;
             election.fenced |= blocks.fencing().isWanted(found.annotation().fenced(), found.method());
         }
@@ -163,6 +167,11 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
             throw new IllegalStateException("this process is no candidate in the election \"" + name + "\"; "
                     + invocation.getMethod().getName()
                     + " was called before the application's start, or its bean was unknown then");
+        }
+        if (Block.grants().stream().anyMatch(Job.class::isInstance)) {
+            throw new IllegalStateException("a job would be done although its call of "
+                    + invocation.getMethod().getName()
+                    + " is skipped; remove @LeaderOnly, because each job runs in one process");
         }
         if (election.calledByOthers) {
             new Periods(blocks.methods().beans()).checkCaller(invocation.getMethod());

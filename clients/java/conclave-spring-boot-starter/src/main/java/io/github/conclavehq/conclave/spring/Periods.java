@@ -42,10 +42,13 @@ record Periods(ConfigurableListableBeanFactory beans) {
         });
     }
 
+    boolean isSchedulingOn() {
+        return beans.getBeanNamesForType(ScheduledAnnotationBeanPostProcessor.class, true, false).length > 0;
+    }
+
     private List<Scheduled> active(Method method) {
         Set<Scheduled> all = AnnotatedMethods.schedules(method);
-        if (all.isEmpty()
-                || beans.getBeanNamesForType(ScheduledAnnotationBeanPostProcessor.class, true, false).length == 0) {
+        if (all.isEmpty() || !isSchedulingOn()) {
             return List.of();
         }
         return all.stream()

@@ -4,6 +4,8 @@ import static io.github.conclavehq.conclave.boot.Applications.assertFails;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.github.conclavehq.conclave.JobQueue;
+import io.github.conclavehq.conclave.NewJob;
 import io.github.conclavehq.conclave.junit.ConclaveTest;
 import io.github.conclavehq.conclave.junit.Sandbox;
 import io.github.conclavehq.conclave.spring.JobListener;
@@ -11,6 +13,7 @@ import io.github.conclavehq.conclave.spring.LeaderOnly;
 import io.github.conclavehq.conclave.spring.Locked;
 import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -25,6 +28,7 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Lazy;
 import org.springframework.data.repository.Repository;
@@ -214,7 +218,6 @@ final class StartupTest {
         }
     }
 
-    @EnableScheduling
     static class Triggers {
         private final UnscheduledLeader leader;
 
@@ -233,10 +236,39 @@ final class StartupTest {
         }
     }
 
+    private static SpringApplicationBuilder triggered(Sandbox sandbox) {
+        return Applications.on(sandbox, Applications.Plain.class, UnscheduledLeader.class, Triggers.class);
+    }
+
+    @Test
+    void processWithoutSchedulingDoesNotKeepTheLeadFromATask(Sandbox sandbox) {
+        try (var web = triggered(sandbox).run();
+                var worker = triggered(sandbox)
+                        .sources(LifecycleTest.Scheduling.class)
+                        .run()) {
+            assertEquals(
+                    Optional.of("led"), web.getBean(UnscheduledLeader.class).run());
+            assertEquals(Optional.of("led"), worker.getBean(Triggers.class).hourly());
+        }
+    }
+
+    @Test
+    void jobCannotCallALeadersMethod(Sandbox sandbox) {
+        try (var context = triggered(sandbox).run()) {
+            JobQueue queue = sandbox.client().queue("q");
+            long id = queue.enqueue(NewJob.of("").maxAttempts(1)).id();
+            try (var worker = queue.worker()
+                    .start(job -> context.getBean(UnscheduledLeader.class).run())) {
+                String error = queue.await(id, Duration.ofMinutes(1)).error();
+                assertTrue(error.contains("remove @LeaderOnly"), worker + ": " + error);
+            }
+        }
+    }
+
     @Test
     void onlyAFrequentTaskMayCallALeadersMethod(Sandbox sandbox) {
-        try (var context = Applications.on(sandbox, Applications.Plain.class, UnscheduledLeader.class, Triggers.class)
-                .run()) {
+        try (var context =
+                triggered(sandbox).sources(LifecycleTest.Scheduling.class).run()) {
             Triggers triggers = context.getBean(Triggers.class);
             assertEquals(Optional.of("led"), triggers.hourly());
             assertEquals(
