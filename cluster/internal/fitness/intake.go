@@ -69,6 +69,14 @@ func (in *intake) next(replicas *replica.Host, disk *diskspace.Measurement, v ve
 		in.log.Error().Int64("free_bytes", disk.Free).Msg("this node cannot catch up, because its disk is almost full: free some space")
 	}
 	in.taken += replicas.LimitEntries(limited, bytes)
+	if limited && bytes == 0 && !drop && !v.needed { // the leader would send the same entries again after each heartbeat
+		drop, kept = true, nil
+		for _, r := range replicas.All() {
+			if !stale(r.Shard()) {
+				kept = append(kept, r.Shard())
+			}
+		}
+	}
 	replicas.DropMessages(drop, kept)
 }
 

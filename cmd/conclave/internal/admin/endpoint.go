@@ -232,7 +232,6 @@ func (v statusJSON) problem() string {
 	return strings.Join(v.Problems, "; ")
 }
 
-// leaderless reports whether a reachable node has no leader for any shard.
 // leaderless reports whether a node sees no quorum. One that is aside may know no leader, although there is one.
 func (v statusJSON) leaderless() bool {
 	aside := slices.ContainsFunc(v.Problems, func(problem string) bool { return strings.Contains(problem, "has stepped aside") })
