@@ -7,6 +7,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/security/oidc"
 	"github.com/conclavehq/conclave/internal/security/secure"
@@ -49,11 +51,11 @@ func (g *rightsOf) open(opts Options) error {
 			return fmt.Errorf("--auth-token: %w", err)
 		}
 	}
-	return g.openAudit(opts.Settings.AuditLog)
+	return g.openAudit(opts.Settings.AuditLog, opts.Log)
 }
 
 // openAudit opens the audit log, if there is to be one.
-func (g *rightsOf) openAudit(path string) error {
+func (g *rightsOf) openAudit(path string, log zerolog.Logger) error {
 	if path == "" {
 		return nil
 	}
@@ -61,7 +63,9 @@ func (g *rightsOf) openAudit(path string) error {
 	if err != nil {
 		return fmt.Errorf("--audit-log: %w", err)
 	}
-	g.audit, g.cfg.Audit = file, rights.NewAudit(file)
+	g.audit, g.cfg.Audit = file, rights.NewAudit(&logQueue{out: file, report: func(lines int) {
+		log.Error().Int("lines", lines).Msg("lines of the audit log were dropped, because its file did not accept them")
+	}})
 	return nil
 }
 
