@@ -120,7 +120,7 @@ func TestRejectedHandlers(t *testing.T) {
 			for _, format := range []uint32{16, 17} {
 				s := newApplying(t)
 				s.format, s.model.Format = format, format
-				s.must(0, `enqueue{queue:"x" max_attempts:1}; claim_jobs{queue:"x" lease_id:1}`)
+				s.must(0, `enqueue{queue:"idle"}; enqueue{queue:"x" max_attempts:1}; claim_jobs{queue:"x" lease_id:1}`)
 				result, err := s.apply(diskLimit, s.parse(fmt.Sprintf(`nack_job{queue:"x" job_id:1 receipt:$rev %s:%q} request_id{client:"worker" sequence:1}`, field, text)))
 				testkit.Must(t, err)
 				if !result.GetNackJob().GetDead() {
@@ -131,6 +131,7 @@ func TestRejectedHandlers(t *testing.T) {
 					`namespace_id:1 enqueue{queue:"x"} request_id{client:"worker" sequence:2}`:   stalled,
 					`namespace_id:1 enqueue{queue:"y"} request_id{client:"nested" sequence:2}`:   stalled,
 					`namespace_id:1 enqueue{queue:"x"} request_id{client:"producer" sequence:2}`: false,
+					`namespace_id:1 enqueue{queue:"idle"}`:                                       false,
 					`namespace_id:1 enqueue{queue:"x"}`:                                          false,
 					`namespace_id:2 enqueue{queue:"y"} request_id{client:"worker" sequence:2}`:   false,
 					`namespace_id:1 run_schedule{name:"s"}`:                                      false,

@@ -9,12 +9,13 @@ import (
 	"time"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
 // A backlog that has reached a limit cannot drain without the jobs that its handlers add, so these next steps may
 // use the reserve (guarantee Q23). A transaction with an ack is one. Otherwise a handler first fails with the
 // rejection, and its client sends that error with the nack, where the leader recognizes it. For a while, next
-// steps are then the jobs of that client, and those for the namespace's queues whose handlers have not failed so.
+// steps are then the jobs of that client, and those for the namespace's other queues that drain.
 
 // noEffect begins the message of each rejection, and lackOfSpace matches those of the limits on space.
 const noEffect = "the request had no effect, because "
@@ -51,18 +52,20 @@ func (b *batch) markStalls(c *candidate) (err error) {
 
 // areNextSteps reports whether the jobs that a command may add count as next steps.
 func (b *batch) areNextSteps(command *logv1.Command) bool {
-	stalls, namespace := &b.gate.stalls, command.GetNamespaceId()
-	acks, toBacklog := false, command.GetRunSchedule() != nil
+	stalls, namespace, client := &b.gate.stalls, command.GetNamespaceId(), command.GetRequestId().GetClient()
+	acks, others := false, command.GetRunSchedule() == nil && stalls.has(stalled{namespace: namespace})
 	eachOperation(command, func(op operation) {
 		acks = acks || op.GetAckJob() != nil
-		if job := op.GetEnqueue(); job != nil && stalls.has(stalled{namespace: namespace, queue: job.GetQueue()}) {
-			toBacklog = true
+		if job := op.GetEnqueue(); job != nil && others {
+			others = !stalls.has(stalled{namespace: namespace, queue: job.GetQueue()}) && drains(b.queue(command, job.GetQueue()))
 		}
 	})
-	if client := command.GetRequestId().GetClient(); acks || client != "" && stalls.has(stalled{namespace: namespace, client: client}) {
-		return true
-	}
-	return !toBacklog && stalls.has(stalled{namespace: namespace})
+	return acks || others || client != "" && stalls.has(stalled{namespace: namespace, client: client})
+}
+
+// drains reports whether a queue has a worker or no backlog. Otherwise its jobs would stay in the reserve. q may be nil.
+func drains(q *queryv1.QueueStats) bool {
+	return q.GetClaimed() > 0 || q.GetReady() == 0
 }
 
 // stalled is a namespace, or one of its queues or clients, in which a limit has rejected a handler.
