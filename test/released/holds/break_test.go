@@ -148,7 +148,7 @@ func TestDisconnectedWaiterDoesNotJoinTheNextHolder(t *testing.T) {
 	r.waiting(1)
 	testkit.Must(r.t, first.Unlock(r.ctx))
 	await(r, "the grant", response.arrived)
-	testkit.Must(r.t, breakMutex(r, s))
+	testkit.Value(r.Root.BreakMutex(r.ctx, r.name, reason, actor, conclave.Immediately()))(t)
 	next, err := other.TryLock(r.ctx)
 	testkit.Must(r.t, err)
 	response.outcome <- io.ErrUnexpectedEOF
