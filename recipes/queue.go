@@ -119,7 +119,8 @@ func (q *openQueue) duplicate(cmd *logv1.Enqueue) *logv1.EnqueueResult {
 	}
 	holder := mustJob(q.tx, q.name, id)
 	frees := since(q.tx, format17) || q.rec.GetPolicy().GetFreeDedupOnDeath()
-	if frees && holder.rec.State == logv1.JobState_JOB_STATE_DEAD {
+	itself := cmd.GetDedupByKey() && cmd.GetHeaders()[jobmeta.KeyHeader] == holder.key() // a kick would run both
+	if frees && holder.rec.State == logv1.JobState_JOB_STATE_DEAD && !itself {
 		return nil
 	}
 	if holder = q.absorbing(cmd, holder); holder == nil {
