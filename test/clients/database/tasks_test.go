@@ -3,9 +3,11 @@ package database
 import (
 	"cmp"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
@@ -41,17 +43,22 @@ func TestDjangoTasks(t *testing.T) {
 	}
 }
 
-// djangoShell runs commands that can import the client, and the backport if env has BACKPORT.
-func djangoShell(t *testing.T, dir string, env []string, commands string) string {
-	env = append(append(launch.Environment(), env...), "CONCLAVE_TEST_BINARY="+conclaveBinary(t), "CLIENT="+manual.Root(t)+"/clients/python/src")
-	return manual.Run(t, dir, env, `export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$CLIENT${BACKPORT:+:$BACKPORT}`+"\n"+commands)
+// withClient lets commands import the client, and the backport if their environment has BACKPORT.
+const withClient = "export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$CLIENT${BACKPORT:+:$BACKPORT}\n"
+
+func djangoEnvironment(t *testing.T, env ...string) []string {
+	return append(append(launch.Environment(), env...), "CONCLAVE_TEST_BINARY="+conclaveBinary(t), "CLIENT="+manual.Root(t)+"/clients/python/src")
 }
 
-// testTasks runs one file of the directory tasks, or all of them, with an empty database.
+// testTasks runs one file of the directory tasks, or all of them, with an empty database. They take
+// minutes together, and each has its own time limits.
 func testTasks(t *testing.T, s *server, env []string, file string) {
 	b := &bank{scene: &scene{T: t, db: newSchema(t, s)}, port: s.port}
-	djangoShell(t, "tasks", append(env, "DATABASE_URL="+b.url(), "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1"),
-		"python3 -m pytest -q --tb=short -p no:cacheprovider "+cmp.Or(file, "."))
+	cmd := exec.CommandContext(testkit.Within(t, 10*time.Minute), "bash", "-c",
+		withClient+"exec python3 -m pytest -q --tb=short -p no:cacheprovider "+cmp.Or(file, "."))
+	cmd.Dir, cmd.WaitDelay = "tasks", time.Second
+	cmd.Env = append(djangoEnvironment(t, env...), "DATABASE_URL="+b.url(), "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")
+	testkit.Must(t, run(cmd))
 }
 
 // followDjangoPage switches a new project as the manual of a checkout says.
@@ -59,7 +66,7 @@ func followDjangoPage(t *testing.T, root string, env []string, imports *strings.
 	dir, steps := t.TempDir(), manual.BlocksIn(t, root, djangoPage, "Switch a project", 3)
 	settings := `INSTALLED_APPS += ["shop"]` + "\n" + steps[0] + manual.BlocksIn(t, root, djangoPage, "Schedules", 1)[0]
 	testkit.Must(t, os.WriteFile(filepath.Join(dir, "steps"), []byte(steps[2]+"python manage.py conclave_schedules\n"), 0o600))
-	out := djangoShell(t, dir, append(env, "SETTINGS="+settings, "TASKS="+imports.Replace(steps[1])), `
+	out := manual.Run(t, dir, append(djangoEnvironment(t, env...), "SETTINGS="+settings, "TASKS="+imports.Replace(steps[1])), withClient+`
 		python -m django startproject site_ . && python manage.py startapp shop
 		echo "$SETTINGS" >>site_/settings.py && echo "$TASKS" >shop/tasks.py
 		python -c 'if True:

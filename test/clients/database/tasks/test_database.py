@@ -343,7 +343,7 @@ def test_tasks_wait_for_the_database(
 
 
 @postgres_only
-@pytest.mark.parametrize("pool", [False, True])
+@pytest.mark.parametrize("pool", [False, pytest.param(True, marks=slow)])
 def test_a_forked_process_has_its_own_connection(conclave_sandbox, start_worker, end, pool):
     settings = {"CONN_MAX_AGE": 0, "OPTIONS": {"pool": {"min_size": 1, "max_size": 1}}} if pool else {}
     start_worker("--queue-name", "default", DATABASE=settings)

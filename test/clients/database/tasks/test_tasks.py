@@ -249,13 +249,15 @@ def test_a_batch_runs_at_a_quota(conclave_sandbox, eventually):
     assert result.status == "SUCCESSFUL"
 
 
-def test_an_attempt_that_does_not_count_is_not_announced(conclave_sandbox, eventually, capfd):
+def test_a_last_attempt_that_meets_a_quota_is_announced_once(conclave_sandbox, eventually, capfd):
     conclave_sandbox.client.call(api.SET_QUOTA, {"name": conclave_sandbox.namespace, "maxBytes": 300_000})
     result, queue = tasks.overflow.enqueue(), conclave_sandbox.client.queue("default")
-    eventually(lambda: batch() or queue.get(dedup_id=result.id).history[-1].outcome == "returned")
+    eventually(lambda: batch() or queue.get(dedup_id=result.id).state == "dead")
     result.refresh()
     out = capfd.readouterr().out
-    assert result.status == "READY" and "signal started RUNNING 2" in out and "signal finished" not in out
+    assert (
+        result.status == "FAILED" and out.count("signal started") == 2 and out.count("signal finished") == 1
+    )
 
 
 def test_threads_share_a_client(conclave_sandbox):
