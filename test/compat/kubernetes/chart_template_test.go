@@ -28,7 +28,7 @@ func TestChartWithoutLookup(t *testing.T) {
 	s.step(sync("clusterState=new") + "kubectl rollout status statefulset conclave")
 	s.eventually(strings.Replace(sync("replicas=4 || true"), "apply", "apply --dry-run=server", 1), "requires clusterState=existing") // policies load in the background
 	denied("replicas=4", "requires clusterState=existing")
-	s.write("values.yaml", "clusterState: existing")
+	s.write("values.yaml", "{auth: {required: false}, clusterState: existing}")
 	s.step(sync("replicas=3") + s.cli(0, "put greeting hello"))
 	denied("clusterState=new", "the cluster exists")
 	denied("replicas=1", "change it by one")
@@ -50,7 +50,7 @@ func TestChartWithoutLookup(t *testing.T) {
 	s.rejected("kubectl rollout restart statefulset conclave", "a pod is not ready")
 	s.step(strings.Replace(sync("podAnnotations.a=b,guards.allowUnready=true"), "apply", "apply --dry-run=server", 1))
 
-	s.write("values.yaml", "{clusterState: existing, storage: {name: restored}}")
+	s.write("values.yaml", "{auth: {required: false}, clusterState: existing, storage: {name: restored}}")
 	const jobs = " job -l app.kubernetes.io/name=conclave-restore --timeout 1m\n"
 	s.step("kubectl delete statefulset conclave --cascade=foreground\n" + sync("restore.file=missing") + "kubectl wait --for condition=Failed" + jobs)
 	s.step("kubectl delete" + jobs + sync("restore.file=$(basename claims/*/*.snapshot)") + "kubectl wait --for condition=Complete" + jobs)
