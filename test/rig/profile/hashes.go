@@ -11,7 +11,7 @@ import (
 )
 
 // EqualHashes returns an error unless the replicas of each shard have the same hash. A replica that catches
-// up by a snapshot can skip the index of the comparison, which is then repeated until ctx is done.
+// up can be aside, or skip the index of the comparison, which is then repeated until ctx is done.
 func (c *Cluster) EqualHashes(ctx context.Context) error {
 	for {
 		shards, err := c.Root.CompareHashes(ctx)
@@ -33,12 +33,12 @@ func (c *Cluster) EqualHashes(ctx context.Context) error {
 	}
 }
 
-// onlySkipped reports whether a replica has skipped the index, and all others have the same hash.
+// onlySkipped reports whether a replica is aside or has skipped the index, and all others have the same hash.
 func onlySkipped(shard conclave.ShardHashes) (skipped bool) {
 	hash := ""
 	for _, r := range shard.Replicas {
 		switch {
-		case strings.Contains(r.Problem, "no hash for that index"):
+		case strings.Contains(r.Problem, "no hash for that index"), strings.Contains(r.Problem, "is not current"):
 			skipped = true
 		case r.Problem != "", hash != "" && r.Hash != hash:
 			return false
