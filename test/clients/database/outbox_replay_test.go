@@ -3,6 +3,7 @@ package database
 import (
 	"crypto/rand"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 func (p *postbox) keys() (keys []string) {
@@ -172,6 +174,13 @@ func TestRelayFillsAQuotaAndNamesItsMarks(t *testing.T) {
 	eachPostbox(t, func(p *postbox) {
 		name := unique()
 		testkit.Value(p.cluster.Root.CreateNamespaceWith(p.Context(), name, conclave.NamespaceOptions{MaxBytes: 200 << 10}))(p)
+		client := testkit.Value(p.cluster.Dial(p.Context(), profile.ClientPort, profile.Root(), conclave.WithNamespace(name)))(p)
+		defer client.Close()
+		testkit.Until(p, launch.Patience, "the quota, which the leader learns after a pause", func() bool {
+			never := client.Txn().If(conclave.ModRevision("absent").Equal(1))
+			_, err := never.Then(conclave.OpEnqueue("q", make([]byte, 300<<10))).Commit(p.Context())
+			return errors.Is(err, conclave.ErrQuotaExceeded)
+		})
 		p.db.exec(p, `INSERT INTO conclave_outbox (queue, body, options) VALUES ('q', 'x', '{"dedupByKey":true}')`)
 		p.says(0, "relayed 1 row", append(relayOnce, "-n", name)...)
 		for range 30 { // one batch, which exceeds the quota
