@@ -57,6 +57,9 @@ func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Com
 		}
 		end := answer.GetGetTicket()
 		if end.GetOutcome() == logv1.TicketOutcome_TICKET_OUTCOME_WAITING {
+			if err := s.streams.MayWait(ctx); err != nil {
+				return nil, resendLater(err)
+			}
 			end, err = nextEnd(ctx, sub)
 		}
 		switch {
@@ -67,6 +70,14 @@ func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Com
 		}
 		return granted(end)
 	}
+}
+
+// resendLater turns the rejection of a call whose request stays in its wait queue into the error that says so.
+func resendLater(rejection error) error {
+	cause := apierror.From(rejection)
+	f := apierror.New(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN, "the request stays in the wait queue, so send it again; %s", cause.Message)
+	f.Info.RetryAfter = cause.Info.GetRetryAfter()
+	return f
 }
 
 // nextEnd waits for the event that ends a ticket.

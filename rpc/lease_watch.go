@@ -40,6 +40,14 @@ func (h leaseHandler) WatchLease(ctx context.Context, req *conclavev1.WatchLease
 	return h.streams.Presence(ctx, req.GetNamespace(), func() bool { return h.attachedBefore(ctx, req) }, serve)
 }
 
+// watchLosses is WatchLease on a pipeline, where the end of a stream says nothing about a connection.
+func (h leaseHandler) watchLosses(ctx context.Context, req *conclavev1.WatchLeaseRequest, stream sender[*conclavev1.WatchLeaseResponse]) error {
+	if req.GetPresence() != nil {
+		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "a presence stream cannot be part of a pipeline")
+	}
+	return h.WatchLease(ctx, req, stream)
+}
+
 // watchLease sends what a session loses, and ends with the session.
 func (s *core) watchLease(ctx context.Context, req *conclavev1.WatchLeaseRequest, send func(*conclavev1.WatchLeaseResponse) error) (err error) {
 	w := leaseWatch{core: s, leaseID: req.GetLeaseId(), write: send}

@@ -63,6 +63,9 @@ func (p poll) ask(ctx context.Context, s *core) (*queryv1.Answer, error) {
 		wait = min(wait, maybePause)
 	}
 
+	if err := s.streams.MayWait(ctx); err != nil {
+		return nil, err
+	}
 	index, err := nextChange(ctx, sub, min(p.after, answer.GetRevision()), wait)
 	if err != nil {
 		return nil, apierror.Unanswered(ctx, err)

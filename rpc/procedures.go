@@ -16,8 +16,6 @@ import (
 // procedure is a unary call of the API, over Connect or over a pipeline.
 type procedure struct {
 	pipeline.Procedure
-	// request is the prototype of its requests.
-	request proto.Message
 	// serve answers the unary call of Connect.
 	serve func(ctx context.Context, s *core, req proto.Message) (proto.Message, error)
 	// readBytes bounds its request; 0 means maxReadBytes.
@@ -25,11 +23,11 @@ type procedure struct {
 }
 
 func newProcedure[Req, Res procedures.Message](of procedures.Procedure[Req, Res], serve func(context.Context, *core, Req) (Res, error)) *procedure {
-	p := &procedure{Procedure: pipeline.Procedure{Number: of.Number, Path: of.Path}, request: *new(Req)}
+	p := &procedure{Procedure: pipeline.Procedure{Number: of.Number, Path: of.Path, Request: *new(Req)}}
 	p.serve = func(ctx context.Context, s *core, req proto.Message) (proto.Message, error) {
 		return serve(ctx, s, req.(Req))
 	}
-	if field := p.request.ProtoReflect().Descriptor().Fields().ByName("namespace"); field != nil {
+	if field := p.Request.ProtoReflect().Descriptor().Fields().ByName("namespace"); field != nil {
 		p.NamespaceField = field.Number()
 	}
 	return p

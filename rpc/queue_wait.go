@@ -70,6 +70,9 @@ func (h queueHandler) awaitJob(ctx context.Context, where api.Namespace, req *co
 	defer sub.Close()
 	res, err := h.jobOutcome(ctx, where, linearizable, req, 0)
 	for err == nil && res.GetOutcome() == conclavev1.JobOutcome_JOB_OUTCOME_PENDING {
+		if err := h.streams.MayWait(ctx); err != nil {
+			return nil, err
+		}
 		var batch feed.Batch
 		switch batch, err = sub.Next(bounded); {
 		case err == nil:

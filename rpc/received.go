@@ -25,7 +25,7 @@ func unreadable(received *wire.Received) error {
 
 // handler returns the handler of a unary call.
 func (p *procedure) handler(s *core, options []connect.HandlerOption) http.Handler {
-	return connect.NewUnaryHandlerSimple(p.Path, func(ctx context.Context, received *wire.Received) (*wire.Any, error) {
+	handler := connect.NewUnaryHandlerSimple(p.Path, func(ctx context.Context, received *wire.Received) (*wire.Any, error) {
 		if err := unreadable(received); err != nil {
 			return nil, err
 		}
@@ -35,8 +35,12 @@ func (p *procedure) handler(s *core, options []connect.HandlerOption) http.Handl
 		}
 		return &wire.Any{Message: res}, nil
 	}, slices.Concat(described(p.Path), options, []connect.HandlerOption{
-		wire.Requests(p.request), connect.WithReadMaxBytes(cmp.Or(p.readBytes, maxReadBytes)),
+		wire.Requests(p.Request), connect.WithReadMaxBytes(cmp.Or(p.readBytes, maxReadBytes)),
 	})...)
+	if p.Waits {
+		return streamlimit.MarkHTTP1(handler)
+	}
+	return handler
 }
 
 // streaming returns the path and the handler of a streaming call.
@@ -45,13 +49,13 @@ func streaming[Req, Res proto.Message](path string, handle func(context.Context,
 		if err := unreadable(received); err != nil {
 			return err
 		}
-		return handle(ctx, received.Request.(Req), sender[Res]{stream})
+		return handle(ctx, received.Request.(Req), sender[Res]{func(res proto.Message) error { return stream.Send(&wire.Any{Message: res}) }})
 	}, append(append(described(path), options...), wire.Requests(*new(Req)))...))
 }
 
 // sender is the server's side of a server stream.
 type sender[Res proto.Message] struct {
-	stream *connect.ServerStream[wire.Any]
+	send func(proto.Message) error
 }
 
-func (s sender[Res]) Send(res Res) error { return s.stream.Send(&wire.Any{Message: res}) }
+func (s sender[Res]) Send(res Res) error { return s.send(res) }

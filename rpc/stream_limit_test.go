@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -136,4 +137,29 @@ func TestStreamsLeaveConnections(t *testing.T) {
 	percent.Store(95)
 	wantOverloaded(t, s.attach(ctx, lease, 1, 2), "connections")
 	s.ok("LeaseService/RenewLease", fmt.Sprintf(`{"lease_id":"%d"}`, lease))
+}
+
+// A call gives up its connection only if it would block, and a waiter keeps its position.
+func TestWaitsLeaveConnections(t *testing.T) {
+	s := serveConfig(t, newSite(t).node, rpc.Config{ConnectionsUsed: func() float64 { return 0.85 }})
+	acquire := func(lease int64) string {
+		return fmt.Sprintf(`{"name":"m","lease_id":"%d","wait":"60s","request_id":{"client":"c%[1]d","sequence":"1"}}`, lease)
+	}
+	holder, waiter := s.newLease(), s.newLease()
+	s.ok("MutexService/AcquireMutex", acquire(holder))
+	s.ok("QueueService/Enqueue", `{"queue":"q","dedup_id":"j"}`)
+	for _, wait := range [][3]string{
+		{"MutexService/AcquireMutex", acquire(waiter), "OUTCOME_UNKNOWN"},
+		{"JobService/WaitJob", `{"queue":"q","dedup_id":"j","wait":"60s"}`, "OVERLOADED"},
+		{"WatchService/PollWatch", `{"span":{"key":"k"},"wait":"60s"}`, "OVERLOADED"},
+		{"ElectionService/GetElection", `{"name":"e","wait":"60s"}`, "OVERLOADED"},
+	} {
+		res := testkit.Value(s.client.Post(s.url+"/conclave.v1."+wait[0], "application/json", strings.NewReader(wait[1])))(t)
+		body := string(testkit.Value(io.ReadAll(res.Body))(t))
+		if testkit.Must(t, res.Body.Close()); !res.Close || !strings.Contains(body, wait[2]) || !strings.Contains(body, "limit of connections") {
+			t.Errorf("%s: got %s, and the connection is closed: %t; want %s", wait[0], body, res.Close, wait[2])
+		}
+	}
+	s.ok("LeaseService/RevokeLease", fmt.Sprintf(`{"lease_id":"%d"}`, holder))
+	s.ok("MutexService/AcquireMutex", acquire(waiter))
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/net/wire"
+	"github.com/conclavehq/conclave/rpc/internal/jsoncodec"
 )
 
 // Mount serves the API on a mux, as the client port does: gRPC, gRPC-Web and
@@ -27,8 +28,8 @@ func (s *Server) Mount(mux *http.ServeMux) {
 		connect.WithSendMaxBytes(math.MaxInt32),
 		connect.WithInterceptors(connectEdge{s}),
 		connect.WithCodec(countingCodec{metrics: s.metrics}),
-		connect.WithCodec(wire.JSON{ContentType: "json", IgnoreUnknown: true}),
-		connect.WithCodec(wire.JSON{ContentType: "json; charset=utf-8", IgnoreUnknown: true}),
+		connect.WithCodec(jsoncodec.Codec{ContentType: "json", IgnoreUnknown: true}),
+		connect.WithCodec(jsoncodec.Codec{ContentType: "json; charset=utf-8", IgnoreUnknown: true}),
 	}
 	s.mountCalls(mux, options)
 	if !s.config.Tuning.NoGateway {

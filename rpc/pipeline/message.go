@@ -62,6 +62,10 @@ func (p *pipe) serve(calls []*conclavev1.Call) {
 			p.alone(began, open, call.GetRequest())
 			continue
 		}
+		if open.procedure.Stream != nil {
+			p.follow(began, open, call.GetRequest())
+			continue
+		}
 		err := p.plan(&open, call.GetRequest())
 		switch {
 		case err != nil:

@@ -43,11 +43,14 @@ const (
 type pipe struct {
 	*Server
 	stream Stream
+	// json is set if the requests and responses of the calls are JSON.
+	json bool
 	// life is done when the client no longer reads answers. patience, for calls that may
 	// take long, is also done when the node drains.
 	life, patience context.Context
 	load           load
 	open           openWaits
+	windows        sync.Map // the *window of each call that is a stream, by ID
 	// standing is the number of waiting calls.
 	standing atomic.Int64
 	out      outbox
@@ -67,13 +70,13 @@ type pipe struct {
 // converse serves a stream until the client ends it or the node drains. Calls in progress
 // are answered before a drain ends it. over is closed once no goroutine receives, which may
 // be later.
-func (s *Server) converse(ctx context.Context, stream Stream) (over <-chan struct{}, err error) {
+func (s *Server) converse(ctx context.Context, stream Stream, json bool) (over <-chan struct{}, err error) {
 	life, die := context.WithCancel(context.WithoutCancel(ctx))
 	defer die()
 	patience, cut := context.WithCancelCause(life)
 	defer context.AfterFunc(ctx, func() { cut(context.Cause(ctx)) })()
 	p := &pipe{
-		Server: s, stream: stream, life: life, patience: patience,
+		Server: s, stream: stream, json: json, life: life, patience: patience,
 		turn: make(chan struct{}, 1), over: make(chan struct{}),
 	}
 	p.turn <- struct{}{}

@@ -19,16 +19,19 @@ import (
 	"github.com/conclavehq/conclave/rpc/edge"
 )
 
-// Procedure is a unary call that the pipeline can carry.
+// Procedure is a call that the pipeline can carry.
 type Procedure struct {
 	Number conclavev1.Procedure
 	// Path is that of the unary call. Metrics and logs use it too.
 	Path string
+	// Request is the prototype of its requests.
+	Request proto.Message
 	// Exactly one of these is set: the first half of a call that is grouped with others,
-	// or the whole of a call that is not. They may keep the request.
+	// the whole of a call that is not, or a stream. They may keep the request.
 	Change   func(request []byte) (Change, error)
 	Question func(request []byte) (Question, error)
 	Call     func(ctx context.Context, request []byte) (proto.Message, error)
+	Stream   func(ctx context.Context, request []byte, send func(proto.Message) error) error
 	// Waits reports whether a call may wait, and can be canceled.
 	Waits bool
 	// Brief reports whether a question that need not wait takes no longer than a change of

@@ -94,8 +94,8 @@ func (p *pipe) receive() ([]*conclavev1.Call, error) {
 	}
 }
 
-// accept cancels calls as requested, and returns the others. From here on, those that may
-// wait can be canceled.
+// accept cancels calls and resumes streams as requested, and returns the new calls.
+// From here on, those that may wait can be canceled.
 func (p *pipe) accept(calls []*conclavev1.Call) []*conclavev1.Call {
 	kept := calls[:0]
 	for _, call := range calls {
@@ -103,7 +103,18 @@ func (p *pipe) accept(calls []*conclavev1.Call) []*conclavev1.Call {
 			p.open.cancel(call.GetCallId())
 			continue
 		}
-		if p.procedures.find(call.GetProcedure()).Waits {
+		if call.GetDone() > 0 {
+			p.processed(call.GetCallId(), call.GetDone())
+			continue
+		}
+		procedure := p.procedures.find(call.GetProcedure())
+		if p.json {
+			if err := transcode(call, procedure); err != nil {
+				p.refuse([]*conclavev1.Call{call}, err)
+				continue
+			}
+		}
+		if procedure.Waits {
 			p.open.add(call.GetCallId())
 		}
 		kept = append(kept, call)

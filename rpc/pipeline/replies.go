@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/net/wire"
@@ -28,7 +29,7 @@ func (p *pipe) answers(began time.Time, expect int) *answers {
 
 // add answers a call.
 func (a *answers) add(procedure *Procedure, id uint64, size int, response proto.Message) {
-	encoded, err := encodeResponse(response)
+	encoded, err := a.pipe.encode(response)
 	if err != nil {
 		a.fail(procedure, id, size, err)
 		return
@@ -55,8 +56,11 @@ func (a *answers) account(procedure *Procedure, id uint64, size, bytes int) {
 	a.bytes += bytes
 }
 
-// encodeResponse encodes a message, without reflection if possible.
-func encodeResponse(response proto.Message) ([]byte, error) {
+// encode encodes a response, without reflection if possible.
+func (p *pipe) encode(response proto.Message) ([]byte, error) {
+	if p.json {
+		return protojson.Marshal(response)
+	}
 	if m, ok := response.(wire.Message); ok {
 		return wire.Append(nil, m)
 	}

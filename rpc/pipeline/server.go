@@ -1,4 +1,4 @@
-// Package pipeline carries unary calls of the API's services over one stream of
+// Package pipeline carries calls of the API's services over one stream of
 // Connect, or over a connection taken over from HTTP/1.1. Calls that arrive together
 // are proposed or queried together, and answered as they are ready.
 //
@@ -56,12 +56,17 @@ type Cluster interface {
 type Server struct {
 	Config
 	procedures table
+	numbers    map[string]conclavev1.Procedure // by path
 	upgrades   upgrades
 }
 
 // New returns a server.
 func New(config Config) *Server {
-	return &Server{Config: config, procedures: tableOf(config.Procedures)}
+	s := &Server{Config: config, procedures: tableOf(config.Procedures), numbers: make(map[string]conclavev1.Procedure)}
+	for _, p := range config.Procedures {
+		s.numbers[p.Path] = p.Number
+	}
+	return s
 }
 
 // Stream carries the messages: a stream of Connect, or a connection taken over from
@@ -79,7 +84,7 @@ func (s *Server) Serve(ctx context.Context, stream Stream) error {
 	if err := stream.Send(&conclavev1.PipelineResponse{}); err != nil {
 		return err
 	}
-	_, err := s.converse(ctx, stream)
+	_, err := s.converse(ctx, stream, false)
 	return err
 }
 

@@ -23,8 +23,10 @@ const peerPatience = 30 * time.Second
 // lastWords is how long a caller has to read why the connection ends.
 const lastWords = time.Second
 
-// preface is what the first message on an upgraded connection comes after.
-const preface = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + wire.Protocol + "\r\n\r\n"
+// preface returns what the first message on an upgraded connection comes after.
+func preface(protocol string) []byte {
+	return []byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + protocol + "\r\n\r\n")
+}
 
 // upgrades are the connections that pipelines have taken over from the HTTP server. It
 // is safe for concurrent use.
@@ -93,10 +95,11 @@ func (u *upgrades) shutdown(ctx context.Context) error {
 // Upgradable serves requests to upgrade the connection, and passes others to next.
 func (s *Server) Upgradable(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		protocol := strings.ToLower(r.Header.Get("Upgrade"))
 		if r.Method == http.MethodGet && r.ProtoAtLeast(1, 1) && r.ProtoMajor == 1 &&
 			r.URL.Path == conclavev1connect.PipelineServicePipelineProcedure &&
-			strings.EqualFold(r.Header.Get("Upgrade"), wire.Protocol) && forThisHop(r.Header, "Upgrade") {
-			s.upgrade(w, r)
+			(protocol == wire.Protocol || protocol == wire.JSONProtocol) && forThisHop(r.Header, "Upgrade") {
+			s.upgrade(w, r, protocol)
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -117,7 +120,7 @@ func forThisHop(header http.Header, name string) bool {
 }
 
 // upgrade serves a stream on the request's connection.
-func (s *Server) upgrade(w http.ResponseWriter, r *http.Request) {
+func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, protocol string) {
 	if !s.upgrades.enter() { // before the HTTP server forgets the connection
 		w.Header().Set("Connection", "close")
 		http.Error(w, "this node is shutting down", http.StatusServiceUnavailable)
@@ -129,23 +132,23 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "this connection cannot be upgraded", http.StatusInternalServerError)
 		return
 	}
-	stream := upgraded{wire.NewConn(conn, in.Reader, s.MaxReadBytes, peerPatience), s.MaxReadBytes}
+	stream := upgraded{wire.NewConn(conn, in.Reader, s.MaxReadBytes, peerPatience), s, protocol == wire.JSONProtocol}
 	s.upgrades.add(stream.Conn)
 	defer s.upgrades.remove(stream.Conn)
 	_ = s.Edge.Stream(r.Context(), conclavev1connect.PipelineServicePipelineProcedure, func(ctx context.Context) error {
 		if aside := s.Edge.Aside(); aside != nil || s.Edge.Draining() { // who is not greeted keeps its calls
 			err := cmp.Or(aside, apierror.ErrDraining)
-			if stream.SendAfter([]byte(preface), farewell(err)) == nil {
+			if stream.sendAfter(preface(protocol), farewell(err)) == nil {
 				over := make(chan struct{})
 				close(over) // nobody receives
 				stream.Leave(over, lastWords)
 			}
 			return err
 		}
-		if err := stream.SendAfter([]byte(preface), &conclavev1.PipelineResponse{}); err != nil {
+		if err := stream.sendAfter(preface(protocol), &conclavev1.PipelineResponse{}); err != nil {
 			return goneError(err)
 		}
-		over, err := s.converse(ctx, stream)
+		over, err := s.converse(ctx, stream, stream.json)
 		if errors.Is(err, errGone) {
 			return err
 		}
@@ -164,23 +167,48 @@ func farewell(err error) *conclavev1.PipelineResponse {
 // upgraded is a stream on an upgraded connection.
 type upgraded struct {
 	*wire.Conn
-	maxBytes int // of a message
+	server *Server
+	json   bool
 }
 
 // Send sends a message.
-func (u upgraded) Send(response *conclavev1.PipelineResponse) error { return u.Conn.Send(response) }
+func (u upgraded) Send(response *conclavev1.PipelineResponse) error {
+	return u.sendAfter(nil, response)
+}
+
+func (u upgraded) sendAfter(preface []byte, response *conclavev1.PipelineResponse) error {
+	if !u.json {
+		return u.SendAfter(preface, response)
+	}
+	encoded, err := encodeJSON(response)
+	if err != nil {
+		return err
+	}
+	return u.SendAfter(preface, &encoded)
+}
 
 // Receive waits for a message.
 func (u upgraded) Receive() (*conclavev1.PipelineRequest, error) {
+	if u.json {
+		var encoded wire.Encoded
+		if err := u.receive(&encoded); err != nil {
+			return nil, err
+		}
+		return u.server.decodeJSON(encoded)
+	}
 	request := &conclavev1.PipelineRequest{}
-	err := u.Conn.Receive(request)
+	return request, u.receive(request)
+}
+
+func (u upgraded) receive(message wire.Message) error {
+	err := u.Conn.Receive(message)
 	switch {
 	case err == nil:
-		return request, nil
+		return nil
 	case errors.Is(err, wire.ErrTooLarge):
-		return nil, apierror.New(conclavev1.ErrorReason_ERROR_REASON_TOO_LARGE, "a message of the stream is larger than %d bytes", u.maxBytes)
+		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_TOO_LARGE, "a message of the stream is larger than %d bytes", u.server.MaxReadBytes)
 	}
-	return nil, goneError(err)
+	return goneError(err)
 }
 
 // errGone means that the caller has closed the connection. Unlike on a stream of Connect,

@@ -100,3 +100,18 @@ func Append(dst []byte, m Message) ([]byte, error) {
 	_, err := m.MarshalToSizedBufferVT(dst[from:])
 	return dst, err
 }
+
+// Encoded is a message that is sent and received as it is.
+type Encoded []byte
+
+// SizeVT implements Message.
+func (e *Encoded) SizeVT() int { return len(*e) }
+
+// MarshalToSizedBufferVT implements Message.
+func (e *Encoded) MarshalToSizedBufferVT(dst []byte) (int, error) { return copy(dst, *e), nil }
+
+// UnmarshalVT implements Message. It keeps data.
+func (e *Encoded) UnmarshalVT(data []byte) error {
+	*e = data
+	return nil
+}

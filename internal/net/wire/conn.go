@@ -17,6 +17,9 @@ import (
 // HTTP/1.1 connection into a pipeline.
 const Protocol = "conclave-pipeline"
 
+// JSONProtocol is Protocol for a pipeline whose messages are JSON.
+const JSONProtocol = Protocol + "-json"
+
 // ErrTooLarge means that a message is larger than the connection's limit.
 var ErrTooLarge = errors.New("wire: the message is too large")
 

@@ -1,5 +1,6 @@
 // Package streamlimit limits the native API's watches and presence streams, each of which takes about
-// 40 KiB for as long as it is open. Pipelines and unary calls, and so renewals and releases, do not count.
+// 40 KiB for as long as it is open. It also keeps these streams and blocked calls from taking the last
+// connections, which are for renewals, releases and other calls that do not wait.
 package streamlimit
 
 import (
@@ -15,7 +16,7 @@ import (
 	"github.com/conclavehq/conclave/rpc/apierror"
 )
 
-// A stream that occupies a connection is rejected while more than these shares of the node's connections
+// A stream or a wait that occupies a connection is rejected while more than these shares of the node's connections
 // are in use. The rest is left for calls.
 const newShare, replacementShare = 0.8, 0.9
 
@@ -34,11 +35,26 @@ func New(most int64, connectionsUsed func() float64) *Limiter {
 
 type ownConnectionKey struct{}
 
-// MarkHTTP1 wraps the handler of a stream, so that the limiter knows whether it occupies a connection.
+// MarkHTTP1 wraps the handler of a stream or a wait, so that the limiter knows whether it occupies a connection.
 func MarkHTTP1(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), ownConnectionKey{}, r.ProtoMajor == 1)))
+		if r.ProtoMajor == 1 {
+			r = r.WithContext(context.WithValue(r.Context(), ownConnectionKey{}, w.Header()))
+		}
+		next.ServeHTTP(w, r)
 	})
+}
+
+// MayWait returns an error if a call that is about to block must give up its connection instead.
+func (l *Limiter) MayWait(ctx context.Context) error {
+	return l.spareConnections(ctx, "waits over HTTP/1.1")
+}
+
+func (l *Limiter) spareConnections(ctx context.Context, kind string) error {
+	if l.crowded(ctx, newShare) {
+		return overloaded("this node is near its limit of connections, and keeps the rest for calls: use fewer %s, or add nodes", kind)
+	}
+	return nil
 }
 
 // Watch runs a watch of keys, an election, instances or a session, unless there are too many.
@@ -69,8 +85,8 @@ func (l *Limiter) Presence(ctx context.Context, namespace string, attachedBefore
 }
 
 func (l *Limiter) reserve(ctx context.Context, from *budget.Budget, namespace, kind string) (budget.Claim, error) {
-	if l.crowded(ctx, newShare) {
-		return budget.Claim{}, overloaded("this node is near its limit of connections, and keeps the rest for calls: use fewer %s, or add nodes", kind)
+	if err := l.spareConnections(ctx, kind); err != nil {
+		return budget.Claim{}, err
 	}
 	claim, ok := from.ReserveFor(0, func() string { return budget.Namespace(namespace) })
 	if !ok {
@@ -79,8 +95,15 @@ func (l *Limiter) reserve(ctx context.Context, from *budget.Budget, namespace, k
 	return claim, nil
 }
 
+// crowded reports whether a request occupies a connection beyond a share of the limit. That connection
+// is then closed after the response, because the client would keep it open.
 func (l *Limiter) crowded(ctx context.Context, share float64) bool {
-	return ctx.Value(ownConnectionKey{}) == true && l.connectionsUsed != nil && l.connectionsUsed() > share
+	response, occupies := ctx.Value(ownConnectionKey{}).(http.Header)
+	if !occupies || l.connectionsUsed == nil || l.connectionsUsed() <= share {
+		return false
+	}
+	response.Set("Connection", "close")
+	return true
 }
 
 func overloaded(format, kind string) error {

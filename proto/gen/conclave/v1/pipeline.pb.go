@@ -26,35 +26,39 @@ const (
 type Procedure int32
 
 const (
-	Procedure_PROCEDURE_UNSPECIFIED                   Procedure = 0
-	Procedure_PROCEDURE_KV_PUT                        Procedure = 1
-	Procedure_PROCEDURE_KV_GET                        Procedure = 2
-	Procedure_PROCEDURE_KV_RANGE                      Procedure = 3
-	Procedure_PROCEDURE_KV_DELETE                     Procedure = 4
-	Procedure_PROCEDURE_KV_TXN                        Procedure = 5
-	Procedure_PROCEDURE_KV_COMPACT                    Procedure = 6
-	Procedure_PROCEDURE_LEASE_GRANT_LEASE             Procedure = 10
-	Procedure_PROCEDURE_LEASE_RENEW_LEASE             Procedure = 11
-	Procedure_PROCEDURE_LEASE_REVOKE_LEASE            Procedure = 12
-	Procedure_PROCEDURE_LEASE_GET_LEASE               Procedure = 13
-	Procedure_PROCEDURE_LEASE_LIST_LEASES             Procedure = 14
-	Procedure_PROCEDURE_MUTEX_ACQUIRE_MUTEX           Procedure = 20
-	Procedure_PROCEDURE_MUTEX_RELEASE_MUTEX           Procedure = 21
-	Procedure_PROCEDURE_MUTEX_CANCEL_ACQUIRE          Procedure = 22
-	Procedure_PROCEDURE_MUTEX_BREAK_MUTEX             Procedure = 23
-	Procedure_PROCEDURE_MUTEX_GET_MUTEX               Procedure = 24
-	Procedure_PROCEDURE_MUTEX_LIST_MUTEXES            Procedure = 25
-	Procedure_PROCEDURE_MUTEX_ACQUIRE_LOCKS           Procedure = 26
-	Procedure_PROCEDURE_MUTEX_RELEASE_LOCKS           Procedure = 27
-	Procedure_PROCEDURE_MUTEX_CANCEL_LOCKS            Procedure = 28
-	Procedure_PROCEDURE_MUTEX_CHANGE_LOCK             Procedure = 29
-	Procedure_PROCEDURE_ELECTION_CAMPAIGN             Procedure = 30
-	Procedure_PROCEDURE_ELECTION_PROCLAIM             Procedure = 31
-	Procedure_PROCEDURE_ELECTION_RESIGN               Procedure = 32
-	Procedure_PROCEDURE_ELECTION_CANCEL_CAMPAIGN      Procedure = 33
-	Procedure_PROCEDURE_ELECTION_HAND_OVER            Procedure = 34
-	Procedure_PROCEDURE_ELECTION_GET_ELECTION         Procedure = 35
-	Procedure_PROCEDURE_ELECTION_LIST_ELECTIONS       Procedure = 36
+	Procedure_PROCEDURE_UNSPECIFIED        Procedure = 0
+	Procedure_PROCEDURE_KV_PUT             Procedure = 1
+	Procedure_PROCEDURE_KV_GET             Procedure = 2
+	Procedure_PROCEDURE_KV_RANGE           Procedure = 3
+	Procedure_PROCEDURE_KV_DELETE          Procedure = 4
+	Procedure_PROCEDURE_KV_TXN             Procedure = 5
+	Procedure_PROCEDURE_KV_COMPACT         Procedure = 6
+	Procedure_PROCEDURE_LEASE_GRANT_LEASE  Procedure = 10
+	Procedure_PROCEDURE_LEASE_RENEW_LEASE  Procedure = 11
+	Procedure_PROCEDURE_LEASE_REVOKE_LEASE Procedure = 12
+	Procedure_PROCEDURE_LEASE_GET_LEASE    Procedure = 13
+	Procedure_PROCEDURE_LEASE_LIST_LEASES  Procedure = 14
+	// A stream. It cannot be a presence stream, which needs its own connection.
+	Procedure_PROCEDURE_LEASE_WATCH_LEASE        Procedure = 15
+	Procedure_PROCEDURE_MUTEX_ACQUIRE_MUTEX      Procedure = 20
+	Procedure_PROCEDURE_MUTEX_RELEASE_MUTEX      Procedure = 21
+	Procedure_PROCEDURE_MUTEX_CANCEL_ACQUIRE     Procedure = 22
+	Procedure_PROCEDURE_MUTEX_BREAK_MUTEX        Procedure = 23
+	Procedure_PROCEDURE_MUTEX_GET_MUTEX          Procedure = 24
+	Procedure_PROCEDURE_MUTEX_LIST_MUTEXES       Procedure = 25
+	Procedure_PROCEDURE_MUTEX_ACQUIRE_LOCKS      Procedure = 26
+	Procedure_PROCEDURE_MUTEX_RELEASE_LOCKS      Procedure = 27
+	Procedure_PROCEDURE_MUTEX_CANCEL_LOCKS       Procedure = 28
+	Procedure_PROCEDURE_MUTEX_CHANGE_LOCK        Procedure = 29
+	Procedure_PROCEDURE_ELECTION_CAMPAIGN        Procedure = 30
+	Procedure_PROCEDURE_ELECTION_PROCLAIM        Procedure = 31
+	Procedure_PROCEDURE_ELECTION_RESIGN          Procedure = 32
+	Procedure_PROCEDURE_ELECTION_CANCEL_CAMPAIGN Procedure = 33
+	Procedure_PROCEDURE_ELECTION_HAND_OVER       Procedure = 34
+	Procedure_PROCEDURE_ELECTION_GET_ELECTION    Procedure = 35
+	Procedure_PROCEDURE_ELECTION_LIST_ELECTIONS  Procedure = 36
+	// A stream.
+	Procedure_PROCEDURE_ELECTION_OBSERVE_ELECTION     Procedure = 37
 	Procedure_PROCEDURE_QUEUE_ENQUEUE                 Procedure = 40
 	Procedure_PROCEDURE_QUEUE_CLAIM_JOBS              Procedure = 41
 	Procedure_PROCEDURE_QUEUE_EXTEND_CLAIM            Procedure = 42
@@ -77,107 +81,111 @@ const (
 	Procedure_PROCEDURE_REGISTRY_DEREGISTER_INSTANCE  Procedure = 62
 	Procedure_PROCEDURE_REGISTRY_LIST_INSTANCES       Procedure = 63
 	Procedure_PROCEDURE_REGISTRY_LIST_SERVICES        Procedure = 64
-	Procedure_PROCEDURE_NAMESPACE_CREATE_NAMESPACE    Procedure = 70
-	Procedure_PROCEDURE_NAMESPACE_DELETE_NAMESPACE    Procedure = 71
-	Procedure_PROCEDURE_NAMESPACE_LIST_NAMESPACES     Procedure = 72
-	Procedure_PROCEDURE_CLUSTER_GET_STATUS            Procedure = 80
-	Procedure_PROCEDURE_CLUSTER_LIST_MEMBERS          Procedure = 81
-	Procedure_PROCEDURE_CLUSTER_MOVE_LEADER           Procedure = 82
-	Procedure_PROCEDURE_CLUSTER_REPLACE_MEMBER        Procedure = 83
-	Procedure_PROCEDURE_CLUSTER_COMPARE_HASHES        Procedure = 84
-	Procedure_PROCEDURE_CLUSTER_ADD_MEMBER            Procedure = 85
-	Procedure_PROCEDURE_CLUSTER_REMOVE_MEMBER         Procedure = 86
-	Procedure_PROCEDURE_CLUSTER_PROMOTE_MEMBER        Procedure = 87
-	Procedure_PROCEDURE_CLUSTER_UPDATE_MEMBER         Procedure = 88
-	Procedure_PROCEDURE_WATCH_POLL_WATCH              Procedure = 90
-	Procedure_PROCEDURE_TRANSFER_IMPORT_KEYS          Procedure = 100
-	Procedure_PROCEDURE_TRANSFER_GET_IMPORT           Procedure = 101
-	Procedure_PROCEDURE_TRANSFER_EXPORT_KEYS          Procedure = 102
-	Procedure_PROCEDURE_TRANSFER_EXPORT_LEASES        Procedure = 103
-	Procedure_PROCEDURE_AUTH_LOGIN                    Procedure = 110
-	Procedure_PROCEDURE_AUTH_GET_AUTH                 Procedure = 111
-	Procedure_PROCEDURE_AUTH_ENABLE_AUTH              Procedure = 112
-	Procedure_PROCEDURE_AUTH_DISABLE_AUTH             Procedure = 113
-	Procedure_PROCEDURE_AUTH_ADD_USER                 Procedure = 114
-	Procedure_PROCEDURE_AUTH_DELETE_USER              Procedure = 115
-	Procedure_PROCEDURE_AUTH_CHANGE_PASSWORD          Procedure = 116
-	Procedure_PROCEDURE_AUTH_REVOKE_TOKENS            Procedure = 117
-	Procedure_PROCEDURE_AUTH_LIST_USERS               Procedure = 118
-	Procedure_PROCEDURE_AUTH_GRANT_ROLE               Procedure = 119
-	Procedure_PROCEDURE_AUTH_REVOKE_ROLE              Procedure = 120
-	Procedure_PROCEDURE_AUTH_ADD_ROLE                 Procedure = 121
-	Procedure_PROCEDURE_AUTH_DELETE_ROLE              Procedure = 122
-	Procedure_PROCEDURE_AUTH_LIST_ROLES               Procedure = 123
-	Procedure_PROCEDURE_AUTH_GRANT_PERMISSION         Procedure = 124
-	Procedure_PROCEDURE_AUTH_REVOKE_PERMISSION        Procedure = 125
-	Procedure_PROCEDURE_RATE_TAKE_RATE                Procedure = 150
-	Procedure_PROCEDURE_RATE_SET_RATE                 Procedure = 151
-	Procedure_PROCEDURE_RATE_GET_RATE                 Procedure = 152
-	Procedure_PROCEDURE_RATE_LIST_RATES               Procedure = 153
-	Procedure_PROCEDURE_RATEWAIT_CANCEL_RATE          Procedure = 154
-	Procedure_PROCEDURE_MUTEX_SET_MUTEX_LIMIT         Procedure = 130
-	Procedure_PROCEDURE_COUNTER_ADD_COUNTER           Procedure = 160
-	Procedure_PROCEDURE_COUNTER_SET_COUNTER           Procedure = 161
-	Procedure_PROCEDURE_COUNTER_TAKE_IDS              Procedure = 162
-	Procedure_PROCEDURE_COUNTER_AWAIT_COUNTER         Procedure = 163
-	Procedure_PROCEDURE_COUNTER_CANCEL_AWAIT          Procedure = 164
-	Procedure_PROCEDURE_COUNTER_GET_COUNTER           Procedure = 165
-	Procedure_PROCEDURE_COUNTER_LIST_COUNTERS         Procedure = 166
-	Procedure_PROCEDURE_COUNTERADMIN_DELETE_COUNTERS  Procedure = 167
-	Procedure_PROCEDURE_BARRIER_ENTER_BARRIER         Procedure = 170
-	Procedure_PROCEDURE_BARRIER_LEAVE_BARRIER         Procedure = 171
-	Procedure_PROCEDURE_BARRIER_CANCEL_BARRIER        Procedure = 172
-	Procedure_PROCEDURE_BARRIER_BREAK_BARRIER         Procedure = 173
-	Procedure_PROCEDURE_BARRIER_GET_BARRIER           Procedure = 174
-	Procedure_PROCEDURE_BARRIER_LIST_BARRIERS         Procedure = 175
-	Procedure_PROCEDURE_SCHEDULE_CREATE_SCHEDULE      Procedure = 140
-	Procedure_PROCEDURE_SCHEDULE_DELETE_SCHEDULE      Procedure = 141
-	Procedure_PROCEDURE_SCHEDULE_PAUSE_SCHEDULE       Procedure = 142
-	Procedure_PROCEDURE_SCHEDULE_RUN_SCHEDULE         Procedure = 143
-	Procedure_PROCEDURE_SCHEDULE_GET_SCHEDULE         Procedure = 144
-	Procedure_PROCEDURE_SCHEDULE_LIST_SCHEDULES       Procedure = 145
-	Procedure_PROCEDURE_PARTITION_JOIN_GROUP          Procedure = 180
-	Procedure_PROCEDURE_PARTITION_LEAVE_GROUP         Procedure = 181
-	Procedure_PROCEDURE_PARTITION_YIELD_PARTITIONS    Procedure = 182
-	Procedure_PROCEDURE_PARTITION_BREAK_MEMBERSHIP    Procedure = 183
-	Procedure_PROCEDURE_PARTITION_GET_GROUP           Procedure = 184
-	Procedure_PROCEDURE_PARTITION_LIST_GROUPS         Procedure = 185
-	Procedure_PROCEDURE_MIGRATION_PREPARE_SNAPSHOT    Procedure = 210
-	Procedure_PROCEDURE_MIGRATION_IMPORT_AUTH         Procedure = 211
-	Procedure_PROCEDURE_INSPECT_GET_OVERVIEW          Procedure = 220
-	Procedure_PROCEDURE_INSPECT_SEARCH_RESOURCES      Procedure = 221
-	Procedure_PROCEDURE_INSPECT_EXPLAIN               Procedure = 222
-	Procedure_PROCEDURE_INSPECT_LIST_HOLDS            Procedure = 223
-	Procedure_PROCEDURE_INSPECT_LIST_POSSESSIONS      Procedure = 224
-	Procedure_PROCEDURE_INSPECT_GET_SERIES            Procedure = 225
-	Procedure_PROCEDURE_INSPECT_SEARCH_JOBS           Procedure = 226
-	Procedure_PROCEDURE_INSPECT_GROUP_DEAD_JOBS       Procedure = 227
-	Procedure_PROCEDURE_INSPECT_LIST_WORKERS          Procedure = 228
-	Procedure_PROCEDURE_INSPECT_LIST_KEYS             Procedure = 229
-	Procedure_PROCEDURE_INSPECT_GET_KEY_HISTORY       Procedure = 230
-	Procedure_PROCEDURE_INSPECT_GET_CLUSTER_VIEW      Procedure = 231
-	Procedure_PROCEDURE_INSPECT_GET_PERMISSIONS       Procedure = 232
-	Procedure_PROCEDURE_TENANT_SET_QUOTA              Procedure = 240
-	Procedure_PROCEDURE_TENANT_SET_ETCD_NAMESPACE     Procedure = 241
-	Procedure_PROCEDURE_PLACEMENT_GET_PLACEMENT       Procedure = 250
-	Procedure_PROCEDURE_PLACEMENT_SET_PLACEMENT       Procedure = 251
-	Procedure_PROCEDURE_PLACEMENT_DRAIN_MEMBER        Procedure = 252
-	Procedure_PROCEDURE_PLACEMENT_ADD_SHARDS          Procedure = 253
-	Procedure_PROCEDURE_PLACEMENT_MOVE_SHARD          Procedure = 254
-	Procedure_PROCEDURE_PLACEMENT_DROP_SHARD          Procedure = 255
-	Procedure_PROCEDURE_UPGRADE_GET_UPGRADE           Procedure = 260
-	Procedure_PROCEDURE_UPGRADE_FINALIZE_UPGRADE      Procedure = 261
-	Procedure_PROCEDURE_UNDO_REVERT_KEYS              Procedure = 280
-	Procedure_PROCEDURE_UNDO_PROTECT_NAMESPACE        Procedure = 281
-	Procedure_PROCEDURE_BACKUP_CONFIRM_BACKUP         Procedure = 290
-	Procedure_PROCEDURE_QUEUEFLOW_SET_QUEUE_POLICY    Procedure = 300
-	Procedure_PROCEDURE_QUEUEFLOW_PAUSE_QUEUE         Procedure = 301
-	Procedure_PROCEDURE_QUEUEFLOW_RESUME_QUEUE        Procedure = 302
-	Procedure_PROCEDURE_QUEUEFLOW_LIST_LANES          Procedure = 303
-	Procedure_PROCEDURE_JOB_WAIT_JOB                  Procedure = 310
-	Procedure_PROCEDURE_LANE_PAUSE_LANE               Procedure = 320
-	Procedure_PROCEDURE_LANE_RESUME_LANE              Procedure = 321
-	Procedure_PROCEDURE_LANE_PURGE_LANE               Procedure = 322
+	// A stream.
+	Procedure_PROCEDURE_REGISTRY_WATCH_INSTANCES   Procedure = 65
+	Procedure_PROCEDURE_NAMESPACE_CREATE_NAMESPACE Procedure = 70
+	Procedure_PROCEDURE_NAMESPACE_DELETE_NAMESPACE Procedure = 71
+	Procedure_PROCEDURE_NAMESPACE_LIST_NAMESPACES  Procedure = 72
+	Procedure_PROCEDURE_CLUSTER_GET_STATUS         Procedure = 80
+	Procedure_PROCEDURE_CLUSTER_LIST_MEMBERS       Procedure = 81
+	Procedure_PROCEDURE_CLUSTER_MOVE_LEADER        Procedure = 82
+	Procedure_PROCEDURE_CLUSTER_REPLACE_MEMBER     Procedure = 83
+	Procedure_PROCEDURE_CLUSTER_COMPARE_HASHES     Procedure = 84
+	Procedure_PROCEDURE_CLUSTER_ADD_MEMBER         Procedure = 85
+	Procedure_PROCEDURE_CLUSTER_REMOVE_MEMBER      Procedure = 86
+	Procedure_PROCEDURE_CLUSTER_PROMOTE_MEMBER     Procedure = 87
+	Procedure_PROCEDURE_CLUSTER_UPDATE_MEMBER      Procedure = 88
+	Procedure_PROCEDURE_WATCH_POLL_WATCH           Procedure = 90
+	// A stream.
+	Procedure_PROCEDURE_WATCH_WATCH                  Procedure = 91
+	Procedure_PROCEDURE_TRANSFER_IMPORT_KEYS         Procedure = 100
+	Procedure_PROCEDURE_TRANSFER_GET_IMPORT          Procedure = 101
+	Procedure_PROCEDURE_TRANSFER_EXPORT_KEYS         Procedure = 102
+	Procedure_PROCEDURE_TRANSFER_EXPORT_LEASES       Procedure = 103
+	Procedure_PROCEDURE_AUTH_LOGIN                   Procedure = 110
+	Procedure_PROCEDURE_AUTH_GET_AUTH                Procedure = 111
+	Procedure_PROCEDURE_AUTH_ENABLE_AUTH             Procedure = 112
+	Procedure_PROCEDURE_AUTH_DISABLE_AUTH            Procedure = 113
+	Procedure_PROCEDURE_AUTH_ADD_USER                Procedure = 114
+	Procedure_PROCEDURE_AUTH_DELETE_USER             Procedure = 115
+	Procedure_PROCEDURE_AUTH_CHANGE_PASSWORD         Procedure = 116
+	Procedure_PROCEDURE_AUTH_REVOKE_TOKENS           Procedure = 117
+	Procedure_PROCEDURE_AUTH_LIST_USERS              Procedure = 118
+	Procedure_PROCEDURE_AUTH_GRANT_ROLE              Procedure = 119
+	Procedure_PROCEDURE_AUTH_REVOKE_ROLE             Procedure = 120
+	Procedure_PROCEDURE_AUTH_ADD_ROLE                Procedure = 121
+	Procedure_PROCEDURE_AUTH_DELETE_ROLE             Procedure = 122
+	Procedure_PROCEDURE_AUTH_LIST_ROLES              Procedure = 123
+	Procedure_PROCEDURE_AUTH_GRANT_PERMISSION        Procedure = 124
+	Procedure_PROCEDURE_AUTH_REVOKE_PERMISSION       Procedure = 125
+	Procedure_PROCEDURE_RATE_TAKE_RATE               Procedure = 150
+	Procedure_PROCEDURE_RATE_SET_RATE                Procedure = 151
+	Procedure_PROCEDURE_RATE_GET_RATE                Procedure = 152
+	Procedure_PROCEDURE_RATE_LIST_RATES              Procedure = 153
+	Procedure_PROCEDURE_RATEWAIT_CANCEL_RATE         Procedure = 154
+	Procedure_PROCEDURE_MUTEX_SET_MUTEX_LIMIT        Procedure = 130
+	Procedure_PROCEDURE_COUNTER_ADD_COUNTER          Procedure = 160
+	Procedure_PROCEDURE_COUNTER_SET_COUNTER          Procedure = 161
+	Procedure_PROCEDURE_COUNTER_TAKE_IDS             Procedure = 162
+	Procedure_PROCEDURE_COUNTER_AWAIT_COUNTER        Procedure = 163
+	Procedure_PROCEDURE_COUNTER_CANCEL_AWAIT         Procedure = 164
+	Procedure_PROCEDURE_COUNTER_GET_COUNTER          Procedure = 165
+	Procedure_PROCEDURE_COUNTER_LIST_COUNTERS        Procedure = 166
+	Procedure_PROCEDURE_COUNTERADMIN_DELETE_COUNTERS Procedure = 167
+	Procedure_PROCEDURE_BARRIER_ENTER_BARRIER        Procedure = 170
+	Procedure_PROCEDURE_BARRIER_LEAVE_BARRIER        Procedure = 171
+	Procedure_PROCEDURE_BARRIER_CANCEL_BARRIER       Procedure = 172
+	Procedure_PROCEDURE_BARRIER_BREAK_BARRIER        Procedure = 173
+	Procedure_PROCEDURE_BARRIER_GET_BARRIER          Procedure = 174
+	Procedure_PROCEDURE_BARRIER_LIST_BARRIERS        Procedure = 175
+	Procedure_PROCEDURE_SCHEDULE_CREATE_SCHEDULE     Procedure = 140
+	Procedure_PROCEDURE_SCHEDULE_DELETE_SCHEDULE     Procedure = 141
+	Procedure_PROCEDURE_SCHEDULE_PAUSE_SCHEDULE      Procedure = 142
+	Procedure_PROCEDURE_SCHEDULE_RUN_SCHEDULE        Procedure = 143
+	Procedure_PROCEDURE_SCHEDULE_GET_SCHEDULE        Procedure = 144
+	Procedure_PROCEDURE_SCHEDULE_LIST_SCHEDULES      Procedure = 145
+	Procedure_PROCEDURE_PARTITION_JOIN_GROUP         Procedure = 180
+	Procedure_PROCEDURE_PARTITION_LEAVE_GROUP        Procedure = 181
+	Procedure_PROCEDURE_PARTITION_YIELD_PARTITIONS   Procedure = 182
+	Procedure_PROCEDURE_PARTITION_BREAK_MEMBERSHIP   Procedure = 183
+	Procedure_PROCEDURE_PARTITION_GET_GROUP          Procedure = 184
+	Procedure_PROCEDURE_PARTITION_LIST_GROUPS        Procedure = 185
+	Procedure_PROCEDURE_MIGRATION_PREPARE_SNAPSHOT   Procedure = 210
+	Procedure_PROCEDURE_MIGRATION_IMPORT_AUTH        Procedure = 211
+	Procedure_PROCEDURE_INSPECT_GET_OVERVIEW         Procedure = 220
+	Procedure_PROCEDURE_INSPECT_SEARCH_RESOURCES     Procedure = 221
+	Procedure_PROCEDURE_INSPECT_EXPLAIN              Procedure = 222
+	Procedure_PROCEDURE_INSPECT_LIST_HOLDS           Procedure = 223
+	Procedure_PROCEDURE_INSPECT_LIST_POSSESSIONS     Procedure = 224
+	Procedure_PROCEDURE_INSPECT_GET_SERIES           Procedure = 225
+	Procedure_PROCEDURE_INSPECT_SEARCH_JOBS          Procedure = 226
+	Procedure_PROCEDURE_INSPECT_GROUP_DEAD_JOBS      Procedure = 227
+	Procedure_PROCEDURE_INSPECT_LIST_WORKERS         Procedure = 228
+	Procedure_PROCEDURE_INSPECT_LIST_KEYS            Procedure = 229
+	Procedure_PROCEDURE_INSPECT_GET_KEY_HISTORY      Procedure = 230
+	Procedure_PROCEDURE_INSPECT_GET_CLUSTER_VIEW     Procedure = 231
+	Procedure_PROCEDURE_INSPECT_GET_PERMISSIONS      Procedure = 232
+	Procedure_PROCEDURE_TENANT_SET_QUOTA             Procedure = 240
+	Procedure_PROCEDURE_TENANT_SET_ETCD_NAMESPACE    Procedure = 241
+	Procedure_PROCEDURE_PLACEMENT_GET_PLACEMENT      Procedure = 250
+	Procedure_PROCEDURE_PLACEMENT_SET_PLACEMENT      Procedure = 251
+	Procedure_PROCEDURE_PLACEMENT_DRAIN_MEMBER       Procedure = 252
+	Procedure_PROCEDURE_PLACEMENT_ADD_SHARDS         Procedure = 253
+	Procedure_PROCEDURE_PLACEMENT_MOVE_SHARD         Procedure = 254
+	Procedure_PROCEDURE_PLACEMENT_DROP_SHARD         Procedure = 255
+	Procedure_PROCEDURE_UPGRADE_GET_UPGRADE          Procedure = 260
+	Procedure_PROCEDURE_UPGRADE_FINALIZE_UPGRADE     Procedure = 261
+	Procedure_PROCEDURE_UNDO_REVERT_KEYS             Procedure = 280
+	Procedure_PROCEDURE_UNDO_PROTECT_NAMESPACE       Procedure = 281
+	Procedure_PROCEDURE_BACKUP_CONFIRM_BACKUP        Procedure = 290
+	Procedure_PROCEDURE_QUEUEFLOW_SET_QUEUE_POLICY   Procedure = 300
+	Procedure_PROCEDURE_QUEUEFLOW_PAUSE_QUEUE        Procedure = 301
+	Procedure_PROCEDURE_QUEUEFLOW_RESUME_QUEUE       Procedure = 302
+	Procedure_PROCEDURE_QUEUEFLOW_LIST_LANES         Procedure = 303
+	Procedure_PROCEDURE_JOB_WAIT_JOB                 Procedure = 310
+	Procedure_PROCEDURE_LANE_PAUSE_LANE              Procedure = 320
+	Procedure_PROCEDURE_LANE_RESUME_LANE             Procedure = 321
+	Procedure_PROCEDURE_LANE_PURGE_LANE              Procedure = 322
 )
 
 // Enum value maps for Procedure.
@@ -195,6 +203,7 @@ var (
 		12:  "PROCEDURE_LEASE_REVOKE_LEASE",
 		13:  "PROCEDURE_LEASE_GET_LEASE",
 		14:  "PROCEDURE_LEASE_LIST_LEASES",
+		15:  "PROCEDURE_LEASE_WATCH_LEASE",
 		20:  "PROCEDURE_MUTEX_ACQUIRE_MUTEX",
 		21:  "PROCEDURE_MUTEX_RELEASE_MUTEX",
 		22:  "PROCEDURE_MUTEX_CANCEL_ACQUIRE",
@@ -212,6 +221,7 @@ var (
 		34:  "PROCEDURE_ELECTION_HAND_OVER",
 		35:  "PROCEDURE_ELECTION_GET_ELECTION",
 		36:  "PROCEDURE_ELECTION_LIST_ELECTIONS",
+		37:  "PROCEDURE_ELECTION_OBSERVE_ELECTION",
 		40:  "PROCEDURE_QUEUE_ENQUEUE",
 		41:  "PROCEDURE_QUEUE_CLAIM_JOBS",
 		42:  "PROCEDURE_QUEUE_EXTEND_CLAIM",
@@ -234,6 +244,7 @@ var (
 		62:  "PROCEDURE_REGISTRY_DEREGISTER_INSTANCE",
 		63:  "PROCEDURE_REGISTRY_LIST_INSTANCES",
 		64:  "PROCEDURE_REGISTRY_LIST_SERVICES",
+		65:  "PROCEDURE_REGISTRY_WATCH_INSTANCES",
 		70:  "PROCEDURE_NAMESPACE_CREATE_NAMESPACE",
 		71:  "PROCEDURE_NAMESPACE_DELETE_NAMESPACE",
 		72:  "PROCEDURE_NAMESPACE_LIST_NAMESPACES",
@@ -247,6 +258,7 @@ var (
 		87:  "PROCEDURE_CLUSTER_PROMOTE_MEMBER",
 		88:  "PROCEDURE_CLUSTER_UPDATE_MEMBER",
 		90:  "PROCEDURE_WATCH_POLL_WATCH",
+		91:  "PROCEDURE_WATCH_WATCH",
 		100: "PROCEDURE_TRANSFER_IMPORT_KEYS",
 		101: "PROCEDURE_TRANSFER_GET_IMPORT",
 		102: "PROCEDURE_TRANSFER_EXPORT_KEYS",
@@ -349,6 +361,7 @@ var (
 		"PROCEDURE_LEASE_REVOKE_LEASE":            12,
 		"PROCEDURE_LEASE_GET_LEASE":               13,
 		"PROCEDURE_LEASE_LIST_LEASES":             14,
+		"PROCEDURE_LEASE_WATCH_LEASE":             15,
 		"PROCEDURE_MUTEX_ACQUIRE_MUTEX":           20,
 		"PROCEDURE_MUTEX_RELEASE_MUTEX":           21,
 		"PROCEDURE_MUTEX_CANCEL_ACQUIRE":          22,
@@ -366,6 +379,7 @@ var (
 		"PROCEDURE_ELECTION_HAND_OVER":            34,
 		"PROCEDURE_ELECTION_GET_ELECTION":         35,
 		"PROCEDURE_ELECTION_LIST_ELECTIONS":       36,
+		"PROCEDURE_ELECTION_OBSERVE_ELECTION":     37,
 		"PROCEDURE_QUEUE_ENQUEUE":                 40,
 		"PROCEDURE_QUEUE_CLAIM_JOBS":              41,
 		"PROCEDURE_QUEUE_EXTEND_CLAIM":            42,
@@ -388,6 +402,7 @@ var (
 		"PROCEDURE_REGISTRY_DEREGISTER_INSTANCE":  62,
 		"PROCEDURE_REGISTRY_LIST_INSTANCES":       63,
 		"PROCEDURE_REGISTRY_LIST_SERVICES":        64,
+		"PROCEDURE_REGISTRY_WATCH_INSTANCES":      65,
 		"PROCEDURE_NAMESPACE_CREATE_NAMESPACE":    70,
 		"PROCEDURE_NAMESPACE_DELETE_NAMESPACE":    71,
 		"PROCEDURE_NAMESPACE_LIST_NAMESPACES":     72,
@@ -401,6 +416,7 @@ var (
 		"PROCEDURE_CLUSTER_PROMOTE_MEMBER":        87,
 		"PROCEDURE_CLUSTER_UPDATE_MEMBER":         88,
 		"PROCEDURE_WATCH_POLL_WATCH":              90,
+		"PROCEDURE_WATCH_WATCH":                   91,
 		"PROCEDURE_TRANSFER_IMPORT_KEYS":          100,
 		"PROCEDURE_TRANSFER_GET_IMPORT":           101,
 		"PROCEDURE_TRANSFER_EXPORT_KEYS":          102,
@@ -566,7 +582,7 @@ func (x *PipelineRequest) GetCalls() []*Call {
 	return nil
 }
 
-// Call is one unary call, or the end of one.
+// Call begins a call, ends it, or acknowledges messages of a call that is a stream.
 type Call struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Chosen by the caller; different from that of every open call of the stream.
@@ -578,7 +594,10 @@ type Call struct {
 	// line; other calls are carried out. A reply may still arrive.
 	Cancel bool `protobuf:"varint,4,opt,name=cancel,proto3" json:"cancel,omitempty"`
 	// How long the caller waits; 0 leaves it to the server.
-	TimeoutMs     uint32 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	TimeoutMs uint32 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// The cost of the further messages of this stream that the caller has processed. A
+	// stream with 256 KiB unprocessed gets no more, so report at least every 64 KiB.
+	Done          uint64 `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -648,6 +667,13 @@ func (x *Call) GetTimeoutMs() uint32 {
 	return 0
 }
 
+func (x *Call) GetDone() uint64 {
+	if x != nil {
+		return x.Done
+	}
+	return 0
+}
+
 type PipelineResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Replies []*Reply               `protobuf:"bytes,1,rep,name=replies,proto3" json:"replies,omitempty"`
@@ -713,13 +739,18 @@ func (x *PipelineResponse) GetEnded() *CallError {
 	return nil
 }
 
-// Reply is the answer to one call.
+// Reply is the answer to one call, or a message of a call that is a stream. A stream's
+// last reply has no response, and has an error unless the stream is complete.
 type Reply struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	CallId uint64                 `protobuf:"varint,1,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
 	// The encoded response message of the procedure, unless there is an error.
-	Response      []byte     `protobuf:"bytes,2,opt,name=response,proto3" json:"response,omitempty"`
-	Error         *CallError `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	Response []byte     `protobuf:"bytes,2,opt,name=response,proto3" json:"response,omitempty"`
+	Error    *CallError `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// The stream continues.
+	More bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
+	// What to add to Call.done once this message of a stream is processed.
+	Cost          uint64 `protobuf:"varint,5,opt,name=cost,proto3" json:"cost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -773,6 +804,20 @@ func (x *Reply) GetError() *CallError {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *Reply) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *Reply) GetCost() uint64 {
+	if x != nil {
+		return x.Cost
+	}
+	return 0
 }
 
 type WatchManyRequest struct {
@@ -1089,23 +1134,26 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\n" +
 	"\x1aconclave/v1/pipeline.proto\x12\vconclave.v1\x1a\x18conclave/v1/errors.proto\x1a\x17conclave/v1/watch.proto\":\n" +
 	"\x0fPipelineRequest\x12'\n" +
-	"\x05calls\x18\x01 \x03(\v2\x11.conclave.v1.CallR\x05calls\"\xa6\x01\n" +
+	"\x05calls\x18\x01 \x03(\v2\x11.conclave.v1.CallR\x05calls\"\xba\x01\n" +
 	"\x04Call\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\x04R\x06callId\x124\n" +
 	"\tprocedure\x18\x02 \x01(\x0e2\x16.conclave.v1.ProcedureR\tprocedure\x12\x18\n" +
 	"\arequest\x18\x03 \x01(\fR\arequest\x12\x16\n" +
 	"\x06cancel\x18\x04 \x01(\bR\x06cancel\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x05 \x01(\rR\ttimeoutMs\"\x8f\x01\n" +
+	"timeout_ms\x18\x05 \x01(\rR\ttimeoutMs\x12\x12\n" +
+	"\x04done\x18\x06 \x01(\x04R\x04done\"\x8f\x01\n" +
 	"\x10PipelineResponse\x12,\n" +
 	"\areplies\x18\x01 \x03(\v2\x12.conclave.v1.ReplyR\areplies\x12\x1f\n" +
 	"\vleader_urls\x18\x02 \x03(\tR\n" +
 	"leaderUrls\x12,\n" +
-	"\x05ended\x18\x03 \x01(\v2\x16.conclave.v1.CallErrorR\x05ended\"j\n" +
+	"\x05ended\x18\x03 \x01(\v2\x16.conclave.v1.CallErrorR\x05ended\"\x92\x01\n" +
 	"\x05Reply\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\x04R\x06callId\x12\x1a\n" +
 	"\bresponse\x18\x02 \x01(\fR\bresponse\x12,\n" +
-	"\x05error\x18\x03 \x01(\v2\x16.conclave.v1.CallErrorR\x05error\"@\n" +
+	"\x05error\x18\x03 \x01(\v2\x16.conclave.v1.CallErrorR\x05error\x12\x12\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\x12\x12\n" +
+	"\x04cost\x18\x05 \x01(\x04R\x04cost\"@\n" +
 	"\x10WatchManyRequest\x12,\n" +
 	"\x05calls\x18\x01 \x03(\v2\x16.conclave.v1.WatchCallR\x05calls\"\x83\x01\n" +
 	"\tWatchCall\x12\x19\n" +
@@ -1125,7 +1173,7 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\tCallError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12*\n" +
-	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\x86*\n" +
+	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\x93+\n" +
 	"\tProcedure\x12\x19\n" +
 	"\x15PROCEDURE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10PROCEDURE_KV_PUT\x10\x01\x12\x14\n" +
@@ -1139,7 +1187,8 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\x1bPROCEDURE_LEASE_RENEW_LEASE\x10\v\x12 \n" +
 	"\x1cPROCEDURE_LEASE_REVOKE_LEASE\x10\f\x12\x1d\n" +
 	"\x19PROCEDURE_LEASE_GET_LEASE\x10\r\x12\x1f\n" +
-	"\x1bPROCEDURE_LEASE_LIST_LEASES\x10\x0e\x12!\n" +
+	"\x1bPROCEDURE_LEASE_LIST_LEASES\x10\x0e\x12\x1f\n" +
+	"\x1bPROCEDURE_LEASE_WATCH_LEASE\x10\x0f\x12!\n" +
 	"\x1dPROCEDURE_MUTEX_ACQUIRE_MUTEX\x10\x14\x12!\n" +
 	"\x1dPROCEDURE_MUTEX_RELEASE_MUTEX\x10\x15\x12\"\n" +
 	"\x1ePROCEDURE_MUTEX_CANCEL_ACQUIRE\x10\x16\x12\x1f\n" +
@@ -1156,7 +1205,8 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\"PROCEDURE_ELECTION_CANCEL_CAMPAIGN\x10!\x12 \n" +
 	"\x1cPROCEDURE_ELECTION_HAND_OVER\x10\"\x12#\n" +
 	"\x1fPROCEDURE_ELECTION_GET_ELECTION\x10#\x12%\n" +
-	"!PROCEDURE_ELECTION_LIST_ELECTIONS\x10$\x12\x1b\n" +
+	"!PROCEDURE_ELECTION_LIST_ELECTIONS\x10$\x12'\n" +
+	"#PROCEDURE_ELECTION_OBSERVE_ELECTION\x10%\x12\x1b\n" +
 	"\x17PROCEDURE_QUEUE_ENQUEUE\x10(\x12\x1e\n" +
 	"\x1aPROCEDURE_QUEUE_CLAIM_JOBS\x10)\x12 \n" +
 	"\x1cPROCEDURE_QUEUE_EXTEND_CLAIM\x10*\x12\x1b\n" +
@@ -1178,7 +1228,8 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\"PROCEDURE_REGISTRY_UPDATE_INSTANCE\x10=\x12*\n" +
 	"&PROCEDURE_REGISTRY_DEREGISTER_INSTANCE\x10>\x12%\n" +
 	"!PROCEDURE_REGISTRY_LIST_INSTANCES\x10?\x12$\n" +
-	" PROCEDURE_REGISTRY_LIST_SERVICES\x10@\x12(\n" +
+	" PROCEDURE_REGISTRY_LIST_SERVICES\x10@\x12&\n" +
+	"\"PROCEDURE_REGISTRY_WATCH_INSTANCES\x10A\x12(\n" +
 	"$PROCEDURE_NAMESPACE_CREATE_NAMESPACE\x10F\x12(\n" +
 	"$PROCEDURE_NAMESPACE_DELETE_NAMESPACE\x10G\x12'\n" +
 	"#PROCEDURE_NAMESPACE_LIST_NAMESPACES\x10H\x12 \n" +
@@ -1191,7 +1242,8 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\x1fPROCEDURE_CLUSTER_REMOVE_MEMBER\x10V\x12$\n" +
 	" PROCEDURE_CLUSTER_PROMOTE_MEMBER\x10W\x12#\n" +
 	"\x1fPROCEDURE_CLUSTER_UPDATE_MEMBER\x10X\x12\x1e\n" +
-	"\x1aPROCEDURE_WATCH_POLL_WATCH\x10Z\x12\"\n" +
+	"\x1aPROCEDURE_WATCH_POLL_WATCH\x10Z\x12\x19\n" +
+	"\x15PROCEDURE_WATCH_WATCH\x10[\x12\"\n" +
 	"\x1ePROCEDURE_TRANSFER_IMPORT_KEYS\x10d\x12!\n" +
 	"\x1dPROCEDURE_TRANSFER_GET_IMPORT\x10e\x12\"\n" +
 	"\x1ePROCEDURE_TRANSFER_EXPORT_KEYS\x10f\x12$\n" +

@@ -52,7 +52,12 @@ type PipelineServiceClient interface {
 	// conclave-pipeline" gets status 101. From then on each message, in both
 	// directions, is preceded by a zero byte and its length in four bytes, big-endian.
 	// The node closes such a connection after 30 s of silence, so idle callers send an
-	// empty message more often than that.
+	// empty message more often than that. The credentials of the GET apply to all calls:
+	// after UNAUTHENTICATED, log in and open a new connection.
+	//
+	// With "Upgrade: conclave-pipeline-json", each message is a JSON object with the
+	// fields below in lowerCamelCase. Integers are numbers, "procedure" is the path of the
+	// call's URL, and "request" and "response" are the objects that its bodies would be.
 	//
 	// A message has up to 16384 calls.
 	Pipeline(context.Context) (*connect.BidiStreamForClientSimple[v1.PipelineRequest, v1.PipelineResponse], error)
@@ -115,7 +120,12 @@ type PipelineServiceHandler interface {
 	// conclave-pipeline" gets status 101. From then on each message, in both
 	// directions, is preceded by a zero byte and its length in four bytes, big-endian.
 	// The node closes such a connection after 30 s of silence, so idle callers send an
-	// empty message more often than that.
+	// empty message more often than that. The credentials of the GET apply to all calls:
+	// after UNAUTHENTICATED, log in and open a new connection.
+	//
+	// With "Upgrade: conclave-pipeline-json", each message is a JSON object with the
+	// fields below in lowerCamelCase. Integers are numbers, "procedure" is the path of the
+	// call's URL, and "request" and "response" are the objects that its bodies would be.
 	//
 	// A message has up to 16384 calls.
 	Pipeline(context.Context, *connect.BidiStream[v1.PipelineRequest, v1.PipelineResponse]) error

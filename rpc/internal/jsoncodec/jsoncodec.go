@@ -1,18 +1,20 @@
-package wire
+// Package jsoncodec encodes and decodes the messages of the APIs in JSON.
+package jsoncodec
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 
+	"github.com/tidwall/pretty"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/conclavehq/conclave/internal/net/wire"
 )
 
-// JSON is Connect's codec for JSON, except that its answers contain no spaces, its
+// Codec is Connect's codec for JSON, except that its answers contain no spaces, its
 // errors speak to the person who typed the request, and fields that it does not know
 // are an error: a misspelt "wait" or "guards" that is ignored does harm.
-type JSON struct {
+type Codec struct {
 	// ContentType is the codec's name, "json" or "json; charset=utf-8".
 	ContentType string
 	// IgnoreUnknown makes it ignore fields that it does not know, as etcd does.
@@ -20,13 +22,13 @@ type JSON struct {
 }
 
 // Name is the codec's name in the content type.
-func (c JSON) Name() string { return c.ContentType }
+func (c Codec) Name() string { return c.ContentType }
 
 // Marshal encodes a message.
-func (c JSON) Marshal(message any) ([]byte, error) { return c.MarshalAppend(nil, message) }
+func (c Codec) Marshal(message any) ([]byte, error) { return c.MarshalAppend(nil, message) }
 
 // MarshalAppend encodes a message after what is in dst.
-func (c JSON) MarshalAppend(dst []byte, message any) ([]byte, error) {
+func (c Codec) MarshalAppend(dst []byte, message any) ([]byte, error) {
 	m, ok := message.(proto.Message)
 	if !ok {
 		return nil, errNoMessage
@@ -37,14 +39,12 @@ func (c JSON) MarshalAppend(dst []byte, message any) ([]byte, error) {
 	}
 	// The library inserts spaces at random, so that nobody compares its output, but
 	// scripts do.
-	out := bytes.NewBuffer(dst)
-	err = json.Compact(out, encoded)
-	return out.Bytes(), err
+	return append(dst, pretty.UglyInPlace(encoded)...), nil
 }
 
 // Unmarshal decodes a message.
-func (c JSON) Unmarshal(data []byte, message any) error {
-	if r, ok := message.(*Received); ok {
+func (c Codec) Unmarshal(data []byte, message any) error {
+	if r, ok := message.(*wire.Received); ok {
 		r.Err = c.Unmarshal(data, r.Request)
 		return nil
 	}
@@ -56,7 +56,9 @@ func (c JSON) Unmarshal(data []byte, message any) error {
 		return errors.New("the body is empty; send {} for a request without fields")
 	}
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: c.IgnoreUnknown}).Unmarshal(data, m); err != nil {
-		return Unreadable(m, err)
+		return wire.Unreadable(m, err)
 	}
 	return nil
 }
+
+var errNoMessage = errors.New("jsoncodec: no message")
