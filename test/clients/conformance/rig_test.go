@@ -54,6 +54,9 @@ func newNamespace(t *testing.T, c *cluster) string {
 func newRig(t *testing.T, c *cluster, namespace string, of *client, start command) *rig {
 	r := &rig{t: t, ctx: t.Context(), cluster: c, namespace: namespace, root: c.dial(t, namespace), Proxy: proxy.Start(c.urls, c.server, c.client)}
 	t.Cleanup(r.Close)
+	if of.run != nil { // the pipelines of the Go SDK have their own tests
+		r.AcceptPipelines()
+	}
 	r.client, r.command = of, start
 	r.restart()
 	return r

@@ -54,8 +54,7 @@ func newCall(p *Proxy, node int, target string, w http.ResponseWriter, r *http.R
 	}
 	c := &Call{Node: node, Method: path.Base(r.URL.Path), Arrived: time.Now(), proxy: p, target: target, w: w, r: r, body: body}
 	c.ctx, c.cancel = context.WithCancel(r.Context())
-	found, _ := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(strings.ReplaceAll(r.URL.Path[1:], "/", ".")))
-	if c.method, _ = found.(protoreflect.MethodDescriptor); c.method != nil {
+	if c.method = methodOf(r.URL.Path); c.method != nil {
 		if c.streams() && len(body) >= envelopeBytes {
 			body = body[envelopeBytes:]
 		}
@@ -132,10 +131,7 @@ func (c *Call) Hang() {
 }
 
 func (c *Call) hangIfFrozen() {
-	c.proxy.mu.Lock()
-	frozen := c.proxy.frozen[c.Node]
-	c.proxy.mu.Unlock()
-	if frozen {
+	if c.proxy.isFrozen(c.Node) {
 		c.Hang()
 	}
 }

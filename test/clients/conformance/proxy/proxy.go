@@ -1,5 +1,5 @@
 // Package proxy records the calls of a client of the native API, and injects faults into them. It
-// understands the Connect protocol, in both encodings.
+// understands the Connect protocol, in both encodings, and upgraded pipelines.
 package proxy
 
 import (
@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // Handler decides the fate of a call. Calls are handled concurrently.
@@ -27,6 +28,9 @@ type Proxy struct {
 	upstream *http.Transport
 	ctx      context.Context
 	stop     context.CancelFunc
+
+	upgrades  atomic.Bool
+	pipelines sync.Map // the keys are the open ones
 
 	mu       sync.Mutex // protects the fields below
 	handlers map[string]Handler
@@ -78,9 +82,8 @@ func (p *Proxy) StopListening() (err error) {
 }
 
 func (p *Proxy) serve(node int, target string, w http.ResponseWriter, r *http.Request) {
-	if strings.Contains(r.URL.Path, ".PipelineService/") { // the client then sends each call separately
-		w.Header().Set("Connection", "close") // the body does not end
-		w.WriteHeader(http.StatusNotImplemented)
+	if strings.Contains(r.URL.Path, ".PipelineService/") {
+		p.servePipeline(node, target, w, r)
 		return
 	}
 	c, err := newCall(p, node, target, w, r)
@@ -130,8 +133,15 @@ func (p *Proxy) Freeze(nodes ...int) {
 	}
 }
 
-// Reset ends a freeze, and aborts all open calls.
+func (p *Proxy) isFrozen(node int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.frozen[node]
+}
+
+// Reset ends a freeze, and aborts all open calls and pipelines.
 func (p *Proxy) Reset() {
+	defer p.CutPipelines()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.frozen)
