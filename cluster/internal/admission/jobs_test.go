@@ -134,6 +134,8 @@ func TestRejectedHandlers(t *testing.T) {
 					`namespace_id:1 enqueue{queue:"idle"}`:                                       false,
 					`namespace_id:1 enqueue{queue:"x"}`:                                          false,
 					`namespace_id:2 enqueue{queue:"y"} request_id{client:"worker" sequence:2}`:   false,
+					`namespace_id:1 txn{guards{claim{queue:"x"}} success{enqueue{queue:"x"}}}`:   true,
+					`namespace_id:1 txn{guards{mutex{name:"x"}} success{enqueue{queue:"x"}}}`:    false,
 					`namespace_id:1 run_schedule{name:"s"}`:                                      false,
 				} {
 					for _, of := range []nodes{{near: true}, {reached: memoryLimit}} {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -13,9 +14,9 @@ import (
 )
 
 // A backlog that has reached a limit cannot drain without the jobs that its handlers add, so these next steps may
-// use the reserve (guarantee Q23). A transaction with an ack is one. Otherwise a handler first fails with the
-// rejection, and its client sends that error with the nack, where the leader recognizes it. For a while, next
-// steps are then the jobs of that client, and those for the namespace's other queues that drain.
+// use the reserve (guarantee Q23). A transaction with an ack, or with a claim as its guard, is one. Otherwise a handler
+// first fails with the rejection, and its client sends that error with the nack, where the leader recognizes it.
+// For a while, next steps are then the jobs of that client, and those for the namespace's other queues that drain.
 
 // noEffect begins the message of each rejection, and lackOfSpace matches those of the limits on space.
 const noEffect = "the request had no effect, because "
@@ -53,6 +54,7 @@ func (b *batch) markStalls(c *candidate) (err error) {
 // areNextSteps reports whether the jobs that a command may add count as next steps.
 func (b *batch) areNextSteps(command *logv1.Command) bool {
 	stalls, namespace, client := &b.gate.stalls, command.GetNamespaceId(), command.GetRequestId().GetClient()
+	claims := slices.ContainsFunc(command.GetTxn().GetGuards(), func(g *logv1.Guard) bool { return g.GetClaim() != nil })
 	acks, others := false, command.GetRunSchedule() == nil && stalls.has(stalled{namespace: namespace})
 	eachOperation(command, func(op operation) {
 		acks = acks || op.GetAckJob() != nil
@@ -60,7 +62,7 @@ func (b *batch) areNextSteps(command *logv1.Command) bool {
 			others = !stalls.has(stalled{namespace: namespace, queue: job.GetQueue()}) && drains(b.queue(command, job.GetQueue()))
 		}
 	})
-	return acks || others || client != "" && stalls.has(stalled{namespace: namespace, client: client})
+	return claims || acks || others || client != "" && stalls.has(stalled{namespace: namespace, client: client})
 }
 
 // drains reports whether a queue has a worker or no backlog. Otherwise its jobs would stay in the reserve. q may be nil.

@@ -36,7 +36,12 @@ func (f RejectionFile) Take() string {
 // ReportRejection passes an error to the worker that runs this program, if it is a rejection for lack of space.
 func ReportRejection(err error) {
 	name := os.Getenv(rejectionVariable)
-	if e, ok := errors.AsType[*conclave.Error](err); ok && name != "" && (errors.Is(e, conclave.ErrQuotaExceeded) || errors.Is(e, conclave.ErrNoSpace)) {
+	if e, ok := errors.AsType[*conclave.Error](err); ok && name != "" && LacksSpace(e) {
 		_ = os.WriteFile(name, []byte(e.Message), 0o600) // without it, this is an ordinary failure
 	}
+}
+
+// LacksSpace reports whether an error is the rejection of a quota, a disk limit or the memory limit.
+func LacksSpace(err error) bool {
+	return errors.Is(err, conclave.ErrQuotaExceeded) || errors.Is(err, conclave.ErrNoSpace)
 }

@@ -183,6 +183,9 @@ func (l *fileLoad) flush(ctx context.Context) error {
 	l.unsent = l.app.Call(context.WithoutCancel(ctx), func(ctx context.Context, c *conclave.Client) error {
 		done, err := c.Txn().Then(l.batch...).Commit(ctx)
 		if err != nil {
+			done, err = retryAsStep(ctx, c, err, l.batch...)
+		}
+		if err != nil {
 			return err
 		}
 		l.last = done.Results[len(l.batch)-1].Job

@@ -102,7 +102,13 @@ A W3C trace context in TRACEPARENT and TRACESTATE is added to the headers.`,
 				data := map[string]any{"queue": args[0]}
 				id, err := enqueue(ctx, a, c.Queue(args[0]), body, flags.dedup, options, data)
 				if err != nil {
-					return err
+					done, err := retryAsStep(ctx, c, err, conclave.OpEnqueue(args[0], []byte(body), options...))
+					if err != nil {
+						return err
+					}
+					if id = done.Results[0].Job; done.Results[0].Duplicate {
+						data["duplicate"], data["state"] = true, done.Results[0].State.String()
+					}
 				}
 				data["job_id"] = id
 				return a.PrintOne(data, id.String(),
