@@ -51,13 +51,21 @@ func (c *Cluster) DelayLinks(ctx context.Context, node int, delay time.Duration)
 
 // FillDisk writes a file that leaves so many bytes of a node's disk free. The layout must have OwnDisks.
 func (c *Cluster) FillDisk(ctx context.Context, node int, leave int64) error {
-	var disk syscall.Statfs_t
-	if err := syscall.Statfs(c.mounts[node], &disk); err != nil {
-		return err
-	}
 	file := filepath.Join(c.mounts[node], "other.log")
-	if err := run("fallocate", "-l", fmt.Sprint(int64(disk.Bavail)*int64(disk.Bsize)-leave), file); err != nil {
-		return err
+	for size := int64(0); ; {
+		var disk syscall.Statfs_t
+		if err := syscall.Statfs(c.mounts[node], &disk); err != nil {
+			return err
+		}
+		excess := int64(disk.Bavail)*int64(disk.Bsize) - leave
+		if excess <= 0 {
+			break
+		}
+		// In steps, because the node may reserve a new log file meanwhile, which is larger than what is left.
+		size += min(excess, max(excess/2, leave))
+		if err := run("fallocate", "-l", fmt.Sprint(size), file); err != nil {
+			return err
+		}
 	}
 	<-ctx.Done()
 	return os.Remove(file)
