@@ -484,6 +484,17 @@ def test_no_task_inherits_a_dead_connection(conclave_sandbox, start_worker, end,
 
 
 @postgres_only
+def test_only_a_task_that_uses_a_connection_ends_it(conclave_sandbox, start_worker, end):
+    start_worker("--queue-name", "default", DATABASE={"CONN_MAX_AGE": 0})
+    end(tasks.echo.enqueue())
+    kept = {pid for (pid,) in sql("SELECT pid FROM pg_stat_activity")}
+    end(tasks.echo.enqueue())
+    first, second = (end(tasks.backend_pid.enqueue("here")).return_value for _ in range(2))
+    assert first in kept
+    assert second != first
+
+
+@postgres_only
 def test_a_commit_wakes_the_relay(conclave_sandbox):
     table, began = Table(listener := connections.create_connection("default")), time.monotonic()
     listener.inc_thread_sharing()

@@ -1,6 +1,7 @@
 """Gives each process of the worker its own database connections, and each task live ones."""
 
 import os
+import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
@@ -55,9 +56,21 @@ def _track(connection: Any, **_: object) -> None:
     _of_all_threads.add(connection)
 
 
+def _is_unused(connection: Any) -> bool:
+    """Reports whether a connection is closed, or has served only the worker's records since the last refresh.
+
+    Any other use runs the health check, except with a pool. An unused connection can expire.
+    """
+    if connection.connection is None:
+        return True
+    settings = connection.settings_dict
+    expired = settings["CONN_MAX_AGE"] and time.monotonic() >= (connection.close_at or 0)
+    return not (connection.health_check_done or expired or settings["OPTIONS"].get("pool"))
+
+
 def _refresh() -> None:
-    if not _of_all_threads:  # the rest takes a fifth of an empty task's time
-        return
+    if all(map(_is_unused, _of_all_threads.copy())):
+        return  # a refresh costs more than an empty task
     reset_queries()
     close_old_connections()
     for each in _of_all_threads.copy():  # its own thread checks it before the next query

@@ -111,6 +111,8 @@ class Records(Statements):
 
     def _commit(self, statements: Callable[[], T]) -> T:
         connection = self._db
+        # A failure replaces the health check here. The task needs its own, because it may come much later.
+        used_by_task, connection.health_check_done = connection.health_check_done, True
         try:
             if not connection.get_autocommit():
                 connection.rollback()  # what a task has left open
@@ -121,5 +123,6 @@ class Records(Statements):
             with suppress(db.Error):
                 connection.close()
             raise
-        connection.health_check_done = False  # the task may use it much later
+        finally:
+            connection.health_check_done = used_by_task and connection.connection is not None
         return result
