@@ -309,11 +309,11 @@ def test_awaitable_result_of_an_async_function(run, client):
 
 
 def test_rejected_ack_keeps_the_session(client, monkeypatch):
-    def deny(core, method, request, deadline):
+    async def deny(core, method, request, deadline):
         if method is api.ACK_JOB:
             denied.set()
             raise conclave.PermissionDenied("denied", "PERMISSION_DENIED")
-        return call(core, method, request, deadline)
+        return await call(core, method, request, deadline)
 
     def handle(job):
         both.wait(PATIENCE)

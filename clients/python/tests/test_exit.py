@@ -109,7 +109,7 @@ def test_code_that_is_blocked_in_the_client_is_spared(settings, code, error):
     program = f"""
         import socket
         def cut():
-            socket.socket.sendall = lambda *_: None
+            socket.socket.sendall = socket.socket.send = lambda _, data: len(data)
         try:
             with client.lock("m", ttl=6) as hold:
                 {code}

@@ -104,7 +104,7 @@ def test_close_releases_interrupts_and_stops_threads(client, settings, backgroun
     calls = [background(other.lock("m").acquire), background(list, other.watch("k"))]
     calls.append(background(other.queue("q").work, print))
     calls.append(background(other.election("e").run, lambda term: term.lost.wait()))
-    until(lambda: mutex(client).get("waiting") and client.election("e").leader() and len(leases(client)) == 5)
+    until(lambda: mutex(client).get("waiting") and client.election("e").leader() and len(leases(client)) == 4)
 
     other.close()
     assert [type(call.exception()) for call in calls] == [conclave.Closed] * 4
@@ -172,7 +172,7 @@ def test_stopped_leader_keeps_its_term_until_it_returns(client):
 
 
 def test_run_campaigns_again_if_only_the_resignation_reveals_the_loss(client, monkeypatch):
-    monkeypatch.setattr("conclave._lease.Lease._listen", lambda _: None)
+    monkeypatch.setattr("conclave._lease.Lease.listen", lambda _: None)
     tokens = []
 
     def lead(term):

@@ -1,4 +1,5 @@
 import asyncio
+import math
 import threading
 
 import httpx
@@ -6,7 +7,8 @@ import pytest
 
 import conclave
 from conclave import api
-from conclave._call import Caller
+from conclave._call import Call
+from conclave._steps import pause
 from conclave.httpx import Transport
 from conftest import leases, until
 
@@ -64,18 +66,17 @@ def test_instance_of_a_lapsed_session_is_replaced(client):
 
 
 def test_close_removes_a_registration_that_is_in_flight(client, monkeypatch):
-    call, registered = Caller.__call__, threading.Event()
+    send, registered = Call.send, threading.Event()
 
-    def lose_response(caller, method, request):
-        response = call(caller, method, request)
-        if method is api.REGISTER_INSTANCE:
+    async def lose_response(call, deadline):
+        response = await send(call, deadline)
+        if call._method is api.REGISTER_INSTANCE:
             registered.set()
-            web.lost.wait()
-            raise web.lost.error
+            await pause(math.inf, [web.lost._signal])
         return response
 
     with client.register("web", "a:1", ttl=300) as web:
-        monkeypatch.setattr(Caller, "__call__", lose_response)
+        monkeypatch.setattr(Call, "send", lose_response)
         web._lease.ended.fire(conclave.SessionLost("expired"))
         registered.wait()
     assert client.instances("web") == []

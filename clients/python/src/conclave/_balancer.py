@@ -10,7 +10,8 @@ from ._call import Caller
 from ._clock import Backoff, jitter, now
 from ._discovery import Instance, watch_instances
 from ._log import log
-from ._signal import Signal, raise_if_fired, wait_any
+from ._signal import Signal, raise_if_fired
+from ._steps import block, until
 from .errors import Error, Unavailable
 
 _AVOID_SECONDS = 5.0
@@ -62,7 +63,7 @@ class Balancer:
 
         Raises Unavailable if there is none.
         """
-        self._await_list()
+        self._require_list()
         if (instance := self._choose(lambda each: each.id not in exclude)) is None:
             raise self._no_instance()
         return instance
@@ -75,30 +76,38 @@ class Balancer:
         known = self._known.get(os.getpid())
         return known is not None and known.fired
 
-    def _await_list(self) -> None:
+    def _require_list(self) -> None:
+        if self._ready:
+            raise_if_fired(self._caller.core.signals())
+        else:
+            block(self._await_list())
+
+    async def _await_list(self) -> None:
         core, own = self._caller.core, Signal()
         if (known := self._known.setdefault(os.getpid(), own)) is own:
-            core.threads.spawn(lambda: self._follow(own))
+            core.tasks.spawn(self._follow(own))
         if not known.fired:
-            wait_any((known, *core.signals()))
+            await until((known, *core.signals()))
         raise_if_fired(core.signals())
 
-    def _follow(self, known: Signal) -> None:
+    async def _follow(self, known: Signal) -> None:
         closing, backoff = self._caller.core.closing, Backoff()
         try:
             while not closing.fired:
                 try:
-                    with watch_instances(self._caller, self.service, closing) as lists:
-                        for instances in lists:
-                            self._apply(instances)
-                            known.fire()
-                            backoff.failures = 0
+                    with await watch_instances(self._caller, self.service, closing) as lists:
+                        while not lists._ended:
+                            while lists._items:
+                                self._apply(lists._items.popleft())
+                                known.fire()
+                                backoff.failures = 0
+                            await lists._fill()
                 except Error as error:
                     self._error = error
                     known.fire()
                     if not closing.fired:
                         log.warning("the list of service %r is stale; retrying: %s", self.service, error)
-                        closing.wait(backoff.next())
+                        await until((closing,), backoff.next())
         finally:
             known.fire()
 

@@ -2,24 +2,29 @@
 
 import math
 from collections.abc import Callable, Mapping
-from contextlib import closing
 from functools import partial
 from typing import Any, Generic, cast
 
 from . import api
 from ._clock import now
-from ._core import Core
+from ._core import Core, renewing
 from ._ids import RequestIDs
 from ._log import log
 from ._method import Method, Req, Res, Unary
 from ._nodes import Node
 from ._retry import ATTEMPT_TIMEOUT, BEFORE_LOOKUP, Retry, had_no_effect, is_transient
 from ._signal import Signal, raise_if_fired
-from ._transport import NoResponse
+from ._steps import blocking
+from ._transport import Interrupted, NoResponse
 from ._values import encode
 from .errors import Error, NotFound, OutcomeUnknown, PermissionDenied, Unauthenticated
 
 _DENIED = (Unauthenticated, PermissionDenied)
+_ENDS = {
+    method.name
+    for method in (api.RELEASE_MUTEX, api.RELEASE_LOCKS, api.RESIGN, api.ACK_JOB, api.NACK_JOB, api.BURY_JOB)
+}
+"""The calls that give up a grant. No burst of other calls may delay them."""
 _RESEND_WAIT = 240.0
 """A wait is resent this often, so that the server keeps its request ID."""
 
@@ -30,9 +35,7 @@ class Call(Generic[Req, Res]):
     `wait` is how long the server may block before it responds.
     """
 
-    def __init__(
-        self, core: Core, method: Unary[Req, Res], request: Req, deadline: float, wait: float = 0
-    ) -> None:
+    def __init__(self, core: Core, method: Unary[Req, Res], request: Req, wait: float = 0) -> None:
         self.sends = 0
         self.in_doubt = False
         """Whether the request may have taken effect, although no response says so."""
@@ -41,13 +44,13 @@ class Call(Generic[Req, Res]):
         self._core = core
         self._method = method
         self._wait = wait
-        self._message = addressed(core, method, request, deadline)
+        self._message = dict(cast(Mapping[str, Any], request))
+        self._body = b""
         self._ids: RequestIDs | None = None
         if method.request_id and "requestId" not in self._message:
             self._ids = core.wait_ids if wait else core.ids
             if method.name == api.GRANT_LEASE.name:  # a restored checkpoint has its original's IDs and PID
                 self._ids = RequestIDs()
-        self._encode()
 
     def close(self) -> None:
         self._end_id()
@@ -77,15 +80,19 @@ class Call(Generic[Req, Res]):
         self._ids = None  # another NOT_OWNER is about a session
         return True
 
-    def send(self, deadline: float) -> Res:
+    async def send(self, deadline: float) -> Res:
         core, signals = self._core, self._core.signals()
+        if not self._body:
+            if self._method.namespace and "namespace" not in self._message:
+                self._message["namespace"] = await _resolve(core, deadline)
+            self._encode()
         retry = Retry(core, self._method.name, deadline)
         while True:
             raise_if_fired(signals)
             node, left = core.nodes.current
             began = now()
             try:
-                return self._attempt(node, retry, (*signals, left) if self._wait else signals)
+                return await self._attempt(node, retry, (*signals, left) if self._wait else signals)
             except Error as error:
                 failure = error
             if failure.reason == "NOT_OWNER" and self._replace_id():
@@ -99,11 +106,12 @@ class Call(Generic[Req, Res]):
                 retry.deadline = -math.inf  # a retry could apply it twice
             if self._wait and now() - began > 1:
                 retry.reset()
-            routine = left.fired or now() - began > _RESEND_WAIT - 1
+            yielded = isinstance(failure, Interrupted) and failure.sent
+            routine = left.fired or yielded or now() - began > _RESEND_WAIT - 1
             if self._wait and routine and now() < retry.deadline:
                 log.debug("resuming %s", self._method.name)
             else:
-                retry.failed(node, failure, signals)
+                await retry.failed(node, failure, signals)
 
     def _rejected(self, error: Error) -> Error:
         if not isinstance(error, _DENIED):
@@ -112,22 +120,29 @@ class Call(Generic[Req, Res]):
             return OutcomeUnknown(f"the request may or may not have taken effect; its retry failed: {error}")
         return error
 
-    def _attempt(self, node: Node, retry: Retry, signals: tuple[Signal, ...]) -> Res:
+    async def _attempt(self, node: Node, retry: Retry, signals: tuple[Signal, ...]) -> Res:
         if self._wait:
             deadline = min(retry.deadline, now() + min(self._wait + ATTEMPT_TIMEOUT, _RESEND_WAIT))
         elif self._method.read_only or self._method.request_id:
             deadline = retry.attempt_deadline()
         else:
             deadline = retry.deadline
-        return self._core.login.send(node, partial(self._post, node, deadline, signals), deadline, signals)
+        return await self._core.login.send(
+            node, partial(self._post, node, deadline, signals), deadline, signals
+        )
 
-    def _post(self, node: Node, deadline: float, signals: tuple[Signal, ...], token: str) -> Res:
+    async def _post(self, node: Node, deadline: float, signals: tuple[Signal, ...], token: str) -> Res:
         method, doubted, began = self._method, self.in_doubt, now()
+        vital, waits = renewing.get(), self._wait > 0
+        link = node.renewals if vital else node.calls
+        # Only a request that can be resent risks the end of a shared connection. A renewal tries both.
+        shared = (method.read_only or method.request_id) and not (vital and self.sends % 2)
+        urgent = method.name in _ENDS or (waits and not self.sends and method is not api.WAIT_JOB)
         self.sends += 1
         self.in_doubt = not method.read_only  # stays set after a KeyboardInterrupt
         try:
-            response, leader = node.transport.post(
-                method.name, self._body, token, deadline, signals, not self._wait
+            response, leader = await link.post(
+                method.name, self._body, token, deadline, signals, waits=waits, shared=shared, urgent=urgent
             )
         except Error as error:
             # A wait may have joined the queue before the node failed or the token was revoked.
@@ -144,29 +159,36 @@ class Call(Generic[Req, Res]):
         return cast(Res, response)
 
 
-def call(core: Core, method: Unary[Req, Res], request: Req, deadline: float, wait: float = 0) -> Res:
-    with closing(Call(core, method, request, deadline, wait)) as pending:
-        return pending.send(deadline)
+async def call(core: Core, method: Unary[Req, Res], request: Req, deadline: float, wait: float = 0) -> Res:
+    pending = Call(core, method, request, wait)
+    try:
+        return await pending.send(deadline)
+    finally:
+        pending.close()
 
 
-def addressed(core: Core, method: Method[Req, Res], request: Req, deadline: float) -> dict[str, Any]:
+async def with_namespace(
+    core: Core, method: Method[Req, Res], request: Req, deadline: float
+) -> dict[str, Any]:
     """Returns a copy of the request with the client's namespace, unless it names one."""
     message = dict(cast(Mapping[str, Any], request))
     if method.namespace and "namespace" not in message:
-        message["namespace"] = _resolve(core, deadline)
+        message["namespace"] = await _resolve(core, deadline)
     return message
 
 
-def _resolve(core: Core, deadline: float) -> str:
+addressed = blocking(with_namespace)
+
+
+async def _resolve(core: Core, deadline: float) -> str:
     """Resolves the namespace once, so that no request reaches a recreated namespace."""
     name = core.config.namespace
     if name == "default" or "@" in name:
         return name
     if name in core.addresses:
         return core.addresses[name]
-    for found in call(core, api.LIST_NAMESPACES, api.ListNamespacesRequest(name=name), deadline).get(
-        "namespaces", []
-    ):
+    listed = await call(core, api.LIST_NAMESPACES, api.ListNamespacesRequest(name=name), deadline)
+    for found in listed.get("namespaces", []):
         if found.get("name") == name and found.get("state") == "active":
             return core.addresses.setdefault(name, f"{name}@{found['id']}")
     message = (
@@ -186,5 +208,5 @@ class Caller:
     def deadline(self) -> float:
         return now() + self.timeout
 
-    def __call__(self, method: Unary[Req, Res], request: Req) -> Res:
-        return call(self.core, method, request, self.deadline())
+    async def __call__(self, method: Unary[Req, Res], request: Req) -> Res:
+        return await call(self.core, method, request, self.deadline())

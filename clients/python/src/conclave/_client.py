@@ -20,6 +20,7 @@ from ._enqueue import JobHeaders, check_hook
 from ._exit import load_timers
 from ._health import Check, to_function
 from ._kv import Event, Fence, Guards, KeyValue, Snapshot, key_value
+from ._lease import Lease
 from ._lifetime import DEFAULT_TTL, check_grace
 from ._lock import Lock
 from ._method import ClientStream, Req, Res, ServerStream, Unary
@@ -30,6 +31,7 @@ from ._registration import Registration
 from ._schedule import Schedule
 from ._session import Session
 from ._signal import Stop, signal_of
+from ._steps import block, blocking
 from ._stream import Feed, Stream
 from ._tenure import Source
 from ._values import (
@@ -106,6 +108,7 @@ class Client:
             load_timers()  # which warns if there are none
         self._caller = Caller(self._core, check_seconds("timeout", timeout, 0.001))
         self._pool = Pool(self._core)
+        self._registrations = Pool(self._core)  # separate, so that revoking an instance loses no lock
         self._balancers: dict[str, Balancer] = {}
 
     def with_timeout(self, timeout: Seconds) -> Self:
@@ -132,12 +135,14 @@ class Client:
         config = self._core.config
         return f"<Client {','.join(each.url for each in config.endpoints)}, namespace {config.namespace!r}>"
 
-    def get(self, key: str, *, revision: int = 0) -> KeyValue | None:
+    @blocking
+    async def get(self, key: str, *, revision: int = 0) -> KeyValue | None:
         """Reads a key, now or at a past revision. Returns None if it does not exist."""
-        found = self._caller(api.GET, api.GetRequest(key=key, revision=revision)).get("kv")
+        found = (await self._caller(api.GET, api.GetRequest(key=key, revision=revision))).get("kv")
         return key_value(found) if found else None
 
-    def put(self, key: str, value: Data, *, guard: Guards = None, lease_id: int = 0) -> int:
+    @blocking
+    async def put(self, key: str, value: Data, *, guard: Guards = None, lease_id: int = 0) -> int:
         """Writes a key, and returns the revision.
 
         The write fails with a Lost error unless each `guard` (a hold, term or job) is still current.
@@ -145,30 +150,38 @@ class Client:
         """
         request: api.PutRequest = {"key": key, "value": to_value(value), "leaseId": lease_id}
         fence = Fence(guard)
-        return number(fence.call(self._caller, api.PUT, request | {"guards": fence.guards}), "revision")
+        return number(await fence.call(self._caller, api.PUT, request | {"guards": fence.guards}), "revision")
 
-    def delete(self, key: str, *, prefix: bool = False, end: str | None = None, guard: Guards = None) -> int:
+    @blocking
+    async def delete(
+        self, key: str, *, prefix: bool = False, end: str | None = None, guard: Guards = None
+    ) -> int:
         """Deletes a key, all keys with that prefix, or those in [key, end). Returns their number."""
         span, fence = to_span(key, prefix, end), Fence(guard)
         request: api.DeleteRequest = {"span": span, "guards": fence.guards}
-        return number(fence.call(self._caller, api.DELETE, request), "deleted")
+        return number(await fence.call(self._caller, api.DELETE, request), "deleted")
 
     def range(
         self, key: str, *, end: str | None = None, revision: int = 0, page_size: int = 1000
     ) -> Iterator[KeyValue]:
         """Yields the keys with the prefix `key`, or those in [key, end), in order and at one revision."""
-        return chain.from_iterable(page.entries for page in self._pages(key, end, revision, page_size))
+        pages = self._pages(key, end, revision, page_size)
+        return chain.from_iterable(page.entries for page in iter(lambda: block(pages.next()), None))
 
-    def snapshot(self, key: str, *, end: str | None = None, page_size: int = 1000) -> Snapshot:
+    @blocking
+    async def snapshot(self, key: str, *, end: str | None = None, page_size: int = 1000) -> Snapshot:
         """Returns the keys that `range` would yield, and the revision at which they were read."""
-        pages = list(self._pages(key, end, 0, page_size))
+        reader, pages = self._pages(key, end, 0, page_size), list[Snapshot]()
+        while page := await reader.next():
+            pages.append(page)
         return Snapshot([kv for page in pages for kv in page.entries], pages[0].revision)
 
-    def _pages(self, key: str, end: str | None, revision: int, page_size: int) -> Iterator[Snapshot]:
+    def _pages(self, key: str, end: str | None, revision: int, page_size: int) -> _kv.Pages:
         span = to_span(key, end is None, end)
-        return _kv.pages(self._caller, span, check_count("page_size", page_size), revision)
+        return _kv.Pages(self._caller, span, check_count("page_size", page_size), revision)
 
-    def txn(
+    @blocking
+    async def txn(
         self,
         *,
         when: Iterable[Compare] = (),
@@ -177,17 +190,22 @@ class Client:
         guard: Guards = None,
     ) -> Result:
         """Atomically runs `then` if all conditions in `when` hold, or else `otherwise`. See conclave.txn."""
-        return txn._commit(self._caller, when, then, otherwise, guard, self._job_headers)
+        return await txn._commit(self._caller, when, then, otherwise, guard, self._job_headers)
 
-    def watch(
+    @blocking
+    async def watch(
         self, key: str, *, prefix: bool = False, start_revision: int = 0, stop: Stop | None = None
     ) -> Stream[Event]:
         """Yields each change after this call, or from `start_revision`: once, in order, across failures."""
-        return _kv.watch(self._caller, to_span(key, prefix), start_revision, signal_of(stop))
+        return await _kv.watch(self._caller, to_span(key, prefix), start_revision, signal_of(stop))
 
-    def session(self, ttl: Seconds = DEFAULT_TTL, *, release_on_disconnect: Seconds | None = None) -> Session:
+    @blocking
+    async def session(
+        self, ttl: Seconds = DEFAULT_TTL, *, release_on_disconnect: Seconds | None = None
+    ) -> Session:
         """Opens a session, which expires `ttl` seconds after this process has stopped renewing it."""
-        return Session(self._caller, self._core.lifetime(ttl, release_on_disconnect))
+        lifetime = self._core.lifetime(ttl, release_on_disconnect)
+        return Session(self._caller, await Lease.open(self._caller, lifetime), lifetime)
 
     def lock(
         self,
@@ -204,7 +222,7 @@ class Client:
     ) -> Lock:
         """Returns a mutex, a read lock (`shared`), or a semaphore with a number of `slots`.
 
-        Each hold has a session of its own, so threads exclude each other too. The wait for the lock ends
+        Locks share a few sessions, and threads exclude each other too. The wait for the lock ends
         with WaitTimeout after `timeout`, or with Canceled after `stop`. If the holder dies, the next one
         gets the lock after `ttl` plus `lock_delay`. `purpose` is shown to administrators.
         """
@@ -236,7 +254,8 @@ class Client:
         """Returns a bucket that gains `rate` tokens every `per` seconds, up to `burst` (default: `rate`)."""
         return RateLimit(self._caller, name, rate, per, burst)
 
-    def register(
+    @blocking
+    async def register(
         self,
         service: str,
         address: str,
@@ -275,23 +294,27 @@ class Client:
             "zone": zone,
             "metadata": dict(metadata or {}),
         }
-        return Registration(
-            self._caller, instance, self._core.lifetime(ttl, release_on_disconnect), background, probe, every
-        )
+        lifetime = self._core.lifetime(ttl, release_on_disconnect)
+        registration = Registration(self._caller, self._registrations, instance, lifetime, background)
+        await registration._start(probe, every)
+        return registration
 
     def balancer(self, service: str) -> Balancer:
         """Returns the client's balancer for a service."""
         return self._balancers.setdefault(check_name("service", service), Balancer(self._caller, service))
 
-    def instances(self, service: str) -> list[Instance]:
+    @blocking
+    async def instances(self, service: str) -> list[Instance]:
         """Returns the instances of a service, in any status."""
-        return _discovery.list_instances(self._caller, check_name("service", service))
+        return await _discovery.list_instances(self._caller, check_name("service", service))
 
-    def watch_instances(self, service: str, *, stop: Stop | None = None) -> Stream[list[Instance]]:
+    @blocking
+    async def watch_instances(self, service: str, *, stop: Stop | None = None) -> Stream[list[Instance]]:
         """Yields the instances of a service now, and again after each change."""
-        return _discovery.watch_instances(self._caller, check_name("service", service), signal_of(stop))
+        return await _discovery.watch_instances(self._caller, check_name("service", service), signal_of(stop))
 
-    def call(self, method: Unary[Req, Res], request: Req) -> Res:
+    @blocking
+    async def call(self, method: Unary[Req, Res], request: Req) -> Res:
         """Calls any method of conclave.api, with the client's namespace, a request ID and retries.
 
         For example: `client.call(api.GET_MUTEX, api.GetMutexRequest(name="m"))`.
@@ -303,17 +326,19 @@ class Client:
         wait = math.inf if fields.get("waitForever") else from_duration(fields.get("wait", "0s"))
         if method.name == api.TAKE_RATE.name:  # its caller waits, not the server
             wait = 0
-        return call(self._core, method, request, self._caller.deadline() + wait, wait)
+        return await call(self._core, method, request, self._caller.deadline() + wait, wait)
 
-    def stream(
+    @blocking
+    async def stream(
         self, method: ServerStream[Req, Res], request: Req, *, stop: Stop | None = None
     ) -> Stream[Res]:
         """Yields the responses of a streaming method of conclave.api. It does not resume after a failure."""
         if not isinstance(method, ServerStream):
             raise TypeError("method must be a streaming method of conclave.api, such as api.BACKUP")
         feed = Feed(self._core, method, lambda: request, resumes=False)
-        return Stream(feed, lambda response: [response], signal_of(stop))._fill(self._caller.deadline())
+        return await Stream(feed, lambda response: [response], signal_of(stop))._fill(self._caller.deadline())
 
-    def upload(self, method: ClientStream[Req, Res], requests: Iterable[Req]) -> Res:
+    @blocking
+    async def upload(self, method: ClientStream[Req, Res], requests: Iterable[Req]) -> Res:
         """Calls a method with a stream of requests, which are buffered in memory."""
-        return _stream.upload(self._core, method, requests, self._caller.deadline())
+        return await _stream.upload(self._core, method, requests, self._caller.deadline())

@@ -11,25 +11,35 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from . import api
 from ._clock import now
-from ._config import Config
+from ._config import Config, Endpoint
+from ._exchange import end_inherited_exchanges
 from ._forks import in_child, notice_fork
 from ._ids import RequestIDs
 from ._lifetime import Lifetime, check_lifetime
+from ._link import Link
 from ._log import log
 from ._login import Login
-from ._nodes import Nodes
+from ._nodes import Node, Nodes
+from ._scheduler import Scheduler
 from ._signal import Signal, scope
+from ._steps import block, blocked_thread
 from ._threads import Threads
-from ._transport import close_inherited_connections
+from ._transport import Transport, close_inherited_connections
 from ._values import Seconds
 from .errors import Closed, Error, SessionLost
 
 _CLOSE_TIMEOUT = 3.0
 _CLEANUP_TIMEOUT = 2.0
 REVOKE_TIMEOUT = 3.0
+# The limits for each node over plain HTTP. A renewal that gets no response keeps its connection.
+_MAX_CALLS = 16
+_MAX_RENEWALS = 64
 
 outlives_close: ContextVar[bool] = ContextVar("conclave.outlives_close", default=False)
 """Whether the current call gives up a grant of a closed session. Nothing interrupts such a call."""
+
+renewing: ContextVar[bool] = ContextVar("conclave.renewing", default=False)
+"""Whether the current call keeps a session or a claim alive, or ends a session."""
 
 _cores: weakref.WeakSet["Core"] = weakref.WeakSet()
 
@@ -42,7 +52,7 @@ class OpenLease(Protocol):
 
     def alive(self) -> bool: ...
     def end(self, error: Error) -> None: ...
-    def close(self, patience: float, thread: int) -> None: ...
+    async def close(self, patience: float, thread: int) -> None: ...
 
 
 class Core:
@@ -74,12 +84,25 @@ class Core:
         self.threads = Threads()
         self.presence = Threads()
         """Runs the presence streams, which outlast `close` unless their session is revoked."""
-        self.nodes = Nodes(self.config)
+        self.keepers = Scheduler(self.threads)
+        """Runs what guards a deadline: renewals, and the supervision of claims and blocks."""
+        self.tasks = Scheduler(self.threads)
+        """Runs all other background work."""
+        self.drivers: dict[Any, Any] = {}
+        """The state of conclave.aio for each event loop."""
+        self.leases: set[OpenLease] = set()
+        self.nodes = Nodes([self._new_node(endpoint) for endpoint in self.config.endpoints])
         self.login = Login(self.config, self.nodes, self.threads, self.closed)
         self.ids = RequestIDs()
         self.wait_ids = RequestIDs()  # separate, because a wait holds back done_below
-        self.leases: set[OpenLease] = set()
-        self._cleanups: dict[Signal, int | None] = {}
+        self._cleanups: dict[Signal, int] = {}
+
+    def _new_node(self, endpoint: Endpoint) -> Node:
+        tls, leases = self.config.tls, self.leases
+        return Node(
+            Link(Transport(endpoint, tls), self.threads, self.tasks, _MAX_CALLS, lambda: False),
+            Link(Transport(endpoint, tls), self.threads, self.keepers, _MAX_RENEWALS, lambda: bool(leases)),
+        )
 
     def signals(self) -> tuple[Signal, ...]:
         """Returns the signals that interrupt a call of the current thread."""
@@ -95,7 +118,7 @@ class Core:
 
     def delay_close(self, done: Signal, *, in_this_thread: bool = False) -> None:
         """Makes `close` wait briefly for a task that needs its session to clean up after `closing`."""
-        self._cleanups[done] = threading.get_ident() if in_this_thread else None
+        self._cleanups[done] = blocked_thread() if in_this_thread else 0
         done.subscribe(lambda: self._cleanups.pop(done, None))
 
     def close(self) -> None:
@@ -115,7 +138,8 @@ class Core:
         finally:
             self.closed.fire(error)
             for node in self.nodes.all:
-                node.transport.close()
+                node.calls.close()
+                node.renewals.close()
         if running := self.threads.close(0.1 if self.leases else _CLOSE_TIMEOUT):  # blocks had their time
             log.warning("%d threads, such as those of open blocks, are still running after close()", running)
         self.presence.close(0.1)
@@ -131,9 +155,9 @@ class Core:
         for lease in leases:
             close = partial(lease.close, patience, threading.get_ident())
             try:
-                closed[lease] = self.threads.spawn(close)
+                closed[lease] = self.tasks.spawn(close())
             except RuntimeError:  # some versions of Python start no thread in an atexit function
-                close()
+                block(close())
         return closed
 
     def _await_cleanups(self, deadline: float) -> None:
@@ -157,6 +181,7 @@ def _after_fork() -> None:
     close_inherited_connections()  # first, so that nothing can shut down a socket of the parent
     for core in list(_cores):
         core._reset_in_child()
+    end_inherited_exchanges()
 
 
 in_child.append(_after_fork)

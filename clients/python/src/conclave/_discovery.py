@@ -48,11 +48,11 @@ def instance_from(found: api.Instance) -> Instance:
     )
 
 
-def list_instances(caller: Caller, service: str) -> list[Instance]:
+async def list_instances(caller: Caller, service: str) -> list[Instance]:
     instances: list[Instance] = []
     request: api.ListInstancesRequest = {"service": service, "limit": 1000}
     while True:
-        response = caller(api.LIST_INSTANCES, request)
+        response = await caller(api.LIST_INSTANCES, request)
         instances += map(instance_from, response.get("instances", []))
         if not response.get("more"):
             return instances
@@ -82,6 +82,6 @@ def _change(instances: list[Instance], change: api.InstanceChange) -> bool:
     return old != new
 
 
-def watch_instances(caller: Caller, service: str, stop: Signal) -> Stream[list[Instance]]:
+async def watch_instances(caller: Caller, service: str, stop: Signal) -> Stream[list[Instance]]:
     feed = Feed(caller.core, api.WATCH_INSTANCES, lambda: {"service": service}, idle=REOPEN_IDLE)
-    return Stream(feed, _View().apply, stop)._fill(caller.deadline())
+    return await Stream(feed, _View().apply, stop)._fill(caller.deadline())

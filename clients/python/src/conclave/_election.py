@@ -1,7 +1,7 @@
 """Leader election."""
 
 import inspect
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -15,7 +15,8 @@ from ._method import Unary
 from ._owned import mark_ran
 from ._results import outcome, rejection
 from ._running import check_blocks, open_blocks
-from ._signal import Signal, Stop, pause, signal_of
+from ._signal import Signal, Stop, signal_of
+from ._steps import block, blocking, pause
 from ._stream import REOPEN_IDLE, Feed, Stream
 from ._tenure import Ask, Source, Tenure
 from ._values import Data, Payload, Seconds, check_name, check_seconds, from_value, number, to_value
@@ -44,15 +45,20 @@ def _leader(leader: api.Leader | None) -> Leader | None:
 class Term(Tenure):
     """A period of leadership."""
 
-    def proclaim(self, value: Data) -> None:
+    @blocking
+    async def proclaim(self, value: Data) -> None:
         """Changes the value that observers see."""
         self.check()
         request = api.ProclaimRequest(name=self.name, term=self.token, value=to_value(value))
-        Fence(self).call(self._source.caller, api.PROCLAIM, request)
+        await Fence(self).call(self._source.caller, api.PROCLAIM, request)
 
-    def resign(self) -> None:
+    @blocking
+    async def resign(self) -> None:
         """Ends the term. Raises LockLost if it was lost before. Further calls do nothing."""
-        self._give_up()
+        await self._give_up()
+
+
+_Lead = Callable[[Term], Awaitable[object]]
 
 
 class _Campaign(Ask[api.CampaignRequest, api.CampaignResponse]):
@@ -71,8 +77,8 @@ class _Campaign(Ask[api.CampaignRequest, api.CampaignResponse]):
     def keys(self, response: api.CampaignResponse) -> list[Key]:
         return [Key("KIND_ELECTION", self.name, number(response, "term"))]
 
-    def cancel(self) -> None:
-        self.call(api.CANCEL_CAMPAIGN, {"name": self.name, "leaseId": self.lease.id})
+    async def cancel(self) -> None:
+        await self.call(api.CANCEL_CAMPAIGN, {"name": self.name, "leaseId": self.lease.id})
 
     def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
         return api.RESIGN, {"name": key.name, "term": key.token}
@@ -85,7 +91,8 @@ class Election:
         self.name = check_name("leader election", name)
         self._source = source
 
-    def campaign(
+    @blocking
+    async def campaign(
         self, value: Data = "", *, timeout: Seconds | None = None, priority: int = 0, stop: Stop | None = None
     ) -> Term:
         """Waits to become the leader. Use the term in a `with` block, or call `resign`.
@@ -93,11 +100,15 @@ class Election:
         A candidate with a higher `priority` is elected first, but does not displace the leader.
         """
         seconds = None if timeout is None else check_seconds("timeout", timeout)
-        return self._campaign(to_value(value), priority, seconds, signal_of(stop))
+        return await self._campaign(to_value(value), priority, seconds, signal_of(stop))
 
-    def _campaign(self, value: api.Value, priority: int, timeout: float | None, stop: Signal) -> Term:
-        return self._source.acquire(
-            Term, lambda lease: _Campaign(lease, self.name, value, priority), timeout, stop
+    async def _campaign(self, value: api.Value, priority: int, timeout: float | None, stop: Signal) -> Term:
+        return await self._source.acquire(
+            Term,
+            ("election", self.name),
+            lambda lease: _Campaign(lease, self.name, value, priority),
+            timeout,
+            stop,
         )
 
     def run(
@@ -111,56 +122,67 @@ class Election:
         """
         if inspect.iscoroutinefunction(lead):
             raise TypeError("lead is a coroutine function; use conclave.aio.Client")
+
+        async def serve(term: Term) -> object:
+            return outcome(lead(term))
+
+        block(self._lead(serve, value, priority, signal_of(stop)))
+
+    async def _lead(self, lead: _Lead, value: Data, priority: int, stopped: Signal) -> None:
         terms = list[Term]()
         try:
-            self._run(lead, to_value(value), priority, signal_of(stop), terms)
+            await self._run(lead, to_value(value), priority, stopped, terms)
         except Error as error:
             if terms:
                 mark_ran(error)
             raise
 
-    def _run(
+    async def _run(
         self,
-        lead: Callable[[Term], object],
+        lead: _Lead,
         value: api.Value,
         priority: int,
         stopped: Signal,
         led: list[Term],
     ) -> None:
-        def serve(term: Term) -> object:
+        async def serve(term: Term) -> object:
             led[:] = [term]
-            return lead(term)
+            return await lead(term)
 
         backoff = Backoff()
-        enclosing = [block for block in open_blocks() if not block.signal.fired]
+        enclosing = [each for each in open_blocks() if not each.signal.fired]
         while not stopped.fired:
             began = now()
             try:
-                term = self._campaign(value, priority, None, stopped)
+                term = await self._campaign(value, priority, None, stopped)
             except (Lost, Unavailable, LimitExceeded, Canceled) as error:
                 setback: Error | None = error
             else:
-                setback = _serve(term, serve, stopped)
+                setback = await _serve(term, serve, stopped)
             if setback is None or stopped.fired:
                 return
             check_blocks()
-            for block in enclosing:
-                if signal := block.error_for_waits(block.signal):
+            for each in enclosing:
+                if signal := each.error_for_waits(each.signal):
                     raise signal
             log.warning("campaigning again for %r: %s", self.name, setback)
             if now() - began > 5:
                 backoff.failures = 0
             try:
-                pause(backoff.next(), (self._source.caller.core.closing, stopped))
+                await pause(backoff.next(), (self._source.caller.core.closing, stopped))
             except Canceled:
                 return
 
-    def leader(self) -> Leader | None:
+    @blocking
+    async def leader(self) -> Leader | None:
         """Returns the current leader, or None."""
-        response = self._source.caller(api.GET_ELECTION, api.GetElectionRequest(name=self.name, candidates=1))
+        response = await self._source.caller(
+            api.GET_ELECTION, api.GetElectionRequest(name=self.name, candidates=1)
+        )
         return _leader(response.get("election", {}).get("leader"))
 
-    def observe(self, *, stop: Stop | None = None) -> Stream[Leader | None]:
+    @blocking
+    async def observe(self, *, stop: Stop | None = None) -> Stream[Leader | None]:
         """Yields the current leader or None, and then each change of the leader or its value."""
         seen = list[Leader | None]()
 
@@ -172,18 +194,23 @@ class Election:
 
         caller = self._source.caller
         feed = Feed(caller.core, api.OBSERVE_ELECTION, lambda: {"name": self.name}, idle=REOPEN_IDLE)
-        return Stream(feed, changes, signal_of(stop))._fill(caller.deadline())
+        return await Stream(feed, changes, signal_of(stop))._fill(caller.deadline())
 
 
-def _serve(term: Term, lead: Callable[[Term], object], stopped: Signal) -> Error | None:
+async def _serve(term: Term, lead: _Lead, stopped: Signal) -> Error | None:
     """Runs `lead` for one term. Returns the loss that ended it, if any."""
     # The term lasts until `lead` has returned, so that the next leader does not overlap with it.
     unsubscribe = stopped.subscribe(lambda: term.lost._signal.fire(Canceled("the leader is stopping")))
-    rejected = None
+    rejected, over = None, False
     try:
-        with term:
-            if rejected := rejection(outcome(lead(term))):
+        term._begin(lambda: over)  # for an exit that an exception has interrupted
+        try:
+            if rejected := rejection(await lead(term)):
                 raise rejected
+        except BaseException as error:
+            await term._exit(error)
+            raise
+        await term._exit(None)
     except Exception as error:
         if not rejected and isinstance(loss := term._loss or term.lost.error, Lost):
             if not isinstance(error, Lost):
@@ -192,5 +219,6 @@ def _serve(term: Term, lead: Callable[[Term], object], stopped: Signal) -> Error
         if not (stopped.fired and isinstance(error, Canceled)):
             raise
     finally:
+        over = True
         unsubscribe()
     return None

@@ -153,7 +153,7 @@ def selector(queue: str, id: int | None, dedup_id: str) -> Any:
     return {"queue": queue, "dedupId": dedup_id} if dedup_id else {"queue": queue, "jobId": id}
 
 
-def wait_for_job(caller: Caller, request: api.WaitJobRequest, timeout: Seconds | None) -> JobEnd:
+async def wait_for_job(caller: Caller, request: api.WaitJobRequest, timeout: Seconds | None) -> JobEnd:
     deadline, queue = now() + max(to_timeout(timeout), 0), request["queue"]
     late = f"job {request.get('dedupId') or request['jobId']!r} of queue {queue!r} has not ended in time"
     # The first request by deduplication ID only finds the job, so that no retry follows a later one.
@@ -162,7 +162,7 @@ def wait_for_job(caller: Caller, request: api.WaitJobRequest, timeout: Seconds |
         wait = min(max(deadline - now(), 0), limit)
         request["wait"] = to_duration(wait)
         try:
-            response = call(caller.core, api.WAIT_JOB, request, deadline + _LAST_RESPONSE, wait)
+            response = await call(caller.core, api.WAIT_JOB, request, deadline + _LAST_RESPONSE, wait)
         except Unavailable as error:
             raise WaitTimeout(f"{late}, or its end could not be read: {error}", "WAIT_TIMEOUT") from error
         id = number(response, "jobId")

@@ -3,14 +3,15 @@
 import inspect
 import socket
 import ssl
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import lru_cache, partial
 from urllib.parse import urlsplit
 
 from ._config import FilePath
 from ._core import Core
 from ._discovery import Status
-from ._signal import Signal, interrupted_by, wait_any
+from ._signal import Signal, interrupted_by
+from ._steps import until
 from ._tls import Certificates
 from .errors import Canceled, InvalidArgument
 
@@ -70,14 +71,14 @@ class Checker:
         self._ended = ended
         self._problem = ""
 
-    def run(self, report: Callable[[Status, str], None]) -> None:
+    async def run(self, report: Callable[[Status, str], Awaitable[None]]) -> None:
         """Reports "serving" after a success, and "down" after two consecutive failures or one timeout."""
         failures, returned = 0, None
         while not self._ended.fired:
             if returned is None or returned.fired:
                 overdue = Signal()
                 returned = self._core.threads.spawn(partial(self._call, overdue))
-                wait_any((returned, self._ended), self._every)
+                await until((returned, self._ended), self._every)
             if not returned.fired:
                 overdue.fire(Canceled("the health check has timed out"))
                 failures, problem = _FAILURES_UNTIL_DOWN, f"it has not returned within {self._every:g} s"
@@ -85,8 +86,9 @@ class Checker:
                 problem = self._problem
                 failures = failures + 1 if problem else 0
             if not self._ended.fired and (failures == 0 or failures >= _FAILURES_UNTIL_DOWN):
-                report("down" if failures else "serving", problem)
-            self._ended.wait(self._every)
+                with interrupted_by(self._ended):
+                    await report("down" if failures else "serving", problem)
+            await until((self._ended,), self._every)
 
     def _call(self, overdue: Signal) -> None:
         self._problem = "it has raised an exception"

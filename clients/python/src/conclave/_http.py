@@ -20,6 +20,10 @@ S = TypeVar("S", bound=socket.socket)
 
 _CONNECT_TIMEOUT = 2.0
 _MAX_HEAD = 64 << 10
+_READ_SIZE = 64 << 10
+"""More than a TLS record, so that a read leaves nothing in OpenSSL's buffer."""
+_TLS_RECORD = 16 << 10
+_MAX_READS = 64
 _FOREVER = 365 * 86400.0
 
 
@@ -58,6 +62,41 @@ class Connection:
             # A server that rejects a request early stops reading, but its response explains why.
             self.clear_tls_errors()
         return self._read_head(deadline)
+
+    def upgrade(self, path: str, headers: str, deadline: float) -> int:
+        """Sends a GET, and returns the status. After 101, use `receive_ready` and `send_ready`."""
+        self.connect(deadline)
+        self._until(deadline).sendall(
+            f"GET {path} HTTP/1.1\r\nHost: {self.endpoint.authority}\r\n{headers}\r\n".encode()
+        )
+        status, _ = self._read_head(deadline)
+        if status == 101:
+            self._until(deadline).setblocking(False)
+        return status
+
+    def fileno(self) -> int:
+        return self._connected().fileno()
+
+    def receive_ready(self) -> bytes:
+        """Returns what has arrived, without blocking."""
+        parts, sock = [bytes(self._buffer)], self._connected()
+        self._buffer.clear()
+        with suppress(BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            while data := sock.recv(_READ_SIZE):
+                parts.append(data)
+                more = len(data) >= (_READ_SIZE if self._tls is None else _TLS_RECORD)
+                if not more or len(parts) > _MAX_READS:
+                    break
+            else:
+                if not any(parts):
+                    raise ConnectionError("the connection was closed")
+        return b"".join(parts)
+
+    def send_ready(self, data: memoryview) -> int:
+        """Returns how much it could send without blocking."""
+        with suppress(BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            return self._connected().send(data)
+        return 0
 
     def read(self, deadline: float) -> bytes:
         """Returns the next part of the body, or b"" at its end."""
@@ -175,16 +214,20 @@ class Connection:
             except ssl.SSLWantWriteError:
                 time.sleep(0.001)
 
-    def _until(self, deadline: float) -> socket.socket:
-        if self.aborted or self._socket is None:
+    def _connected(self) -> socket.socket:
+        if self.aborted or (sock := self._socket) is None:
             raise ConnectionAbortedError("the request was interrupted")
+        return sock
+
+    def _until(self, deadline: float) -> socket.socket:
+        sock = self._connected()
         if (left := deadline - now()) <= 0:
             raise TimeoutError("timed out")
-        self._socket.settimeout(None if left > _FOREVER else left)
-        return self._socket
+        sock.settimeout(None if left > _FOREVER else left)
+        return sock
 
     def _fill(self, deadline: float, may_end: bool = False) -> None:
-        receive = partial(self._until(deadline).recv, 65536)
+        receive = partial(self._until(deadline).recv, _READ_SIZE)
         data = self._negotiate(receive, deadline) if self._negotiating else receive()
         self._negotiating = False
         if not data and (self.aborted or not may_end):
@@ -202,7 +245,7 @@ class Connection:
 
     def _read_head(self, deadline: float) -> tuple[int, dict[str, str]]:
         status = 100
-        while status < 200:
+        while status < 200 and status != 101:
             first, *lines = self._read_until(b"\r\n\r\n", deadline).decode("latin-1").split("\r\n")
             if not first.startswith("HTTP/1."):
                 raise ValueError("the response is not HTTP/1.1")

@@ -15,8 +15,8 @@ class _Series:
     def __init__(self) -> None:
         self.client = os.urandom(12).hex()
         self.sequences = itertools.count(1)
-        self.issued = 0  # at most the highest sequence
-        self.open: dict[object, int] = {}
+        self.lowest = 1  # of those that are open
+        self.ended: dict[int, bool] = {}  # the caller that removes the lowest one advances it
 
 
 class RequestIDs:
@@ -35,13 +35,14 @@ class RequestIDs:
 
     def begin(self) -> tuple[api.RequestId, Callable[[], None]]:
         """Returns a new ID, and the function to call once it will not be sent again."""
-        series, key = self._series, object()
-        series.open[key] = series.issued + 1  # a lower bound, so that no later request declares it done
-        series.open[key] = series.issued = sequence = next(series.sequences)
-        lowest = min(series.open.copy().values())
+        series = self._series
+        sequence = next(series.sequences)
+        while series.ended.pop(lowest := series.lowest, False):
+            series.lowest = lowest + 1
 
         def end() -> None:
-            series.open.pop(key, None)
+            if sequence >= series.lowest:
+                series.ended[sequence] = True
 
         request_id: api.RequestId = {"client": series.client, "sequence": sequence, "doneBelow": lowest}
         if sequence - lowest >= _MAX_LAG - 1:

@@ -3,19 +3,22 @@
 import json
 import math
 import traceback
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager, suppress
 from typing import Any, Protocol
 
 from . import api
 from ._call import call
 from ._clock import MAX_SLEEP, margin, now
+from ._core import renewing
 from ._grants import Grant
 from ._log import log
 from ._method import Unary
 from ._owned import Fenced
 from ._results import has_code_left, rejection
 from ._running import Running, Unrunnable
-from ._signal import Signal, interrupted_by, wait_any
+from ._signal import Signal, interrupted_by
+from ._steps import block, blocking, until
 from ._threads import Threads
 from ._values import (
     Data,
@@ -65,7 +68,7 @@ class Job(Fenced, Payload):
     """A job that this worker has claimed. `lost` is set when the handler must stop."""
 
     def __init__(
-        self, grant: Grant, claimed: api.ClaimedJob, report: Callable[[str], None] = lambda _: None
+        self, grant: Grant, claimed: api.ClaimedJob, report: Callable[[str], Awaitable[None]]
     ) -> None:
         super().__init__(grant)
         self.id = grant.key.job
@@ -86,10 +89,11 @@ class Job(Fenced, Payload):
         self._ended: bool | None = None  # whether the outcome has ended the job; None unless it was accepted
         self._confirm: Callable[[], None] = lambda: None  # for a run that leaves that to its handler
 
-    def progress(self, note: str) -> None:
+    @blocking
+    async def progress(self, note: str) -> None:
         """Stores a note, which the console and `Queue.get` show. It is cut to 1,024 printable bytes."""
         self.check()
-        self._report(_truncate(str(note)))
+        await self._report(_truncate(str(note)))
 
     def set_result(self, result: Data) -> None:
         """Sets up to 64 KiB that are stored with the ack, by default for an hour."""
@@ -138,7 +142,14 @@ def describe(error: BaseException) -> str:
         return name
 
 
-AckAndClaim = Callable[[api.AckJobRequest], bool]
+def _explanation(failure: BaseException) -> dict[str, str]:
+    if isinstance(failure, Later):
+        return {"reason": _truncate(str(failure.reason))}
+    reason = (str(failure) or "buried by its handler") if isinstance(failure, Bury) else describe(failure)
+    return {"reason": _truncate(reason), "stack": _stack(failure)}
+
+
+AckAndClaim = Callable[[api.AckJobRequest], Awaitable[bool]]
 """Acks a job and claims the next one in one commit. It returns False if the job still needs its ack."""
 
 
@@ -149,6 +160,8 @@ class Owner(Protocol):
     stopping: Signal
     grace_over: Signal
     threads: Threads
+
+    start: Callable[["Run"], Signal]
 
     def fail(self, error: Exception) -> None: ...
     def abandon(self, finished: Signal, work: Work) -> None: ...
@@ -178,77 +191,96 @@ class Run:
         self._stop_reporting = lease.ended
         lease.core.delay_close(self._settled)  # revoking the session would cost the job an attempt
 
-    def supervise(self, worker: Owner, ack: AckAndClaim) -> None:
+    async def supervise(self, worker: Owner, ack: AckAndClaim) -> None:
         """Runs the job. Returns when its slot is free: its handler has ended, or is abandoned."""
         grant, closing = self._grant, self._lease.core.closing
         stopped = worker.stopping.fired or closing.fired
-        if stopped or (self._doubtful and not self._extend(worker.grace_over)) or not grant.alive():
-            self._return("the worker could not start the job")
+        if stopped or (self._doubtful and not await self._extend(worker.grace_over)) or not grant.alive():
+            await self._return("the worker could not start the job")
             return
-        finished = worker.threads.spawn(lambda: self._handle(worker.handler))
+        finished = worker.start(self)
         lost, signaled = self._job.lost._signal, False
-        self._keep_claim(math.inf, finished, worker.grace_over, closing, lost)
+        await self._keep_claim(math.inf, finished, worker.grace_over, closing, lost)
         patience = now() + STOP_PATIENCE
         if not finished.fired and grant.alive():
             # If `lost` is already set, the handler has its outcome, and only its threads were signaled.
             why = closing.error or Canceled("the worker is stopping, and the grace period is over")
             signaled = lost.fire(why)
-            self._keep_claim(patience, finished)
+            await self._keep_claim(patience, finished)
         if self._unrunnable is not None:
             worker.fail(self._unrunnable)
         if grant.alive() and finished.fired:
             if signaled or self._unrunnable is not None:  # even a success may be an early end
-                self._return("the worker was stopped")
+                await self._return("the worker was stopped")
             else:
-                self._report(ack, worker.stopping.fired or closing.fired)
+                await self._report(ack, worker.stopping.fired or closing.fired)
             return
         self._settled.fire()
         if isinstance(loss := grant.ended.error, Lost):
             log.warning("the outcome of a job is discarded: %s", loss)
-        if not finished.wait(patience - now()):
+        if not await until((finished,), patience - now()):
             log.warning("the handler of %s ignores job.lost, and is abandoned", grant.key)
             worker.abandon(finished, self._running.work)
 
     def _handle(self, handler: Callable[[Job], object]) -> None:
-        lease, key = self._lease, self._grant.key
-        lease.core.delay_close(self._settled, in_this_thread=True)  # the handler may close the client
-        try:
+        """Runs a handler in the calling thread."""
+        self._lease.core.delay_close(self._settled, in_this_thread=True)  # the handler may close the client
+        with self._handling():
             if self._running.begin():
                 self._unrunnable = rejection(handler(self._job))
+        block(self._end_block())
+
+    async def await_handler(self, handler: Callable[[Job], Awaitable[object]]) -> None:
+        """Waits for a handler that runs elsewhere."""
+        with self._handling():
+            if self._running.begin():
+                self._unrunnable = rejection(await handler(self._job))
+        await self._end_block()
+
+    @contextmanager
+    def _handling(self) -> Iterator[None]:
+        try:
+            yield
         except Unrunnable as error:
             self._unrunnable = error
         except BaseException as error:
             self._failure = error
-        self._job._await_work(is_orderly(self._failure))
+
+    async def _end_block(self) -> None:
+        await self._job._await_work(is_orderly(self._failure))
         self._running.stop()
         if isinstance(self._grant.ended.error, Closed):  # the session was closed first
-            lease.give_up(api.NACK_JOB, self._request(reason="the worker was stopped", notFailed=True), key)
-        self._running.finish()
+            request = self._request(reason="the worker was stopped", notFailed=True)
+            await self._lease.give_up(api.NACK_JOB, request, self._grant.key)
+        await self._running.finish()
 
-    def _keep_claim(self, deadline: float, *until: Signal) -> None:
-        """Extends the claim at half of its time. This thread does no I/O, so it signals an expiry on time."""
+    async def _keep_claim(self, deadline: float, *signals: Signal) -> None:
+        """Extends the claim at half of its time. That is another task, so this signals an expiry on time."""
         grant, extension, not_before = self._grant, None, 0.0
-        while grant.alive() and now() < deadline and not any(signal.fired for signal in until):
+        while grant.alive() and now() < deadline and not any(signal.fired for signal in signals):
             half = grant.until + margin(self._claim_for) - self._claim_for / 2
             due = max(min(half, self._confirm_at), not_before)
             if now() >= due:
                 if extension is None or extension.fired:
-                    extension = self._lease.core.threads.spawn(self._extend)
+                    extension = self._lease.core.keepers.spawn(self._extend())
                 due = not_before = now() + self._claim_for / 10
             wake = min(due, deadline, grant.until, grant.time_limit)
-            wait_any((grant.ended, *until), min(wake - now(), MAX_SLEEP))
+            await until((grant.ended, *signals), min(wake - now(), MAX_SLEEP))
 
-    def _extend(self, *signals: Signal) -> bool:
+    async def _extend(self, *signals: Signal) -> bool:
+        outer = renewing.set(True)
         try:
             with interrupted_by(*signals):
-                self._send_extension()
+                await self._send_extension()
         except Error as error:
             if not (self._grant.ended.fired or self._grant.acking or self._grant.acked):
                 log.warning("cannot extend the claim of %s: %s", self._grant.key, error)
             return False
+        finally:
+            renewing.reset(outer)
         return True
 
-    def _send_extension(self, note: str = "") -> None:
+    async def _send_extension(self, note: str = "") -> None:
         grant, sent = self._grant, now()
         if grant.acked:
             grant.until = self._confirm_at = math.inf
@@ -262,7 +294,7 @@ class Run:
         }
         try:
             with interrupted_by(grant.ended):
-                call(self._lease.core, api.EXTEND_CLAIM, request, grant.until)
+                await call(self._lease.core, api.EXTEND_CLAIM, request, grant.until)
         except Error as error:
             if error.reason in _CLAIM_ENDED:
                 grant.lose(grant.key.loss(error, error.reason))
@@ -270,44 +302,55 @@ class Run:
         grant.extend(sent, self._claim_for)
         self._confirm_at = math.inf
 
-    def _report(self, ack: AckAndClaim, stopping: bool) -> None:
+    async def _report(self, ack: AckAndClaim, stopping: bool) -> None:
         match self._failure:
             case None if self._job._result is not None:
-                self._finish(api.ACK_JOB, ack, result=to_value(self._job._result))
+                await self._finish(api.ACK_JOB, ack, result=to_value(self._job._result))
             case None:
-                self._finish(api.ACK_JOB, ack)
+                await self._finish(api.ACK_JOB, ack)
             case Later() as later:
-                delay = to_duration(later.delay)
-                self._finish(api.NACK_JOB, reason=_truncate(str(later.reason)), delay=delay, notFailed=True)
+                fields = await self._explain(later)
+                await self._finish(
+                    api.NACK_JOB, None, **fields, delay=to_duration(later.delay), notFailed=True
+                )
             case Bury() as bury:
-                reason = _truncate(str(bury) or "buried by its handler")
-                self._finish(api.BURY_JOB, reason=reason, stack=_stack(bury))
+                await self._finish(api.BURY_JOB, None, **await self._explain(bury))
             case Canceled() | Closed() if stopping:
-                self._return("the worker was stopped")
+                await self._return("the worker was stopped")
             case failure if self._grant.acked:
                 log.error("%s is done, but its handler then failed", self._grant.key, exc_info=failure)
-                self._finish(api.ACK_JOB)
+                await self._finish(api.ACK_JOB)
             case failure:
                 log.error("%s failed in attempt %d", self._grant.key, self._job.attempt, exc_info=failure)
-                self._finish(api.NACK_JOB, reason=_truncate(describe(failure)), stack=_stack(failure))
+                await self._finish(api.NACK_JOB, None, **await self._explain(failure))
 
-    def _return(self, reason: str) -> None:
-        self._finish(api.NACK_JOB, reason=reason, notFailed=True)
+    async def _explain(self, failure: BaseException) -> dict[str, str]:
+        """Uses another thread, because the text of an exception is the application's code, and may block."""
+        fields = {"reason": type(failure).__name__}
+        with suppress(RuntimeError):  # no thread can start
+            done = self._lease.core.threads.spawn(lambda: fields.update(_explanation(failure)))
+            await until((done,), STOP_PATIENCE)
+        return fields.copy()
+
+    async def _return(self, reason: str) -> None:
+        await self._finish(api.NACK_JOB, reason=reason, notFailed=True)
 
     def _request(self, **fields: object) -> Any:
         key = self._grant.key
         return {"queue": key.name, "jobId": key.job, "receipt": key.token, **fields}
 
-    def _finish(self, method: Unary[Any, Any], ack: AckAndClaim | None = None, **fields: object) -> None:
+    async def _finish(
+        self, method: Unary[Any, Any], ack: AckAndClaim | None = None, **fields: object
+    ) -> None:
         key, request = self._grant.key, self._request(**fields)
         self._grant.ended.fire(Closed(f"{key} is finished", "RELEASED"))
         try:
             if self._grant.acked:
                 return
             dead = False
-            if ack is None or not ack(request):
+            if ack is None or not await ack(request):
                 with interrupted_by(self._stop_reporting):
-                    dead = call(self._lease.core, method, request, math.inf).get("dead", False)
+                    dead = (await call(self._lease.core, method, request, math.inf)).get("dead", False)
             self._job._ended = dead or method is not api.NACK_JOB
         except Error as error:
             log.warning("cannot record the outcome of %s, so it may run again: %s", key, error)

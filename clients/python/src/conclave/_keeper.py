@@ -1,21 +1,20 @@
 """The renewal of a lease."""
 
 import math
-from contextlib import suppress
+from collections import deque
 from dataclasses import dataclass
-from queue import Empty, SimpleQueue
 from typing import Protocol
 
 from . import api
-from ._call import addressed
+from ._call import with_namespace
 from ._clock import MAX_SLEEP, Backoff, jitter, now
-from ._core import Core, OpenLease
+from ._core import Core, OpenLease, renewing
 from ._grants import Grant, Grants
 from ._log import log
 from ._nodes import Node
-from ._patching import simple_queue
 from ._retry import is_transient
 from ._signal import Signal, interrupted_by
+from ._steps import until
 from ._values import encode, number
 from .errors import Error, SessionLost
 
@@ -38,8 +37,8 @@ class Renewable(OpenLease, Protocol):
     def extend(self, sent: float, ttl: float, /) -> None: ...
     def tend(self) -> None: ...
     def end_if_gone(self, error: Error) -> None: ...
-    def confirm(self, grants: list[Grant]) -> None: ...
-    def apply_check(self, grants: list[Grant], checked: api.GrantCheck) -> None: ...
+    async def confirm(self, grants: list[Grant]) -> None: ...
+    async def apply_check(self, grants: list[Grant], checked: api.GrantCheck) -> None: ...
 
 
 @dataclass(eq=False)
@@ -48,16 +47,19 @@ class _Attempt:
     sent: float
     obsolete: Signal
     """Fires when another attempt has succeeded, or the session has ended."""
+    shared: bool
+    """Whether it uses the pipeline. After a silence there, the next one does not."""
     revision: float = 0
     error: Error | None = None
 
 
 class Keeper:
-    """Renews a lease until it ends. Its own thread does no I/O, so it signals the expiry on time."""
+    """Renews a lease until it ends. The attempts are other tasks, so it signals the expiry on time."""
 
     def __init__(self, lease: Renewable, granted: float) -> None:
         self._lease = lease
-        self._results: SimpleQueue[_Attempt | None] = simple_queue()
+        self._results: deque[_Attempt] = deque()
+        self._arrived = Signal()
         self._renewing = False
         self._revision = 0.0  # of the last acknowledged renewal
         self.fresh = Signal()
@@ -71,16 +73,15 @@ class Keeper:
         """Reports whether a renewal may have been committed after the grant of a token."""
         return self._renewing or token <= self._revision
 
-    def run(self) -> None:
+    async def run(self) -> None:
         lease = self._lease
-        lease.ended.subscribe(lambda: self._results.put(None))
         try:
             while lease.alive():
                 lease.tend()
                 if now() >= self._due:
-                    self._renew()
+                    await self._renew()
                 else:
-                    self._next_result()
+                    await self._next_result()
         finally:
             lease.ended.fire(SessionLost("the session can no longer be renewed"))
             if isinstance(error := lease.ended.error, SessionLost):
@@ -90,13 +91,13 @@ class Keeper:
     def _interval(self) -> float:
         return self._lease.ttl / 3 * jitter.uniform(0.9, 1)
 
-    def _next_result(self) -> _Attempt | None:
-        with suppress(Empty):
-            left = min(self._due, self._lease.until) - now()
-            return self._results.get(timeout=min(max(left, 0), MAX_SLEEP))
-        return None
+    async def _next_result(self) -> _Attempt | None:
+        if not self._results:
+            self._arrived, left = Signal(), min(self._due, self._lease.until) - now()
+            await until((self._arrived, self._lease.ended), min(left, MAX_SLEEP))
+        return self._results.popleft() if self._results else None
 
-    def _renew(self) -> None:
+    async def _renew(self) -> None:
         """Makes attempts until one succeeds. A slow one stays open, because the cluster may only be slow."""
         lease, obsolete, backoff = self._lease, Signal(), Backoff(free=1)
         awaited: _Attempt | None = None
@@ -109,8 +110,8 @@ class Keeper:
                             "session %d: no response to a renewal from %s", lease.id, awaited.node.url
                         )
                         lease.core.nodes.fail_over(awaited.node)
-                    awaited = self._begin(obsolete)
-                attempt = self._next_result()
+                    awaited = self._begin(obsolete, shared=awaited is None or not awaited.shared)
+                attempt = await self._next_result()
                 if attempt is None or attempt.obsolete is not obsolete:
                     continue
                 if attempt.error is None:
@@ -127,39 +128,43 @@ class Keeper:
         finally:
             obsolete.fire()
 
-    def _begin(self, obsolete: Signal) -> _Attempt:
+    def _begin(self, obsolete: Signal, shared: bool) -> _Attempt:
         core = self._lease.core
-        attempt = _Attempt(core.nodes.current[0], now(), obsolete)
+        attempt = _Attempt(core.nodes.current[0], now(), obsolete, shared)
         self._due = attempt.sent + max(self._lease.ttl / 5, 0.02)
-        core.threads.spawn(lambda: self._send(attempt))
+        core.keepers.spawn(self._send(attempt))
         return attempt
 
-    def _send(self, attempt: _Attempt) -> None:
+    async def _send(self, attempt: _Attempt) -> None:
+        renewing.set(True)
         try:
             with interrupted_by(attempt.obsolete):
-                attempt.revision = self._renew_at(attempt.node, attempt.sent)
+                attempt.revision = await self._renew_at(attempt.node, attempt.sent, attempt.shared)
         except Error as error:
             attempt.error = error
             self._lease.end_if_gone(error)
             if is_transient(error) and error.reason != "OVERLOADED" and not attempt.obsolete.fired:
                 self._lease.core.nodes.fail_over(attempt.node)
-        self._results.put(attempt)
+        self._results.append(attempt)
+        self._arrived.fire()
 
-    def _renew_at(self, node: Node, sent: float) -> float:
+    async def _renew_at(self, node: Node, sent: float, shared: bool) -> float:
         """Renews the lease and confirms all its grants. Returns the revision of the renewal."""
         lease, core = self._lease, self._lease.core
         grants, signals = lease.grants.list(), core.signals()
         deadline = lease.until  # so that no node renews a lease that the client has given up
         listed = grants[:MAX_CHECKED]
         request: api.RenewLeaseRequest = {"leaseId": lease.id, "check": [g.key.message() for g in listed]}
-        body = encode(addressed(core, api.RENEW_LEASE, request, deadline))
+        body = encode(await with_namespace(core, api.RENEW_LEASE, request, deadline))
 
-        def post(token: str) -> api.RenewLeaseResponse:
+        async def post(token: str) -> api.RenewLeaseResponse:
             response: api.RenewLeaseResponse
-            response, _ = node.transport.post(api.RENEW_LEASE.name, body, token, deadline, signals)
+            response, _ = await node.renewals.post(
+                api.RENEW_LEASE.name, body, token, deadline, signals, shared=shared
+            )
             return response
 
-        renewed = core.login.send(node, post, deadline, signals)
+        renewed = await core.login.send(node, post, deadline, signals)
         lease.check_cluster(number(renewed, "clusterId"))
         if renewed.get("disconnected"):
             lease.end_if_unnoticed(sent)
@@ -167,7 +172,7 @@ class Keeper:
         if "ttl" not in renewed:
             raise Error("the response to a renewal is incomplete")
         if "checked" in renewed:
-            lease.apply_check(listed, renewed.get("checked", {}))
+            await lease.apply_check(listed, renewed.get("checked", {}))
             grants = grants[len(listed) :]
-        lease.confirm(grants)
+        await lease.confirm(grants)
         return number(renewed, "revision") or math.inf

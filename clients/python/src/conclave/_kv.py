@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any, Literal, Protocol
 
 from . import api
-from ._call import Call, Caller
+from ._call import Call, Caller, call
 from ._method import Req, Res, Unary
 from ._running import Running, cut_short
 from ._signal import Signal
@@ -89,12 +89,14 @@ class Fence:
         if running := getattr(getattr(each, "_sync", each), "_running", None):  # a fake job has none
             self._under.append(running)
 
-    def call(self, caller: Caller, method: Unary[Req, Res], request: Req) -> Res:
+    async def call(self, caller: Caller, method: Unary[Req, Res], request: Req) -> Res:
         """Makes the write. The loss of a guard interrupts it."""
         deadline = caller.deadline()
-        with closing(Call(caller.core, method, request, deadline)) as pending:
+        if not self._under:
+            return await call(caller.core, method, request, deadline)
+        with closing(Call(caller.core, method, request)) as pending:
             try:
-                return cut_short(partial(pending.send, deadline), self._under)
+                return await cut_short(partial(pending.send, deadline), self._under)
             except (Lost, Closed) as error:
                 if not pending.in_doubt or caller.core.closed.fired:
                     raise
@@ -102,34 +104,42 @@ class Fence:
                 raise OutcomeUnknown(message) from error
 
 
-def pages(caller: Caller, span: api.Span, page_size: int, revision: int) -> Iterator[Snapshot]:
+class Pages:
     """Reads a span in pages, all at the same revision."""
-    rest: api.Span = {"fromKey": True} if span.get("prefix") else span
-    if span.get("prefix") and (end := _prefix_end(span["key"])):
-        rest = {"end": end}
-    repeated = False
-    while True:
+
+    def __init__(self, caller: Caller, span: api.Span, page_size: int, revision: int) -> None:
+        self._caller = caller
+        self._span: api.Span | None = span
+        self._size = page_size
+        self._revision = revision
+        self._repeated = False
+        self._rest: api.Span = {"fromKey": True} if span.get("prefix") else span
+        if span.get("prefix") and (end := _prefix_end(span["key"])):
+            self._rest = {"end": end}
+
+    async def next(self) -> Snapshot | None:
+        if self._span is None:
+            return None
         request: api.RangeRequest = {
-            "span": span,
-            "limit": page_size + repeated,
-            "revision": revision,
+            "span": self._span,
+            "limit": self._size + self._repeated,
+            "revision": self._revision,
             "skipCount": True,
         }
-        response = caller(api.RANGE, request)
-        revision = revision or number(response, "revision")
-        kvs, more = response.get("kvs", [])[repeated:], response.get("more")
+        response = await self._caller(api.RANGE, request)
+        self._revision = self._revision or number(response, "revision")
+        kvs, more = response.get("kvs", [])[self._repeated :], response.get("more")
         while more and kvs and not _is_addressable(kvs[-1]):
             kvs.pop()
         if more and not kvs:
             raise InvalidArgument("a whole page of keys is too long or not valid UTF-8; raise page_size")
-        yield Snapshot([key_value(kv) for kv in kvs], revision)
-        if not more:
-            return
-        # The successor of a key of the maximum length is too long, so that key is read again.
-        last = kvs[-1]["key"]
-        repeated = len(last.encode()) == _MAX_KEY_BYTES
-        span = rest.copy()
-        span["key"] = last if repeated else last + "\0"
+        self._span = None
+        if more:
+            # The successor of a key of the maximum length is too long, so that key is read again.
+            last = kvs[-1]["key"]
+            self._repeated = len(last.encode()) == _MAX_KEY_BYTES
+            self._span = self._rest | {"key": last if self._repeated else last + "\0"}
+        return Snapshot([key_value(kv) for kv in kvs], self._revision)
 
 
 def _is_addressable(kv: api.KeyValue) -> bool:
@@ -186,7 +196,7 @@ class _Position:
         self._start = max(self._start, number(response, "revision") + 1)
 
 
-def watch(caller: Caller, span: api.Span, start: int, stop: Signal) -> Stream[Event]:
+async def watch(caller: Caller, span: api.Span, start: int, stop: Signal) -> Stream[Event]:
     position = _Position(span, start)
     feed = Feed(caller.core, api.WATCH, position.request, idle=3 * _PROGRESS_EVERY)
-    return Stream(feed, position.events, stop)._fill(caller.deadline())
+    return await Stream(feed, position.events, stop)._fill(caller.deadline())

@@ -9,7 +9,7 @@ from typing import Any
 from . import api
 from ._call import Caller, call
 from ._clock import Backoff, margin, now, slack
-from ._core import REVOKE_TIMEOUT, Core, outlives_close
+from ._core import REVOKE_TIMEOUT, Core, outlives_close, renewing
 from ._grants import Expiring, Grant, Grants, Key, loss_of
 from ._keeper import MAX_CHECKED, Keeper
 from ._lifetime import Lifetime
@@ -18,7 +18,8 @@ from ._log import log
 from ._method import Unary
 from ._presence import Presence
 from ._running import Supervisor
-from ._signal import interrupted_by, isolated, pause, raise_if_fired, wait_any
+from ._signal import interrupted_by, raise_if_fired
+from ._steps import blocked_thread, pause, until
 from ._stream import Feed
 from ._values import from_duration, number, to_duration
 from .errors import Closed, Error, Lost, NotFound, OutcomeUnknown, SessionLost, Unavailable
@@ -67,7 +68,7 @@ class Lease(Expiring):
         self._renewed_until = until
 
     @classmethod
-    def open(cls, caller: Caller, lifetime: Lifetime) -> "Lease":
+    async def open(cls, caller: Caller, lifetime: Lifetime) -> "Lease":
         core, deadline, backoff = caller.core, caller.deadline(), Backoff()
         library = threading.get_ident.__module__.partition(".")[0]  # gevent and eventlet replace it
         if library != "_thread" and core.warn_once(_SHARED_THREAD, library):
@@ -76,7 +77,7 @@ class Lease(Expiring):
             raise_if_fired([core.closing])
             sent = now()
             try:
-                granted = call(
+                granted = await call(
                     core,
                     api.GRANT_LEASE,
                     api.GrantLeaseRequest(ttl=to_duration(lifetime.ttl), card=core.card),
@@ -86,7 +87,7 @@ class Lease(Expiring):
                 raise Unavailable("cannot open a session: the cluster did not respond in time") from error
             lease = cls(core, granted, sent, lifetime.grace)
             try:  # the attachments are further requests, so they have their own timeout
-                if lease._start(caller.deadline() if lease.grace else deadline):
+                if await lease._start(caller.deadline() if lease.grace else deadline):
                     return lease
             except BaseException:
                 lease.discard()
@@ -96,19 +97,20 @@ class Lease(Expiring):
             if now() >= deadline:
                 raise Unavailable(f"cannot open a session: {lease._obstacle()}")
             log.warning("a new session expired before its first use; opening another")
-            pause(backoff.next(), core.signals())
+            await pause(backoff.next(), core.signals())
 
-    def _start(self, deadline: float) -> bool:
+    async def _start(self, deadline: float) -> bool:
         self.core.leases.add(self)
         raise_if_fired([self.core.closing])
-        self.core.threads.spawn(self.keeper.run)
+        self.core.keepers.spawn(self.keeper.run())
+        self.core.nodes.current[0].renewals.prepare(self.core.login.token)  # while descriptors are left
         signals, steps = self.core.signals(), [self.keeper.fresh]
         if self._presence is not None:
             self._presence.start(deadline)
             steps.append(self._presence.ready)
         for step in steps:
             if not step.fired:
-                wait_any((step, self.ended, *signals), deadline - now())
+                await until((step, self.ended, *signals), deadline - now())
                 raise_if_fired(signals)
         return all(step.fired for step in steps) and self.alive()
 
@@ -166,7 +168,7 @@ class Lease(Expiring):
         elif error.reason in ("LEASE_NOT_FOUND", "NAMESPACE_NOT_FOUND", "SESSION_LOST"):
             self.ended.fire(SessionLost(f"the server has ended the session: {error}"))
 
-    def admit(self, keys: list[Key], sent: float, resent: bool) -> list[Grant]:
+    async def admit(self, keys: list[Key], sent: float, resent: bool) -> list[Grant]:
         """Records the grants of a response, and confirms those that may have been broken since."""
         if any(key.token <= 0 for key in keys):
             raise Error("the response has no valid fencing token")
@@ -175,56 +177,59 @@ class Lease(Expiring):
             if grants and self._presence is None:
                 self.listen()
             slow = now() - sent > slack(self.ttl)
-            self.confirm([g for g in grants if resent or (slow and self.keeper.may_follow(g.key.token))])
+            if resent or slow:
+                await self.confirm([g for g in grants if resent or self.keeper.may_follow(g.key.token)])
         except BaseException:
             for grant in grants:
                 grant.ended.fire(grant.key.loss("it could not be confirmed"))
             raise
         return grants
 
-    def confirm(self, grants: list[Grant]) -> None:
+    async def confirm(self, grants: list[Grant]) -> None:
         """Returns once each grant is known to be held, or has been ended."""
         for start in range(0, len(grants), MAX_CHECKED):
             part = grants[start : start + MAX_CHECKED]
             request: api.GetLeaseRequest = {"leaseId": self.id, "check": [g.key.message() for g in part]}
             try:
                 with interrupted_by(self.ended):
-                    response = call(self.core, api.GET_LEASE, request, math.inf)
+                    response = await call(self.core, api.GET_LEASE, request, math.inf)
             except Error as error:
                 self.end_if_gone(error)
                 raise
             if "checked" not in response:
                 raise Error("the response has no result of the grant check", "INTERNAL")
-            self.apply_check(part, response["checked"])
+            await self.apply_check(part, response["checked"])
 
-    def apply_check(self, grants: list[Grant], checked: api.GrantCheck) -> None:
+    async def apply_check(self, grants: list[Grant], checked: api.GrantCheck) -> None:
         losses = {Key.of(lost): lost for lost in checked.get("lost", [])}
         explained = now() + min(0.1, slack(self.ttl))
         for grant in grants:
             if lost := losses.get(grant.key):
-                if self._listening and "reason" not in lost:
-                    grant.ended.wait(explained - now())  # the stream has the reason for a recent break
+                if self._listening and "reason" not in lost and now() < explained:
+                    await until(
+                        (grant.ended,), explained - now()
+                    )  # the stream has the reason for a recent break
                 grant.lose(loss_of(lost))
 
     def listen(self) -> None:
         """Opens the loss stream of a session without presence streams, once."""
         if next(self._listeners) == 0:
-            self.core.threads.spawn(self._listen)
+            self.core.tasks.spawn(self._listen())
 
-    def _listen(self) -> None:
+    async def _listen(self) -> None:
         """Learns of losses sooner than the next renewal would. Safety does not depend on it."""
         feed = Feed(self.core, api.WATCH_LEASE, lambda: {"leaseId": self.id}, optional=True)
         backoff = Backoff()
         while not self.ended.fired:
             try:
-                response = feed.read(math.inf, self.ended) or {}
+                response = await feed.read(math.inf, self.ended) or {}
             except Error as error:
                 self._listening = False
                 self.end_if_gone(error)
                 if not self.ended.fired:
                     report = log.warning if backoff.failures == 10 else log.debug
                     report("the loss stream failed; renewals detect losses until it reopens: %s", error)
-                    self.ended.wait(backoff.next())
+                    await until((self.ended,), backoff.next())
                 continue
             self.apply_losses(response, feed.is_first)
         feed.close()
@@ -233,7 +238,7 @@ class Lease(Expiring):
         """Handles a message of WatchLease, and reports whether it has the end of the session."""
         self._listening, losses = True, response.get("lost", [])
         if first and self.grants.list():
-            self.core.threads.spawn(self._find_missed_losses)
+            self.core.tasks.spawn(self._find_missed_losses())
         for lost in reversed(losses):  # the end of the session comes last
             if (lost.get("cause"), lost.get("reason")) == ("session expired", "disconnected"):
                 self._end_disconnected()
@@ -243,28 +248,28 @@ class Lease(Expiring):
                 self.ended.fire(loss_of(lost))
         return any("kind" not in lost for lost in losses)
 
-    def _find_missed_losses(self) -> None:
+    async def _find_missed_losses(self) -> None:
         try:
-            self.confirm(self.grants.list())
+            await self.confirm(self.grants.list())
         except Error as error:
             log.debug("cannot check the grants; the next renewal does: %s", error)
 
-    def close(self, patience: float = _BLOCK_PATIENCE, thread: int | None = None) -> None:
+    async def close(self, patience: float = _BLOCK_PATIENCE, thread: int | None = None) -> None:
         """Ends the session in this process, and revokes its lease once no block runs under its grants.
 
         It waits for the blocks for `patience`, except for those of `thread`, by default the current one.
         """
         deadline = now() + patience
         self.end()
-        self._settle()
+        await self._settle()
         if self in self.core.leases:
-            self.supervisor.await_blocks(deadline, thread or threading.get_ident())
+            await self.supervisor.await_blocks(deadline, thread or blocked_thread())
 
     def discard(self) -> None:
         """Closes the session without waiting for the server."""
         self.end()
         if self in self.core.leases:
-            self.core.threads.spawn(self._settle)
+            self.core.tasks.spawn(self._settle())
 
     def end(self, error: Error | None = None) -> None:
         """Stops the renewals, and signals the blocks."""
@@ -273,33 +278,32 @@ class Lease(Expiring):
             self.ended.fire(error or Closed("the session is closed", "SESSION_CLOSED"))
         self.supervisor.closed.fire()
 
-    def _settle(self) -> None:
+    async def _settle(self) -> None:
         """Revokes a closed session. While it has open blocks, this releases only its other grants."""
         if not (in_use := {block.grant for block in self.supervisor.blocks()}):
-            revoked = self.give_up(api.REVOKE_LEASE, {"leaseId": self.id}, f"session {self.id}")
+            revoked = await self.give_up(api.REVOKE_LEASE, {"leaseId": self.id}, f"session {self.id}")
             if revoked and self._presence is not None:
                 self._presence.close()
             self.core.leases.discard(self)
             return
         for grant in self._unreleased.copy():
             unused = grant not in in_use and self._unreleased.pop(grant, False)
-            if unused and grant.release and not self.give_up(*grant.release, grant.key):
+            if unused and grant.release and not await self.give_up(*grant.release, grant.key):
                 return
 
-    def give_up(self, method: Unary[Any, Any], request: dict[str, Any], what: object) -> bool:
+    async def give_up(self, method: Unary[Any, Any], request: dict[str, Any], what: object) -> bool:
         """Makes a call for a closed session, even if the client is closed. A lost one is left to expire."""
-
-        def send() -> None:
-            outlives_close.set(True)
-            call(self.core, method, request, min(now() + REVOKE_TIMEOUT, self.until + margin(self.ttl)))
-
         if self not in self.core.leases or isinstance(self.ended.error, SessionLost) or now() >= self.until:
             return False
+        outer = outlives_close.set(True), renewing.set(True)
         try:
-            isolated(send)
+            await call(self.core, method, request, min(now() + REVOKE_TIMEOUT, self.until + margin(self.ttl)))
         except (Lost, NotFound):
             pass  # it has already ended
         except Error as error:
             log.warning("cannot give up %s; it expires within %g s: %s", what, self.ttl, error)
             return False
+        finally:
+            for token in outer:
+                token.var.reset(token)
         return True

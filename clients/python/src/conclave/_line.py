@@ -4,7 +4,8 @@ from collections.abc import Hashable
 
 from ._clock import now
 from ._core import Core
-from ._signal import Signal, raise_if_fired, wait_any
+from ._signal import Signal, raise_if_fired
+from ._steps import until
 from .errors import AlreadyHeld, WaitTimeout
 
 
@@ -19,18 +20,18 @@ class Line:
         self._core = core
         self._lines = lines
         self._key = key
-        self._left = Signal()
+        self.left = Signal()
 
-    def enter(self, what: str, deadline: float) -> None:
-        signals = self._core.signals()
+    async def enter(self, what: str, deadline: float) -> None:
         while (other := self._lines.setdefault(self._key, self)) is not self:
             if not other.leaving:
                 raise AlreadyHeld(f"this session already holds or waits for {what}; use another session")
-            if not wait_any((other._left, *signals), deadline - now()):
+            signals = self._core.signals()
+            if not await until((other.left, *signals), deadline - now()):
                 raise WaitTimeout(f"timed out waiting for the end of an earlier request for {what}")
             raise_if_fired(signals)
 
     def leave(self) -> None:
         if self._lines.get(self._key) is self:
             self._lines.pop(self._key, None)
-        self._left.fire()
+        self.left.fire()

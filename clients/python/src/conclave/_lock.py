@@ -15,6 +15,7 @@ from ._method import Req, Res, Unary
 from ._owned import Candidates
 from ._results import finished
 from ._signal import Stop, signal_of
+from ._steps import block, blocking
 from ._tenure import Ask, Source, Tenure
 from ._values import Seconds, check_count, check_name, check_seconds, number, to_duration
 from .errors import InvalidArgument
@@ -36,9 +37,10 @@ class Hold(Tenure):
         """The hold's number among those that share the lock, from 0."""
         return self._grant.key.slot
 
-    def release(self) -> None:
+    @blocking
+    async def release(self) -> None:
         """Releases the lock. Raises LockLost if it was lost before. Further calls do nothing."""
-        self._give_up()
+        await self._give_up()
 
     def _begin(self, gone: Callable[[], bool] | None) -> None:
         super()._begin(gone)
@@ -79,8 +81,8 @@ class _Exclusive(_LockAsk[api.AcquireMutexRequest, api.AcquireMutexResponse]):
     def keys(self, response: api.AcquireMutexResponse) -> list[Key]:
         return [Key("KIND_MUTEX", self.lock.name, number(response, "token"))]
 
-    def cancel(self) -> None:
-        self.call(api.CANCEL_ACQUIRE, {"name": self.lock.name, "leaseId": self.lease.id})
+    async def cancel(self) -> None:
+        await self.call(api.CANCEL_ACQUIRE, {"name": self.lock.name, "leaseId": self.lease.id})
 
     def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
         return api.RELEASE_MUTEX, {"name": key.name, "token": key.token}
@@ -102,8 +104,10 @@ class _Shared(_LockAsk[api.AcquireLocksRequest, api.AcquireLocksResponse]):
         slot = response.get("slots", [0])[0]
         return [Key("KIND_MUTEX", self.lock.name, number(response, "token"), slot=slot)]
 
-    def cancel(self) -> None:
-        self.call(api.CANCEL_LOCKS, {"names": [self.lock.name], "leaseId": self.lease.id, "ask": self.number})
+    async def cancel(self) -> None:
+        await self.call(
+            api.CANCEL_LOCKS, {"names": [self.lock.name], "leaseId": self.lease.id, "ask": self.number}
+        )
 
     def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
         return api.RELEASE_LOCKS, {"holds": [_reference(key)]}
@@ -142,9 +146,12 @@ class Lock:
             self._options["card"] = {**source.caller.core.card, "purpose": purpose}
         self._blocks = Blocks[Hold]()
 
-    def acquire(self) -> Hold:
+    @blocking
+    async def acquire(self) -> Hold:
         """Waits for the lock in FIFO order. The caller must release the hold."""
-        return self._source.acquire(Hold, lambda lease: self._ask(lease, self), self._timeout, self._stop)
+        return await self._source.acquire(
+            Hold, ("mutex", self.name), lambda lease: self._ask(lease, self), self._timeout, self._stop
+        )
 
     def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
         """As a decorator, it holds the lock during each call. Use `with` if the function needs the hold.
@@ -179,7 +186,7 @@ class Lock:
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
         holds, last = self._blocks.exit()
-        (holds[0] if len(holds) == 1 else Candidates(holds, last))._exit(raised)
+        block((holds[0] if len(holds) == 1 else Candidates(holds, last))._exit(raised))
 
     def __repr__(self) -> str:
         return f"<Lock {self.name!r}>"

@@ -6,7 +6,7 @@ import re
 import stat
 import time
 import weakref
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from datetime import datetime
 from functools import partial
 from typing import TypeVar
@@ -17,6 +17,7 @@ from ._config import Config
 from ._log import log
 from ._nodes import Node, Nodes
 from ._signal import Signal, wait_any
+from ._steps import block, until
 from ._threads import Threads
 from ._transport import no_response
 from ._values import encode
@@ -79,18 +80,24 @@ class Login:
         self._failures = 0  # of background logins in a row
         self._renewer = Signal()  # fires when its thread starts
 
-    def send(self, node: Node, send: Callable[[str], T], deadline: float, signals: tuple[Signal, ...]) -> T:
+    @property
+    def token(self) -> str:
+        return self._state[1]
+
+    async def send(
+        self, node: Node, send: Callable[[str], Awaitable[T]], deadline: float, signals: tuple[Signal, ...]
+    ) -> T:
         """Calls `send` with a token, and again after a new login if the node rejects the token."""
         if not (self._config.user or self._config.id_token_file):
-            return send("")
+            return await send("")
         if self._state[0] == 0:
-            self._refresh(node, 0, deadline, signals)
+            await self._refresh(node, 0, deadline, signals)
         rejections = Backoff(free=1)
         while True:
             logins, token = self._state
             began = now()
             try:
-                return send(token)
+                return await send(token)
             except Error as error:
                 # Without a token, the node takes the client for the user in its certificate.
                 anonymous = error.reason == "PERMISSION_DENIED" and not token
@@ -101,8 +108,8 @@ class Login:
                 if rejections.failures == _MAX_REJECTIONS:
                     raise
                 log.debug("logging in again at %s: %s", node.url, error)
-            wait_any(signals, rejections.next())
-            self._refresh(node, logins, deadline, signals)
+            await until(signals, rejections.next())
+            await self._refresh(node, logins, deadline, signals)
 
     def renew_early(self, node: Node) -> float:
         """Starts a login if half of the token's remaining time has passed. Returns when the next is due."""
@@ -127,7 +134,7 @@ class Login:
             nodes = self._nodes.all
             node = nodes[(nodes.index(self._nodes.current[0]) + self._failures) % len(nodes)]
             try:
-                self._refresh(node, logins, math.inf, (self._closed,))
+                block(self._refresh(node, logins, math.inf, (self._closed,)))
             except (Error, RuntimeError) as error:
                 report = log.debug if self._failures or self._closed.fired else log.warning
                 report("cannot renew the login; retrying, and using the current one meanwhile: %s", error)
@@ -155,11 +162,11 @@ class Login:
                 raise
         return done
 
-    def _refresh(self, node: Node, logins: int, deadline: float, signals: tuple[Signal, ...]) -> None:
+    async def _refresh(self, node: Node, logins: int, deadline: float, signals: tuple[Signal, ...]) -> None:
         if self._state[0] != logins:
             return
         done = self._start(node)
-        wait_any((done, *signals), min(deadline - now(), _LOGIN_TIMEOUT))
+        await until((done, *signals), min(deadline - now(), _LOGIN_TIMEOUT))
         if not done.fired:
             raise no_response(f"{node.url}: the login timed out")
         if error := done.error:
@@ -170,7 +177,7 @@ class Login:
         failure: Error | None = None
         try:
             body = encode(self._request())
-            response, _ = node.transport.post(
+            response, _ = node.renewals.transport.post(
                 api.LOGIN.name, body, "", now() + _LOGIN_TIMEOUT, [self._closed]
             )
             token = response.get("token", "")

@@ -4,19 +4,20 @@ import math
 import threading
 
 from ._clock import jitter, now
-from ._config import Config, Endpoint
+from ._link import Link
 from ._log import log
 from ._signal import Signal
-from ._transport import Transport
 
 _FOLLOW_PAUSE = 5.0
 _AVOID_FAILED = 30.0
 
 
 class Node:
-    def __init__(self, endpoint: Endpoint, config: Config) -> None:
-        self.url = endpoint.url
-        self.transport = Transport(endpoint, config.tls)
+    def __init__(self, calls: Link, renewals: Link) -> None:
+        self.url = calls.transport.url
+        self.calls = calls
+        self.renewals = renewals
+        """Keeps sessions and claims alive, and shares nothing with the application's calls."""
         self.failed_at = -math.inf
         self.silent_at = -math.inf
         """When an attempt to attach a presence stream has last timed out."""
@@ -26,8 +27,8 @@ class Nodes:
     """All calls use the current node. Waits and streams move with them, because they cannot tell a
     silent node from an idle one."""
 
-    def __init__(self, config: Config) -> None:
-        self.all = [Node(endpoint, config) for endpoint in config.endpoints]
+    def __init__(self, nodes: list[Node]) -> None:
+        self.all = nodes
         self._lock = threading.Lock()  # serializes changes of current
         self._followed_at = -math.inf
         self.current = (jitter.choice(self.all), Signal())
@@ -58,4 +59,5 @@ class Nodes:
             self.current = moved
         log.debug("moving from %s to %s", source.url, target.url)
         left.fire()
-        source.transport.close_idle()
+        source.calls.leave()
+        source.renewals.transport.close_idle()  # the pipeline stays, as descriptors may run out

@@ -7,10 +7,12 @@ from typing import Self
 from . import api
 from ._blocks import end_of_statement, observed
 from ._clock import MAX_SLEEP, now
+from ._core import Core
 from ._grants import Expiring, Grant
 from ._log import log
 from ._running import Running, open_blocks
 from ._signal import Signal, raise_if_fired
+from ._steps import block, until
 from ._values import Seconds, to_timeout
 from .errors import (
     Canceled,
@@ -90,15 +92,15 @@ class Fenced(Owned):
         """
         if self._running.stopped.fired:
             return []
-        signaled = self.lost.is_set() or any(block.work.canceled for block in open_blocks())
+        signaled = self.lost.is_set() or any(each.work.canceled for each in open_blocks())
         work = self._running.work.left(orderly, signaled)
         if work and self.lost._signal.fire(Canceled("the block has ended, except for its threads")):
             log.warning("%s is kept until the threads of its block have ended", self._grant.key)
         return work
 
-    def _await_work(self, orderly: bool = False) -> None:
+    async def _await_work(self, orderly: bool = False) -> None:
         while work := self._work_left(orderly):
-            work[0].wait(MAX_SLEEP)  # the task of a closed event loop never ends
+            await until(work[:1], MAX_SLEEP)  # the task of a closed event loop never ends
 
     def _guard(self) -> api.Guard:
         if not self._grant.alive():
@@ -139,6 +141,7 @@ class Block:
     """A context manager whose exit reports a loss, unless the block has raised an exception itself."""
 
     lost: Loss
+    _core: Core
     _left = False
     """Whether the block has ended, or may have."""
     _loss: Error | None = None
@@ -147,15 +150,22 @@ class Block:
     def _begin(self, gone: Callable[[], bool] | None) -> None:
         """Raises unless the block may start. `gone` reports that it has ended without an exit."""
 
-    def _leave(self) -> None:
+    async def _leave(self) -> None:
         """Gives up what the block has held. Raises if that had ended before."""
         raise NotImplementedError
 
-    def _exit(self, raised: BaseException | None) -> None:
+    def _recover(self) -> None:
+        """Gives up what the block has held, without waiting."""
+        raise NotImplementedError
+
+    async def _exit(self, raised: BaseException | None) -> None:
+        if isinstance(raised, GeneratorExit) and self._core.threads.is_current():
+            self._recover()  # a generator is collected on a thread that may guard a deadline
+            return
         self._left = True
         mark_ran(raised)
         try:
-            self._leave()
+            await self._leave()
         except Error as error:
             self._loss = error
             if raised is None:
@@ -171,7 +181,7 @@ class Block:
     def __exit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        self._exit(raised)
+        block(self._exit(raised))
 
 
 class Candidates(Block):
@@ -183,15 +193,20 @@ class Candidates(Block):
     def __init__(self, blocks: Sequence[Block], last: bool) -> None:
         self._blocks = blocks
         self._last = last
+        self._core = blocks[0]._core
 
-    def _leave(self) -> None:
+    def _recover(self) -> None:
+        for each in self._blocks if self._last else ():
+            each._recover()
+
+    async def _leave(self) -> None:
         errors = list[Error]()
-        for block in self._blocks:
-            block._left = True
+        for each in self._blocks:
+            each._left = True
             try:
                 if self._last:
-                    block._leave()
-                elif isinstance(loss := block.lost.error, Lost):
+                    await each._leave()
+                elif isinstance(loss := each.lost.error, Lost):
                     raise loss
             except Error as error:
                 errors.append(error)

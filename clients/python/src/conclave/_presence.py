@@ -14,15 +14,16 @@ from queue import Empty, SimpleQueue
 from typing import Protocol
 
 from . import api
-from ._call import addressed
+from ._call import with_namespace
 from ._clock import MAX_SLEEP, jitter, margin, now
 from ._keeper import Renewable
 from ._log import log
 from ._patching import simple_queue
 from ._presence_slot import MAX_AVOIDING, Request, Slot
 from ._signal import Signal
-from ._transport import NoResponse, Reader, no_response, open_stream
-from ._values import number, to_duration
+from ._steps import block
+from ._transport import NoResponse, Reader, envelope, no_response, open_stream
+from ._values import encode, number, to_duration
 from .errors import Error, Unavailable
 
 _FIRST_LOOK = 0.05
@@ -148,26 +149,24 @@ class Presence:
         failure: Error | None = Error("the response is malformed")
         try:
             send = partial(self._send, slot, request)
-            failure = self._core.login.send(request.node, send, request.deadline, (self._closed,))
+            failure = block(self._core.login.send(request.node, send, request.deadline, (self._closed,)))
         except Error as error:
             failure = error
             self._lease.end_if_gone(error)
         finally:
             self._finish(slot, request, failure)
 
-    def _send(self, slot: Slot, request: Request, token: str) -> Error | None:
+    async def _send(self, slot: Slot, request: Request, token: str) -> Error | None:
         """Runs a request to its end. It returns the errors after which a login must not resend it."""
         lease, signals = self._lease, (self._closed, request.replaced)
         watch = api.WatchLeaseRequest(leaseId=lease.id)
-        message = addressed(self._core, api.WATCH_LEASE, watch, request.deadline)
-        with closing(request.node.transport.connect(request.deadline, signals)) as connection:
+        message = await with_namespace(self._core, api.WATCH_LEASE, watch, request.deadline)
+        with closing(request.node.renewals.transport.connect(request.deadline, signals)) as connection:
             if not (lease.alive() and (presence := self._describe(slot, request))):
                 return None
-            explained, messages = False, [message | {"presence": presence}]
+            explained, body = False, envelope(encode(message | {"presence": presence}))
             try:
-                reader = open_stream(
-                    connection, api.WATCH_LEASE.name, messages, token, request.deadline, signals
-                )
+                reader = open_stream(connection, api.WATCH_LEASE.name, body, token, request.deadline, signals)
                 self._read(slot, request, reader, signals)
                 explained = True
                 return None

@@ -30,13 +30,13 @@ class PartlyEnqueued(OutcomeUnknown):
     enqueued: Sequence[Enqueued] = ()
 
 
-def send(caller: Caller, requests: Sequence[api.EnqueueRequest], guard: Guards) -> list[Enqueued]:
+async def send(caller: Caller, requests: Sequence[api.EnqueueRequest], guard: Guards) -> list[Enqueued]:
     """Adds jobs in one commit."""
     if (fence := Fence(guard)).guards or len(requests) > 1:
         txn = api.TxnRequest(guards=fence.guards, success=[{"enqueue": request} for request in requests])
-        responses = [each["enqueue"] for each in fence.call(caller, api.TXN, txn)["responses"]]
+        responses = [each["enqueue"] for each in (await fence.call(caller, api.TXN, txn))["responses"]]
     else:
-        responses = [caller(api.ENQUEUE, requests[0])]
+        responses = [await caller(api.ENQUEUE, requests[0])]
     return [
         Enqueued(number(r, "jobId"), r.get("duplicate", False), state_name(r.get("state", "")))
         for r in responses
@@ -54,12 +54,12 @@ def _batches(requests: Sequence[api.EnqueueRequest]) -> Iterator[Sequence[api.En
         yield requests[start:]
 
 
-def send_all(caller: Caller, requests: Sequence[api.EnqueueRequest], guard: Guards) -> list[Enqueued]:
+async def send_all(caller: Caller, requests: Sequence[api.EnqueueRequest], guard: Guards) -> list[Enqueued]:
     """Adds jobs in order, in as few commits as possible."""
     added: list[Enqueued] = []
     try:
         for batch in _batches(requests):
-            added += send(caller, batch, guard)
+            added += await send(caller, batch, guard)
     except Error as error:
         if added:
             partly = PartlyEnqueued(f"only the first {len(added)} jobs are known to be added: {error}")

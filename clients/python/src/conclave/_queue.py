@@ -17,6 +17,7 @@ from ._queue_stats import Lane, QueueStats, queue_stats
 from ._results import outcome
 from ._running import enclosed
 from ._signal import Stop, signal_of
+from ._steps import blocking
 from ._values import (
     Data,
     Seconds,
@@ -38,7 +39,8 @@ class Queue:
         self._caller = caller
         self._job_headers = job_headers
 
-    def enqueue(
+    @blocking
+    async def enqueue(
         self,
         body: Data,
         *,
@@ -78,9 +80,10 @@ class Queue:
             retain=retain,
             headers=headers,
         )
-        return send(self._caller, [with_headers(request, self._job_headers)], guard)[0].id
+        return (await send(self._caller, [with_headers(request, self._job_headers)], guard))[0].id
 
-    def enqueue_many(
+    @blocking
+    async def enqueue_many(
         self,
         jobs: Iterable[Data | tuple[Data, JobOptions]],
         *,
@@ -98,18 +101,22 @@ class Queue:
             raise InvalidArgument('each job needs its own dedup_id; pass (body, {"dedup_id": ...}) pairs')
         pairs = (job if isinstance(job, tuple) else (job, JobOptions()) for job in jobs)
         requests = (job_request(self.name, body, **(options | own)) for body, own in pairs)
-        return send_all(self._caller, [with_headers(each, self._job_headers) for each in requests], guard)
+        return await send_all(
+            self._caller, [with_headers(each, self._job_headers) for each in requests], guard
+        )
 
-    def get(self, id: int | None = None, *, dedup_id: str = "") -> JobInfo | None:
+    @blocking
+    async def get(self, id: int | None = None, *, dedup_id: str = "") -> JobInfo | None:
         """Returns a job, or None if it does not exist. A finished job exists only while it is retained."""
         try:
-            return job_info(self._caller(api.GET_JOB, selector(self.name, id, dedup_id))["job"])
+            return job_info((await self._caller(api.GET_JOB, selector(self.name, id, dedup_id)))["job"])
         except NotFound as error:
             if error.reason not in ("JOB_NOT_FOUND", "QUEUE_NOT_FOUND"):
                 raise
             return None
 
-    def wait(
+    @blocking
+    async def wait(
         self,
         id: int | None = None,
         *,
@@ -123,32 +130,35 @@ class Queue:
         `expect`, this also waits for such a job to be enqueued, for example by an outbox relay.
         """
         request = selector(self.name, id, dedup_id) | {"expect": expect}
-        return enclosed(lambda: wait_for_job(self._caller, request, timeout))
+        return await enclosed(lambda: wait_for_job(self._caller, request, timeout))
 
-    def cancel(self, id: int | None = None, *, dedup_id: str = "", reason: str = "") -> bool:
+    @blocking
+    async def cancel(self, id: int | None = None, *, dedup_id: str = "", reason: str = "") -> bool:
         """Removes a job and signals its handler. Returns False if there is no such job.
 
         A `dedup_id` selects only an unfinished or dead job. An `id` needs the admin permission.
         """
         try:
-            self._caller(api.CANCEL_JOB, selector(self.name, id, dedup_id) | {"reason": reason})
+            await self._caller(api.CANCEL_JOB, selector(self.name, id, dedup_id) | {"reason": reason})
         except NotFound as error:
             if error.reason != "JOB_NOT_FOUND":
                 raise
             return False
         return True
 
-    def stats(self) -> QueueStats:
+    @blocking
+    async def stats(self) -> QueueStats:
         """Counts the jobs. A queue that does not exist has none."""
         try:
-            stats = self._caller(api.GET_QUEUE, api.GetQueueRequest(queue=self.name)).get("stats", {})
+            stats = (await self._caller(api.GET_QUEUE, api.GetQueueRequest(queue=self.name))).get("stats", {})
         except NotFound as error:
             if error.reason != "QUEUE_NOT_FOUND":
                 raise
             stats = {}
         return queue_stats(stats)
 
-    def set(
+    @blocking
+    async def set(
         self,
         *,
         max_running: int | None = None,
@@ -185,25 +195,28 @@ class Queue:
             request["retainDone"] = to_duration(retain_done, "retain_done")
         if expire_dead is not None:
             request["expireDead"] = to_duration(expire_dead, "expire_dead")
-        self._caller(api.SET_QUEUE_POLICY, request)
+        await self._caller(api.SET_QUEUE_POLICY, request)
 
-    def pause(self, reason: str = "", *, duration: Seconds | None = None) -> None:
+    @blocking
+    async def pause(self, reason: str = "", *, duration: Seconds | None = None) -> None:
         """Stops all claims for `duration` seconds, or until `resume`. Running jobs continue."""
         request = api.PauseQueueRequest(queue=self.name, reason=reason)
         if duration is not None:
             request["duration"] = to_duration(check_seconds("duration", duration, 0.001))
-        self._caller(api.PAUSE_QUEUE, request)
+        await self._caller(api.PAUSE_QUEUE, request)
 
-    def resume(self) -> None:
+    @blocking
+    async def resume(self) -> None:
         """Ends a pause."""
-        self._caller(api.RESUME_QUEUE, api.ResumeQueueRequest(queue=self.name))
+        await self._caller(api.RESUME_QUEUE, api.ResumeQueueRequest(queue=self.name))
 
-    def lanes(self) -> list[Lane]:
+    @blocking
+    async def lanes(self) -> list[Lane]:
         """Returns the lanes that are paused or have a ready or claimed job, by name."""
         lanes, more = list[Lane](), True
         while more:
             request = api.ListLanesRequest(queue=self.name, after=lanes[-1].name if lanes else "", limit=1000)
-            page = self._caller(api.LIST_LANES, request)
+            page = await self._caller(api.LIST_LANES, request)
             for lane in page.get("lanes", []):
                 counts = number(lane, "ready"), number(lane, "claimed")
                 lanes.append(Lane(lane.get("lane", ""), *counts, lane.get("paused", False)))

@@ -6,7 +6,8 @@ from . import api
 from ._call import Caller
 from ._log import log
 from ._running import enclosed
-from ._signal import Signal, Stop, pause, raise_if_fired, signal_of, uninterrupted
+from ._signal import Signal, Stop, raise_if_fired, signal_of, uninterrupted
+from ._steps import blocking, pause, steps_of, until
 from ._values import Seconds, check_count, check_name, check_seconds, from_duration, to_duration
 from .errors import Error, RateLimited
 
@@ -25,7 +26,10 @@ class RateLimit:
             "burst": 0 if burst is None else check_count("burst", burst),
         }
 
-    def acquire(self, tokens: int = 1, *, timeout: Seconds | None = None, stop: Stop | None = None) -> None:
+    @blocking
+    async def acquire(
+        self, tokens: int = 1, *, timeout: Seconds | None = None, stop: Stop | None = None
+    ) -> None:
         """Takes tokens, and sleeps until they are due.
 
         Raises RateLimited immediately if that would take longer than `timeout`, or a day.
@@ -37,32 +41,35 @@ class RateLimit:
             "rate": self._rate,
             "wait": to_duration(wait),
         }
-        enclosed(partial(self._take, request, signal_of(stop)))
+        await enclosed(partial(self._take, request, signal_of(stop)))
 
-    def _take(self, request: api.TakeRateRequest, stop: Signal) -> None:
+    async def _take(self, request: api.TakeRateRequest, stop: Signal) -> None:
         core = self._caller.core
         signals = (*core.signals(), stop)
         raise_if_fired(signals)
         with uninterrupted():  # only the response identifies the reservation
-            taken = self._caller(api.TAKE_RATE, request)
+            taken = await self._caller(api.TAKE_RATE, request)
         try:
             if "wait" in taken:
-                pause(from_duration(taken["wait"]), signals)
+                await pause(from_duration(taken["wait"]), signals)
         except BaseException:
             if reservation := taken.get("reservation"):
-                core.threads.spawn(lambda: self._cancel(reservation)).wait(1)
+                await until((core.tasks.spawn(self._cancel(reservation)),), 1)
             raise
 
-    def try_acquire(self, tokens: int = 1) -> bool:
+    @blocking
+    async def try_acquire(self, tokens: int = 1) -> bool:
         """Takes tokens if they are available now."""
         try:
-            self.acquire(tokens, timeout=0)
+            await steps_of(RateLimit.acquire)(self, tokens, timeout=0)
         except RateLimited:
             return False
         return True
 
-    def _cancel(self, reservation: str) -> None:
+    async def _cancel(self, reservation: str) -> None:
         try:
-            self._caller(api.CANCEL_RATE, api.CancelRateRequest(name=self.name, reservation=reservation))
+            await self._caller(
+                api.CANCEL_RATE, api.CancelRateRequest(name=self.name, reservation=reservation)
+            )
         except Error as error:
             log.warning("cannot return the tokens of rate limit %r: %s", self.name, error)

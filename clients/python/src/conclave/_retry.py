@@ -6,8 +6,9 @@ from ._clock import Backoff, now
 from ._core import Core
 from ._log import log
 from ._nodes import Node
-from ._signal import Signal, pause
-from ._transport import ConnectionLimit, NoResponse
+from ._signal import Signal
+from ._steps import pause
+from ._transport import ConnectionLimit, Interrupted, NoResponse
 from .errors import Error, OutcomeUnknown, Unavailable
 
 ATTEMPT_TIMEOUT = 5.0
@@ -57,7 +58,9 @@ class Retry:
     def reset(self) -> None:
         self._backoff.failures, self._failing_since, self._last = 0, None, None
 
-    def failed(self, node: Node, error: Error, signals: tuple[Signal, ...], fail_over: bool = True) -> None:
+    async def failed(
+        self, node: Node, error: Error, signals: tuple[Signal, ...], fail_over: bool = True
+    ) -> None:
         """Prepares the next attempt, or raises if there is no time for one."""
         if self._last is None or isinstance(self._last, NoResponse) or not isinstance(error, NoResponse):
             self._last = error  # a node's response explains more than another node's silence
@@ -70,12 +73,12 @@ class Retry:
         same_node = error.reason in ("OVERLOADED", *BEFORE_LOOKUP) and not isinstance(error, ConnectionLimit)
         if same_node or self.tried_all_nodes:
             delay = max(delay, error.retry_after, 0.01)
-        if fail_over and not same_node:
+        if fail_over and not same_node and not isinstance(error, Interrupted):
             self._core.nodes.fail_over(node)
         if now() + delay + _MIN_ATTEMPT > self.deadline:
             self.give_up()
         self._log(error, delay)
-        pause(delay, signals)
+        await pause(delay, signals)
 
     def give_up(self) -> NoReturn:
         last = self._last or Unavailable("timed out")

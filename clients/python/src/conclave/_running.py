@@ -7,7 +7,7 @@ Every form of block has a Running, which applies the rules of docs/contributing/
 import math
 import os
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextvars import Context, ContextVar
 from functools import partial
 from typing import Protocol, TypeVar
@@ -17,7 +17,8 @@ from ._core import Core
 from ._exit import ExitTimer, exit_process
 from ._grants import Grant
 from ._log import log
-from ._signal import Signal, isolated, wait_any
+from ._signal import Signal
+from ._steps import interruptible, until
 from ._work import Work
 from .errors import Closed, Error
 
@@ -43,18 +44,20 @@ def leave(blocks: Sequence[object]) -> None:
     _inside.set(tuple(each for each in open_blocks() if each not in blocks))
 
 
-def cut_short(call: Callable[[], T], under: Sequence["Running"], error: Error | None = None) -> T:
+async def cut_short(
+    call: Callable[[], Awaitable[T]], under: Sequence["Running"], error: Error | None = None
+) -> T:
     """Makes a call that must not keep code from stopping after the loss of a grant that it runs `under`.
 
     An interrupted call raises `error`, or else the loss.
     """
     if not under:
-        return call()
+        return await call()
     interrupt, done = Signal(), Signal()
     try:
         for each in under:
             done.subscribe(each.grant.ended.subscribe(partial(each.interrupt_soon, interrupt, error, done)))
-        return isolated(call, interrupt)
+        return await interruptible(call, interrupt)
     finally:
         done.fire()
 
@@ -66,13 +69,13 @@ def check_blocks() -> None:
             raise loss
 
 
-def enclosed(wait: Callable[[], T]) -> T:
+async def enclosed(wait: Callable[[], Awaitable[T]]) -> T:
     """Makes a wait that ends with the signal to an enclosing block, and cannot succeed after its loss.
 
     A block that was asked to stop still has its grant, and may wait in order to clean up.
     """
     if not (blocks := open_blocks()):
-        return wait()
+        return await wait()
     interrupt, done = Signal(), Signal()
 
     def follow(block: Running, source: Signal) -> None:
@@ -84,7 +87,7 @@ def enclosed(wait: Callable[[], T]) -> T:
             source = block.grant.ended if block.signal.fired else block.signal
             done.subscribe(source.subscribe(partial(follow, block, source)))
         check_blocks()
-        result = isolated(wait, interrupt)
+        result = await interruptible(wait, interrupt)
         check_blocks()
         return result
     finally:
@@ -110,7 +113,9 @@ class Supervised(Protocol):
 class Supervisor:
     """The code that runs under the grants of one session. Like Signal, it takes no lock."""
 
-    def __init__(self, core: Core, session: Supervised, ttl: float, settle: Callable[[], None]) -> None:
+    def __init__(
+        self, core: Core, session: Supervised, ttl: float, settle: Callable[[], Awaitable[None]]
+    ) -> None:
         """`settle` gives up what a closed session no longer needs."""
         self.core = core
         self.session = session
@@ -133,11 +138,11 @@ class Supervisor:
     def blocks(self) -> list["Running"]:
         return [each for each in self.running.copy() if each.is_block]
 
-    def await_blocks(self, deadline: float, thread: int) -> None:
+    async def await_blocks(self, deadline: float, thread: int) -> None:
         """Waits for the open blocks, except for those of the thread that closes the session."""
         for block in self.blocks():
             if block.thread != thread:
-                block.finished.wait(deadline - now())
+                await until((block.finished,), deadline - now())
 
     def tend(self) -> None:
         """Must be called after each renewal, and about once a second."""
@@ -241,13 +246,13 @@ class Running:
         if not self.is_block:
             self._supervisor.running.discard(self)
 
-    def finish(self) -> None:
+    async def finish(self) -> None:
         """Ends the block. If its session was closed meanwhile, this gives up the grant."""
         self.stop()
         self._supervisor.running.discard(self)
         try:
             if self.is_block and self._supervisor.closed.fired:
-                self._supervisor.settle()
+                await self._supervisor.settle()
         finally:
             self.finished.fire()
 
@@ -274,10 +279,13 @@ class Running:
             return
         if now() > start + self.slack / 2:  # it is too late to hurry
             start = now()
+
+        async def hurry() -> None:
+            if not await until((done,), start + self.slack / 4 - now()):
+                interrupt.fire(error or loss)
+
         try:
-            self._supervisor.core.threads.spawn(
-                lambda: done.wait(start + self.slack / 4 - now()) or interrupt.fire(error or loss)
-            )
+            self._supervisor.core.keepers.spawn(hurry())
         except RuntimeError:  # no thread can start
             interrupt.fire(error or loss)
 
@@ -301,17 +309,17 @@ class Running:
         self.set_timer()
         if self.is_block or self._timer is not None:
             try:
-                self._supervisor.core.threads.spawn(self._watch)
+                self._supervisor.core.keepers.spawn(self._watch())
             except RuntimeError as failure:  # the other callbacks still have to signal the code
                 log.error("cannot supervise the code under %s: %s", self.grant.key, failure)
 
-    def _watch(self) -> None:
+    async def _watch(self) -> None:
         """Reports code that outlasts its time to stop."""
         while not self.stopped.fired:
             rescheduled = self._supervisor.rescheduled  # first, so that no change is missed
             if (left := self._end_of_time_to_stop() - now()) <= 0:
                 break
-            wait_any((self.stopped, rescheduled), min(left, MAX_SLEEP))
+            await until((self.stopped, rescheduled), min(left, MAX_SLEEP))
             self.tend()
         self.tend()
         if self.stopped.fired:

@@ -7,6 +7,7 @@ from typing import Literal, Unpack
 from . import api
 from ._call import Caller
 from ._enqueue import JobOptions, job_request
+from ._steps import blocking
 from ._values import Data, check_name, number, to_value
 from .errors import InvalidArgument
 
@@ -37,7 +38,8 @@ class Schedule:
         self.name = check_name("schedule", name)
         self._caller = caller
 
-    def create(
+    @blocking
+    async def create(
         self,
         cron: str,
         *,
@@ -70,11 +72,12 @@ class Schedule:
             "missed": _MISSED[missed],
             "noOverlap": no_overlap,
         }
-        self._caller(api.CREATE_SCHEDULE, api.CreateScheduleRequest(schedule=schedule, replace=replace))
+        await self._caller(api.CREATE_SCHEDULE, api.CreateScheduleRequest(schedule=schedule, replace=replace))
 
-    def info(self) -> ScheduleInfo:
+    @blocking
+    async def info(self) -> ScheduleInfo:
         """Returns the definition and the next times."""
-        found = self._caller(api.GET_SCHEDULE, api.GetScheduleRequest(name=self.name))["schedule"]
+        found = (await self._caller(api.GET_SCHEDULE, api.GetScheduleRequest(name=self.name)))["schedule"]
         return ScheduleInfo(
             cron=found["cron"],
             time_zone=found.get("timeZone", "UTC"),
@@ -84,18 +87,22 @@ class Schedule:
             jobs=number(found, "jobs"),
         )
 
-    def run_now(self) -> int:
+    @blocking
+    async def run_now(self) -> int:
         """Enqueues a job now, and returns its ID."""
-        return number(self._caller(api.RUN_SCHEDULE, api.RunScheduleRequest(name=self.name)), "jobId")
+        return number(await self._caller(api.RUN_SCHEDULE, api.RunScheduleRequest(name=self.name)), "jobId")
 
-    def pause(self) -> None:
+    @blocking
+    async def pause(self) -> None:
         """Stops enqueuing jobs."""
-        self._caller(api.PAUSE_SCHEDULE, api.PauseScheduleRequest(name=self.name))
+        await self._caller(api.PAUSE_SCHEDULE, api.PauseScheduleRequest(name=self.name))
 
-    def resume(self) -> None:
+    @blocking
+    async def resume(self) -> None:
         """Continues with the next time."""
-        self._caller(api.PAUSE_SCHEDULE, api.PauseScheduleRequest(name=self.name, resume=True))
+        await self._caller(api.PAUSE_SCHEDULE, api.PauseScheduleRequest(name=self.name, resume=True))
 
-    def delete(self) -> None:
+    @blocking
+    async def delete(self) -> None:
         """Deletes the schedule, but not its jobs."""
-        self._caller(api.DELETE_SCHEDULE, api.DeleteScheduleRequest(name=self.name))
+        await self._caller(api.DELETE_SCHEDULE, api.DeleteScheduleRequest(name=self.name))

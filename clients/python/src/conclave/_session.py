@@ -6,6 +6,7 @@ from ._lifetime import Lifetime
 from ._lock import Lock
 from ._owned import Block, Owned
 from ._signal import Stop
+from ._steps import blocking
 from ._tenure import Source
 from ._values import Seconds
 from .errors import Lost
@@ -17,8 +18,9 @@ class Session(Owned, Block):
     A session is a single holder: threads that compete for a lock need a session each.
     """
 
-    def __init__(self, caller: Caller, lifetime: Lifetime) -> None:
-        self._lease = Lease.open(caller, lifetime)
+    def __init__(self, caller: Caller, lease: Lease, lifetime: Lifetime) -> None:
+        self._core = caller.core
+        self._lease = lease
         self._source = Source(caller, self._lease, lifetime)
         super().__init__(self._lease)
 
@@ -41,12 +43,16 @@ class Session(Owned, Block):
         """Like `Client.lock`, but the lock belongs to this session."""
         return Lock(self._source, name, shared, slots, timeout, lock_delay, purpose, stop)
 
-    def close(self) -> None:
+    @blocking
+    async def close(self) -> None:
         """Ends the session, which releases its locks and deletes its keys."""
-        self._lease.close()
+        await self._lease.close()
 
-    def _leave(self) -> None:
-        self.close()
+    def _recover(self) -> None:
+        self._lease.discard()
+
+    async def _leave(self) -> None:
+        await self._lease.close()
         if isinstance(error := self._lease.ended.error, Lost):
             raise error
 

@@ -5,17 +5,15 @@ import math
 import signal
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from contextvars import ContextVar, copy_context
+from contextvars import ContextVar
 from queue import Empty, SimpleQueue
 from threading import TIMEOUT_MAX
-from typing import Self, TypeVar
+from typing import Self
 
 from ._os_signals import Handlers
 from ._patching import simple_queue
 from ._values import Seconds, to_timeout
 from .errors import Canceled, Error
-
-T = TypeVar("T")
 
 
 class Signal:
@@ -25,15 +23,12 @@ class Signal:
     reason, callbacks must not block or take a non-reentrant lock.
     """
 
-    __slots__ = ("_callbacks", "_state")
+    __slots__ = ("_callbacks", "_state", "fired")
 
     def __init__(self) -> None:
+        self.fired = False
         self._state: dict[None, list[Error | None]] = {}
         self._callbacks: dict[object, Callable[[], object]] = {}
-
-    @property
-    def fired(self) -> bool:
-        return bool(self._state)
 
     @property
     def error(self) -> Error | None:
@@ -43,7 +38,11 @@ class Signal:
     def fire(self, error: Error | None = None) -> bool:
         """Fires the signal, and reports whether this call was the first."""
         own = [error]
-        if self._state.setdefault(None, own) is not own:
+        try:
+            first = self._state.setdefault(None, own) is own
+        finally:  # also if a signal handler raises an exception
+            self.fired = None in self._state
+        if not first:
             return False
         for key in self._callbacks.copy():
             self._run(key)
@@ -53,9 +52,18 @@ class Signal:
         """Returns a function that unsubscribes, and reports whether that prevented the callback."""
         key = object()
         self._callbacks[key] = callback
-        if self._state:
+        if self.fired:
             self._run(key)
         return lambda: self._callbacks.pop(key, None) is not None
+
+    def notify(self, callback: Callable[[], object]) -> None:
+        """A cheaper `subscribe`, for a callback that is subscribed only once."""
+        self._callbacks[callback] = callback
+        if self.fired:
+            self._run(callback)
+
+    def forget(self, callback: Callable[[], object]) -> None:
+        self._callbacks.pop(callback, None)
 
     def _run(self, key: object) -> None:
         if callback := self._callbacks.pop(key, None):
@@ -85,31 +93,25 @@ def raise_if_fired(signals: Iterable[Signal]) -> None:
             raise each.error or Canceled("the operation was stopped")
 
 
-def pause(seconds: float, signals: tuple[Signal, ...]) -> None:
-    """Sleeps, or raises the error of the signal that interrupts it."""
-    wait_any(signals, seconds)
-    raise_if_fired(signals)
-
-
 scope: ContextVar[tuple[Signal, ...]] = ContextVar("conclave.scope", default=())
 
 
-@contextmanager
-def interrupted_by(*signals: Signal) -> Iterator[None]:
+class interrupted_by:
     """Makes the calls within the block raise the error of a signal that fires."""
-    token = scope.set(scope.get() + signals)
-    try:
-        yield
-    finally:
-        with suppress(ValueError):  # after an interruption, this may run in another context
-            scope.reset(token)
 
+    __slots__ = ("_signals", "_token")
 
-def isolated(function: Callable[[], T], *signals: Signal) -> T:
-    """Calls a function like `interrupted_by`. No exception from a signal handler can leave the scope set."""
-    context = copy_context()
-    context.run(scope.set, scope.get() + signals)
-    return context.run(function)
+    def __init__(self, *signals: Signal) -> None:
+        self._signals = signals
+
+    def __enter__(self) -> None:
+        self._token = scope.set(scope.get() + self._signals)
+
+    def __exit__(self, *_: object) -> None:
+        try:  # noqa: SIM105 - suppress would double its cost
+            scope.reset(self._token)
+        except ValueError:  # the garbage collector has closed a coroutine, in another context
+            pass
 
 
 @contextmanager

@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 from ._log import log
 from ._signal import Signal
 from ._sql_statements import MySQL, Postgres, Statements, code_of, numbered
+from ._steps import block
 from ._tenure import Tenure
 from .errors import InvalidArgument
 
@@ -165,11 +166,11 @@ class Connection:
 
     async def verify(self, tenure: Tenure) -> None:
         if not self.asynchronous:
-            tenure._verify()
+            block(tenure._verify())
             return
         from .aio._bridge import run
 
-        await run(tenure._ask.lease.core, tenure._verify)
+        await run(tenure._core, tenure._verify())
 
 
 class _Postgres(Connection):

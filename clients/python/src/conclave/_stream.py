@@ -5,15 +5,18 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Any, Generic, Self, TypeVar, cast
 
-from ._call import addressed
+from ._call import with_namespace
 from ._clock import now
 from ._core import Core
+from ._link import Responses
 from ._log import log
 from ._method import ClientStream, Method, Req, Res, ServerStream
 from ._nodes import Node
 from ._retry import Retry, had_no_effect, is_transient
 from ._signal import Signal, raise_if_fired
-from ._transport import NoResponse, Reader, no_response
+from ._steps import block
+from ._transport import Interrupted, no_response
+from ._values import encode
 from .errors import Error, OutcomeUnknown, Unavailable
 
 T = TypeVar("T")
@@ -48,11 +51,11 @@ class Feed(Generic[Req, Res]):
         self._idle = idle
         self._resumes = resumes
         self._optional = optional
-        self._reader: Reader | None = None
+        self._reader: Responses | None = None
         self._started = False
         self._node, self._left = core.nodes.current
 
-    def read(self, deadline: float = math.inf, *extra: Signal) -> Res | None:
+    async def read(self, deadline: float = math.inf, *extra: Signal) -> Res | None:
         """Returns the next response, or None at the end of a stream that does not resume."""
         signals = (*self.core.signals(), *extra)
         retry = Retry(self.core, self._method.name, deadline)
@@ -62,13 +65,13 @@ class Feed(Generic[Req, Res]):
             if self.is_first and self._started and not self._resumes:
                 raise Unavailable("the stream was interrupted, and cannot resume; open it again")
             try:
-                response = self._read_once(retry, signals)
+                response = await self._read_once(retry, signals)
                 if response is None and self._resumes:
                     raise no_response(f"{self._node.url}: the stream ended")
             except Error as error:
                 self.close()
                 raise_if_fired(signals)
-                self._recover(error, retry, signals)
+                await self._recover(error, retry, signals)
             except BaseException:
                 self.close()
                 raise
@@ -76,35 +79,45 @@ class Feed(Generic[Req, Res]):
                 self._started = True
                 return cast("Res | None", response)
 
-    def _recover(self, error: Error, retry: Retry, signals: tuple[Signal, ...]) -> None:
+    async def _recover(self, error: Error, retry: Retry, signals: tuple[Signal, ...]) -> None:
         established = not self.is_first
         if established and not self._resumes:
             raise error
         revoked = established and error.reason == "UNAUTHENTICATED"  # the next attempt logs in
         if not (is_transient(error) or revoked or error.reason == "RESYNC"):
             raise error
-        if established and isinstance(error, NoResponse) and error.timed_out:
+        if established and (isinstance(error, Interrupted) or getattr(error, "timed_out", False)):
             log.debug("reopening the idle stream %s", self._method.name)
             return
         blame = is_transient(error) and not self._left.fired
-        retry.failed(self._node, error, signals, blame and not (self._optional and retry.tried_all_nodes))
+        await retry.failed(
+            self._node, error, signals, blame and not (self._optional and retry.tried_all_nodes)
+        )
 
-    def _read_once(self, retry: Retry, signals: tuple[Signal, ...]) -> Any:
+    async def _read_once(self, retry: Retry, signals: tuple[Signal, ...]) -> Any:
         if self._reader is not None:
             moves = (self._left,) if self._resumes else ()
-            return self._reader.read((*signals, *moves), now() + self._idle)
+            return await self._reader.read((*signals, *moves), now() + self._idle)
 
-        request = addressed(self.core, self._method, self._request(), retry.deadline)
+        request = await with_namespace(self.core, self._method, self._request(), retry.deadline)
         self._node, self._left = self.core.nodes.current
         deadline = retry.attempt_deadline() if self._idle < math.inf else retry.deadline
         signals = (*signals, self._left)
 
-        def start(token: str) -> Any:
+        async def start(token: str) -> Any:
             self.close()
-            self._reader = self._node.transport.open(self._method.name, [request], token, deadline, signals)
-            return self._reader.read(signals, deadline)  # a node rejects a token in place of this response
+            self._reader, first = await self._node.calls.open(
+                self._method.name,
+                [encode(request)],
+                token,
+                deadline,
+                signals,
+                resumable=self._resumes,
+                urgent=not self._started,
+            )
+            return first  # a node rejects a token in place of this response
 
-        return self.core.login.send(self._node, start, deadline, signals)
+        return await self.core.login.send(self._node, start, deadline, signals)
 
     def close(self) -> None:
         reader, self._reader = self._reader, None
@@ -123,13 +136,13 @@ class Stream(Generic[T]):
         self._items: deque[T] = deque()
         self._reading = False
 
-    def _fill(self, deadline: float = math.inf) -> Self:
+    async def _fill(self, deadline: float = math.inf) -> Self:
         """Reads one response."""
         if self._reading:
             raise RuntimeError("another thread or task is reading this stream")
         self._reading = True
         try:
-            if (response := self._feed.read(deadline, self._stop, self._closed)) is None:
+            if (response := await self._feed.read(deadline, self._stop, self._closed)) is None:
                 self._closed.fire()
             else:
                 self._items.extend(self._convert(response))
@@ -155,7 +168,7 @@ class Stream(Generic[T]):
         while not self._ended:
             if self._items:
                 return self._items.popleft()
-            self._fill()
+            block(self._fill())
         raise StopIteration
 
     def close(self) -> None:
@@ -171,37 +184,37 @@ class Stream(Generic[T]):
         self.close()
 
 
-def upload(core: Core, method: ClientStream[Req, Res], requests: Iterable[Req], deadline: float) -> Res:
+async def upload(core: Core, method: ClientStream[Req, Res], requests: Iterable[Req], deadline: float) -> Res:
     """Sends a client stream. It has no request ID, so it is retried only after an attempt without effect."""
     messages: list[object] = list(requests)
     if messages:
-        messages[0] = addressed(core, method, cast(Req, messages[0]), deadline)
+        messages[0] = await with_namespace(core, method, cast(Req, messages[0]), deadline)
     signals, retry = core.signals(), Retry(core, method.name, deadline)
     while True:
         raise_if_fired(signals)
         node, _ = core.nodes.current
         try:
-            return cast(Res, _upload_once(core, node, method, messages, deadline))
+            return cast(Res, await _upload_once(core, node, method, messages, deadline))
         except Error as error:
             if not is_transient(error):
                 raise
             if not had_no_effect(error):
                 raise OutcomeUnknown(f"the request may or may not have taken effect: {error}") from None
-            retry.failed(node, error, signals)
+            await retry.failed(node, error, signals)
 
 
-def _upload_once(
+async def _upload_once(
     core: Core, node: Node, method: Method[Req, Res], messages: list[object], deadline: float
 ) -> Any:
     signals = core.signals()
 
-    def send(token: str) -> Any:
-        reader = node.transport.open(method.name, messages, token, deadline, signals)
+    async def send(token: str) -> Any:
+        requests = [encode(message) for message in messages]
+        reader, response = await node.calls.open(method.name, requests, token, deadline, signals)
         try:
-            response = reader.read(signals, deadline)
-            reader.read(signals, deadline)  # the end of the stream may report an error
+            await reader.read(signals, deadline)  # the end of the stream may report an error
             return response
         finally:
             reader.close()
 
-    return core.login.send(node, send, deadline, signals)
+    return await core.login.send(node, send, deadline, signals)

@@ -2,7 +2,7 @@
 
 import itertools
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -16,10 +16,11 @@ from ._lifetime import Lifetime
 from ._log import log
 from ._method import Req, Res, Unary
 from ._owned import Block, Fenced
-from ._pool import Pool
+from ._pool import Pool, Seat
 from ._retry import ATTEMPT_TIMEOUT
 from ._running import Running, check_blocks, cut_short, enclosed, open_blocks
-from ._signal import Signal, interrupted_by, isolated, raise_if_fired
+from ._signal import Signal, interrupted_by, raise_if_fired
+from ._steps import interruptible
 from ._waits import Wait, wait_fields
 from ._work import is_orderly
 from .errors import Closed, ClosedAfterBlock, Deadlock, Error, Lost, OutcomeUnknown, SessionLost, WaitTimeout
@@ -35,6 +36,8 @@ class Ask(Wait[Req, Res]):
     """A request for a single grant."""
 
     exclusive = True
+    seat: Seat | None = None
+    """Its place in a shared session."""
 
     def request(self, wait: dict[str, Any]) -> Req:
         raise NotImplementedError
@@ -42,8 +45,12 @@ class Ask(Wait[Req, Res]):
     def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
         raise NotImplementedError
 
-    def give_back(self, key: Key) -> None:
-        self.call(*self.release_call(key))
+    async def give_back(self, key: Key) -> None:
+        await self.call(*self.release_call(key))
+
+    def leave_seat(self, clean: bool) -> None:
+        if self.seat is not None:
+            self.seat.leave(clean and self.line.left.fired)
 
     def drop(self) -> None:
         """Releases a grant that an exception keeps from reaching the application."""
@@ -51,18 +58,18 @@ class Ask(Wait[Req, Res]):
             if grant.alive():
                 self.line.leaving = True
                 grant.ended.fire(_released(grant.key))
-                self.lease.core.threads.spawn(partial(self.release_quietly, grant.key))
+                self.lease.core.tasks.spawn(self.release_quietly(grant.key))
             elif self.lease.alive():
-                self.lease.core.threads.spawn(partial(self.release_lost, grant.key))
+                self.lease.core.tasks.spawn(self.release_lost(grant.key))
 
-    def release_lost(self, key: Key) -> None:
+    async def release_lost(self, key: Key) -> None:
         """Lets the successor of a broken grant start. Without this call, it does so after a TTL."""
         with suppress(Error), interrupted_by(self.lease.ended):
-            call(self.lease.core, *self.release_call(key), now() + self.lease.ttl)
+            await call(self.lease.core, *self.release_call(key), now() + self.lease.ttl)
 
-    def release_quietly(self, key: Key) -> None:
+    async def release_quietly(self, key: Key) -> None:
         with suppress(Error):  # it has ended, or its release continues in the background
-            self.release(*self.release_call(key), math.inf)
+            await self.release(*self.release_call(key), math.inf)
 
 
 def _released(key: Key) -> Closed:
@@ -71,14 +78,19 @@ def _released(key: Key) -> Closed:
 
 @dataclass(frozen=True)
 class Source:
-    """Where a lock or an election gets its session: a fixed one, or one from the pool for each use."""
+    """Where a lock or an election gets its session: a fixed one, or a shared one."""
 
     caller: Caller
     sessions: Lease | Pool
     lifetime: Lifetime
 
-    def acquire(
-        self, tenure: type[T], ask: Callable[[Lease], Ask[Any, Any]], timeout: float | None, stop: Signal
+    async def acquire(
+        self,
+        tenure: type[T],
+        name: Hashable,
+        ask: Callable[[Lease], Ask[Any, Any]],
+        timeout: float | None,
+        stop: Signal,
     ) -> T:
         began, opener = now(), self.caller
         if timeout:
@@ -87,36 +99,36 @@ class Source:
             raise_if_fired((*self.caller.core.signals(), stop))
             check_blocks()
             if isinstance(self.sessions, Pool):
-                lease, reused = isolated(partial(self.sessions.take, opener, self.lifetime), stop)
+                seat = await interruptible(partial(self.sessions.take, opener, self.lifetime, name), stop)
+                lease, reused = seat.lease, seat.reused
             else:
-                lease, reused = self.sessions, False
+                seat, lease, reused = None, self.sessions, False
             asked = None
             try:
                 asked, left = ask(lease), timeout and max(timeout - (now() - began), 0.001)
-                return enclosed(partial(isolated, partial(self._ask, tenure, asked, left), stop))
+                asked.seat = seat
+                return await enclosed(partial(interruptible, partial(self._ask, tenure, asked, left), stop))
             except BaseException as error:
                 if asked is not None:
                     asked.drop()
-                self.give_back(lease, clean=isinstance(error, WaitTimeout | Deadlock))
+                    asked.leave_seat(clean=isinstance(error, WaitTimeout | Deadlock))
+                elif seat is not None:
+                    seat.leave(clean=True)
                 revoked = isinstance(error, SessionLost) and error.reason != "SESSION_EXPIRED"
                 # NOT_OWNER means that the session's user was deleted.
                 revoked |= isinstance(error, Error) and error.reason == "NOT_OWNER"
                 if not (reused and revoked and now() - began < ATTEMPT_TIMEOUT):
                     raise
-                log.debug("the idle session %d was revoked; using another", lease.id)
+                log.debug("the shared session %d was revoked; using another", lease.id)
 
-    def _ask(self, tenure: type[T], ask: Ask[Any, Any], timeout: float | None) -> T:
+    async def _ask(self, tenure: type[T], ask: Ask[Any, Any], timeout: float | None) -> T:
         fields, wait, deadline = wait_fields(timeout, self.caller.deadline())
-        _, (grant,) = ask.run(ask.request(fields), wait, deadline)
+        _, (grant,) = await ask.run(ask.request(fields), wait, deadline)
         granted = tenure(self, ask, grant)
         if error := granted.lost.error:
             granted._running.stop()
             raise error
         return granted
-
-    def give_back(self, lease: Lease, clean: bool) -> None:
-        if isinstance(self.sessions, Pool):
-            self.sessions.give_back(lease, clean)
 
 
 class Tenure(Fenced, Block):
@@ -125,6 +137,7 @@ class Tenure(Fenced, Block):
     def __init__(self, source: Source, ask: Ask[Any, Any], grant: Grant) -> None:
         super().__init__(grant)
         self._source = source
+        self._core = ask.lease.core
         self._ask = ask
         self._releases = itertools.count()
         self._overdue = False  # whether it has ended after hold-until
@@ -157,10 +170,10 @@ class Tenure(Fenced, Block):
         """False if other holders may have the same token."""
         return self._ask.exclusive
 
-    def _verify(self) -> None:
+    async def _verify(self) -> None:
         """Raises unless a linearizable read shows that the grant is current."""
         if self._grant.alive():
-            self._ask.lease.confirm([self._grant])
+            await self._ask.lease.confirm([self._grant])
         if not self._grant.alive():
             raise_if_fired([self._grant.ended])
 
@@ -175,18 +188,11 @@ class Tenure(Fenced, Block):
             self._recover()
             raise
 
-    def _exit(self, raised: BaseException | None) -> None:
+    async def _exit(self, raised: BaseException | None) -> None:
         self._work_left(is_orderly(raised))
-        if not self._is_collected(raised):
-            super()._exit(raised)
+        await super()._exit(raised)
 
-    def _is_collected(self, raised: BaseException | None) -> bool:
-        """Ends the block of a generator that is collected on a thread that may guard a deadline."""
-        if collected := isinstance(raised, GeneratorExit) and self._ask.lease.core.threads.is_current():
-            self._recover()
-        return collected
-
-    def _leave(self) -> None:
+    async def _leave(self) -> None:
         """Ends the block. Its work is done, so only a loss is raised, not the failure of the release."""
         if self._outlasts_its_code():
             if not self._grant.alive() and (loss := self._grant.ended.error) and loss.reason != "RELEASED":
@@ -194,7 +200,7 @@ class Tenure(Fenced, Block):
             return
         supervisor = self._ask.lease.supervisor
         try:
-            self._give_up()
+            await self._give_up()
         except Error as error:
             ended = self._grant.ended.error
             if ended is None or ended.reason != "RELEASED":
@@ -209,27 +215,31 @@ class Tenure(Fenced, Block):
     def _outlasts_its_code(self) -> bool:
         """Reports whether the block has work left. If so, the end of that work releases the grant."""
 
-        def release() -> None:
-            self._await_work()
+        async def release() -> None:
+            await self._await_work()
             self._recover()
 
         if work := self._work_left():
             self._left = self._ask.line.leaving = True
-            self._ask.lease.core.threads.spawn(release)
+            self._core.tasks.spawn(release())
         return bool(work)
 
-    def _give_up(self, release: Callable[[], object] | None = None) -> None:
-        """Ends and releases it. A transaction passes `release`, which must lead to a call of `_release`."""
+    async def _give_up(self, defer: Callable[[], object] | None = None) -> None:
+        """Ends and releases it. A transaction passes `defer`, which must lead to a call of `_release`."""
         try:
-            if self._end():
-                (release or self._release)()
+            if not await self._end():
+                return
+            if defer is None:
+                await self._release()
+            else:
+                defer()
         except Error:
             raise
         except BaseException:
             self._recover()
             raise
 
-    def _end(self) -> bool:
+    async def _end(self) -> bool:
         """Ends it in this process, unless that was done before. The caller must then call `_release`.
 
         This comes first, because the next holder may start before the response to a release arrives.
@@ -243,17 +253,17 @@ class Tenure(Fenced, Block):
             self._overdue = now() >= ask.lease.until
             ask.line.leave()
             if ask.lease.alive() and not next(self._returns):
-                ask.lease.core.threads.spawn(self._release_lost)
-            self._return_session(clean=False)
+                self._core.tasks.spawn(self._release_lost())
+            await self._return_session(clean=False)
             raise_if_fired([grant.ended])
         return True
 
-    def _release_lost(self) -> None:
-        """Keeps the session until the release has a response."""
-        self._ask.release_lost(self._grant.key)
-        self._source.give_back(self._ask.lease, clean=False)
+    async def _release_lost(self) -> None:
+        """Keeps the seat until the release has a response."""
+        await self._ask.release_lost(self._grant.key)
+        self._ask.leave_seat(clean=False)
 
-    def _release(self, done: bool = False) -> None:
+    async def _release(self, done: bool = False) -> None:
         """Sends the release, unless a transaction has `done` it."""
         key, ask = self._grant.key, self._ask
         try:
@@ -264,29 +274,29 @@ class Tenure(Fenced, Block):
                 hurry = OutcomeUnknown(
                     "an enclosing block must stop; the release continues in the background"
                 )
-                cut_short(partial(isolated, send), open_blocks(), hurry)
+                await cut_short(send, open_blocks(), hurry)
         except Error as error:
-            self._return_session(clean=False)
+            await self._return_session(clean=False)
             if isinstance(error, Lost):
                 raise key.loss(error, error.reason) from None
             raise
         except BaseException:
             self._recover()
             raise
-        self._return_session(clean=True)
+        await self._return_session(clean=True)
 
-    def _return_session(self, clean: bool) -> None:
-        self._running.finish()
+    async def _return_session(self, clean: bool) -> None:
+        await self._running.finish()
         if not next(self._returns):
-            self._source.give_back(self._ask.lease, clean)
+            self._ask.leave_seat(clean)
 
     def _recover(self) -> None:
         """Ends it at any step at which an exception has interrupted its entry or exit. It does not block."""
 
-        def release() -> None:
+        async def release() -> None:
             if not self._running.finished.fired:
-                self._ask.release_quietly(self._grant.key)
-            self._return_session(clean=False)
+                await self._ask.release_quietly(self._grant.key)
+            await self._return_session(clean=False)
 
         if self._outlasts_its_code():
             return
@@ -294,4 +304,4 @@ class Tenure(Fenced, Block):
         self._left = self._ask.line.leaving = True
         self._running.stop()
         self._grant.ended.fire(_released(self._grant.key))
-        self._ask.lease.core.threads.spawn(release)
+        self._core.tasks.spawn(release())

@@ -27,6 +27,7 @@ class Threads:
         self._at_exit = at_exit
         self._idle: dict[_Inbox, bool] = {}  # the caller that removes an inbox owns its thread
         self._threads: set[threading.Thread] = set()
+        self._prune_at = 0
         self._closed = False
 
     def spawn(self, task: Callable[[], object]) -> Signal:
@@ -52,8 +53,10 @@ class Threads:
         inbox: _Inbox = simple_queue()
         thread = threading.Thread(target=self._serve, args=(inbox,), name="conclave", daemon=True)
         thread.start()
-        self._threads.difference_update([each for each in self._threads.copy() if not each.is_alive()])
         self._threads.add(thread)
+        if len(self._threads) > self._prune_at:
+            self._threads.difference_update([each for each in self._threads.copy() if not each.is_alive()])
+            self._prune_at = 2 * len(self._threads)  # so that a start takes constant time on average
         return inbox
 
     def _serve(self, inbox: _Inbox) -> None:

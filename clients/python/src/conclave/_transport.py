@@ -5,7 +5,7 @@ import math
 import ssl
 import weakref
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any
 
 from ._clock import now
@@ -13,12 +13,21 @@ from ._config import Endpoint
 from ._http import Connection
 from ._os_signals import raised_by_handler
 from ._signal import Signal
-from ._values import encode
-from .errors import Error, InvalidArgument, NotUpgraded, Unavailable, _class_for
+from .errors import Error, InvalidArgument, NotUpgraded, Unauthenticated, Unavailable, _class_for
 
-_MAX_IDLE = 64
+_MAX_IDLE = 20
 _MAX_IDLE_SECONDS = 60.0
 _END_OF_STREAM = 2
+_PIPELINE = "/conclave.v1.PipelineService/Pipeline"
+_UPGRADE = "Connection: Upgrade\r\nUpgrade: conclave-pipeline-json\r\n"
+_CODES = {
+    3: "invalid_argument",
+    5: "not_found",
+    8: "resource_exhausted",
+    11: "out_of_range",
+    12: "unimplemented",
+    14: "unavailable",
+}
 
 _ADVICE = {
     "UNAUTHENTICATED": "; check CONCLAVE_USER and CONCLAVE_PASSWORD, the ID token, or the client certificate",
@@ -44,6 +53,17 @@ class NoResponse(Unavailable):
     """Whether a retry at the same node is futile."""
 
 
+class Interrupted(NoResponse):
+    """An attempt has ended for a routine reason, such as the expiry of a login. The node is not at fault."""
+
+
+class NotUpgradable(NoResponse):
+    """A node or a proxy takes a request only over plain HTTP."""
+
+    pause = 30.0
+    """When a pipeline is worth another try."""
+
+
 class ConnectionLimit(Unavailable):
     """A node is overloaded, but others may not be."""
 
@@ -58,7 +78,8 @@ class Transport:
     """Sends requests to one node. It takes no locks: appending to and popping from a list are atomic."""
 
     def __init__(self, endpoint: Endpoint, tls: Callable[[], ssl.SSLContext] | None) -> None:
-        self._endpoint = endpoint
+        self.endpoint = endpoint
+        self.url = endpoint.url
         self._tls = tls
         self._idle: list[Connection] = []
         self._closed = False
@@ -74,26 +95,26 @@ class Transport:
     ) -> tuple[Any, str]:
         """Returns the response and the leader's URLs. With `limit`, the node gets the deadline too."""
         headers = _headers("application/json", token)
-        if limit:  # slightly earlier, so that the node can report why it failed
-            headers += f"Connect-Timeout-Ms: {min(max(int((deadline - now()) * 950), 1), 10**9)}\r\n"
+        if limit:
+            headers += f"Connect-Timeout-Ms: {timeout_ms(deadline)}\r\n"
         connection = self._take()
         try:
-            with _interruptible(connection, signals):
+            with using(connection, signals):
                 status, received = connection.request(f"/conclave.v1.{name}", headers, body, deadline)
                 data = connection.read_all(deadline)
         finally:
             self._give_back(connection)
         message = _parse(data)
         if status != 200 or message is None:
-            raise _rejection(self._endpoint, status, message, data)
+            raise _rejection(self.endpoint, status, message, data)
         return message, received.get("conclave-leader", "")
 
     def open(
-        self, name: str, requests: Iterable[object], token: str, deadline: float, signals: Iterable[Signal]
+        self, name: str, body: bytes, token: str, deadline: float, signals: Iterable[Signal]
     ) -> "Reader":
         connection = self._take()
         try:
-            return open_stream(connection, name, requests, token, deadline, signals)
+            return open_stream(connection, name, body, token, deadline, signals)
         except BaseException:
             connection.close()
             raise
@@ -102,12 +123,34 @@ class Transport:
         """Returns a new connection, which the caller must close. A partition does not end it while idle."""
         connection = self._create()
         try:
-            with _interruptible(connection, signals):
+            with using(connection, signals):
                 connection.connect(deadline, tcp_keepalive=False)
         except BaseException:
             connection.close()
             raise
         return connection
+
+    def upgrade(self, token: str, deadline: float, signals: Iterable[Signal]) -> Connection:
+        """Returns a new connection for a pipeline, which the caller must close."""
+        connection = self._create()
+        try:
+            with using(connection, signals):
+                if (status := connection.upgrade(_PIPELINE, _UPGRADE + _login(token), deadline)) == 101:
+                    return connection
+        except BaseException:
+            connection.close()
+            raise
+        data = b""
+        with suppress(NoResponse), using(connection, signals):  # the status is enough
+            data = connection.read_all(min(deadline, now() + 1))
+        self._give_back(connection)
+        error = _rejection(self.endpoint, status, _parse(data), data)
+        if isinstance(error, Unauthenticated) or (isinstance(error, Unavailable) and error.info):
+            raise error
+        refusal = NotUpgradable(str(error))
+        if status in (429, 502, 503, 504):  # a proxy may only have lost its node
+            refusal.pause = 1
+        raise refusal
 
     def _take(self) -> Connection:
         while connection := self._pop():
@@ -118,7 +161,7 @@ class Transport:
         return self._create()
 
     def _create(self) -> Connection:
-        connection = Connection(self._endpoint, self._tls() if self._tls else None)
+        connection = Connection(self.endpoint, self._tls() if self._tls else None)
         _connections[id(connection)] = connection
         return connection
 
@@ -155,12 +198,12 @@ class Reader:
 
     def read(self, signals: Iterable[Signal], deadline: float = math.inf) -> Any:
         """Returns the next message, or None at the regular end of the stream."""
-        with _interruptible(self._connection, signals):
-            envelope = self._read_exactly(5, deadline)
-            message = _parse(self._read_exactly(int.from_bytes(envelope[1:]), deadline))
+        with using(self._connection, signals):
+            head = self._read_exactly(5, deadline)
+            message = _parse(self._read_exactly(int.from_bytes(head[1:]), deadline))
             if message is None:
                 raise ValueError("the stream has a malformed message")
-        if not envelope[0] & _END_OF_STREAM:
+        if not head[0] & _END_OF_STREAM:
             return message
         if "error" in message:
             raise _rejection(self._connection.endpoint, 200, message["error"], b"")
@@ -182,15 +225,14 @@ class Reader:
 def open_stream(
     connection: Connection,
     name: str,
-    requests: Iterable[object],
+    body: bytes,
     token: str,
     deadline: float,
     signals: Iterable[Signal],
 ) -> Reader:
-    body = b"".join(b"\0" + len(data).to_bytes(4) + data for data in map(encode, requests))
     # Without that header, Envoy closes the client's side of a stream a second after the node's.
     headers = _headers("application/connect+json", token) + "Connection: close\r\n"
-    with _interruptible(connection, signals):
+    with using(connection, signals):
         status, _ = connection.request(f"/conclave.v1.{name}", headers, body, deadline)
         data = b"" if status == 200 else connection.read_all(deadline)
     if status != 200:
@@ -198,12 +240,26 @@ def open_stream(
     return Reader(connection)
 
 
+def envelope(message: bytes) -> bytes:
+    return b"\0" + len(message).to_bytes(4) + message
+
+
+def timeout_ms(deadline: float) -> int:
+    """Ends slightly before the deadline, so that the node can report why it failed."""
+    return min(max(int((deadline - now()) * 950), 1), 10**9)
+
+
 def _headers(content_type: str, token: str) -> str:
-    return f"Content-Type: {content_type}\r\n" + (f"Authorization: Bearer {token}\r\n" if token else "")
+    return f"Content-Type: {content_type}\r\n{_login(token)}"
+
+
+def _login(token: str) -> str:
+    return f"Authorization: Bearer {token}\r\n" if token else ""
 
 
 @contextmanager
-def _interruptible(connection: Connection, signals: Iterable[Signal]) -> Iterator[None]:
+def using(connection: Connection, signals: Iterable[Signal]) -> Iterator[None]:
+    """Aborts the connection at a signal, and turns its failures into NoResponse."""
     subscriptions = [signal.subscribe(connection.abort) for signal in signals]
     try:
         yield
@@ -243,6 +299,13 @@ def _parse(data: bytes) -> dict[str, Any] | None:
             raise
         return None
     return message if isinstance(message, dict) else None
+
+
+def reply_error(endpoint: Endpoint, error: dict[str, Any]) -> Error:
+    """Converts the error of a pipelined call."""
+    details = [{"type": "conclave.v1.ErrorInfo", "debug": error.get("info", {})}]
+    failure = {"code": _CODES.get(error.get("code", 0), ""), "message": error.get("message", "")}
+    return _rejection(endpoint, 200, failure | {"details": details}, b"")
 
 
 def _rejection(endpoint: Endpoint, status: int, failure: dict[str, Any] | None, data: bytes) -> Error:

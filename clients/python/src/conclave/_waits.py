@@ -13,6 +13,7 @@ from ._line import Line
 from ._log import log
 from ._method import Req, Res, Unary
 from ._signal import interrupted_by
+from ._steps import until
 from ._values import to_duration
 from .errors import Error, Lost, NotFound, OutcomeUnknown, Unavailable, WaitTimeout
 
@@ -38,20 +39,20 @@ class Wait(Generic[Req, Res]):
     def keys(self, response: Res) -> list[Key]:
         raise NotImplementedError
 
-    def cancel(self) -> None:
+    async def cancel(self) -> None:
         """Leaves the wait queue."""
         raise NotImplementedError
 
-    def give_back(self, key: Key) -> None:
+    async def give_back(self, key: Key) -> None:
         """Releases a grant that the application has not received."""
         raise NotImplementedError
 
-    def call(self, method: Unary[Any, Any], request: dict[str, Any]) -> None:
+    async def call(self, method: Unary[Any, Any], request: dict[str, Any]) -> None:
         """Makes a call that is retried for as long as the session lives."""
         with interrupted_by(self.lease.ended):
-            call(self.lease.core, method, request, math.inf)
+            await call(self.lease.core, method, request, math.inf)
 
-    def run(self, request: Req, wait: float, deadline: float) -> tuple[Res, list[Grant]]:
+    async def run(self, request: Req, wait: float, deadline: float) -> tuple[Res, list[Grant]]:
         """Sends the request and records its grants. If that fails, nothing stays queued or held.
 
         After a success, the caller must leave the line.
@@ -61,11 +62,11 @@ class Wait(Generic[Req, Res]):
         pending: Call[Req, Res] | None = None
         try:
             with interrupted_by(lease.ended):
-                self.line.enter(self.what, deadline)
-                pending, self.sent = Call(lease.core, self.method, request, deadline, wait), now()
-                response = pending.send(deadline)
+                await self.line.enter(self.what, deadline)
+                pending, self.sent = Call(lease.core, self.method, request, wait), now()
+                response = await pending.send(deadline)
                 self.received = now()
-                grants = lease.admit(self.keys(response), self.sent, resent=pending.sends > 1)
+                grants = await lease.admit(self.keys(response), self.sent, resent=pending.sends > 1)
             pending.close()
             self.granted = grants
             return response, grants
@@ -74,7 +75,7 @@ class Wait(Generic[Req, Res]):
                 lease.end_if_gone(error)
             if pending is not None and (pending.in_doubt or pending.succeeded) and lease.alive():
                 self.line.leaving = True
-                lease.core.threads.spawn(lambda: self._undo(pending, wait)).wait(_UNDO_PATIENCE)
+                await until((lease.core.tasks.spawn(self._undo(pending, wait)),), _UNDO_PATIENCE)
             else:
                 if pending is not None:
                     pending.close()
@@ -85,28 +86,28 @@ class Wait(Generic[Req, Res]):
                 raise WaitTimeout(f"timed out waiting for {self.what}") from None
             raise Unavailable(f"the request for {self.what} had no response, and is being undone") from error
 
-    def _undo(self, pending: Call[Req, Res], wait: float) -> None:
+    async def _undo(self, pending: Call[Req, Res], wait: float) -> None:
         """Resends the request to learn its outcome, and cancels it until it has one."""
         lease, responses = self.lease, list[Res]()
 
-        def resend() -> None:
+        async def resend() -> None:
             try:
                 with interrupted_by(lease.ended):
-                    responses.append(pending.send(math.inf))
+                    responses.append(await pending.send(math.inf))
             except Error:
                 if pending.in_doubt:
                     self._abandon_session("its outcome is unknown")
 
         try:
-            answered = lease.core.threads.spawn(resend)
+            answered = lease.core.tasks.spawn(resend())
             while wait and not answered.fired:  # the request may still be in transit
                 with suppress(NotFound):
-                    self.cancel()
-                answered.wait(_CANCEL_PAUSE)
-            answered.wait()
+                    await self.cancel()
+                await until((answered,), _CANCEL_PAUSE)
+            await until((answered,))
             for key in self.keys(responses[0]) if responses else []:
                 with suppress(Lost, NotFound):  # the cancellation has released it
-                    self.give_back(key)
+                    await self.give_back(key)
         except Error as error:
             self._abandon_session(error)
         finally:
@@ -116,15 +117,15 @@ class Wait(Generic[Req, Res]):
     def _abandon_session(self, why: object) -> None:
         self.lease.abandon(f"a request for {self.what} could not be undone: {why}")
 
-    def release(self, method: Unary[Any, Any], request: dict[str, Any], deadline: float) -> None:
+    async def release(self, method: Unary[Any, Any], request: dict[str, Any], deadline: float) -> None:
         """Releases a grant that has ended in this process. After an interruption or a timeout, the
         retries continue in the background."""
-        lease, pending = self.lease, Call(self.lease.core, method, request, deadline)
+        lease, pending = self.lease, Call(self.lease.core, method, request)
 
-        def finish() -> None:
+        async def finish() -> None:
             try:
                 with closing(pending), interrupted_by(lease.ended), suppress(Lost):
-                    pending.send(math.inf)
+                    await pending.send(math.inf)
             except Error as error:
                 self._abandon_session(error)
             finally:
@@ -132,14 +133,14 @@ class Wait(Generic[Req, Res]):
 
         try:
             with interrupted_by(lease.ended):
-                pending.send(deadline)
+                await pending.send(deadline)
         except Lost:
             pending.close()
             self.line.leave()
             raise
         except BaseException as error:
             log.debug("the release of %s continues in the background: %r", self.what, error)
-            lease.core.threads.spawn(finish)
+            lease.core.tasks.spawn(finish())
             raise
         pending.close()
         self.line.leave()

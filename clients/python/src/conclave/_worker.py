@@ -7,6 +7,7 @@ from functools import partial
 from typing import Any
 
 from . import api
+from ._acks import Acks
 from ._call import Caller
 from ._clock import Backoff, now
 from ._grants import Grant, Key
@@ -16,7 +17,8 @@ from ._lifetime import Lifetime
 from ._log import log
 from ._method import Req, Res
 from ._running import enclosed
-from ._signal import Signal, interrupted_by, pause, raise_if_fired, wait_any
+from ._signal import Signal, interrupted_by, raise_if_fired
+from ._steps import block, pause, until
 from ._threads import Threads
 from ._values import number, to_duration
 from ._waits import Wait
@@ -46,9 +48,9 @@ class _JobWait(Wait[Req, Res]):
         jobs = self.jobs(response)
         return [Key("KIND_CLAIM", self.queue, number(job, "receipt"), number(job, "jobId")) for job in jobs]
 
-    def give_back(self, key: Key) -> None:
+    async def give_back(self, key: Key) -> None:
         job = {"queue": key.name, "jobId": key.job, "receipt": key.token}
-        self.call(api.NACK_JOB, {**job, "notFailed": True, "reason": "the worker had stopped waiting"})
+        await self.call(api.NACK_JOB, {**job, "notFailed": True, "reason": "the worker had stopped waiting"})
 
 
 class _Claim(_JobWait[api.ClaimJobsRequest, api.ClaimJobsResponse]):
@@ -57,8 +59,8 @@ class _Claim(_JobWait[api.ClaimJobsRequest, api.ClaimJobsResponse]):
     def jobs(self, response: api.ClaimJobsResponse) -> list[api.ClaimedJob]:
         return response.get("jobs", [])
 
-    def cancel(self) -> None:
-        self.call(api.CANCEL_CLAIM, {"queue": self.queue, "leaseId": self.lease.id})
+    async def cancel(self) -> None:
+        await self.call(api.CANCEL_CLAIM, {"queue": self.queue, "leaseId": self.lease.id})
 
 
 class _AckAndClaim(_JobWait[api.TxnRequest, api.TxnResponse]):
@@ -67,7 +69,7 @@ class _AckAndClaim(_JobWait[api.TxnRequest, api.TxnResponse]):
 
     def jobs(self, response: api.TxnResponse) -> list[api.ClaimedJob]:
         self.acked = True
-        return response["responses"][1]["claimJobs"].get("jobs", [])
+        return response["responses"][-1]["claimJobs"].get("jobs", [])
 
 
 class Worker:
@@ -94,6 +96,10 @@ class Worker:
         self._until_idle = until_idle
         self.threads = Threads(on_thread_exit)
         """Runs only the handlers, and keeps its threads, because each may have a database connection."""
+        self.start: Callable[[Run], Signal] = lambda run: self.threads.spawn(
+            partial(run._handle, self.handler)
+        )
+        """Starts a job's handler, and returns its end."""
         self.run_type = Run
         self._lease: Lease | None = None
         self._running: list[Signal] = []  # the ends of the runs, including those of lost sessions
@@ -108,11 +114,14 @@ class Worker:
         self._failure: Exception | None = None
 
     def run(self, stop: Signal) -> None:
+        block(self.serve(stop))
+
+    async def serve(self, stop: Signal) -> None:
         core = self._caller.core
         unsubscribe = stop.subscribe(self.stopping.fire)
         try:
             with interrupted_by(self.stopping, core.closing):
-                enclosed(self._claim_forever)
+                await enclosed(self._claim_forever)
         except Canceled:
             if not self.stopping.fired:
                 raise
@@ -123,7 +132,7 @@ class Worker:
             raise
         finally:
             unsubscribe()
-            self._shut_down()
+            await self._shut_down()
         if self._failure is not None:
             raise self._failure
 
@@ -149,36 +158,37 @@ class Worker:
             log.error("%s", message)
             self.fail(HandlersAbandoned(message))
 
-    def _claim_forever(self) -> None:
+    async def _claim_forever(self) -> None:
         backoff, signals = Backoff(), self._caller.core.signals()
         while True:
-            free = self._free_handlers(signals)
+            free = await self._free_handlers(signals)
             try:
                 if self._lease is None or not self._lease.alive():
-                    self._lease = Lease.open(self._caller, self._lifetime)
+                    self._lease = await Lease.open(self._caller, self._lifetime)
+                    self._acks = Acks(self._lease.core.keepers, partial(self._ack_and_claim, self._lease))
                     self._lease.claims_jobs = True
-                if not self._claim(self._lease, free) and self._until_idle:
+                if not await self._claim(self._lease, free) and self._until_idle:
                     if not self._running:
                         return
-                    wait_any((*self._running, *signals), _IDLE_POLL)
+                    await until((*self._running, *signals), _IDLE_POLL)
                 backoff.failures = 0
             except (Lost, Unavailable, WaitTimeout, LimitExceeded, Canceled) as error:
                 raise_if_fired(signals)
                 log.warning("cannot claim jobs of queue %r; retrying: %s", self._queue, error)
-                pause(backoff.next(), signals)
+                await pause(backoff.next(), signals)
 
-    def _free_handlers(self, signals: tuple[Signal, ...]) -> int:
+    async def _free_handlers(self, signals: tuple[Signal, ...]) -> int:
         while True:
             raise_if_fired(signals)
             self._running = [run for run in self._running if not run.fired]
             if (free := self._concurrency - len(self._running)) <= 0:
-                wait_any((*self._running, *signals))
+                await until((*self._running, *signals))
             elif (ready := self.ready).fired:
                 return free
             else:
-                wait_any((ready, *signals))
+                await until((ready, *signals))
 
-    def _claim(self, lease: Lease, free: int) -> bool:
+    async def _claim(self, lease: Lease, free: int) -> bool:
         # A claim's time counts from the request, so the request must not wait long.
         wait = 0 if self._until_idle else min(self._claim_for / 3, _MAX_WAIT)
         request = self._request(lease, free) | {"wait": to_duration(wait), "allowEmpty": True}
@@ -187,7 +197,7 @@ class Worker:
         # Revoking the session would cost a job in transit an attempt.
         lease.core.delay_close(settled, in_this_thread=True)
         try:
-            runs = self._runs(claim, *claim.run(request, wait, math.inf))
+            runs = self._runs(claim, *await claim.run(request, wait, math.inf))
         except Error as error:
             if error.reason == "WAIT_TIMEOUT":
                 return False
@@ -196,7 +206,7 @@ class Worker:
             settled.fire()
         for run in runs:
             self._started = True
-            self._running.append(lease.core.threads.spawn(partial(self._fill_slot, lease, run)))
+            self._running.append(lease.core.keepers.spawn(self._fill_slot(lease, self._acks, run)))
         return bool(runs)
 
     def _request(self, lease: Lease, jobs: int) -> api.ClaimJobsRequest:
@@ -214,38 +224,46 @@ class Worker:
         granted = zip(grants, claim.jobs(response), strict=True)
         return [self.run_type(claim, grant, job, self._claim_for) for grant, job in granted]
 
-    def _fill_slot(self, lease: Lease, first: Run) -> None:
+    async def _fill_slot(self, lease: Lease, acks: Acks[Run], first: Run) -> None:
         """Runs a job, and then each one that an ack claims."""
         runs = [first]
 
-        def ack(request: api.AckJobRequest) -> bool:
-            if self.stopping.fired or lease.core.closing.fired or not self.ready.fired:
-                return False
-            both = _AckAndClaim(lease, self._queue, object())  # no cancellation can hit it
-            ops: list[api.TxnOp] = [{"ackJob": request}, {"claimJobs": self._request(lease, 1)}]
-            try:
-                runs.extend(self._runs(both, *both.run({"success": ops}, 0, math.inf)))
-            except Error as error:  # the ack alone, or the next claim, reports it
-                log.debug("cannot claim a job of queue %r with an ack: %s", self._queue, error)
-            return both.acked
+        async def ack(request: api.AckJobRequest) -> bool:
+            return self._may_claim(lease) and await acks.send(request, runs)
 
         while runs:
-            runs.pop().supervise(self, ack)
+            await runs.pop().supervise(self, ack)
 
-    def _shut_down(self) -> None:
+    def _may_claim(self, lease: Lease) -> bool:
+        return not (self.stopping.fired or lease.core.closing.fired) and self.ready.fired
+
+    async def _ack_and_claim(self, lease: Lease, acks: list[api.AckJobRequest]) -> list[Run] | None:
+        """Returns a job for each slot that the acks free, if there is one, or None if it has acked none."""
+        if not self._may_claim(lease):
+            return None
+        both = _AckAndClaim(lease, self._queue, object())  # no cancellation can hit it
+        ops: list[api.TxnOp] = [{"ackJob": ack} for ack in acks]
+        ops.append({"claimJobs": self._request(lease, len(acks))})
+        try:
+            return self._runs(both, *await both.run({"success": ops}, 0, math.inf))
+        except Error as error:  # each ack alone, or the next claim, reports it
+            log.debug("cannot claim jobs of queue %r with an ack: %s", self._queue, error)
+        return [] if both.acked else None
+
+    async def _shut_down(self) -> None:
         self.stopping.fire()
         try:
             try:
-                self._await_runs(self._grace, self._caller.core.closing, self.grace_over)
+                await self._await_runs(self._grace, self._caller.core.closing, self.grace_over)
             finally:  # a KeyboardInterrupt ends the grace period early
                 self.grace_over.fire()
-                self._await_runs(STOP_PATIENCE + self._caller.timeout)
+                await self._await_runs(STOP_PATIENCE + self._caller.timeout)
         finally:
             if self._lease is not None:
-                self._lease.close(patience=0)
+                await self._lease.close(patience=0)
             self.threads.close(0.1 if self._abandoned else STOP_PATIENCE)
 
-    def _await_runs(self, seconds: float, *signals: Signal) -> None:
+    async def _await_runs(self, seconds: float, *signals: Signal) -> None:
         deadline = now() + seconds
         for run in self._running:
-            wait_any((run, *signals), deadline - now())
+            await until((run, *signals), deadline - now())

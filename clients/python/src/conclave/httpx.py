@@ -36,7 +36,7 @@ class Transport(httpx.BaseTransport):
         self._connect_timeout = check_seconds("connect_timeout", connect_timeout, 0.001)
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
-        self._balancer._await_list()
+        self._balancer._require_list()
         attempts = _attempts(self._balancer, self._connect_timeout, request)
         while True:
             with _attempt(attempts, request) as sent:

@@ -176,7 +176,10 @@ class Job(_job.Job):
         claimed |= {"group": group, "lane": lane, "headers": dict(headers or {})}
         self.notes: list[str] = []
         """What the handler has passed to `progress`."""
-        super().__init__(Grant(Key("KIND_CLAIM", queue, 1, id), Expiring()), claimed, self.notes.append)
+        super().__init__(Grant(Key("KIND_CLAIM", queue, 1, id), Expiring()), claimed, self._note)
+
+    async def _note(self, note: str) -> None:
+        self.notes.append(note)
 
     @property
     def result(self) -> Data | None:

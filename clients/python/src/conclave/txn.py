@@ -4,7 +4,7 @@ client.txn(when=[Key("color").value == "blue"], then=[Put("color", "green")], ot
 """
 
 from collections.abc import Iterable
-from contextlib import ExitStack, suppress
+from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Generic, TypeVar, Unpack
@@ -166,7 +166,7 @@ def _ops(items: Iterable[Op], argument: str, hook: JobHeaders | None) -> list[ap
     return [{"enqueue": with_headers(op["enqueue"], hook)} if "enqueue" in op else op for op in ops]
 
 
-def _commit(
+async def _commit(
     caller: Caller,
     when: Iterable[Compare],
     then: Iterable[Op],
@@ -186,12 +186,12 @@ def _commit(
     for job in {op._job for op in acks}:
         fence.add(job)
 
-    def send() -> Result:
+    async def send() -> Result:
         applied: Iterable[Op] = ()
         try:
             for op in acks:
                 op._job._grant.acking = True
-            result = _result(fence.call(caller, api.TXN, request))
+            result = _result(await fence.call(caller, api.TXN, request))
             applied = then if result else otherwise
             return result
         finally:
@@ -199,26 +199,27 @@ def _commit(
                 op._job._grant.end_ack(op in applied)
 
     if not (releases := [op for op in (*then, *otherwise) if isinstance(op, Release)]):
-        return send()
+        return await send()
     for op in releases:
         if op._guard not in request["guards"]:
             request["guards"].append(op._guard)
     released = list[Tenure]()
 
-    def release(tenure: Tenure) -> None:
+    async def release(tenure: Tenure) -> None:
         with suppress(Error):  # it has ended, or its release continues in the background
-            tenure._release(done=tenure in released)
+            await tenure._release(done=tenure in released)
 
     # The end of a term interrupts its function, which may be the caller.
-    with uninterrupted(), ExitStack() as ending:
-        for op in releases:
-            tenure = op._held._releasable()
-            tenure._give_up(partial(ending.callback, release, tenure))
-        try:
-            result = send()
-        except GuardFailed as error:
-            raise ReleaseGuardFailed(str(error), error.reason, error.info) from None
-        released += [op._held._releasable() for op in releases if op in (then if result else otherwise)]
+    with uninterrupted():
+        async with AsyncExitStack() as ending:
+            for op in releases:
+                tenure = op._held._releasable()
+                await tenure._give_up(partial(ending.push_async_callback, release, tenure))
+            try:
+                result = await send()
+            except GuardFailed as error:
+                raise ReleaseGuardFailed(str(error), error.reason, error.info) from None
+            released += [op._held._releasable() for op in releases if op in (then if result else otherwise)]
     return result
 
 

@@ -3,7 +3,7 @@
     async with conclave.aio.Client() as client, client.lock("invoice/42") as hold:
         await client.put("invoice/42/state", "sent", guard=hold)
 
-It runs the synchronous client's code on threads, so a blocked event loop does not stop renewals. A loss
+Calls run in their tasks, and renewals on a thread, so a blocked event loop does not stop those. A loss
 cancels the block, leader or handler that relies on it, and canceling a wait undoes it.
 """
 

@@ -1,7 +1,6 @@
-"""Runs the synchronous client's calls on its threads, and coroutines on behalf of those threads."""
+"""Turns the client's calls and streams into those of asyncio."""
 
 import asyncio
-import contextvars
 import functools
 from collections.abc import Callable, Coroutine, Generator
 from contextlib import suppress
@@ -12,9 +11,10 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, TypeVar
 from .. import _stream
 from .._blocks import Blocks, end_of_statement, observed
 from .._core import Core
-from .._log import log
-from .._signal import Signal, interrupted_by, wait_any
-from ..errors import Canceled, Error
+from .._signal import Signal, wait_any
+from .._steps import Steps, steps_of
+from ..errors import Error
+from ._driver import Driver, Flight
 
 P = ParamSpec("P")
 S = TypeVar("S")
@@ -22,8 +22,6 @@ T = TypeVar("T")
 M = TypeVar("M", bound="_Block")
 
 _UNDO_PATIENCE = 2.0
-_LOOP_CHECK = 0.25
-"""How often a result that has not reached its task checks whether the event loop is closed."""
 
 
 def call_soon(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> bool:
@@ -60,80 +58,29 @@ async def _briefly(done: Signal) -> None:
             await fired(done)
 
 
-class Background(Generic[T]):
-    """A function that runs on a thread, with the caller's context variables."""
+async def run(
+    core: Core, steps: Steps[T], undo: Callable[[T], Steps[object]] | None = None, cancels: bool = True
+) -> T:
+    """Runs a call. Cancellation interrupts it, and passes a result that no task takes to `undo`.
 
-    def __init__(
-        self, core: Core, function: Callable[[], T], then: Callable[[T], object] | None = None
-    ) -> None:
-        """After `done` has fired, the thread passes a result to `then`."""
-        self.results: list[T] = []
-        self._failure: BaseException | None = None
-        context = contextvars.copy_context()
-        self.done = Signal()
-        core.threads.spawn(lambda: context.run(self._run, function, then)).subscribe(self.done.fire)
-
-    def _run(self, function: Callable[[], T], then: Callable[[T], object] | None) -> None:
-        try:
-            self.results.append(function())
-        except BaseException as error:
-            self._failure = error
-        if then is not None and self.results:
-            self.done.fire()
-            then(self.results[0])
-
-    def result(self) -> T:
-        if self._failure is not None:
-            raise self._failure
-        return self.results[0]
-
-
-async def run(core: Core, function: Callable[[], T], undo: Callable[[T], object] | None = None) -> T:
-    """Runs a call. Cancellation interrupts it, and passes a result that no task takes to `undo`."""
-    loop, canceled, resumed = asyncio.get_running_loop(), Signal(), Signal()
-
-    def interruptible() -> T:
-        with interrupted_by(canceled):
-            return function()
-
-    def discard(result: T) -> None:
-        try:
-            if undo is not None:
-                undo(result)
-        except Error as error:
-            log.warning("cannot undo a canceled call: %s", error)
-
-    def clean_up() -> None:
-        call.done.wait()
-        for result in call.results:
-            discard(result)
-
-    def hand_over(result: T) -> None:
-        while not wait_any((resumed, canceled, core.closing), _LOOP_CHECK):
-            if loop.is_closed() and not (resumed.fired or canceled.fired):
-                discard(result)
-                return
-
-    call = Background(core, interruptible, hand_over if undo else None)
+    Without `cancels`, the call continues in the background instead, as a release must.
+    """
+    flight = Flight(Driver.of(core), steps, undo, cancels)
     try:
-        await fired(call.done)
-        resumed.fire()
-    except asyncio.CancelledError:
-        canceled.fire(Canceled("the task was canceled"))
-        await _briefly(core.threads.spawn(clean_up))
+        while True:
+            await flight.step()
+    except StopIteration as done:
+        result: T = done.value
+    except BaseException as error:
+        ended = flight.abandon()
+        if ended is not None and isinstance(error, asyncio.CancelledError):
+            await _briefly(ended)
+        elif flight.waiter is None and isinstance(error, Error):
+            await asyncio.sleep(0)  # a loop of calls must not keep the event loop
         raise
-    return call.result()
-
-
-async def run_to_end(core: Core, function: Callable[[], T]) -> T:
-    """Runs a call that continues in the background if the task is canceled, such as a release."""
-    call = Background(core, function)
-    try:
-        await fired(call.done)
-    except asyncio.CancelledError:
-        await _briefly(call.done)
-        raise
-    return call.result()
+    if flight.waiter is None and undo is None:
+        await asyncio.sleep(0)
+    return result
 
 
 def on_loop(core: Core, function: Callable[[], object]) -> Callable[[], object]:
@@ -168,9 +115,10 @@ def bridged(
     method: Callable[Concatenate[S, P], T],
 ) -> Callable[Concatenate[Bridge[S], P], Coroutine[Any, Any, T]]:
     """Turns a method into a coroutine method with the same signature and documentation."""
+    steps = steps_of(method)
 
     async def coroutine(self: Bridge[S], /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return await run(self._core, lambda: method(self._sync, *args, **kwargs))
+        return await run(self._core, steps(self._sync, *args, **kwargs))
 
     functools.update_wrapper(coroutine, method)
     return coroutine
@@ -207,10 +155,14 @@ class Opening(Generic[M]):
         await blocks[0]._exit_one_of(blocks, last, raised)
 
 
+async def _close(stream: _stream.Stream[Any]) -> None:
+    stream.close()
+
+
 class Stream(Generic[T]):
     """An asynchronous iterator over changes. It starts at `async with`, or else at the first iteration."""
 
-    def __init__(self, core: Core, start: Callable[[], _stream.Stream[T]]) -> None:
+    def __init__(self, core: Core, start: Callable[[], Steps[_stream.Stream[T]]]) -> None:
         self._core = core
         self._start = start
         self._sync: _stream.Stream[T] | None = None
@@ -218,7 +170,7 @@ class Stream(Generic[T]):
 
     async def _opened(self) -> _stream.Stream[T]:
         if self._sync is None:
-            self._sync = await run(self._core, self._start, _stream.Stream.close)
+            self._sync = await run(self._core, self._start(), _close)
         if self._closed:
             self._sync.close()
         return self._sync
@@ -230,7 +182,7 @@ class Stream(Generic[T]):
         while not self._closed and not (stream := await self._opened())._ended:
             if stream._items:
                 return stream._items.popleft()
-            await run(self._core, stream._fill)
+            await run(self._core, stream._fill())
         raise StopAsyncIteration
 
     async def aclose(self) -> None:

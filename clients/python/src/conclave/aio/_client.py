@@ -4,7 +4,6 @@ import copy
 import ssl
 import threading
 from collections.abc import AsyncIterator, Iterable, Mapping
-from functools import partial
 from typing import Self
 
 from .. import _client, _registration, _session
@@ -16,6 +15,7 @@ from .._kv import Event, KeyValue
 from .._lifetime import DEFAULT_TTL
 from .._method import ClientStream, Req, Res, ServerStream, Unary
 from .._signal import Signal
+from .._steps import steps_of
 from .._values import Seconds
 from ._bridge import Bridge, Opening, Stream, bridged, fired, on_loop, run
 from ._holds import Election, Lock, Registration, Session
@@ -104,13 +104,16 @@ class Client(Bridge[_client.Client]):
     ) -> AsyncIterator[KeyValue]:
         """Yields the keys with the prefix `key`, or those in [key, end), in order and at one revision."""
         pages = self._sync._pages(key, end, revision, page_size)
-        while page := await run(self._core, lambda: next(pages, None)):
+        while page := await run(self._core, pages.next()):
             for found in page.entries:
                 yield found
 
     def watch(self, key: str, *, prefix: bool = False, start_revision: int = 0) -> Stream[Event]:
         """Yields each change from now, or from `start_revision`: once, in order, across failures."""
-        return Stream(self._core, lambda: self._sync.watch(key, prefix=prefix, start_revision=start_revision))
+        watch = steps_of(_client.Client.watch)
+        return Stream(
+            self._core, lambda: watch(self._sync, key, prefix=prefix, start_revision=start_revision)
+        )
 
     def session(
         self, ttl: Seconds = DEFAULT_TTL, *, release_on_disconnect: Seconds | None = None
@@ -118,8 +121,10 @@ class Client(Bridge[_client.Client]):
         """Opens a session, which expires `ttl` seconds after this process has stopped renewing it."""
 
         async def start() -> Session:
-            open_session = partial(self._sync.session, ttl, release_on_disconnect=release_on_disconnect)
-            session = await run(self._core, open_session, _session.Session.close)
+            steps = steps_of(_client.Client.session)(
+                self._sync, ttl, release_on_disconnect=release_on_disconnect
+            )
+            session = await run(self._core, steps, steps_of(_session.Session.close))
             return Session(self._core, session)
 
         return Opening(start)
@@ -193,8 +198,8 @@ class Client(Bridge[_client.Client]):
         """Registers an instance. A `check` function runs on the event loop, so it fails if that hangs."""
 
         async def start() -> Registration:
-            register = partial(
-                self._sync.register,
+            steps = steps_of(_client.Client.register)(
+                self._sync,
                 service,
                 address,
                 id=id,
@@ -209,7 +214,8 @@ class Client(Bridge[_client.Client]):
                 check_cacert=check_cacert,
                 background=background,
             )
-            return Registration(self._core, await run(self._core, register, _registration.Registration.close))
+            undo = steps_of(_registration.Registration.close)
+            return Registration(self._core, await run(self._core, steps, undo))
 
         return Opening(start)
 
@@ -219,16 +225,16 @@ class Client(Bridge[_client.Client]):
 
     def watch_instances(self, service: str) -> Stream[list[Instance]]:
         """Yields the instances of a service now, and again after each change."""
-        return Stream(self._core, lambda: self._sync.watch_instances(service))
+        return Stream(self._core, lambda: steps_of(_client.Client.watch_instances)(self._sync, service))
 
     async def call(self, method: Unary[Req, Res], request: Req) -> Res:
         """Calls any method of conclave.api, with the client's namespace, a request ID and retries."""
-        return await run(self._core, lambda: self._sync.call(method, request))
+        return await run(self._core, steps_of(_client.Client.call)(self._sync, method, request))
 
     def stream(self, method: ServerStream[Req, Res], request: Req) -> Stream[Res]:
         """Yields the responses of a streaming method of conclave.api. It does not resume after a failure."""
-        return Stream(self._core, lambda: self._sync.stream(method, request))
+        return Stream(self._core, lambda: steps_of(_client.Client.stream)(self._sync, method, request))
 
     async def upload(self, method: ClientStream[Req, Res], requests: Iterable[Req]) -> Res:
         """Calls a method with a stream of requests, which are buffered in memory."""
-        return await run(self._core, lambda: self._sync.upload(method, requests))
+        return await run(self._core, steps_of(_client.Client.upload)(self._sync, method, requests))

@@ -14,12 +14,15 @@ from .._core import Core
 from .._discovery import Instance
 from .._election import Leader
 from .._results import finished, is_lazy
+from .._steps import steps_of
 from .._values import Data, Seconds
 from ..errors import Lost
-from ._bridge import Bridge, Opening, P, Stream, T, bridged, run, run_to_end
+from ._bridge import Bridge, Opening, P, Stream, T, bridged, run
 from ._cancel import Canceler
 from ._owned import Block, Fenced, Loss, Owned
 from ._tasks import Tasks, complete
+
+_acquire = steps_of(_lock.Lock.acquire)
 
 
 class Hold(Fenced[_lock.Hold], Block):
@@ -44,7 +47,7 @@ class Hold(Fenced[_lock.Hold], Block):
     async def release(self) -> None:
         """Releases the lock. Raises LockLost if it was lost before. Further calls do nothing."""
         self._closing = True
-        await run_to_end(self._core, self._sync.release)
+        await run(self._core, self._sync._give_up(), cancels=False)
 
 
 class Lock(Bridge[_lock.Lock]):
@@ -60,7 +63,7 @@ class Lock(Bridge[_lock.Lock]):
 
     async def acquire(self) -> Hold:
         """Waits for the lock in FIFO order. The caller must release the hold, and watch `hold.lost`."""
-        return Hold(self._core, await run(self._core, self._sync.acquire, _lock.Hold.release))
+        return Hold(self._core, await run(self._core, _acquire(self._sync), _lock.Hold._give_up))
 
     def __call__(self, function: Callable[P, Awaitable[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
         """As a decorator, it holds the lock during each call, until the function's result is awaited.
@@ -110,7 +113,7 @@ class Term(Fenced[_election.Term], Block):
     async def resign(self) -> None:
         """Ends the term. Raises LockLost if it was lost before. Further calls do nothing."""
         self._closing = True
-        await run_to_end(self._core, self._sync.resign)
+        await run(self._core, self._sync._give_up(), cancels=False)
 
 
 class Election(Bridge[_election.Election]):
@@ -124,12 +127,10 @@ class Election(Bridge[_election.Election]):
         """Waits to become the leader."""
 
         async def start() -> Term:
-            term = await run(
-                self._core,
-                lambda: self._sync.campaign(value, timeout=timeout, priority=priority),
-                _election.Term.resign,
+            steps = steps_of(_election.Election.campaign)(
+                self._sync, value, timeout=timeout, priority=priority
             )
-            return Term(self._core, term)
+            return Term(self._core, await run(self._core, steps, _election.Term._give_up))
 
         return Opening(start)
 
@@ -143,20 +144,20 @@ class Election(Bridge[_election.Election]):
         """
         tasks = Tasks(self._core)
 
-        def serve(term: _election.Term) -> object:
+        async def serve(term: _election.Term) -> object:
             def cancel(canceler: Canceler) -> None:
                 canceler.follow(term.lost._signal)
                 unsubscribe = canceler.follow(tasks.stop._signal)  # it may have resigned
                 canceler.task.add_done_callback(lambda _: unsubscribe())
 
             term._running.patience = term._ttl / 2  # a stopped leader keeps its term while it cleans up
-            return tasks.run(lambda: lead(Term(self._core, term)), term, cancel)
+            return await tasks.run(lambda: lead(Term(self._core, term)), term, cancel)
 
-        await tasks.serve(lambda: self._sync.run(serve, value, priority=priority, stop=tasks.stop))
+        await tasks.serve(self._sync._lead(serve, value, priority, tasks.stop._signal))
 
     def observe(self) -> Stream[Leader | None]:
         """Yields the current leader or None, and then each change of the leader or its value."""
-        return Stream(self._core, self._sync.observe)
+        return Stream(self._core, lambda: steps_of(_election.Election.observe)(self._sync))
 
 
 class Session(Owned[_session.Session], Block):
@@ -194,7 +195,7 @@ class Session(Owned[_session.Session], Block):
     async def close(self) -> None:
         """Ends the session, which releases its locks and deletes its keys."""
         self._closing = True
-        await run_to_end(self._core, self._sync.close)
+        await run(self._core, steps_of(_session.Session.close)(self._sync), cancels=False)
 
 
 class Registration(Bridge[_registration.Registration], Block):
@@ -232,4 +233,4 @@ class Registration(Bridge[_registration.Registration], Block):
     async def close(self) -> None:
         """Deregisters the instance."""
         self._closing = True
-        await run_to_end(self._core, self._sync.close)
+        await run(self._core, steps_of(_registration.Registration.close)(self._sync), cancels=False)

@@ -13,7 +13,7 @@ from .._running import Running, leave
 from .._values import Seconds, to_timeout
 from .._work import is_orderly
 from ..errors import Error
-from ._bridge import Bridge, fired, run_to_end
+from ._bridge import Bridge, fired, run
 from ._cancel import Canceler, Recorder, is_canceled
 
 O = TypeVar("O", bound=_owned.Owned)  # noqa: E741
@@ -147,8 +147,8 @@ class Block:
         ending = _owned.Candidates([block._sync for block in blocks], last)
         for each in (block._sync for block in blocks if last):
             if isinstance(each, _owned.Fenced) and not each._work_left(is_orderly(raised)):
-                each._running.stop()  # at once, because the thread of the release may start late
+                each._running.stop()
         leave([block._running for block in blocks if last])
-        await run_to_end(core, lambda: ending._exit(loss or raised))
+        await run(core, ending._exit(loss or raised), cancels=False)
         if loss is not None:
             raise loss from raised

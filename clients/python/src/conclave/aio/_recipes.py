@@ -8,6 +8,7 @@ from functools import partial
 from .. import _balancer, _counter, _job, _lifetime, _queue, _rate, _schedule
 from .._core import Core
 from .._discovery import Instance
+from .._steps import steps_of
 from .._values import Data, Payload, Seconds
 from ._bridge import Bridge, bridged, run
 from ._owned import Fenced
@@ -33,7 +34,7 @@ class Job(Fenced[_job.Job], Payload):
 
     async def progress(self, note: str) -> None:
         """Stores a note, which the console and `Queue.get` show. It is cut to 1,024 printable bytes."""
-        await run(self._core, lambda: self._sync.progress(note))
+        await run(self._core, steps_of(_job.Job.progress)(self._sync, note))
 
     def set_result(self, result: Data) -> None:
         """Sets up to 64 KiB that are stored with the ack, by default for an hour."""
@@ -90,15 +91,18 @@ class Queue(Bridge[_queue.Queue]):
                 value = await final_outcome(handler(job))
                 return job._sync._returned(value, store_result)
 
-        def handle(job: _job.Job) -> object:
-            return tasks.run(lambda: within(Job(self._core, job)), job, lambda c: c.follow(job.lost._signal))
+        async def handle(job: _job.Job) -> object:
+            return await tasks.run(
+                lambda: within(Job(self._core, job)), job, lambda c: c.follow(job.lost._signal)
+            )
 
         tasks = Tasks(self._core)
         settings = concurrency, claim_for, grace, ttl, release_on_disconnect, until_idle
         worker = self._sync._worker(handle, *settings)
+        worker.start = lambda run: self._core.keepers.spawn(run.await_handler(handle))
         worker.on_abandon = partial(watch_executor, asyncio.get_running_loop(), worker)
         tasks.hurry.subscribe(worker.grace_over.fire)
-        await tasks.serve(lambda: worker.run(tasks.stop._signal))
+        await tasks.serve(worker.serve(tasks.stop._signal))
 
 
 class Schedule(Bridge[_schedule.Schedule]):
@@ -138,6 +142,6 @@ class Balancer(Bridge[_balancer.Balancer]):
 
     async def _await_list(self) -> None:
         if self._sync._ready:
-            self._sync._await_list()
+            self._sync._require_list()
         else:
-            await run(self._core, self._sync._await_list)
+            await run(self._core, self._sync._await_list())

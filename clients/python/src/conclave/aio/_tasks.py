@@ -15,9 +15,10 @@ from .._owned import Fenced
 from .._results import adopt, is_future, is_lazy, outcome
 from .._running import Unrunnable
 from .._signal import Signal, Stop
+from .._steps import Steps, until
 from .._work import is_orderly
 from ..errors import Canceled
-from ._bridge import Background, call_soon, fired
+from ._bridge import call_soon, fired
 from ._cancel import Canceler, Recorder
 
 
@@ -57,8 +58,22 @@ async def _await_thread(future: futures.Future[Any]) -> None:
         raise canceled
 
 
+class _Background:
+    """A coroutine of the client that continues if the event loop is blocked, with the caller's context."""
+
+    def __init__(self, core: Core, steps: Steps[None]) -> None:
+        self.failure: BaseException | None = None
+        self.done = core.tasks.spawn(self._run(steps), copy_context())
+
+    async def _run(self, steps: Steps[None]) -> None:
+        try:
+            await steps
+        except BaseException as error:
+            self.failure = error
+
+
 class Tasks:
-    """Runs a loop of the synchronous client on a thread, and its handlers or leaders as tasks."""
+    """Runs a worker or an election loop in the background, and its handlers or leaders as tasks."""
 
     def __init__(self, core: Core) -> None:
         self.stop = Stop()
@@ -72,19 +87,19 @@ class Tasks:
         self._context = copy_context()
         self._open: set[Signal] = set()  # the ends of the tasks
 
-    async def serve(self, loop: Callable[[], None]) -> None:
+    async def serve(self, loop: Steps[None]) -> None:
         """Runs the loop. A cancellation waits for its shutdown, and a second one only for the tasks."""
         served = asyncio.Event()
         self._sentinel = self._loop.create_task(served.wait(), name="conclave-sentinel")
         try:
-            await self._serve(Background(self._core, loop))
+            await self._serve(_Background(self._core, loop))
             if self._sentinel.cancelling():  # a stop that the caller has not asked for is not a success
                 raise Canceled("stopped, because the event loop's other tasks were canceled")
         finally:
             if not self._loop.is_closed():
                 served.set()
 
-    async def _serve(self, call: Background[None]) -> None:
+    async def _serve(self, call: _Background) -> None:
         try:
             await fired(call.done)
         except asyncio.CancelledError:
@@ -97,7 +112,8 @@ class Tasks:
                     with suppress(asyncio.CancelledError):
                         await fired(done, call.done)
             raise
-        call.result()
+        if call.failure is not None:
+            raise call.failure
 
     def _is_torn_down(self) -> bool:
         """Reports whether all tasks were canceled, as by `asyncio.run`, and then stops the loop.
@@ -109,8 +125,10 @@ class Tasks:
             self.stop.set()
         return torn_down
 
-    def run(self, code: Callable[[], object], owner: Fenced, cancel: Callable[[Canceler], object]) -> object:
-        """Runs code as a task, and blocks until it has ended. Returns its result if that has code left.
+    async def run(
+        self, code: Callable[[], object], owner: Fenced, cancel: Callable[[Canceler], object]
+    ) -> object:
+        """Runs code as a task, and waits until it has ended. Returns its result if that has code left.
 
         `cancel` is called on the event loop, to choose the signals that cancel the task.
         """
@@ -145,11 +163,11 @@ class Tasks:
         self._open.add(done)
         try:
             call_soon(self._loop, start)
-            while not (self._loop.is_closed() or done.wait(min(running.slack / 4, MAX_SLEEP))):
+            while not (self._loop.is_closed() or await until((done,), min(running.slack / 4, MAX_SLEEP))):
                 pass
             if not done.fired:
                 self.stop.set()
-            owner._await_work()
+            await owner._await_work()
         finally:
             self._open.discard(done)
         if not (tasks and tasks[0].done()):

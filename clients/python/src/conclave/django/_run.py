@@ -6,7 +6,8 @@ from typing import Any
 from .. import api
 from .._grants import Grant
 from .._job import AckAndClaim, Job, Later, Owner, Run
-from .._signal import Signal, wait_any
+from .._signal import Signal
+from .._steps import block, until
 from .._waits import Wait
 
 _NOT_STARTED = "the worker could not start the job"
@@ -24,7 +25,7 @@ class TaskRun(Run):
         self._stop_reporting = Signal()  # the server's clock stops in an outage, so the claim may be valid
         self._handled = False
 
-    def supervise(self, worker: Owner, ack: AckAndClaim) -> None:
+    async def supervise(self, worker: Owner, ack: AckAndClaim) -> None:
         def handler(job: Job) -> None:
             self._handled = True
             worker.handler(job)
@@ -32,21 +33,21 @@ class TaskRun(Run):
         closing = self._lease.core.closing
         if not (worker.stopping.fired or closing.fired):
             finished = worker.threads.spawn(lambda: self._handle(handler))
-            self._keep_claim(math.inf, finished, closing)
+            await self._keep_claim(math.inf, finished, closing)
             if not finished.fired:
-                wait_any((finished, closing))
+                await until((finished, closing))
             if not finished.fired:
                 self._settled.fire()
                 return
         if self._handled:
-            self._report(ack, worker.stopping.fired or closing.fired)
+            await self._report(ack, worker.stopping.fired or closing.fired)
         else:
-            self._return(_NOT_STARTED)
+            await self._return(_NOT_STARTED)
 
     def _confirm(self) -> None:
-        if (self._doubtful and not super()._extend()) or not self._grant.alive():
+        if (self._doubtful and not block(super()._extend())) or not self._grant.alive():
             raise Later(0, _NOT_STARTED)
         self._doubtful = False
 
-    def _extend(self, *signals: Signal) -> bool:
-        return not self._doubtful and super()._extend(*signals)  # an extension would confirm the claim
+    async def _extend(self, *signals: Signal) -> bool:
+        return not self._doubtful and await super()._extend(*signals)  # an extension would confirm the claim

@@ -1,0 +1,143 @@
+"""A bounded number of plain HTTP requests, for what no pipeline carries."""
+
+import math
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from ._clock import now
+from ._exchange import Carrier, Exchange, StreamExchange
+from ._scheduler import Scheduler
+from ._signal import Signal, wait_any
+from ._steps import T, until
+from ._threads import Threads
+from ._transport import Interrupted, Transport, no_response
+from .errors import Error
+
+_TURN = 0.5
+"""How long a wait or a stream keeps its connection while others need one."""
+_MAX_UNREAD = 16
+
+
+@dataclass(eq=False)
+class _Request:
+    exchange: Exchange
+    token: str
+    deadline: float
+    resumable: bool
+    began: float = math.inf
+    stopped: Signal = field(default_factory=Signal)
+    read: Signal = field(default_factory=Signal)
+
+
+class Lane(Carrier):
+    """Each running request has a thread and a connection. Like Signal, it takes no lock.
+
+    A wait keeps its position on the server, and a stream resumes. So they take turns when the lane is full,
+    and none of them can starve another.
+    """
+
+    def __init__(self, transport: Transport, threads: Threads, tasks: Scheduler, width: int) -> None:
+        self._transport = transport
+        self._threads = threads
+        self._tasks = tasks
+        self._free = [True] * width
+        self._urgent: deque[_Request] = deque()
+        self._others: deque[_Request] = deque()
+        self._open: dict[Exchange, _Request] = {}
+        self._running: dict[_Request, bool] = {}  # oldest first
+        self._rotation: Signal | None = None
+        self._closed = Signal()
+        super().__init__()
+
+    def submit(self, exchange: Exchange, token: str, deadline: float, resumable: bool, urgent: bool) -> None:
+        """For a stream, the deadline is that of the response's head."""
+        request = self._open[exchange] = _Request(exchange, token, deadline, resumable)
+        (self._urgent if urgent else self._others).append(request)
+        try:
+            if self._free:
+                self._threads.spawn(self._serve)
+            if resumable and (self._rotation is None or self._rotation.fired):
+                self._rotation = self._tasks.spawn(self._rotate())
+        except RuntimeError as error:
+            self.cancel(exchange)
+            raise no_response(f"cannot start a thread: {error}") from None
+
+    def cancel(self, exchange: Exchange) -> None:
+        exchange.canceled = True
+        if request := self._open.pop(exchange, None):
+            request.stopped.fire()
+
+    def consume(self, exchange: Exchange, cost: int) -> None:
+        if request := self._open.get(exchange):
+            request.read.fire()
+
+    def end_inherited(self) -> None:
+        for exchange in self._open.copy():
+            exchange.ended.fire(no_response("the request belongs to the parent process", sent=True))
+
+    def close(self) -> None:
+        """Ends the streams, which may have no reader."""
+        self._closed.fire()
+
+    async def _rotate(self) -> None:
+        while self._open and not await until((self._closed,), _TURN / 2):
+            waiting = 0 if self._free else len(self._open) - len(self._running)
+            due = [each for each in self._running.copy() if each.resumable and now() - each.began > _TURN]
+            for request in due[: max(waiting, 0)]:
+                request.stopped.fire()
+
+    def _serve(self) -> None:
+        while self._urgent or self._others:
+            if not _take(self._free.pop):
+                return
+            try:
+                while request := _take(self._urgent.popleft) or _take(self._others.popleft):
+                    if request.exchange.begin():
+                        self._run(request)
+            finally:
+                self._free.append(True)
+
+    def _run(self, request: _Request) -> None:
+        exchange, request.began = request.exchange, now()
+        failure: Error | None = no_response(f"{self._transport.url}: the request has failed", sent=True)
+        try:
+            self._running[request] = True
+            if isinstance(exchange, StreamExchange):
+                self._stream(request, exchange)
+            else:
+                limit, signals = exchange.deadline < math.inf, (request.stopped,)
+                exchange.response, exchange.leader = self._transport.post(
+                    exchange.name, exchange.body, request.token, request.deadline, signals, limit
+                )
+            failure = None
+        except Error as error:
+            failure = error
+            if request.stopped.fired and not exchange.canceled and not error.info:
+                failure = Interrupted("other requests needed the connection")
+                failure.sent = True
+        finally:
+            del self._running[request]
+            self._open.pop(exchange, None)
+            exchange.ended.fire(failure)
+
+    def _stream(self, request: _Request, exchange: StreamExchange) -> None:
+        signals = request.stopped, self._closed
+        reader = self._transport.open(exchange.name, exchange.body, request.token, request.deadline, signals)
+        try:
+            while (message := reader.read(signals)) is not None:
+                exchange.deliver(message, 0)
+                read = request.read = Signal()
+                if len(exchange.messages) >= _MAX_UNREAD:
+                    wait_any((read, *signals))
+                if request.stopped.fired or self._closed.fired:
+                    raise no_response(f"{self._transport.url}: the stream was interrupted", sent=True)
+        finally:
+            reader.close()
+
+
+def _take(pop: Callable[[], T]) -> T | None:
+    try:
+        return pop()
+    except IndexError:
+        return None
