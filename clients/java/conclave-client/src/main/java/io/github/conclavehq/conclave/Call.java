@@ -50,6 +50,7 @@ final class Call<O> implements AutoCloseable {
     Call<O> blocking() {
         blocks = true;
         ids = rpc.waitIds;
+        request.traffic = Traffic.WAIT;
         return this;
     }
 

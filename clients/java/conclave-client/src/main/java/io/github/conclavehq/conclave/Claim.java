@@ -111,7 +111,8 @@ final class Claim {
                     boolean extended = false;
                     try {
                         if (holding.held() && !holding.acked()) {
-                            started.extend(extend(holding.lifetime, Math.max(1, started.leftMs()), ""));
+                            double timeoutMs = Math.max(1, started.leftMs());
+                            started.extend(extend(holding.lifetime, timeoutMs, "", Traffic.RENEWAL));
                             extended = true;
                         }
                     } catch (ConclaveException e) {
@@ -127,6 +128,10 @@ final class Claim {
 
     /** Extends the claim, and returns when the request was sent. */
     Time extend(Signal signal, double timeoutMs, String note) {
+        return extend(signal, timeoutMs, note, Traffic.CALL);
+    }
+
+    private Time extend(Signal signal, double timeoutMs, String note, Traffic traffic) {
         Time sent = Time.now();
         Wire.ExtendClaimRequest request = new Wire.ExtendClaimRequest()
                 .queue(holding.key.name())
@@ -134,6 +139,7 @@ final class Claim {
                 .receipt(job.receipt)
                 .claimFor(Duration.ofMillis(claimMs))
                 .note(note);
+        request.traffic = traffic;
         try {
             lease.call(request, signal, timeoutMs);
             return sent;

@@ -3,9 +3,10 @@ package io.github.conclavehq.conclave;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.OutputStream;
 import java.net.InetSocketAddress;
+import java.net.Proxy;
 import java.net.Socket;
-import java.net.StandardSocketOptions;
 import java.nio.ByteBuffer;
 import java.nio.channels.SocketChannel;
 import java.util.function.Consumer;
@@ -20,10 +21,12 @@ import org.apache.hc.core5.http.io.entity.ByteArrayEntity;
 import org.apache.hc.core5.http.message.BasicClassicHttpRequest;
 import org.jspecify.annotations.Nullable;
 
-/** An HTTP/1.1 connection. Closing it, or an interrupt of the thread that uses it, ends any call at once. */
+/** An HTTP/1.1 connection. Closing it ends any call at once, and so does an interrupt unless it is shared. */
 final class Connection {
     /** JSON can take six bytes for one byte of a message, which has at most 4 MiB. */
     static final int MAX_MESSAGE_BYTES = 32 << 20;
+
+    static final int PREFIX_BYTES = 5;
 
     private static final Http1Config LIMITS = Http1Config.custom()
             .setMaxLineLength(16 << 10)
@@ -33,22 +36,27 @@ final class Connection {
     /** The listener that closes the connection when a signal aborts. */
     final Consumer<ConclaveException> closer = reason -> close();
 
-    private final SocketChannel channel;
+    private final Socket socket;
     private final DefaultBHttpClientConnection http = new DefaultBHttpClientConnection(LIMITS);
     private final ByteBuffer probe = ByteBuffer.allocate(1);
     /** When it was last returned to its pool. */
     double idleSince;
 
-    Connection() throws IOException {
-        channel = SocketChannel.open();
+    private OutputStream output = OutputStream.nullOutputStream();
+
+    /** A message of a stream or a pipeline. */
+    record Framed(int flags, byte[] body) {}
+
+    Connection(boolean shared) throws IOException {
+        socket = shared ? new Socket(Proxy.NO_PROXY) : SocketChannel.open().socket();
     }
 
     void connect(InetSocketAddress address, int timeoutMs, String host, @Nullable SSLContext tls) throws IOException {
-        channel.setOption(StandardSocketOptions.TCP_NODELAY, true);
-        Socket socket = channel.socket();
+        socket.setTcpNoDelay(true);
         socket.connect(address, timeoutMs);
         if (tls == null) {
             http.bind(socket);
+            output = socket.getOutputStream();
             return;
         }
         SSLSocket secure = (SSLSocket) tls.getSocketFactory().createSocket(socket, host, address.getPort(), true);
@@ -57,19 +65,42 @@ final class Connection {
         secure.setSSLParameters(parameters);
         secure.startHandshake();
         http.bind(secure, socket);
+        output = secure.getOutputStream();
     }
 
     /** Sends a request, and reads the head of the response. */
     ClassicHttpResponse post(BasicClassicHttpRequest request, byte[] body) throws IOException {
         request.addHeader("Content-Length", body.length);
         request.setEntity(new ByteArrayEntity(body, null));
+        return exchange(request);
+    }
+
+    /** Asks for a pipeline. After status 101, the content of the response is all that the node sends. */
+    ClassicHttpResponse upgrade(BasicClassicHttpRequest request) throws IOException {
+        request.addHeader("Connection", "Upgrade");
+        request.addHeader("Upgrade", "conclave-pipeline-json");
+        return exchange(request);
+    }
+
+    /** Writes to an upgraded connection. */
+    void write(byte[] frame) throws IOException {
+        output.write(frame);
+    }
+
+    private ClassicHttpResponse exchange(BasicClassicHttpRequest request) throws IOException {
         try {
             http.sendRequestHeader(request);
-            http.sendRequestEntity(request);
+            if (request.getEntity() != null) {
+                http.sendRequestEntity(request);
+            }
             http.flush();
             ClassicHttpResponse response = http.receiveResponseHeader();
             if (response == null) {
                 throw new EOFException("the connection was closed");
+            }
+            if (response.getCode() == 101) { // a proxy may have added them
+                response.removeHeaders("Content-Length");
+                response.removeHeaders("Transfer-Encoding");
             }
             http.receiveResponseEntity(response);
             return response;
@@ -94,8 +125,27 @@ final class Connection {
         return body;
     }
 
+    static Framed message(InputStream content) throws IOException {
+        ByteBuffer prefix = ByteBuffer.wrap(read(content, PREFIX_BYTES));
+        int flags = prefix.get();
+        int length = prefix.getInt();
+        if (length < 0 || length > MAX_MESSAGE_BYTES) {
+            throw new IOException("a message is too large");
+        }
+        return new Framed(flags, read(content, length));
+    }
+
+    private static byte[] read(InputStream content, int length) throws IOException {
+        byte[] bytes = new byte[length];
+        if (content.readNBytes(bytes, 0, length) < length) {
+            throw new EOFException("the stream was cut");
+        }
+        return bytes;
+    }
+
     /** Reports whether an idle connection is still open, so that a request on it is not in doubt for nothing. */
     boolean isUsable() {
+        SocketChannel channel = socket.getChannel();
         try {
             channel.configureBlocking(false);
             int read = channel.read(probe);
@@ -106,10 +156,10 @@ final class Connection {
         }
     }
 
-    /** Closes the channel, because closing the TLS socket or the response could block. */
+    /** Closes the plain socket, because closing the TLS socket or the response could block. */
     void close() {
         try {
-            channel.close();
+            socket.close();
         } catch (IOException e) {
             // The descriptor is released in any case.
         }

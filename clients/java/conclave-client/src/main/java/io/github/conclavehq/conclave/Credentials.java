@@ -116,8 +116,7 @@ final class Credentials {
     private Token logIn(Endpoint node) {
         Token fresh = new Token("", Time.FOREVER);
         try {
-            Wire.LoginResponse response = node.call(request(), "", rpc.stopped, LOGIN_TIMEOUT_MS, () -> {})
-                    .message();
+            Wire.LoginResponse response = node.logIn(request(), rpc.stopped, LOGIN_TIMEOUT_MS);
             Duration ttl = response.ttl != null || response.expires == null
                     ? response.ttl
                     : Duration.between(Instant.now(), response.expires);

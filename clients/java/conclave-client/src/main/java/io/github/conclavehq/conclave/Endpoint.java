@@ -6,10 +6,8 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.net.UnknownHostException;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
@@ -21,16 +19,21 @@ import org.apache.hc.core5.http.Header;
 import org.apache.hc.core5.http.message.BasicClassicHttpRequest;
 import org.jspecify.annotations.Nullable;
 
-/** One node of the cluster, with its idle connections. */
+/** One node of the cluster, with its connections. */
 final class Endpoint {
-    private static final int MAX_IDLE = 64;
-    private static final double MAX_IDLE_MS = 30_000;
+    /** How many waits and streams have a connection if there is no pipeline, and for how long if others need one. */
+    private static final int MAX_PLAIN_WAITS = 128;
+
+    private static final double TURN_MS = 1000;
     /** How long a new connection waits for a name lookup if it has earlier addresses. */
     private static final double LOOKUP_WAIT_MS = 50;
     /** How long a connection to one address may take if the name has another. */
     private static final int ADDRESS_TIMEOUT_MS = 1000;
 
     final String url;
+    final Lane calls;
+    final Lane renewals;
+    final Gate waits;
     /** When a call has left it for the next node. */
     volatile double failedAt = -Time.FOREVER;
     /** When a request for a presence stream has timed out, unless a later one had a response. */
@@ -41,8 +44,6 @@ final class Endpoint {
     private final int port;
     private final @Nullable Supplier<SSLContext> tls;
     private final Threads threads;
-    private final Deque<Connection> idle = new ArrayDeque<>();
-    private boolean closed;
     private @Nullable CompletableFuture<Void> lookup;
     private volatile List<InetAddress> addresses = List.of();
 
@@ -57,50 +58,94 @@ final class Endpoint {
         this.port = address.getPort();
         this.tls = uri.getScheme().equals("https") ? tls : null;
         this.threads = threads;
+        calls = new Lane(this, threads);
+        renewals = new Lane(this, threads);
+        waits = new Gate(threads, MAX_PLAIN_WAITS, TURN_MS);
     }
 
-    /** Makes one attempt of a unary call. It runs {@code sending} when it has a connection. */
+    /** Makes one attempt of a unary call. It runs {@code sending} just before the request is sent. */
     <O> Reply<O> call(Request<O> request, String token, Signal signal, double timeoutMs, Runnable sending)
             throws Failure {
-        byte[] body = Json.encode(request);
-        double deadline = Time.ms() + timeoutMs;
-        Connection connection = null;
-        boolean reusable = false;
-        try (Signal attempt = new Signal(signal)) {
-            attempt.abortAfter(threads, timeoutMs, Errors::timedOut);
+        Exchange exchange = new Exchange(request, Json.encode(request), Time.ms() + timeoutMs, sending);
+        if (signal.aborted() || Thread.currentThread().isInterrupted()) {
+            throw Failure.ofNetwork(url, new IOException("the call was canceled"), false, signal);
+        }
+        Pipeline pipeline = lane(request).send(token, exchange);
+        if (pipeline != null) {
             try {
-                connection = reuse(attempt);
-                BasicClassicHttpRequest head = head(request, "application/json", token);
-                if (timeoutMs < Integer.MAX_VALUE) {
-                    head.addHeader("Connect-Timeout-Ms", (long) Math.max(1, deadline - Time.ms()));
+                Frames.Reply reply = pipeline.receive(exchange, signal, exchange.deadline);
+                if (reply.error != null) {
+                    throw Failure.ofResponse(url, 200, reply.error);
                 }
-                sending.run();
-                ClassicHttpResponse response = connection.post(head, body);
-                byte[] received = Connection.body(response);
-                reusable =
-                        attempt.remove(connection.closer) && !"close".equalsIgnoreCase(header(response, "Connection"));
-                if (response.getCode() != 200) {
-                    throw Failure.ofResponse(url, response.getCode(), received);
-                }
-                return new Reply<>(Json.decode(request, received), header(response, "Conclave-Leader"));
+                return new Reply<>(Json.decode(request, reply.response), reply.leader);
             } catch (IOException e) {
-                if (attempt.aborted() && !signal.aborted()) {
-                    disconnect(); // the others may be silent too
-                }
-                throw Failure.ofNetwork(url, e, connection != null, attempt);
-            } finally {
-                if (connection != null && !(reusable && keep(connection))) {
-                    connection.close();
+                throw Failure.ofNetwork(url, e, true, signal);
+            } catch (Failure failure) {
+                if (!failure.unsupported) {
+                    throw failure;
                 }
             }
         }
+        return post(request, exchange.body, token, signal, exchange.deadline, sending);
     }
 
-    BasicClassicHttpRequest head(Request<?> request, String contentType, String token) {
-        BasicClassicHttpRequest head = new BasicClassicHttpRequest(
-                "POST", null, null, "/conclave.v1." + request.method().path());
+    /** Sends a login. It needs no pipeline, which would have to be replaced by one with the token. */
+    Wire.LoginResponse logIn(Wire.LoginRequest request, Signal signal, double timeoutMs) throws Failure {
+        request.traffic = Traffic.RENEWAL;
+        return post(request, Json.encode(request), "", signal, Time.ms() + timeoutMs, () -> {})
+                .message();
+    }
+
+    private Lane lane(Request<?> request) {
+        return request.traffic == Traffic.RENEWAL ? renewals : calls;
+    }
+
+    /** Makes an attempt over plain HTTP. */
+    private <O> Reply<O> post(
+            Request<O> request, byte[] body, String token, Signal signal, double deadline, Runnable sending)
+            throws Failure {
+        Lane lane = lane(request);
+        Connection connection = null;
+        boolean reusable = false;
+        boolean queued = false;
+        Signal attempt = new Signal(signal);
+        try (attempt) {
+            attempt.abortAfter(threads, deadline - Time.ms(), Errors::timedOut);
+            queued = (request.traffic == Traffic.WAIT ? waits : lane.gate).enter(request, attempt);
+            connection = reuse(lane, attempt);
+            BasicClassicHttpRequest head = head("POST", request.method().path(), token);
+            head.addHeader("Content-Type", "application/json");
+            if (deadline - Time.ms() < Integer.MAX_VALUE) {
+                head.addHeader("Connect-Timeout-Ms", (long) Math.max(1, deadline - Time.ms()));
+            }
+            sending.run();
+            ClassicHttpResponse response = connection.post(head, body);
+            byte[] received = Connection.body(response);
+            reusable = attempt.remove(connection.closer) && !"close".equalsIgnoreCase(header(response, "Connection"));
+            if (response.getCode() != 200) {
+                throw Failure.ofResponse(url, response.getCode(), received);
+            }
+            return new Reply<>(Json.decode(request, received), header(response, "Conclave-Leader"));
+        } catch (IOException e) {
+            Failure failure = Failure.ofNetwork(url, e, connection != null, attempt);
+            if (attempt.aborted() && !signal.aborted()) {
+                failure.failOver &= !queued; // the node has not had all of the time
+                if (failure.failOver) {
+                    disconnect(); // the others may be silent too
+                }
+            }
+            throw failure;
+        } finally {
+            if (connection != null && !(reusable && lane.keep(connection))) {
+                connection.close();
+            }
+            attempt.abort(Errors.RELEASED); // leaves the gate
+        }
+    }
+
+    BasicClassicHttpRequest head(String verb, String path, String token) {
+        BasicClassicHttpRequest head = new BasicClassicHttpRequest(verb, null, null, "/conclave.v1." + path);
         head.addHeader("Host", uri.getRawAuthority());
-        head.addHeader("Content-Type", contentType);
         if (!token.isEmpty()) {
             head.addHeader("Authorization", "Bearer " + token);
         }
@@ -112,27 +157,25 @@ final class Endpoint {
         return header == null ? null : header.getValue();
     }
 
-    private Connection reuse(Signal signal) throws IOException {
+    private Connection reuse(Lane lane, Signal signal) throws IOException {
         if (signal.aborted() || Thread.currentThread().isInterrupted()) {
             throw new IOException("the call was canceled");
         }
-        for (Connection found = poll(); found != null; found = poll()) {
-            if (Time.ms() - found.idleSince < MAX_IDLE_MS && found.isUsable()) {
-                signal.listen(found.closer);
-                return found;
-            }
-            found.close();
+        Connection found = lane.reuse();
+        if (found == null) {
+            return connect(signal, false);
         }
-        return connect(signal);
+        signal.listen(found.closer);
+        return found;
     }
 
     /** Opens a connection that closes when the signal aborts. */
-    Connection connect(Signal signal) throws IOException {
+    Connection connect(Signal signal, boolean shared) throws IOException {
         List<InetAddress> candidates = resolve(signal);
         SSLContext context = tls == null ? null : tls.get();
         for (int i = 0; ; i++) {
             boolean last = i == candidates.size() - 1;
-            Connection connection = new Connection();
+            Connection connection = new Connection(shared);
             signal.listen(connection.closer);
             try {
                 connection.connect(
@@ -179,23 +222,14 @@ final class Endpoint {
         }
     }
 
-    private synchronized @Nullable Connection poll() {
-        return idle.pollLast();
+    /** Makes later requests use new connections. */
+    void disconnect() {
+        renewals.disconnect();
+        calls.disconnect();
     }
 
-    private synchronized boolean keep(Connection connection) {
-        connection.idleSince = Time.ms();
-        return !closed && idle.size() < MAX_IDLE && idle.add(connection);
-    }
-
-    /** Closes the idle connections. */
-    synchronized void disconnect() {
-        idle.forEach(Connection::close);
-        idle.clear();
-    }
-
-    synchronized void close() {
-        closed = true;
-        disconnect();
+    void close() {
+        renewals.close();
+        calls.close();
     }
 }

@@ -3,6 +3,7 @@ package io.github.conclavehq.conclave;
 import com.fasterxml.jackson.core.JsonParser;
 import java.io.IOException;
 import java.time.DateTimeException;
+import java.util.Map;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLHandshakeException;
 import org.jspecify.annotations.Nullable;
@@ -16,6 +17,8 @@ final class Failure extends Exception {
     boolean failOver;
     /** The endpoint or the TLS settings are wrong, so only another node can succeed. */
     boolean misconfigured;
+    /** The request needs plain HTTP, and had no effect. */
+    boolean unsupported;
 
     Failure(ConclaveException error) {
         super(error.getMessage(), null, false, false);
@@ -32,7 +35,21 @@ final class Failure extends Exception {
         return new Failure(Errors.of(Reason.UNAVAILABLE, message));
     }
 
-    /** Returns the failure of a request that was not sent, because its login has failed in this way. */
+    /** Returns the failure of an attempt that was ended without a fault of the node. */
+    static Failure resumable(String message, boolean sent) {
+        Failure failure = unavailable(message);
+        failure.unknown = sent;
+        failure.failOver = false;
+        return failure;
+    }
+
+    static Failure unsupported() {
+        Failure failure = resumable("the endpoint has no pipelines", false);
+        failure.unsupported = true;
+        return failure;
+    }
+
+    /** Returns the failure of a request that was not sent, because its login or connection has failed in this way. */
     Failure unsent(boolean joinedLate) {
         Failure copy = error.is(Reason.OUTCOME_UNKNOWN)
                 ? unavailable("the login did not complete: " + getMessage())
@@ -60,10 +77,11 @@ final class Failure extends Exception {
         Failure failure = new Failure(Errors.of(Reason.UNAVAILABLE, message, cause));
         failure.unknown = sent && !tls;
         failure.misconfigured = tls;
+        failure.failOver = !Gate.ended(signal);
         return failure;
     }
 
-    /** Classifies a response that is not a success, or the last message of a stream. */
+    /** Classifies a response that is not a success, the last message of a stream, or a pipeline's error. */
     static Failure ofResponse(String url, int status, byte[] body) {
         Details details = new Details();
         try (JsonParser in = Json.FACTORY.createParser(body)) {
@@ -78,7 +96,10 @@ final class Failure extends Exception {
         } else if (status == 421) {
             return unavailable(url + " does not accept the host name; add that to the node's --host-whitelist");
         } else if (details.code.equals("not_found") || details.code.equals("unimplemented")) {
-            return new Failure(Errors.of(Reason.UNIMPLEMENTED, url + " does not support this call; upgrade the node"));
+            Failure failure =
+                    new Failure(Errors.of(Reason.UNIMPLEMENTED, url + " does not support this call; upgrade the node"));
+            failure.unsupported = true;
+            return failure;
         } else if (details.code.equals("resource_exhausted") || status == 413) {
             return new Failure(Errors.of(Reason.TOO_LARGE, text));
         } else if (details.code.equals("failed_precondition") || (status >= 300 && status <= 405) || status == 415) {
@@ -87,7 +108,8 @@ final class Failure extends Exception {
             failure.misconfigured = true;
             return failure;
         }
-        Failure failure = unavailable("no response from " + url + ": " + (status == 200 ? "its stream ended" : text));
+        boolean ended = status == 200 && details.message.isEmpty();
+        Failure failure = unavailable("no response from " + url + ": " + (ended ? "its stream ended" : text));
         failure.unknown = true;
         return failure;
     }
@@ -106,6 +128,14 @@ final class Failure extends Exception {
 
     /** The parts of an error in the Connect protocol. */
     private static final class Details {
+        /** A pipeline has the numbers of the codes. */
+        private static final Map<String, String> CODES = Map.of(
+                "5", "not_found",
+                "8", "resource_exhausted",
+                "9", "failed_precondition",
+                "12", "unimplemented",
+                "14", "unavailable");
+
         String code = "";
         String message = "";
         Wire.@Nullable ErrorInfo info;
@@ -114,14 +144,14 @@ final class Failure extends Exception {
             for (Json.beginObject(in); Json.nextField(in); ) {
                 switch (in.currentName()) {
                     case "error" -> read(in);
-                    case "code" -> code = Json.readString(in);
+                    case "code" -> code = CODES.getOrDefault(Json.readString(in), in.getText());
                     case "message" -> message = Json.readString(in);
                     case "details" -> {
                         for (Json.beginArray(in); Json.nextItem(in); ) {
                             read(in);
                         }
                     }
-                    case "debug" -> {
+                    case "debug", "info" -> {
                         Wire.ErrorInfo found = Wire.ErrorInfo.read(in);
                         info = found.reason == Wire.ErrorReason.UNSPECIFIED ? info : found;
                     }

@@ -1,6 +1,5 @@
 package io.github.conclavehq.conclave;
 
-import java.util.Objects;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -11,11 +10,12 @@ final class Follower<O> implements AutoCloseable {
     private final Signal signal;
     private final double idleMs;
     private final Backoff backoff = new Backoff();
-    private @Nullable ServerStream<O> stream;
+    private @Nullable SharedStream<O> stream;
     private Endpoints.Stay stay;
     private double openedAt;
     private int misconfigured;
     private boolean first;
+    private boolean resumed;
 
     /**
      * The stream is reopened after {@code idleMs} without a message. If that is forever, it relies on other calls to
@@ -42,8 +42,8 @@ final class Follower<O> implements AutoCloseable {
             }
             first = stream == null;
             try {
-                O message = stream == null ? open() : read(stream);
-                Objects.requireNonNull(stream).signal.abortAfter(rpc.threads, Time.FOREVER, Errors::timedOut);
+                O message = stream == null ? open() : stream.next(idleMs);
+                resumed = true;
                 return message;
             } catch (Failure failure) {
                 close();
@@ -64,17 +64,13 @@ final class Follower<O> implements AutoCloseable {
         request.namespace = rpc.namespace(signal, Time.FOREVER);
         stay = rpc.endpoints.current();
         openedAt = Time.ms();
-        ServerStream<O> opened = new ServerStream<>(stay.node(), request, signal, stay.left());
+        request.traffic = Traffic.WAIT;
+        request.resumed = resumed;
+        SharedStream<O> opened = new SharedStream<>(stay.node(), rpc.threads, request, signal, stay.left());
         stream = opened;
-        opened.signal.abortAfter(
-                rpc.threads, idleMs == Time.FOREVER ? idleMs : Rpc.ATTEMPT_TIMEOUT_MS, Errors::timedOut);
-        Credentials.Attempt<O> open = (token, timeoutMs) -> opened.open(token, () -> true);
-        return rpc.credentials.authorize(stay.node(), opened.signal, Time.FOREVER, () -> {}, open);
-    }
-
-    private O read(ServerStream<O> open) throws Failure {
-        open.signal.abortAfter(rpc.threads, idleMs, Errors::timedOut);
-        return open.next();
+        double timeoutMs = idleMs == Time.FOREVER ? idleMs : Rpc.ATTEMPT_TIMEOUT_MS;
+        Credentials.Attempt<O> open = (token, leftMs) -> opened.open(token, timeoutMs);
+        return rpc.credentials.authorize(stay.node(), opened.signal, timeoutMs, () -> {}, open);
     }
 
     private void recover(Failure failure) {

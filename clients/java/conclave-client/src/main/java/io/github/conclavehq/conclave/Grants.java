@@ -62,10 +62,15 @@ final class Grants {
 
     /** Checks grants with linearizable reads. If it returns, each was held after the call began, or has ended here. */
     void confirm(List<Holding> holdings, Signal signal, double timeoutMs) {
+        confirm(holdings, signal, timeoutMs, Traffic.CALL);
+    }
+
+    void confirm(List<Holding> holdings, Signal signal, double timeoutMs, Traffic traffic) {
         for (int start = 0; start < holdings.size(); start += MAX_CHECKED) {
             List<Holding> part = holdings.subList(start, Math.min(start + MAX_CHECKED, holdings.size()));
             Wire.GetLeaseRequest request =
                     new Wire.GetLeaseRequest().leaseId(lease.id).check(toWire(part));
+            request.traffic = traffic;
             Wire.GrantCheck checked = lease.call(request, signal, timeoutMs).checked;
             if (checked == null) {
                 throw Errors.of(Reason.INTERNAL, "the response has no result of the grant check");

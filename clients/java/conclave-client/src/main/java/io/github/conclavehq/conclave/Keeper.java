@@ -103,6 +103,7 @@ final class Keeper {
         Wire.RenewLeaseRequest request =
                 new Wire.RenewLeaseRequest().leaseId(lease.id).check(Grants.toWire(listed));
         request.namespace = lease.namespace;
+        request.traffic = Traffic.RENEWAL;
         Wire.RenewLeaseResponse renewed =
                 rpc.attempt(node, request, current.signal(), lease.deadline.leftMs(), () -> {}, () -> {});
         if (lease.loseIfOtherCluster(renewed.clusterId)) {
@@ -120,7 +121,7 @@ final class Keeper {
             lease.grants.endMissing(renewed.checked);
         }
         List<Holding> unchecked = renewed.checked == null ? grants : grants.subList(listed.size(), grants.size());
-        lease.grants.confirm(unchecked, current.signal(), Time.FOREVER);
+        lease.grants.confirm(unchecked, current.signal(), Time.FOREVER, Traffic.RENEWAL);
         synchronized (this) {
             if (round != current || current.signal().aborted()) {
                 return;

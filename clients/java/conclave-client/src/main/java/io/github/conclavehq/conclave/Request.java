@@ -8,6 +8,9 @@ import org.jspecify.annotations.Nullable;
 abstract class Request<O> extends Message {
     String namespace = "";
     Wire.@Nullable RequestId requestId;
+    Traffic traffic = Traffic.CALL;
+    /** Whether it continues a wait that has had its turn at a {@link Gate}. */
+    volatile boolean resumed;
 
     abstract Method method();
 

@@ -59,7 +59,12 @@ final class Rpc {
     <O> O attempt(
             Endpoint node, Request<O> request, Signal signal, double timeoutMs, Runnable rejected, Runnable sending)
             throws Failure {
-        Credentials.Attempt<Endpoint.Reply<O>> send = (token, ms) -> node.call(request, token, signal, ms, sending);
+        Credentials.Attempt<Endpoint.Reply<O>> send = (token, ms) -> {
+            if (request instanceof Wire.GrantLeaseRequest) {
+                node.renewals.pipeline(token); // so that the first renewal needs no descriptor and no handshake
+            }
+            return node.call(request, token, signal, ms, sending);
+        };
         Endpoint.Reply<O> reply = credentials.authorize(node, signal, timeoutMs, rejected, send);
         endpoints.follow(node, reply.leader());
         return reply.message();

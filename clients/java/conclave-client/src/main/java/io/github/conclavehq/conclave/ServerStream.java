@@ -1,6 +1,5 @@
 package io.github.conclavehq.conclave;
 
-import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
@@ -11,7 +10,6 @@ import org.jspecify.annotations.Nullable;
 
 /** One request for a stream, on a connection of its own. It ends when its signal aborts. */
 final class ServerStream<O> implements AutoCloseable {
-    private static final int PREFIX_BYTES = 5;
     private static final int LAST = 2;
 
     final Endpoint node;
@@ -35,19 +33,20 @@ final class ServerStream<O> implements AutoCloseable {
     /** Connects, and returns the first message. It sends nothing unless the request is still wanted by then. */
     O open(String token, BooleanSupplier wanted) throws Failure {
         byte[] json = Json.encode(request);
-        byte[] body = ByteBuffer.allocate(PREFIX_BYTES + json.length)
+        byte[] body = ByteBuffer.allocate(Connection.PREFIX_BYTES + json.length)
                 .put((byte) 0)
                 .putInt(json.length)
                 .put(json)
                 .array();
-        BasicClassicHttpRequest head = node.head(request, "application/connect+json", token);
+        BasicClassicHttpRequest head = node.head("POST", request.method().path(), token);
+        head.addHeader("Content-Type", "application/connect+json");
         head.addHeader("Connection", "close"); // or a proxy may delay the close of a stream that it has cut
         try {
             if (connection != null) { // the node has rejected an earlier token
                 connection.close();
                 connection = null;
             }
-            Connection opened = node.connect(signal);
+            Connection opened = node.connect(signal, false);
             if (!wanted.getAsBoolean()) {
                 opened.close();
                 throw Failure.unavailable("the attempt was postponed");
@@ -67,28 +66,14 @@ final class ServerStream<O> implements AutoCloseable {
     /** Returns the next message. Any end of the stream is a failure. */
     O next() throws Failure {
         try {
-            ByteBuffer prefix = ByteBuffer.wrap(read(PREFIX_BYTES));
-            boolean last = (prefix.get() & LAST) != 0;
-            int length = prefix.getInt();
-            if (length < 0 || length > Connection.MAX_MESSAGE_BYTES) {
-                throw new IOException("a message is too large");
+            Connection.Framed message = Connection.message(content);
+            if ((message.flags() & LAST) != 0) {
+                throw Failure.ofResponse(node.url, 200, message.body());
             }
-            byte[] message = read(length);
-            if (last) {
-                throw Failure.ofResponse(node.url, 200, message);
-            }
-            return Json.decode(request, message);
+            return Json.decode(request, message.body());
         } catch (IOException e) {
             throw Failure.ofNetwork(node.url, e, true, signal);
         }
-    }
-
-    private byte[] read(int length) throws IOException {
-        byte[] bytes = content.readNBytes(length);
-        if (bytes.length < length) {
-            throw new EOFException("the stream was cut");
-        }
-        return bytes;
     }
 
     @Override
