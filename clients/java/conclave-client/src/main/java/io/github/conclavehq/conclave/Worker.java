@@ -1,6 +1,7 @@
 package io.github.conclavehq.conclave;
 
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -26,6 +27,7 @@ public final class Worker extends Loop {
     private final WorkerBuilder.Settings settings;
     private final Task<Job, ?, ?> handler;
     private final Slots slots;
+    private final Acks acks = new Acks(this::ackAndClaim);
     private final ExecutorService handlers;
     private final AtomicReference<@Nullable Throwable> failure = new AtomicReference<>();
     private @Nullable Lease session;
@@ -177,7 +179,7 @@ public final class Worker extends Loop {
             claim.report(Claim.giveBack(holding.key));
         } else if (error != null) {
             claim.fail(error);
-        } else if (stop.aborted() || !ackAndClaim(slot, claim)) {
+        } else if (stop.aborted() || !acks.ack(slot)) {
             claim.report(claim.ack());
         }
     }
@@ -196,25 +198,27 @@ public final class Worker extends Loop {
         }
     }
 
-    /** Acks a job, and puts the next one into its slot. It returns false if the job still needs its ack. */
-    private boolean ackAndClaim(Slots.Slot slot, Claim done) {
-        Lease lease = done.holding.lease;
+    /** Acks the jobs of slots, and puts the next ones there. If one ack is rejected, none takes effect. */
+    private boolean ackAndClaim(List<Slots.Slot> done) {
+        Lease lease = done.get(0).claim.holding.lease;
         AtomicBoolean acked = new AtomicBoolean();
         Function<Wire.TxnResponse, List<Wire.ClaimedJob>> jobs = response -> {
             acked.set(true);
-            return response.responses.get(1).claimJobs.jobs;
+            return response.responses.get(done.size()).claimJobs.jobs;
         };
-        Wire.TxnRequest request = new Wire.TxnRequest()
-                .success(List.of(new Wire.TxnOp().ackJob(done.ack()), new Wire.TxnOp().claimJobs(request(lease, 1))));
+        List<Wire.TxnOp> ops = new ArrayList<>();
+        done.forEach(slot -> ops.add(new Wire.TxnOp().ackJob(slot.claim.ack())));
+        ops.add(new Wire.TxnOp().claimJobs(request(lease, done.size())));
+        Wire.TxnRequest request = new Wire.TxnRequest().success(ops);
         try {
             Seats.Seat seat = lease.seats.take("an ack", true, rpc.closing);
             Acquisition.Plan<Wire.TxnResponse> plan =
                     new Acquisition.Plan<>(request, null, jobs.andThen(this::keys), Claim::giveBack);
             Acquisition.Result<Wire.TxnResponse> result = new Acquisition<>(lease, seat, plan).run(rpc.closing);
             seat.close();
-            if (!result.holdings().isEmpty()) {
-                slot.claim = new Claim(
-                        result.holdings().get(0), jobs.apply(result.response()).get(0), settings.claimMs(), result);
+            List<Wire.ClaimedJob> next = jobs.apply(result.response());
+            for (int i = 0; i < next.size(); i++) {
+                done.get(i).claim = new Claim(result.holdings().get(i), next.get(i), settings.claimMs(), result);
             }
         } catch (ConclaveException e) { // the ack alone, or the next claim, reports it
             rpc.log.debug(this + " could not claim a job together with an ack: " + e.getMessage());
