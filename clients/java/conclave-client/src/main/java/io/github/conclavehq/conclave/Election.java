@@ -54,7 +54,7 @@ public final class Election {
     public Candidacy startCalling(Task<Term, ?, ?> lead) {
         leases.settings(ttlMs); // rejects a TTL that is too short
         Candidacy candidacy = new Candidacy(leases, this, Objects.requireNonNull(lead));
-        candidacy.launch(false);
+        candidacy.launch();
         return candidacy;
     }
 

@@ -6,12 +6,27 @@ import java.net.Proxy;
 import java.net.URI;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import javax.net.ssl.HttpsURLConnection;
 import org.jspecify.annotations.Nullable;
 
-/** Runs the health check of a registration until that ends. A call that hangs is not repeated. */
-record HealthMonitor(Registration registration, HealthCheck check, long everyMs) implements Runnable {
+/** Runs the health check of a registration until that ends, with a thread for each call. A hung one is not repeated. */
+final class HealthMonitor {
     private static final int FAILURES_UNTIL_DOWN = 2;
+
+    private final Registration registration;
+    private final HealthCheck check;
+    private final long everyMs;
+    private final Threads threads;
+    private volatile @Nullable Thread caller;
+    private int failures;
+
+    HealthMonitor(Registration registration, HealthCheck check, long everyMs) {
+        this.registration = registration;
+        this.check = check;
+        this.everyMs = everyMs;
+        threads = registration.rpc.threads;
+    }
 
     static HealthCheck http(URI url, @Nullable Certificates tls) {
         Args.require(
@@ -37,30 +52,52 @@ record HealthMonitor(Registration registration, HealthCheck check, long everyMs)
         };
     }
 
-    @Override
-    public void run() {
-        Signal stop = registration.stop;
-        Thread caller = null;
-        for (int failures = 0; !stop.aborted(); stop.pause(everyMs)) {
-            CompletableFuture<String> problem = new CompletableFuture<>();
-            double began = Time.ms();
-            if (caller == null || !caller.isAlive()) {
-                caller = Threads.daemons("conclave-check").newThread(() -> problem.complete(call()));
-                caller.start();
-                stop.await(problem, everyMs);
-            }
-            if (!problem.isDone() || Time.ms() - began >= everyMs) {
-                problem.obtrudeValue(": it has not returned within " + everyMs + " ms");
-                failures = FAILURES_UNTIL_DOWN;
-                caller.interrupt();
-            } else {
-                failures = problem.join().isEmpty() ? 0 : Math.min(failures + 1, FAILURES_UNTIL_DOWN);
-            }
-            if (!stop.aborted() && (failures == 0 || failures == FAILURES_UNTIL_DOWN)) {
-                registration.reportHealth(
-                        failures == 0 ? Instance.Status.SERVING : Instance.Status.DOWN, problem.join());
-            }
+    void start() {
+        begin();
+        registration.stop.listen(reason -> interrupt());
+    }
+
+    private void interrupt() {
+        Thread last = caller;
+        if (last != null && last.isAlive()) {
+            threads.run(last::interrupt); // it can close a channel of the application, and so block
         }
+    }
+
+    private void begin() {
+        if (registration.stop.aborted()) {
+            return;
+        }
+        CompletableFuture<String> problem = new CompletableFuture<>();
+        double began = Time.ms();
+        Thread last = caller;
+        boolean hung = last != null && last.isAlive();
+        if (!hung) {
+            Thread thread = Threads.daemons("conclave-check").newThread(() -> problem.complete(call()));
+            caller = thread;
+            thread.start();
+        }
+        String late = ": it has not returned within " + everyMs + " ms";
+        Future<?> limit = threads.after(hung ? 0 : everyMs, () -> problem.complete(late));
+        problem.thenAccept(found -> {
+            Threads.cancel(limit);
+            if (hung || Time.ms() - began >= everyMs) {
+                interrupt();
+                conclude(FAILURES_UNTIL_DOWN, late);
+            } else {
+                conclude(found.isEmpty() ? 0 : Math.min(failures + 1, FAILURES_UNTIL_DOWN), found);
+            }
+        });
+    }
+
+    private void conclude(int count, String problem) {
+        failures = count;
+        threads.queue(() -> {
+            if (!registration.stop.aborted() && (count == 0 || count == FAILURES_UNTIL_DOWN)) {
+                registration.reportHealth(count == 0 ? Instance.Status.SERVING : Instance.Status.DOWN, problem);
+            }
+            threads.after(everyMs, this::begin);
+        });
     }
 
     private String call() {

@@ -47,13 +47,18 @@ final class Lease {
 
     private volatile boolean lost;
 
-    /** The TTL and the grace period of a session. A grace period of 0 is none. */
-    record Settings(long ttlMs, long graceMs) {
+    /** The TTL and the grace period of a session. A grace period of 0 is none. Instances share no session with locks,
+     * so that the removal of one costs no lock. */
+    record Settings(long ttlMs, long graceMs, boolean instances) {
         Settings {
             if (graceMs * 2 > ttlMs) {
                 throw new IllegalArgumentException(
                         "releaseOnDisconnect must be at most half the TTL of " + ttlMs + " ms");
             }
+        }
+
+        Settings forInstances() {
+            return new Settings(ttlMs, graceMs, true);
         }
 
         static long ttl(Duration ttl) {

@@ -13,7 +13,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
-/** The sessions of a client. Locks and terms without a session of their own share a few. */
+/** The sessions of a client. Instances share a few, and so do locks and terms without a session of their own. */
 final class Leases {
     /** How long an unused shared session is kept, and how often that is checked. */
     private static final double IDLE_MS = 3000;
@@ -33,7 +33,15 @@ final class Leases {
     private final CompletableFuture<String> host;
 
     /** A seat in a session, and whether that was open before the request. */
-    record Place(Lease lease, Seats.Seat seat, boolean reused) {}
+    record Place(Lease lease, Seats.Seat seat, boolean reused) {
+        /** Reports whether an error means that the session was revoked, or its user deleted, before the request. */
+        boolean hadEnded(ConclaveException error) {
+            if (error.is(Reason.NOT_OWNER)) {
+                lease.seats.retire();
+            }
+            return reused && error.is(Reason.SESSION_LOST, Reason.NOT_OWNER);
+        }
+    }
 
     Leases(Rpc rpc) {
         this.rpc = rpc;
@@ -56,7 +64,7 @@ final class Leases {
 
     /** Returns the settings for a TTL, where 0 is the client's default. */
     Lease.Settings settings(long ttlMs) {
-        return new Lease.Settings(ttlMs == 0 ? rpc.config.ttlMs() : ttlMs, rpc.config.graceMs());
+        return new Lease.Settings(ttlMs == 0 ? rpc.config.ttlMs() : ttlMs, rpc.config.graceMs(), false);
     }
 
     /** Opens a new session. The signal must abort when the client closes. */

@@ -4,10 +4,11 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** Work that the client continues on a thread of its own, also across outages, until it is stopped or fails. */
+/** Work that the client continues in the background, also across outages, until it is stopped or fails. */
 public abstract sealed class Loop implements AutoCloseable permits Candidacy, Worker, Registration {
     final Leases leases;
     final Rpc rpc;
@@ -28,11 +29,18 @@ public abstract sealed class Loop implements AutoCloseable permits Candidacy, Wo
     /** Runs the loop, and returns why it has failed, or null. */
     abstract @Nullable Throwable run();
 
-    final void launch(boolean daemon) {
+    /** Runs the loop on a thread of its own, which keeps the JVM alive. */
+    final void launch() {
         Thread thread = new Thread(this::runToEnd, "conclave " + name);
-        thread.setDaemon(daemon);
+        thread.setDaemon(false);
         leases.loops.add(this);
         thread.start();
+    }
+
+    /** Is for a loop without a thread, whose {@link #run} only cleans up. */
+    final void launchWhenStopped(Executor executor) {
+        leases.loops.add(this);
+        stop.listen(reason -> executor.execute(this::runToEnd));
     }
 
     private void runToEnd() {

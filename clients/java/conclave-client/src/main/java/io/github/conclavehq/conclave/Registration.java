@@ -4,7 +4,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.locks.ReentrantLock;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** An instance that stays registered, also across outages. Closing it removes the instance. */
@@ -13,22 +12,27 @@ public final class Registration extends Loop {
     private static final int MAX_FAILED = 8;
 
     private final Lease.Settings settings;
+    private final Backoff backoff = new Backoff();
+    /** Is held during each step in the background, and at the end. */
+    private final ReentrantLock stepping = new ReentrantLock();
     /** Is held during a request about the instance, so that no update overwrites a later one. */
     private final ReentrantLock turn = new ReentrantLock(true);
     /** The last known state, which is registered again after an outage. */
     private volatile Instance instance;
     /** The sessions that may own the instance, oldest first. */
     private final List<Long> former = new ArrayList<>();
-    /** The session of the last registration. */
-    private volatile @Nullable Lease owner;
-    /** A session that waits for another process to give up the ID. */
-    private @Nullable Lease standby;
+    /** The place of the last registration. */
+    private volatile @Nullable InstancePlace owner;
+    /** A place that waits for another process to give up the ID. */
+    private @Nullable InstancePlace standby;
     /** Whether the server may have missed a change. */
     private boolean unsent;
 
+    private @Nullable Throwable failure;
+
     Registration(Leases leases, Instance first, Lease.Settings settings) {
         super(leases, "instance \"" + first.id() + "\" of service \"" + first.service() + "\"");
-        this.settings = settings;
+        this.settings = settings.forInstances();
         instance = first;
     }
 
@@ -39,8 +43,13 @@ public final class Registration extends Loop {
 
     /** Reports whether this process has the instance in the registry now. */
     public boolean isRegistered() {
-        Lease lease = owner;
-        return !stop.aborted() && lease != null && lease.alive();
+        return !stop.aborted() && session() != null;
+    }
+
+    /** Returns the session that has the instance, unless that has ended. */
+    private @Nullable Lease session() {
+        InstancePlace place = owner;
+        return place != null && place.lease.alive() ? place.lease : null;
     }
 
     /** Changes the status. If that fails, it is repeated in the background. */
@@ -50,8 +59,8 @@ public final class Registration extends Loop {
             stop.check();
             instance = instance.with(Objects.requireNonNull(status));
             unsent = true;
-            Lease lease = owner;
-            if (lease != null && lease.alive()) {
+            Lease lease = session();
+            if (lease != null) {
                 update(lease);
             }
         } finally {
@@ -99,122 +108,175 @@ public final class Registration extends Loop {
         try {
             register(timeoutMs);
         } catch (ConclaveException e) {
-            closeSessions();
+            leave();
             stop.close();
             throw e;
+        }
+    }
+
+    /** Continues in the background, with a thread only during each step. */
+    void start() {
+        stepAfter(owner == null ? 0 : settings.ttlMs() / 3.0);
+        // Other registrations may occupy the few threads for a long time, unless the client closes.
+        launchWhenStopped(end -> {
+            if (rpc.closing.aborted()) {
+                rpc.threads.queue(end);
+            } else {
+                rpc.threads.run(end);
+            }
+        });
+    }
+
+    /** Schedules the next step, which the end of the session brings forward. */
+    private void stepAfter(double ms) {
+        InstancePlace place = owner;
+        Signal due = place == null || place.left() ? new Signal(stop) : new Signal(stop, place.lease.lifetime);
+        due.abortAfter(rpc.threads, ms, () -> Errors.RELEASED);
+        due.listen(reason -> {
+            due.close();
+            rpc.threads.queue(this::step);
+        });
+    }
+
+    private void step() {
+        stepping.lock();
+        try {
+            if (!stop.aborted()) {
+                Lease lease = session();
+                stepAfter(lease != null ? monitor(lease) : restore());
+            }
+        } catch (RuntimeException | Error e) {
+            failure = e;
+            stop();
+        } finally {
+            stepping.unlock();
         }
     }
 
     @Override
     @Nullable
     Throwable run() {
+        stepping.lock();
         try {
-            while (!stop.aborted()) {
-                Lease lease = owner;
-                if (lease != null) {
-                    monitor(lease);
-                    lease.close();
-                }
-                restore();
-            }
-            return null;
+            leave();
+            return failure;
         } finally {
-            closeSessions();
+            stepping.unlock();
         }
     }
 
-    private void closeSessions() {
-        Stream.of(owner, standby).filter(Objects::nonNull).forEach(lease -> Threads.join(lease.close(), Time.FOREVER));
-    }
-
-    /** Returns when the session or the registration ends. It throws if another client removes the instance. */
-    private void monitor(Lease lease) {
-        try (Signal over = new Signal(stop, lease.lifetime)) {
-            for (over.pause(settings.ttlMs() / 3.0); !over.aborted(); over.pause(settings.ttlMs() / 3.0)) {
-                try {
-                    update(lease);
-                } catch (ConclaveException e) {
-                    if (e.is(Reason.INSTANCE_NOT_FOUND, Reason.INSTANCE_EXISTS) && hasLease(lease, over)) {
-                        throw Errors.of(Reason.LOST, "another client has deregistered " + this);
-                    }
-                    rpc.log.retry(!over.aborted(), "checking " + this + " failed, retrying: " + e.getMessage());
-                }
+    private void leave() {
+        for (InstancePlace place : new InstancePlace[] {owner, standby}) {
+            if (place != null) {
+                place.leave();
             }
         }
+    }
+
+    /** Checks the instance, and returns the pause until the next step. It throws if another client has removed it. */
+    private double monitor(Lease lease) {
+        try {
+            update(lease);
+        } catch (ConclaveException e) {
+            if (e.is(Reason.INSTANCE_NOT_FOUND, Reason.INSTANCE_EXISTS) && hasLease(lease)) {
+                throw Errors.of(Reason.LOST, "another client has deregistered " + this);
+            }
+            rpc.log.retry(isRegistered(), "checking " + this + " failed, retrying: " + e.getMessage());
+        }
+        return settings.ttlMs() / 3.0;
     }
 
     /** Reports whether the server is known to have the lease. An instance also disappears when that expires. */
-    private boolean hasLease(Lease lease, Signal signal) {
+    private boolean hasLease(Lease lease) {
         try {
-            lease.call(new Wire.GetLeaseRequest().leaseId(lease.id), signal, rpc.config.timeoutMs());
+            lease.call(new Wire.GetLeaseRequest().leaseId(lease.id), stop, rpc.config.timeoutMs());
             return true;
         } catch (ConclaveException e) {
             return false; // the caller logs its own error, and checks again
         }
     }
 
-    private void restore() {
-        for (Backoff backoff = new Backoff();
-                !stop.aborted();
-                stop.pause(standby != null ? settings.ttlMs() / 3.0 : backoff.next(0))) {
-            try {
-                register(rpc.config.timeoutMs());
-                return;
-            } catch (ConclaveException e) {
-                if (!stop.aborted() && !Errors.isTransient(e) && !e.is(Reason.INSTANCE_EXISTS)) {
-                    throw e;
-                }
-                boolean expected = stop.aborted() || (standby != null && owner == null);
-                rpc.log.retry(!expected, "registering " + this + " failed, retrying: " + e.getMessage());
+    /** Makes an attempt to register the instance, and returns the pause until the next step. */
+    private double restore() {
+        InstancePlace lost = owner;
+        if (lost != null) {
+            lost.leave();
+        }
+        try {
+            register(rpc.config.timeoutMs());
+            backoff.reset();
+            return settings.ttlMs() / 3.0;
+        } catch (ConclaveException e) {
+            if (!stop.aborted() && !Errors.isTransient(e) && !e.is(Reason.INSTANCE_EXISTS)) {
+                throw e;
             }
+            boolean expected = stop.aborted() || (standby != null && owner == null);
+            rpc.log.retry(!expected, "registering " + this + " failed, retrying: " + e.getMessage());
+            return standby != null ? settings.ttlMs() / 3.0 : backoff.next(0);
         }
     }
 
     private void register(double timeoutMs) {
-        if (standby != null && !standby.alive()) {
-            standby.close();
+        if (standby != null && !standby.lease.alive()) {
+            standby.leave();
             standby = null;
         }
-        Lease lease = standby != null ? standby : leases.open(settings, stop, timeoutMs);
+        if (standby != null) {
+            register(standby, timeoutMs);
+            return;
+        }
+        double deadline = Time.ms() + timeoutMs;
+        while (true) {
+            Leases.Place place = leases.share(settings, toString(), false, stop, deadline - Time.ms());
+            try {
+                register(new InstancePlace(place, instance), deadline - Time.ms());
+                return;
+            } catch (ConclaveException e) {
+                if (!place.hadEnded(e) || stop.aborted()) {
+                    throw e;
+                }
+            }
+        }
+    }
+
+    private void register(InstancePlace place, double timeoutMs) {
         standby = null;
         turn.lock();
         try {
-            Wire.Instance wanted = instance.toWire().leaseId(lease.id).card(lease.card);
+            Wire.Instance wanted = instance.toWire().leaseId(place.lease.id).card(place.lease.card);
             // In a registration, the weight 0 means 1, so such an instance must not serve before the update.
-            takeOver(lease, timeoutMs, wanted.weight == 0 ? wanted.status(Wire.InstanceStatus.STARTING) : wanted);
             unsent = wanted.weight == 0;
+            // This takes the instance even from a lost session, which is left to expire.
+            Wire.RegisterInstanceRequest request = new Wire.RegisterInstanceRequest()
+                    .instance(unsent ? wanted.status(Wire.InstanceStatus.STARTING) : wanted)
+                    .formerLeaseIds(List.copyOf(former));
+            place.register(request, stop, timeoutMs);
             if (unsent) {
-                update(lease);
+                update(place.lease);
             }
-            owner = lease;
+            owner = place;
             former.clear();
-            former.add(lease.id);
+            former.add(place.lease.id);
         } catch (ConclaveException e) {
-            abandon(lease, e);
+            abandon(place, e);
             throw e;
         } finally {
             turn.unlock();
         }
     }
 
-    private void abandon(Lease lease, ConclaveException why) {
+    private void abandon(InstancePlace place, ConclaveException why) {
         if (why.is(Reason.INSTANCE_EXISTS)) {
             former.clear();
-            standby = lease;
+            standby = place;
             return;
         }
-        former.add(lease.id);
+        if (place.mayOwn()) {
+            former.add(place.lease.id);
+        }
         if (former.size() > 1 + MAX_FAILED) {
             former.remove(1); // the first one is the last known owner
         }
-        Threads.join(lease.close(), Time.FOREVER);
-    }
-
-    /** Registers the instance, even if a lost session still owns it. That session is left to expire. */
-    private void takeOver(Lease lease, double timeoutMs, Wire.Instance wanted) {
-        lease.call(
-                new Wire.RegisterInstanceRequest().instance(wanted).formerLeaseIds(List.copyOf(former)),
-                stop,
-                timeoutMs);
+        place.leave();
     }
 }

@@ -94,9 +94,9 @@ public final class RegistrationBuilder {
         if (!background) {
             registration.registerFirst(caller.timeoutMs());
         }
-        registration.launch(true);
+        registration.start();
         if (check != null) {
-            leases.rpc.threads.run(new HealthMonitor(registration, check, everyMs));
+            new HealthMonitor(registration, check, everyMs).start();
         }
         return registration;
     }

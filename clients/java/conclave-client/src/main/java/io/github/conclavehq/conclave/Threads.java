@@ -6,6 +6,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.ForkJoinTask;
 import java.util.concurrent.Future;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Phaser;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
@@ -23,14 +24,18 @@ import org.jspecify.annotations.Nullable;
  */
 final class Threads {
     static final long IDLE_SECONDS = 3;
+    private static final int FEW = 8;
 
     private final ScheduledThreadPoolExecutor timer = new ScheduledThreadPoolExecutor(1, daemons("conclave-timer"));
     private final Executor pool = pool(daemons("conclave-io"));
+    private final ThreadPoolExecutor few = new ThreadPoolExecutor(
+            FEW, FEW, IDLE_SECONDS, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), daemons("conclave-registry"));
 
     Threads() {
         timer.setRemoveOnCancelPolicy(true);
         timer.setKeepAliveTime(IDLE_SECONDS, TimeUnit.SECONDS);
         timer.allowCoreThreadTimeOut(true);
+        few.allowCoreThreadTimeOut(true);
     }
 
     static ThreadFactory daemons(String name) {
@@ -50,6 +55,11 @@ final class Threads {
     /** Starts a task that may block. */
     void run(Runnable task) {
         pool.execute(task);
+    }
+
+    /** Runs a step of a registration on one of a few threads. No grant depends on it, so it can wait for others. */
+    void queue(Runnable step) {
+        few.execute(step);
     }
 
     <T> CompletableFuture<T> supply(Supplier<T> task) {
@@ -93,7 +103,7 @@ final class Threads {
     /** Like {@link #await}, but an interrupt does not end the wait. */
     static boolean join(CompletableFuture<?> future, double ms) {
         double deadline = Time.ms() + ms;
-        return uninterruptibly(() -> await(future, deadline - Time.ms()));
+        return future.isDone() || uninterruptibly(() -> await(future, deadline - Time.ms()));
     }
 
     /**

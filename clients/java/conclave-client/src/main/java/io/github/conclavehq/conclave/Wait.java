@@ -73,12 +73,7 @@ final class Wait implements AutoCloseable {
                 startTimer();
                 return acquire(place.lease(), place.seat(), plan);
             } catch (ConclaveException e) {
-                // The session may have been revoked, or its user deleted, before the request.
-                if (e.is(Reason.NOT_OWNER)) {
-                    place.lease().seats.retire();
-                }
-                boolean ended = e.is(Reason.SESSION_LOST, Reason.NOT_OWNER) && !signal.aborted();
-                if (!ended || !place.reused() || Time.ms() - began > Rpc.ATTEMPT_TIMEOUT_MS) {
+                if (!place.hadEnded(e) || signal.aborted() || Time.ms() - began > Rpc.ATTEMPT_TIMEOUT_MS) {
                     throw e;
                 }
                 leases.rpc.log.debug(place.lease() + " has ended; using another");

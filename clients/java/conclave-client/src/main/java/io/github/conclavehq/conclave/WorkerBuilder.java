@@ -76,7 +76,7 @@ public final class WorkerBuilder {
         Lease.Settings session = leases.settings(ttlMs != 0 ? ttlMs : Math.max(claimMs, 10_000));
         Settings settings = new Settings(queue, concurrency, claimMs, graceMs, session, threads);
         Worker worker = new Worker(leases, settings, Objects.requireNonNull(handler));
-        worker.launch(false);
+        worker.launch();
         return worker;
     }
 }

@@ -1,0 +1,102 @@
+package io.github.conclavehq.conclave;
+
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The place of an instance in a shared session. That session outlasts the registration, so the place stays taken until
+ * the instance is known to be gone. One thread at a time uses it.
+ */
+final class InstancePlace {
+    /** How long the caller waits for a removal, which then continues in the background. */
+    private static final double REMOVE_WAIT_MS = 3000;
+
+    final Lease lease;
+    private final Seats.Seat seat;
+    private final Instance instance;
+    /** A registration whose outcome is unknown. */
+    private @Nullable Call<?> pending;
+
+    private boolean registered;
+    private boolean left;
+
+    InstancePlace(Leases.Place place, Instance instance) {
+        lease = place.lease();
+        seat = place.seat();
+        this.instance = instance;
+    }
+
+    boolean mayOwn() {
+        return registered || pending != null;
+    }
+
+    boolean left() {
+        return left;
+    }
+
+    void register(Wire.RegisterInstanceRequest request, Signal signal, double timeoutMs) {
+        Call<?> call = new Call<>(lease.rpc, request).timeout(timeoutMs);
+        try (Signal scope = new Signal(signal, lease.lifetime)) {
+            call.until(scope).send();
+            registered = true;
+        } catch (ConclaveException e) {
+            pending = e.is(Reason.OUTCOME_UNKNOWN) ? call : null;
+            lease.loseIfGone(e);
+            throw lease.alive() ? e : lease.lifetime.reason().copy();
+        } finally {
+            if (pending == null) {
+                call.close();
+            }
+        }
+    }
+
+    /** Removes the instance, unless it ends with its session, and frees the place. Further calls do nothing. */
+    void leave() {
+        if (left) {
+            return;
+        }
+        left = true;
+        if (mayOwn() && lease.alive() && !lease.rpc.closing.aborted()) {
+            lease.rpc.threads.run(this::remove);
+            Threads.join(seat.freed, REMOVE_WAIT_MS);
+        } else {
+            free();
+        }
+    }
+
+    private void remove() {
+        try {
+            if (pending != null) {
+                settle(pending);
+            }
+            Wire.DeregisterInstanceRequest request = new Wire.DeregisterInstanceRequest()
+                    .service(instance.service())
+                    .id(instance.id())
+                    .leaseId(lease.id);
+            lease.call(request, Time.FOREVER);
+        } catch (ConclaveException e) {
+            if (!e.is(Reason.INSTANCE_NOT_FOUND, Reason.INSTANCE_EXISTS)) {
+                lease.giveUp(seat.name + " could not be removed", e);
+            }
+        } finally {
+            free();
+        }
+    }
+
+    /** Resends a registration until it has a result, because it could otherwise arrive after the removal. */
+    private void settle(Call<?> registration) {
+        try {
+            registration.until(lease.validity).timeout(Time.FOREVER).send();
+        } catch (ConclaveException e) {
+            if (Errors.isOutage(e) || e.is(Reason.INTERNAL, Reason.UNIMPLEMENTED)) {
+                throw e; // these are the results of an attempt, and not of the request
+            }
+        }
+    }
+
+    private void free() {
+        if (pending != null) {
+            pending.close();
+        }
+        seat.close();
+    }
+}
