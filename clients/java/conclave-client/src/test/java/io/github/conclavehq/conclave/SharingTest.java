@@ -1,0 +1,205 @@
+package io.github.conclavehq.conclave;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.IntFunction;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+/** Many things at once share a client's connections, sessions and threads. */
+class SharingTest extends ClientTestBase {
+    private final Set<Thread> earlier = Thread.getAllStackTraces().keySet();
+    private final Relay relay = new Relay();
+    private final Conclave relayed =
+            TestNode.builder(namespace).endpoints(relay.url()).build();
+
+    SharingTest() throws IOException {}
+
+    @AfterEach
+    void closeRelay() throws IOException {
+        relay.holds = sent -> false;
+        relayed.close();
+        relay.close();
+    }
+
+    private static <T> List<T> times(int count, IntFunction<T> make) {
+        return IntStream.range(0, count).mapToObj(make).toList();
+    }
+
+    private void assertFewThreadsAndConnections() {
+        long threads = Thread.getAllStackTraces().keySet().stream()
+                .filter(thread -> thread.getName().startsWith("conclave") && !earlier.contains(thread))
+                .count();
+        assertTrue(threads <= 30, threads + " threads");
+        assertTrue(relay.connections() <= 3, relay.connections() + " connections");
+    }
+
+    private long waiters(String lock) {
+        String text = describe(lock).replaceFirst("(?s).*\"waiting\":\"(\\d+)\".*|.*", "0$1");
+        return Long.parseLong(text);
+    }
+
+    @Test
+    void waitsAndWatchesShareAConnectionAndSurviveItsEnd() throws Exception {
+        Hold hold = rival.mutex("m").acquire();
+        List<Watch<WatchEvent>> watches = times(1000, i -> relayed.watch(Span.key("k")));
+        List<Future<Hold>> waits =
+                times(1000, i -> pool.submit(() -> relayed.mutex("m").shared().acquire()));
+        awaitWaiters("m", 1000);
+        assertFewThreadsAndConnections();
+        relay.cut();
+        long revision = rival.put("k", "v");
+        hold.close();
+        for (Future<Hold> wait : waits) {
+            assertTrue(wait.get().isHeld());
+        }
+        watches.forEach(watch -> assertEquals(revision, watch.iterator().next().revision()));
+    }
+
+    @Test
+    void anInterruptEndsOnlyItsOwnCall() throws Exception {
+        Hold hold = rival.mutex("m").acquire();
+        List<Future<Hold>> waits =
+                times(2, i -> pool.submit(() -> relayed.mutex("m").shared().acquire()));
+        awaitWaiters("m", 2);
+        AtomicInteger upgrades = new AtomicInteger();
+        relay.holds = sent -> sent.startsWith("GET ") && upgrades.incrementAndGet() < 0;
+        waits.get(0).cancel(true);
+        awaitWaiters("m", 1);
+        hold.close();
+        assertTrue(waits.get(1).get().isHeld());
+        assertEquals(0, upgrades.get());
+    }
+
+    @Test
+    void aWatchThatIsNotReadDelaysNothingAndMissesNothing() {
+        Iterator<WatchEvent> slow = relayed.watch(Span.key("k")).iterator();
+        Iterator<WatchEvent> fast = relayed.watch(Span.key("k")).iterator();
+        String value = "x".repeat(50_000);
+        List<Long> revisions = times(60, i -> {
+            long revision = relayed.put("k", value);
+            assertEquals(revision, fast.next().revision());
+            return revision;
+        });
+        long began = System.nanoTime();
+        assertEquals(revisions, times(60, i -> slow.next().revision()));
+        assertTrue(System.nanoTime() - began < 10e9, "the watch stalled until it was reopened");
+    }
+
+    @Test
+    void aFullSocketBlocksNoCallerAndNoRenewal() throws Exception {
+        Hold hold = relayed.mutex("m").ttl(Duration.ofSeconds(3)).acquire();
+        relay.holds = sent -> sent.contains("KVService/Put");
+        Conclave impatient = relayed.withTimeout(Duration.ofSeconds(4));
+        String value = "x".repeat(200_000);
+        for (Future<ConclaveException> put : times(
+                100, i -> pool.submit(() -> assertThrows(ConclaveException.class, () -> impatient.put("k", value))))) {
+            assertTrue(Errors.isOutage(put.get()));
+        }
+        assertTrue(hold.isHeld());
+    }
+
+    @Test
+    void withoutUpgradesWaitsTakeTurnsOnFewConnections() throws Exception {
+        relay.plain = true;
+        Hold hold = rival.mutex("m").acquire();
+        Iterator<WatchEvent> watch = relayed.watch(Span.key("k")).iterator();
+        List<Future<Hold>> waits =
+                times(400, i -> pool.submit(() -> relayed.mutex("m").shared().acquire()));
+        TestNode.until("all waits to reach the node", () -> waiters("m") == 400);
+        TestNode.until("few connections", () -> relay.connections() <= 140);
+        relayed.mutex("free").run(free -> relayed.put("k", "v", free.guard()));
+        assertEquals("k", watch.next().key());
+        hold.close();
+        for (Future<Hold> wait : waits) {
+            assertTrue(wait.get().isHeld());
+        }
+    }
+
+    @Test
+    void twoThousandHoldsAreLostOneByOne() {
+        List<Hold> holds = times(2000, i -> relayed.mutex("m" + i).acquire());
+        assertFewThreadsAndConnections();
+        breakLock("m7");
+        TestNode.until("the loss", () -> !holds.get(7).isHeld());
+        assertEquals(1999, holds.stream().filter(Hold::isHeld).count());
+    }
+
+    private RegistrationBuilder instance(String id) {
+        return relayed.registry().instance("web", "10.0.0.7:80").id(id);
+    }
+
+    private List<String> instances() {
+        return rival.registry().instances("web").stream().map(Instance::id).toList();
+    }
+
+    private List<String> leases() {
+        return List.of(rival.call("LeaseService/ListLeases", "{}").split("\"leaseId\":\"")).stream()
+                .skip(1)
+                .map(text -> text.substring(0, text.indexOf('"')))
+                .toList();
+    }
+
+    @Test
+    void registrationsShareASessionAndReturnAfterItsLoss() {
+        List<Registration> all = times(300, i -> instance("i" + i).register());
+        assertFewThreadsAndConnections();
+        assertEquals(1, leases().size());
+        all.get(0).close();
+        assertEquals(299, instances().size());
+        rival.call("LeaseService/RevokeLease", "{\"leaseId\":\"" + leases().get(0) + "\"}");
+        instance("late").register();
+        TestNode.until("the instances to return", () -> instances().size() == 300);
+        assertFalse(instances().contains("i0"));
+        relayed.close();
+        assertEquals(List.of(), instances());
+    }
+
+    @Test
+    void aRegistrationThatIsClosedInTransitLeavesNoInstance() throws Exception {
+        relay.plain = true; // so that the removal can overtake it
+        instance("other").register();
+        CountDownLatch arrived = new CountDownLatch(1);
+        relay.holds = sent -> {
+            boolean registers = sent.contains("RegisterInstance");
+            if (registers) {
+                arrived.countDown();
+            }
+            return registers;
+        };
+        Registration registration = instance("a").registerInBackground();
+        arrived.await();
+        registration.close();
+        AtomicInteger removals = new AtomicInteger();
+        relay.holds = sent -> sent.contains("DeregisterInstance") && removals.incrementAndGet() < 0;
+        TestNode.until("the removal", () -> removals.get() > 0 && instances().equals(List.of("other")));
+    }
+
+    @Test
+    void handlersThatEndTogetherShareARequest() throws Exception {
+        int jobs = 2000;
+        JobQueue queue = relayed.queue("q");
+        queue.enqueueAll(times(jobs, i -> NewJob.of("job " + i)));
+        AtomicInteger requests = new AtomicInteger();
+        relay.holds = sent -> requests.addAndGet(sent.split("KVService/Txn", -1).length - 1) < 0;
+        AtomicInteger runs = new AtomicInteger();
+        try (Worker worker = queue.worker().concurrency(16).start(job -> runs.incrementAndGet())) {
+            TestNode.until("all jobs", () -> runs.get() >= jobs);
+        }
+        QueueStats stats = queue.stats();
+        assertEquals(List.of(jobs, 0L), List.of(runs.get(), stats.ready() + stats.claimed()));
+        assertTrue(requests.get() < jobs / 2, requests + " requests");
+    }
+}
