@@ -35,7 +35,9 @@ final class Acks {
         Batch batch;
         boolean first;
         synchronized (this) {
-            first = gathering == null || gathering.lease() != lease || gathering.slots().size() == MAX_ACKS;
+            first = gathering == null
+                    || gathering.lease() != lease
+                    || gathering.slots().size() == MAX_ACKS;
             if (first) {
                 gathering = new Batch(lease, new ArrayList<>(), last, new CompletableFuture<>());
                 last = gathering.acked();

@@ -131,7 +131,7 @@ final class Endpoint {
             if (attempt.aborted() && !signal.aborted()) {
                 failure.failOver &= !queued; // the node has not had all of the time
                 if (failure.failOver) {
-                    disconnect(); // the others may be silent too
+                    lane.disconnect(); // the others may be silent too
                 }
             }
             throw failure;

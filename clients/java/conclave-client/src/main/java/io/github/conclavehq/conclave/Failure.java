@@ -19,6 +19,8 @@ final class Failure extends Exception {
     boolean misconfigured;
     /** The request needs plain HTTP, and had no effect. */
     boolean unsupported;
+    /** Nothing is wrong, so its retry deserves no warning. */
+    boolean routine;
 
     Failure(ConclaveException error) {
         super(error.getMessage(), null, false, false);
@@ -40,6 +42,7 @@ final class Failure extends Exception {
         Failure failure = unavailable(message);
         failure.unknown = sent;
         failure.failOver = false;
+        failure.routine = true;
         return failure;
     }
 
@@ -77,7 +80,8 @@ final class Failure extends Exception {
         Failure failure = new Failure(Errors.of(Reason.UNAVAILABLE, message, cause));
         failure.unknown = sent && !tls;
         failure.misconfigured = tls;
-        failure.failOver = !Gate.ended(signal);
+        failure.routine = Gate.ended(signal);
+        failure.failOver = !failure.routine;
         return failure;
     }
 

@@ -111,7 +111,7 @@ final class Pipeline {
         boolean sent = cancel(exchange);
         boolean interrupted = Thread.currentThread().isInterrupted();
         if (!signal.aborted() && !interrupted && isSuspect()) {
-            node.disconnect(); // the others may be silent too
+            lane.disconnect();
         }
         throw Failure.ofNetwork(node.url, new IOException(interrupted ? "interrupted" : "timed out"), sent, signal);
     }

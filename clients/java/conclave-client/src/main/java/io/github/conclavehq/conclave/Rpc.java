@@ -72,7 +72,7 @@ final class Rpc {
 
     /** Logs a retry. Persistent failures are warnings, at a limited rate. */
     void logRetry(Method method, Failure failure, boolean persistent) {
-        boolean warn = persistent && Time.ms() - warnedAt > WARN_INTERVAL_MS;
+        boolean warn = persistent && !failure.routine && Time.ms() - warnedAt > WARN_INTERVAL_MS;
         if (warn) {
             warnedAt = Time.ms();
         }

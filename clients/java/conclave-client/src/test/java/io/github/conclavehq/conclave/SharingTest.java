@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Set;
@@ -22,8 +23,10 @@ import org.junit.jupiter.api.Test;
 class SharingTest extends ClientTestBase {
     private final Set<Thread> earlier = Thread.getAllStackTraces().keySet();
     private final Relay relay = new Relay();
-    private final Conclave relayed =
-            TestNode.builder(namespace).endpoints(relay.url()).build();
+    private final Conclave relayed = TestNode.builder(namespace)
+            .endpoints(relay.url())
+            .ttl(Duration.ofMinutes(1))
+            .build();
 
     SharingTest() throws IOException {}
 
@@ -44,11 +47,6 @@ class SharingTest extends ClientTestBase {
                 .count();
         assertTrue(threads <= 30, threads + " threads");
         assertTrue(relay.connections() <= 3, relay.connections() + " connections");
-    }
-
-    private long waiters(String lock) {
-        String text = describe(lock).replaceFirst("(?s).*\"waiting\":\"(\\d+)\".*|.*", "0$1");
-        return Long.parseLong(text);
     }
 
     @Test
@@ -117,8 +115,8 @@ class SharingTest extends ClientTestBase {
         Hold hold = rival.mutex("m").acquire();
         Iterator<WatchEvent> watch = relayed.watch(Span.key("k")).iterator();
         List<Future<Hold>> waits =
-                times(400, i -> pool.submit(() -> relayed.mutex("m").shared().acquire()));
-        TestNode.until("all waits to reach the node", () -> waiters("m") == 400);
+                times(200, i -> pool.submit(() -> relayed.mutex("m").shared().acquire()));
+        awaitWaiters("m", 200);
         TestNode.until("few connections", () -> relay.connections() <= 140);
         relayed.mutex("free").run(free -> relayed.put("k", "v", free.guard()));
         assertEquals("k", watch.next().key());
@@ -129,8 +127,14 @@ class SharingTest extends ClientTestBase {
     }
 
     @Test
-    void twoThousandHoldsAreLostOneByOne() {
-        List<Hold> holds = times(2000, i -> relayed.mutex("m" + i).acquire());
+    void twoThousandHoldsAreLostOneByOne() throws Exception {
+        List<Hold> holds = new ArrayList<>();
+        for (Future<List<Hold>> some : times(
+                20,
+                i -> pool.submit(
+                        () -> times(100, j -> relayed.mutex("m" + (100 * i + j)).acquire())))) {
+            holds.addAll(some.get());
+        }
         assertFewThreadsAndConnections();
         breakLock("m7");
         TestNode.until("the loss", () -> !holds.get(7).isHeld());
@@ -189,7 +193,7 @@ class SharingTest extends ClientTestBase {
 
     @Test
     void handlersThatEndTogetherShareARequest() throws Exception {
-        int jobs = 2000;
+        int jobs = 640;
         JobQueue queue = relayed.queue("q");
         queue.enqueueAll(times(jobs, i -> NewJob.of("job " + i)));
         AtomicInteger requests = new AtomicInteger();

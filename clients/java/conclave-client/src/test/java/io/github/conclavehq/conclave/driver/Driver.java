@@ -41,6 +41,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ThreadFactory;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -227,7 +228,15 @@ public final class Driver {
 
     private static <T> void forward(Operation op, Watch<T> watch, Consumer<T> emit) {
         op.canceled.thenRun(watch::close);
-        watch.forEach(emit);
+        for (T change : watch) {
+            emit.accept(change);
+            if (op.has("linger_ms")) {
+                op.canceled
+                        .copy()
+                        .completeOnTimeout(null, op.number("linger_ms"), TimeUnit.MILLISECONDS)
+                        .join();
+            }
+        }
     }
 
     private Mutex mutex(Operation op) {
