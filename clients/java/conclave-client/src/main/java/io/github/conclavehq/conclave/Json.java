@@ -11,6 +11,8 @@ import java.math.BigDecimal;
 import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.LocalDate;
+import java.time.ZoneOffset;
 import java.util.HashMap;
 import java.util.Map;
 
@@ -84,8 +86,21 @@ final class Json {
         return Duration.parse("PT" + in.getText());
     }
 
+    /** Nodes send UTC. {@link Instant#parse} would take most of the time for decoding a job. */
     static Instant readInstant(JsonParser in) throws IOException {
-        return Instant.parse(in.getText());
+        String text = in.getText();
+        int end = text.length() - 1;
+        if (end < 19 || end > 29 || text.charAt(end) != 'Z') {
+            return Instant.parse(text);
+        }
+        int nanos = end == 19 ? 0 : number(text, 20, end) * (int) Math.pow(10, 29 - end);
+        return LocalDate.of(number(text, 0, 4), number(text, 5, 7), number(text, 8, 10))
+                .atTime(number(text, 11, 13), number(text, 14, 16), number(text, 17, 19), nanos)
+                .toInstant(ZoneOffset.UTC);
+    }
+
+    private static int number(String text, int start, int end) {
+        return Integer.parseInt(text, start, end, 10);
     }
 
     static Map<String, String> readMap(JsonParser in) throws IOException {

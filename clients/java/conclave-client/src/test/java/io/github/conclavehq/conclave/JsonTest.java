@@ -1,0 +1,22 @@
+package io.github.conclavehq.conclave;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import com.fasterxml.jackson.core.JsonParser;
+import java.io.IOException;
+import java.time.Instant;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class JsonTest {
+    @Test
+    void timesAreReadInEachPrecision() throws IOException {
+        for (String end : List.of("Z", ".5Z", ".012Z", ".000345Z", ".999999999Z", "+02:00")) {
+            String text = "2028-02-29T23:59:07" + end;
+            try (JsonParser in = Json.FACTORY.createParser('"' + text + '"')) {
+                in.nextToken();
+                assertEquals(Instant.parse(text), Json.readInstant(in));
+            }
+        }
+    }
+}
