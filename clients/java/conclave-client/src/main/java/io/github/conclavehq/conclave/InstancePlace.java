@@ -65,20 +65,29 @@ final class InstancePlace {
 
     private void remove() {
         try {
+            deregister();
             if (pending != null) {
                 settle(pending);
+                deregister();
             }
-            Wire.DeregisterInstanceRequest request = new Wire.DeregisterInstanceRequest()
-                    .service(instance.service())
-                    .id(instance.id())
-                    .leaseId(lease.id);
+        } catch (ConclaveException e) {
+            lease.giveUp(seat.name + " could not be removed", e);
+        } finally {
+            free();
+        }
+    }
+
+    private void deregister() {
+        Wire.DeregisterInstanceRequest request = new Wire.DeregisterInstanceRequest()
+                .service(instance.service())
+                .id(instance.id())
+                .leaseId(lease.id);
+        try {
             lease.call(request, Time.FOREVER);
         } catch (ConclaveException e) {
             if (!e.is(Reason.INSTANCE_NOT_FOUND, Reason.INSTANCE_EXISTS)) {
-                lease.giveUp(seat.name + " could not be removed", e);
+                throw e;
             }
-        } finally {
-            free();
         }
     }
 

@@ -252,7 +252,9 @@ final class Pipeline {
             if (response.getCode() == 101) {
                 read(opened, Connection.content(response));
             } else {
-                rejected(Failure.ofResponse(node.url, response.getCode(), Connection.body(response)));
+                // Only an error has a body that is certain to end.
+                byte[] body = response.getCode() >= 400 ? Connection.body(response) : Frames.EMPTY;
+                rejected(Failure.ofResponse(node.url, response.getCode(), body));
             }
         } catch (IOException e) {
             end(e);

@@ -68,17 +68,17 @@ class SharingTest extends ClientTestBase {
 
     @Test
     void anInterruptEndsOnlyItsOwnCall() throws Exception {
+        AtomicInteger upgrades = new AtomicInteger();
+        relay.holds = sent -> sent.startsWith("GET ") && upgrades.incrementAndGet() < 0;
         Hold hold = rival.mutex("m").acquire();
         List<Future<Hold>> waits =
                 times(2, i -> pool.submit(() -> relayed.mutex("m").shared().acquire()));
         awaitWaiters("m", 2);
-        AtomicInteger upgrades = new AtomicInteger();
-        relay.holds = sent -> sent.startsWith("GET ") && upgrades.incrementAndGet() < 0;
         waits.get(0).cancel(true);
         awaitWaiters("m", 1);
         hold.close();
         assertTrue(waits.get(1).get().isHeld());
-        assertEquals(0, upgrades.get());
+        assertTrue(upgrades.get() <= 2, "a connection was replaced"); // one is for renewals
     }
 
     @Test
