@@ -76,6 +76,7 @@ export class Keeper {
     };
     while (lease.alive && !round.aborted) {
       const node = endpoints.current;
+      const began = performance.now();
       const attempt = this.#attempt(node, round).catch((thrown) => {
         if (round.aborted) return;
         const failure = toFailure(thrown, node.url);
@@ -83,13 +84,15 @@ export class Keeper {
         if (failure.failOver) endpoints.failOver(node);
         if (!round.aborted) report(failure.error.message);
       });
-      const ended = await settles(attempt, Math.max(lease.ttlMs / 5, 20), options);
+      const patienceMs = Math.max(lease.ttlMs / 5, 20);
+      const ended = await settles(attempt, patienceMs, options);
       if (round.aborted) return;
       const delay = Math.min(backoff.next(1), lease.ttlMs / 10);
       if (ended) {
         await pause(delay, options);
       } else {
         report(`no response from ${node.url}`);
+        node.lanes.renewals.replace(began + patienceMs / 2); // the attempt may have opened it
         endpoints.failOver(node);
       }
     }

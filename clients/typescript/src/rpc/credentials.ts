@@ -152,10 +152,10 @@ export class Credentials {
       const options = { signal: this.#stopped, timeoutMs: loginTimeoutMs };
       const login = this.#login;
       const request = login && "idTokenFile" in login ? { idToken: readIdToken(login.idTokenFile) } : { ...login };
-      const { message, headers } = await unary(node.connections, AuthService.method.login, request, options);
+      const { message, headers } = await unary(node, AuthService.method.login, request, options);
       this.#token = { headers: { authorization: `Bearer ${message.token}` } };
       if ("idToken" in request && message.ttl) void this.#renew(this.#token, durationMs(message.ttl));
-      else this.#token.refreshAt = message.expires && refreshTime(message.expires.seconds, headers.date);
+      else this.#token.refreshAt = message.expires && refreshTime(message.expires.seconds, headers?.date);
     } catch (thrown) {
       const failure = toFailure(thrown, node.url);
       share(failure.error);

@@ -1,7 +1,9 @@
 import type { Transport } from "@connectrpc/connect";
 import { createTransport } from "@connectrpc/connect/protocol-connect";
 import { Scope } from "../util/abort.js";
-import { Connections, maxMessageBytes, type StreamKind } from "./http.js";
+import { Connections, maxMessageBytes, type StreamKind, type Traffic } from "./http.js";
+import { Lane } from "./lane.js";
+import { Quota } from "./quota.js";
 import type { TlsSource } from "./tls.js";
 
 /** The minimum time between two moves to a leader. */
@@ -19,6 +21,9 @@ export class Endpoint {
   /** @internal For presence streams. */
   readonly presence: Transport;
   readonly connections: Connections;
+  readonly lanes: Record<Traffic, Lane>;
+  /** The limits of plain HTTP. Together they stay below the 1,024 descriptors that a process often has. */
+  readonly quotas = { calls: new Quota(64), renewals: new Quota(64), waits: new Quota(512) };
   failedAt = -Infinity;
   /** When a request for a presence stream timed out, unless a later one had a response. */
   silentAt = -Infinity;
@@ -27,6 +32,7 @@ export class Endpoint {
   constructor(url: string, tls: TlsSource | undefined) {
     this.url = url;
     this.connections = new Connections(url, tls);
+    this.lanes = { calls: new Lane(this.connections), renewals: new Lane(this.connections) };
     this.transport = this.#createTransport("foreground");
     this.background = this.#createTransport("background");
     this.presence = this.#createTransport("presence");
@@ -79,18 +85,20 @@ export class Endpoints {
     if (failed === this.current) this.#moveTo((this.#index + 1) % this.all.length);
   }
 
-  /** Moves to the leader if one of its URLs, from the header Conclave-Leader, is configured. */
-  follow(from: Endpoint, leaderUrls: string | undefined): void {
+  /** Moves to the leader if one of its URLs is configured. */
+  follow(from: Endpoint, urls: string[]): void {
+    if (urls.length === 0) return;
     const now = performance.now();
-    if (!leaderUrls || from !== this.current || now - this.#followedAt < followIntervalMs) return;
+    if (from !== this.current || now - this.#followedAt < followIntervalMs) return;
     this.#followedAt = now;
-    const urls = leaderUrls.split(",");
     const index = this.all.findIndex((node) => urls.includes(node.url) && now - node.failedAt > distrustMs);
     if (index >= 0) this.#moveTo(index);
   }
 
   close(): void {
-    for (const node of this.all) node.connections.close();
+    for (const { lanes, connections } of this.all) {
+      for (const each of [lanes.calls, lanes.renewals, connections]) each.close();
+    }
   }
 
   #moveTo(index: number): void {

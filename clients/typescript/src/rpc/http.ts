@@ -1,5 +1,6 @@
 import http from "node:http";
 import https from "node:https";
+import type { Socket } from "node:net";
 import { Readable } from "node:stream";
 import { TLSSocket } from "node:tls";
 import type { UniversalClientRequest, UniversalClientResponse } from "@connectrpc/connect/protocol";
@@ -15,6 +16,12 @@ const idleTimeoutMs = 60_000;
 
 /** Only a stream in the foreground keeps the process alive. */
 export type StreamKind = "foreground" | "background" | "presence";
+
+/** Renewals never share a connection or a queue with the application's calls. */
+export type Traffic = "calls" | "renewals";
+
+const pipelinePath = "/conclave.v1.PipelineService/Pipeline";
+const pipelineProtocol = "conclave-pipeline";
 
 export interface HttpResponse {
   status: number;
@@ -40,14 +47,26 @@ export class NetworkError extends Error {
   }
 }
 
-/** Keep-alive HTTP/1.1 connections to one node. Their number is unlimited, so waits never delay a renewal. */
+/** A request that no pipeline has carried. Plain HTTP serves it, or shows what is wrong. */
+export class NotUpgraded extends Error {
+  /** Whether the next upgrade would be declined too. */
+  readonly lasts: boolean;
+
+  constructor(status?: number) {
+    super("the connection was not upgraded");
+    // These come from a node that rejects a token or is full or stopping, or from a proxy without a node.
+    this.lasts = status !== undefined && ![401, 429, 502, 503, 504].includes(status);
+  }
+}
+
+/** The HTTP/1.1 connections to one node. */
 export class Connections {
   readonly baseUrl: string;
   readonly #agent: http.Agent;
   /** Renewals keep their own connections, so that they need no handshake after a burst of waits. */
   readonly #renewals: http.Agent;
-  /** Each presence stream has a new connection, which may reach another node. Only its session closes it. */
-  readonly #presence: http.Agent;
+  /** Each presence stream and pipeline has a new connection, which may reach another node. Only its owner closes it. */
+  readonly #single: http.Agent;
   readonly #handshakes = new Handshakes();
   readonly #target: http.RequestOptions;
 
@@ -62,7 +81,7 @@ export class Connections {
     };
     this.#agent = createAgent(pooled);
     this.#renewals = createAgent(pooled);
-    this.#presence = createAgent({ noDelay: true });
+    this.#single = createAgent({ noDelay: true });
     const host = hostname.replace(/^\[|\]$/g, "");
     const { lookup } = new Resolver();
     lookup(host, {}, () => {}); // for a later failover; a connection reports its own error
@@ -70,17 +89,22 @@ export class Connections {
   }
 
   /** Sends a request, and reads the whole response. */
-  async post(path: string, headers: http.OutgoingHttpHeaders, body: Uint8Array, signal: Signal): Promise<HttpResponse> {
-    const connects =
-      this.#agent instanceof https.Agent && !isRenewal(path) && Object.keys(this.#agent.freeSockets).length === 0;
+  async post(
+    traffic: Traffic,
+    path: string,
+    headers: http.OutgoingHttpHeaders,
+    body: Uint8Array,
+    signal: Signal,
+  ): Promise<HttpResponse> {
+    const agent = traffic === "renewals" ? this.#renewals : this.#agent;
+    const connects = traffic === "calls" && agent instanceof https.Agent && Object.keys(agent.freeSockets).length === 0;
     const endTurn = connects ? await this.#handshakes.turn(signal) : undefined;
     if (signal.aborted) {
       endTurn?.();
       throw new NetworkError(new Error(messageOf(signal.reason)), false);
     }
     return new Promise((resolve, reject) => {
-      const agent = isRenewal(path) ? this.#renewals : this.#agent;
-      const outgoing = this.#request(agent, path, headers, reject, endTurn);
+      const outgoing = this.#request({ agent, path, headers }, reject, endTurn);
       outgoing.on(
         "close",
         onAbort(signal, () => outgoing.destroy(new Error(messageOf(signal.reason)))),
@@ -110,12 +134,9 @@ export class Connections {
     const body = await readBody(request.body);
     request.signal?.throwIfAborted();
     return new Promise((resolve, reject) => {
-      const outgoing = this.#request(
-        kind === "presence" ? this.#presence : this.#agent,
-        request.url.slice(this.baseUrl.length),
-        Object.fromEntries(request.header),
-        reject,
-      );
+      const agent = kind === "presence" ? this.#single : this.#agent;
+      const path = request.url.slice(this.baseUrl.length);
+      const outgoing = this.#request({ agent, path, headers: Object.fromEntries(request.header) }, reject);
       let response: http.IncomingMessage | undefined;
       if (kind !== "foreground") outgoing.on("socket", (socket) => socket.unref());
       outgoing.on("response", (incoming) => {
@@ -132,19 +153,39 @@ export class Connections {
     });
   }
 
+  /** Opens a connection for a pipeline. */
+  upgrade(
+    token: http.OutgoingHttpHeaders | undefined,
+    signal: Signal,
+    onSocket: (socket: Socket) => void,
+  ): Promise<Socket> {
+    return new Promise((resolve, reject) => {
+      const headers = { ...token, connection: "Upgrade", upgrade: pipelineProtocol };
+      const outgoing = this.#request({ agent: this.#single, method: "GET", path: pipelinePath, headers }, (error) =>
+        reject(error.sent ? new NotUpgraded() : error),
+      );
+      onAbort(signal, () => outgoing.destroy());
+      outgoing.on("socket", onSocket).on("response", (incoming) => reject(new NotUpgraded(incoming.statusCode)));
+      outgoing.on("upgrade", (incoming, socket, head) => {
+        if (incoming.headers.upgrade !== pipelineProtocol) return reject(new NotUpgraded(incoming.statusCode));
+        socket.unshift(head);
+        resolve(socket);
+      });
+      outgoing.end();
+    });
+  }
+
   close(): void {
     this.#agent.destroy();
     this.#renewals.destroy();
   }
 
   #request(
-    agent: http.Agent,
-    path: string,
-    headers: http.OutgoingHttpHeaders,
+    options: http.RequestOptions,
     fail: (error: NetworkError) => void,
     endTurn?: () => void,
   ): http.ClientRequest {
-    const outgoing = http.request({ ...this.#target, agent, method: "POST", path, headers });
+    const outgoing = http.request({ ...this.#target, method: "POST", ...options });
     let connected = false;
     outgoing.on("socket", (socket) => {
       connected = outgoing.reusedSocket;
@@ -159,11 +200,6 @@ export class Connections {
       fail(new NetworkError(error, connected));
     });
   }
-}
-
-/** A renewal may need a new token first, and a check of its grants afterwards. */
-function isRenewal(path: string): boolean {
-  return ["/RenewLease", "/Login", "/GetLease"].some((method) => path.endsWith(method));
 }
 
 export function toHeaders(received: http.IncomingHttpHeaders): Headers {

@@ -12,7 +12,7 @@ import { type AttemptOptions, Credentials } from "./credentials.js";
 import { type Endpoint, Endpoints } from "./endpoints.js";
 import { toFailure } from "./failure.js";
 import { RequestIds } from "./request-ids.js";
-import { type Reply, unary } from "./unary.js";
+import { type Reply, type UnaryOptions, unary } from "./unary.js";
 
 /** How often a wait is resent, to keep its request ID alive. */
 const resendMs = 4 * 60_000;
@@ -162,15 +162,17 @@ export class Rpc {
     using call = new Scope(checkSignal(options.signal), options.cleanup ? this.#stopped : this.closing);
     // A node can reject a blocking call after it has joined the wait queue. The wait then continues.
     const onRejected = options.blocks ? () => attempts.mayHaveApplied() : undefined;
-    while (!call.aborted) {
+    for (let resumed = false; !call.aborted; resumed = true) {
       const node = this.endpoints.current;
       const sent = performance.now();
       using wait = options.blocks ? new Scope(call, node.left) : undefined;
       wait?.abortAfter(resendMs);
       const signal = wait ?? call;
       const timeoutMs = wait || attempts.effect === "repeated" ? deadline - sent : this.#share(deadline - sent);
+      const { headers } = options;
+      const resumable = wait && { resumed, interrupt: () => wait.abort() };
       try {
-        return await this.attempt(node, method, message, { signal, timeoutMs, onRejected, headers: options.headers });
+        return await this.attempt(node, method, message, { signal, timeoutMs, onRejected, headers, wait: resumable });
       } catch (thrown) {
         const failure = toFailure(thrown, node.url);
         if (failure.unknown) attempts.mayHaveApplied();
@@ -202,13 +204,13 @@ export class Rpc {
     node: Endpoint,
     method: DescMethodUnary<I, O>,
     message: MessageInitShape<I>,
-    options: AttemptOptions & { headers?: Headers },
+    options: AttemptOptions & Pick<UnaryOptions, "headers" | "wait">,
   ): Promise<Reply<O>> {
-    const response = await this.credentials.authorize(node, options, (token, timeoutMs) => {
-      const headers = options.headers ? { ...token, ...Object.fromEntries(options.headers) } : token;
-      return unary(node.connections, method, message, { signal: options.signal, timeoutMs, headers });
-    });
-    this.endpoints.follow(node, response.headers["conclave-leader"]?.toString());
+    const { signal, headers, wait } = options;
+    const response = await this.credentials.authorize(node, options, (token, timeoutMs) =>
+      unary(node, method, message, { signal, timeoutMs, token, headers, wait }),
+    );
+    this.endpoints.follow(node, response.leaderUrls);
     return response;
   }
 

@@ -25,7 +25,7 @@ export function createApiTransport(rpc: Rpc): Transport {
         service: method.parent,
         method,
         message,
-        header: toHeaders(headers),
+        header: toHeaders(headers ?? {}),
         trailer: new Headers(),
       };
     },

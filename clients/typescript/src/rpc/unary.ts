@@ -12,45 +12,103 @@ import { ConnectError } from "@connectrpc/connect";
 import { codeFromHttpStatus, contentTypeUnaryProto, errorFromJsonBytes } from "@connectrpc/connect/protocol-connect";
 import { createError, messageOf } from "../errors.js";
 import { Scope, type Signal } from "../util/abort.js";
-import { type Connections, maxMessageBytes } from "./http.js";
+import type { Endpoint } from "./endpoints.js";
+import { procedureOf } from "./frames.js";
+import { maxMessageBytes, NotUpgraded } from "./http.js";
+import { trafficOf } from "./lane.js";
+import { pipedCall } from "./piped.js";
+import type { Resumable } from "./quota.js";
+
+/** A larger request would delay the others in a pipeline. */
+const maxPipedBytes = 256 << 10;
+/** A node that has stepped aside takes no pipeline, but serves calls of these. A login also needs its headers. */
+const plainServices = new Set([
+  "AuthService",
+  "ClusterService",
+  "InspectService",
+  "PlacementService",
+  "UpgradeService",
+]);
 
 export interface Reply<O extends DescMessage> {
   message: MessageShape<O>;
-  headers: IncomingHttpHeaders;
+  /** The client URLs of the leader, if that is another node. */
+  leaderUrls: string[];
+  /** A pipeline has none. */
+  headers?: IncomingHttpHeaders;
 }
 
-/**
- * Makes one unary call of the Connect protocol. Connect's own transport, which the streams use, needs several
- * times the CPU time per call, and that delays every hand-off of a lock.
- */
+export interface UnaryOptions {
+  signal: Signal;
+  timeoutMs: number | undefined;
+  token?: Record<string, string>;
+  /** The application's own headers. */
+  headers?: Headers;
+  /** Set if the node may not respond for a long time. */
+  wait?: Resumable;
+}
+
+/** Makes one unary call at a node, in a pipeline if it can. */
 export async function unary<I extends DescMessage, O extends DescMessage>(
-  connections: Connections,
+  node: Endpoint,
   method: DescMethodUnary<I, O>,
   message: MessageInitShape<I>,
-  options: { signal: Signal; timeoutMs: number | undefined; headers?: Record<string, string> },
+  options: UnaryOptions,
 ): Promise<Reply<O>> {
-  const body = encode(method.input, message);
-  const sent: Record<string, string> = {
-    ...options.headers,
-    "content-type": contentTypeUnaryProto,
-    "connect-protocol-version": "1",
-  };
-  using call = new Scope(options.signal);
-  if (options.timeoutMs !== undefined) {
-    sent["connect-timeout-ms"] = String(options.timeoutMs);
-    call.abortAfter(options.timeoutMs, () => new Error("timed out"));
+  const request = encode(method.input, message);
+  const procedure = procedureOf(method);
+  const fits =
+    procedure && request.length <= maxPipedBytes && !options.headers && !plainServices.has(method.parent.name);
+  const pipeline = fits && node.lanes[trafficOf(method)].pipeline(options.token);
+  const deadline = performance.now() + (options.timeoutMs ?? Infinity);
+  if (pipeline) {
+    try {
+      const { body, leaderUrls } = await pipedCall(pipeline, procedure, request, options);
+      return { message: fromBinary(method.output, body), leaderUrls };
+    } catch (error) {
+      if (!(error instanceof NotUpgraded)) throw error;
+    }
   }
-  const path = `/${method.parent.typeName}/${method.name}`;
-  const { status, headers, body: received } = await connections.post(path, sent, body, call);
-  if (status !== 200) {
-    throw errorFromJsonBytes(received, undefined, new ConnectError(`HTTP ${status}`, codeFromHttpStatus(status)));
-  }
-  const type = headers["content-type"];
-  if (type !== contentTypeUnaryProto) throw new ConnectError(`unsupported content type ${type}`);
-  return { message: fromBinary(method.output, received), headers };
+  return await post(node, method, request, deadline, options);
 }
 
-function encode<I extends DescMessage>(schema: I, message: MessageInitShape<I>): Uint8Array {
+/** Makes a call of the Connect protocol. Connect's own transport needs several times the CPU time. */
+async function post<I extends DescMessage, O extends DescMessage>(
+  node: Endpoint,
+  method: DescMethodUnary<I, O>,
+  request: Uint8Array,
+  deadline: number,
+  options: UnaryOptions,
+): Promise<Reply<O>> {
+  const leftMs = (): number => Math.max(1, Math.ceil(deadline - performance.now()));
+  using call = new Scope(options.signal);
+  call.abortAfter(leftMs(), () => new Error("timed out"));
+  const traffic = trafficOf(method);
+  const end = await node.quotas[options.wait ? "waits" : traffic].take(call, options.wait);
+  if (!end) throw createError("OVERLOADED", `all of this client's connections to ${node.url} are in use`);
+  try {
+    const sent: Record<string, string> = {
+      ...options.token,
+      ...(options.headers && Object.fromEntries(options.headers)),
+      "content-type": contentTypeUnaryProto,
+      "connect-protocol-version": "1",
+    };
+    if (deadline !== Infinity) sent["connect-timeout-ms"] = String(leftMs());
+    const path = `/${method.parent.typeName}/${method.name}`;
+    const { status, headers, body } = await node.connections.post(traffic, path, sent, request, call);
+    if (status !== 200) {
+      throw errorFromJsonBytes(body, undefined, new ConnectError(`HTTP ${status}`, codeFromHttpStatus(status)));
+    }
+    const type = headers["content-type"];
+    if (type !== contentTypeUnaryProto) throw new ConnectError(`unsupported content type ${type}`);
+    const leaderUrls = headers["conclave-leader"]?.toString().split(",") ?? [];
+    return { message: fromBinary(method.output, body), leaderUrls, headers };
+  } finally {
+    end();
+  }
+}
+
+export function encode<I extends DescMessage>(schema: I, message: MessageInitShape<I>): Uint8Array {
   let body: Uint8Array;
   try {
     body = toBinary(schema, create(schema, message));

@@ -6,13 +6,15 @@ const maxTimerMs = 2 ** 31 - 1;
 /** Calls pass scopes to each other, because creating an AbortSignal is expensive in Node 20. */
 export type Signal = AbortSignal | Scope;
 
-const subscribers = new WeakMap<Signal, Set<() => void>>();
+const subscribers = new WeakMap<AbortSignal, Set<() => void>>();
 
-function notify(this: Signal): void {
+function notify(this: AbortSignal): void {
   const callbacks = subscribers.get(this) ?? [];
   subscribers.delete(this);
   for (const callback of callbacks) callback();
 }
+
+function nothing(): void {}
 
 /**
  * Calls `callback` when `signal` aborts, or now if it has, and returns a function that unsubscribes.
@@ -20,16 +22,16 @@ function notify(this: Signal): void {
  */
 export function onAbort(signal: Signal | undefined, callback: () => void): () => void {
   if (signal?.aborted) callback();
-  if (!signal || signal.aborted) return () => {};
-  const target = signal instanceof Scope ? undefined : signal;
+  if (!signal || signal.aborted) return nothing;
+  if (signal instanceof Scope) return signal.subscribe(callback);
   const callbacks = subscribers.get(signal) ?? new Set();
   if (callbacks.size === 0) {
     subscribers.set(signal, callbacks);
-    target?.addEventListener("abort", notify, { once: true });
+    signal.addEventListener("abort", notify, { once: true });
   }
   callbacks.add(callback);
   return () => {
-    if (callbacks.delete(callback) && callbacks.size === 0) target?.removeEventListener("abort", notify);
+    if (callbacks.delete(callback) && callbacks.size === 0) signal.removeEventListener("abort", notify);
   };
 }
 
@@ -41,6 +43,7 @@ export class Scope implements Disposable {
   aborted = false;
   reason: unknown;
   readonly #unsubscribe: (() => void)[];
+  #callbacks: Set<() => void> | undefined;
   #controller: AbortController | undefined;
   #timer: NodeJS.Timeout | undefined;
 
@@ -55,6 +58,13 @@ export class Scope implements Disposable {
     return this.#controller.signal;
   }
 
+  /** Use `onAbort`, which also handles a scope that has aborted. */
+  subscribe(callback: () => void): () => void {
+    this.#callbacks ??= new Set();
+    const callbacks = this.#callbacks.add(callback);
+    return () => void callbacks.delete(callback);
+  }
+
   throwIfAborted(): void {
     if (this.aborted) throw this.reason;
   }
@@ -63,7 +73,8 @@ export class Scope implements Disposable {
     if (this.aborted) return;
     this.aborted = true;
     this.reason = share(reason);
-    notify.call(this);
+    for (const callback of this.#callbacks ?? []) callback();
+    this.#callbacks = undefined;
     this.#controller?.abort(reason);
   }
 
