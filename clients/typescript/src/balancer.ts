@@ -12,6 +12,8 @@ import { Backoff } from "./util/backoff.js";
 const avoidMs = 5000;
 /** Keeps a request that crashes its server from crashing all of them. */
 const maxReplays = 2;
+/** How many draws may hit an instance that is skipped, before all are examined. */
+const maxDraws = 8;
 
 export interface PickOptions {
   /** The IDs of instances to skip. */
@@ -27,6 +29,8 @@ export class Balancer {
   readonly service: string;
   readonly #rpc: Rpc;
   #usable: InstanceMessage[] | undefined;
+  /** Made at the first draw after a change. */
+  #weights: Weights | undefined;
   /** Until when each unreachable address is avoided. */
   readonly #avoided = new Map<string, number>();
   /** Resolves with the first list or error. */
@@ -44,7 +48,7 @@ export class Balancer {
     await this.#awaitList(checkSignal(options.signal));
     const instance = this.#choose(({ id }) => !options.exclude?.includes(id));
     if (!instance) throw this.#noInstance();
-    return structuredClone(toInstance(instance));
+    return { ...toInstance(instance), metadata: { ...instance.metadata } };
   }
 
   /**
@@ -131,6 +135,7 @@ export class Balancer {
     this.#usable = instances.filter(
       ({ status, weight }) => weight > 0 && (status === InstanceStatus.SERVING || status === InstanceStatus.WARNING),
     );
+    this.#weights = undefined;
     if (this.#avoided.size === 0) return;
     // An instance that has changed may have been restarted.
     const state = ({ id, address, status }: InstanceMessage): string => JSON.stringify([id, address, status]);
@@ -144,12 +149,17 @@ export class Balancer {
   /** Draws one of the best eligible instances. A reachable one is better than any that is avoided. */
   #choose(eligible: (instance: InstanceMessage) => boolean): InstanceMessage | undefined {
     const now = performance.now();
+    const reachable = ({ address }: InstanceMessage): boolean => (this.#avoided.get(address) ?? now) <= now;
+    this.#weights ??= new Weights(this.#usable ?? []);
+    for (let draws = 0; draws < maxDraws; draws++) {
+      const drawn = this.#weights.draw();
+      if (drawn && eligible(drawn) && reachable(drawn)) return drawn;
+    }
     let chosen: InstanceMessage | undefined;
     let best = 0;
     let total = 0;
     for (const instance of this.#usable?.filter(eligible) ?? []) {
-      const reachable = (this.#avoided.get(instance.address) ?? now) <= now;
-      const rank = (reachable ? 3 : 1) + (instance.status === InstanceStatus.SERVING ? 1 : 0);
+      const rank = (reachable(instance) ? 3 : 1) + (instance.status === InstanceStatus.SERVING ? 1 : 0);
       if (rank < best) continue;
       total = instance.weight + (rank === best ? total : 0);
       best = rank;
@@ -162,6 +172,31 @@ export class Balancer {
     if (!this.#avoided.has(address))
       this.#rpc.log.warn(`${address} of service "${this.service}" is unreachable: ${why}`);
     this.#avoided.set(address, performance.now() + avoidMs);
+  }
+}
+
+/** The serving instances, or without any those with a warning, and the running sum of their weights. */
+class Weights {
+  readonly #instances: InstanceMessage[];
+  readonly #sums: Float64Array;
+
+  constructor(usable: InstanceMessage[]) {
+    const serving = usable.filter(({ status }) => status === InstanceStatus.SERVING);
+    this.#instances = serving.length > 0 ? serving : usable;
+    this.#sums = new Float64Array(this.#instances.length);
+    for (const [index, { weight }] of this.#instances.entries())
+      this.#sums[index] = weight + (this.#sums[index - 1] ?? 0);
+  }
+
+  draw(): InstanceMessage | undefined {
+    const point = Math.random() * (this.#sums.at(-1) ?? 0);
+    let low = 0;
+    for (let high = this.#sums.length - 1; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if ((this.#sums[middle] as number) <= point) low = middle + 1;
+      else high = middle;
+    }
+    return this.#instances[low];
   }
 }
 
