@@ -1,5 +1,4 @@
 import type { Socket } from "node:net";
-import { setImmediate } from "node:timers";
 import { ConnectError } from "@connectrpc/connect";
 import { createError } from "../errors.js";
 import { ErrorInfoSchema, ErrorReason } from "../gen/conclave/v1/errors_pb.js";
@@ -12,6 +11,8 @@ import { NetworkError, NotUpgraded } from "./http.js";
 /** The size of a frame, which is below the node's limits. */
 const maxFrameCalls = 2048;
 const maxFrameBytes = 1 << 20;
+/** For how many turns of the microtask queue a frame takes requests. */
+const gatherTurns = 4;
 /** Silence is counted in ticks, so that a blocked event loop is not taken for it. */
 const tickMs = 3000;
 const silentTicks = 4;
@@ -83,12 +84,12 @@ export class Pipeline {
     return !this.#retired;
   }
 
-  /** Sends a request, in one frame with the others of this turn of the event loop. */
+  /** Sends a request, in one frame with the others that are ready. */
   add(exchange: Exchange): void {
     this.#queued.add(exchange);
     this.#idle = 0;
     if (!exchange.background && this.#foreground++ === 0) this.#socket?.ref();
-    this.#flushSoon();
+    if (!this.#flushing) void this.#flushSoon();
   }
 
   /** Gives up a request. If it has `timedOut` on a silent connection, its retry gets a new one. */
@@ -125,7 +126,7 @@ export class Pipeline {
 
   #notify(notice: Call): void {
     this.#notices.push(notice);
-    this.#flushSoon();
+    if (!this.#flushing) void this.#flushSoon();
   }
 
   #listen(socket: Socket): void {
@@ -175,13 +176,12 @@ export class Pipeline {
     }
   }
 
-  #flushSoon(): void {
-    if (this.#flushing) return;
+  /** Lets other tasks add their requests first. A timer would also let code run that blocks the event loop. */
+  async #flushSoon(): Promise<void> {
     this.#flushing = true;
-    setImmediate(() => {
-      this.#flushing = false;
-      this.#flush();
-    });
+    for (let turn = 0; turn < gatherTurns; turn++) await undefined;
+    this.#flushing = false;
+    this.#flush();
   }
 
   /** Writes until the socket is full. A request that stays queued can still be withdrawn without an effect. */
