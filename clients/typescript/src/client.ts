@@ -8,8 +8,8 @@ import { type Instance, listInstances, watchInstances } from "./discovery.js";
 import { Election } from "./election.js";
 import * as keys from "./keys.js";
 import { Leases } from "./lease/leases.js";
-import { inOwnSession, Wait } from "./lease/wait.js";
-import { checkLock, type Hold, type LockCallback, type LockOptions, runLocked, takeLock, unlessHeld } from "./lock.js";
+import { inSharedSession, Wait } from "./lease/wait.js";
+import { type Hold, type LockCallback, type LockOptions, runLocked, takeLock, toRequest, unlessHeld } from "./lock.js";
 import { checkOptions, checkRequest, knownOptions } from "./options.js";
 import { Queue, type QueueFormat } from "./queue.js";
 import { type Rate, RateLimit } from "./rate.js";
@@ -59,9 +59,11 @@ export class Conclave implements AsyncDisposable {
   }
 
   async #lock(name: string, options: ClientLockOptions): Promise<Hold> {
-    checkLock(name, options);
-    using wait = new Wait(`lock "${name}"`, options);
-    return await inOwnSession(this.#leases, options, wait, (lease, done) => takeLock(lease, name, options, wait, done));
+    const request = toRequest(name, options);
+    using wait = new Wait(request.name, options);
+    return await inSharedSession(this.#leases, options, request, wait, (seat) =>
+      takeLock(seat.lease, request, wait, seat),
+    );
   }
 
   /** Takes a lock if it is free. */

@@ -6,7 +6,7 @@ import { acquire, isGone } from "./lease/acquire.js";
 import { WaitScope } from "./lease/enclosing.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Leases } from "./lease/leases.js";
-import { inOwnSession, Wait } from "./lease/wait.js";
+import { inSharedSession, Wait } from "./lease/wait.js";
 import { checkOptions, knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import { follow } from "./rpc/stream.js";
@@ -158,7 +158,8 @@ export class Election {
     const line = `the leadership of "${name}"`;
     const value = toValue(options.value ?? "");
     using wait = new Wait(line, options);
-    return await inOwnSession(this.#leases, options, wait, async (lease, done) => {
+    return await inSharedSession(this.#leases, options, { name: line }, wait, async (seat) => {
+      const { lease } = seat;
       const leaseId = lease.id;
       const resign = ({ token }: GrantKey): Promise<unknown> => lease.call(method.resign, { name, term: token });
       const { grants } = await acquire(lease, {
@@ -171,7 +172,7 @@ export class Election {
         giveBack: resign,
       });
       const grant = grants[0] as Grant;
-      return new Term({ lease, grant, line, done, release: () => resign(grant.key) }, stop);
+      return new Term({ lease, grant, line, seat, release: () => resign(grant.key) }, stop);
     });
   }
 }

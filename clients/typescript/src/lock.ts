@@ -5,6 +5,7 @@ import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { acquire } from "./lease/acquire.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
+import type { Seat, Use } from "./lease/seats.js";
 import type { Wait } from "./lease/wait.js";
 import type { Rpc } from "./rpc/rpc.js";
 import { type Fence, Tenure, type TenureInit } from "./tenure.js";
@@ -57,18 +58,28 @@ const maxKept = 64;
 /** Identifies a request to CancelLocks. */
 let lastAsk = 0n;
 
-export function checkLock(name: string, options: LockOptions): void {
-  checkName("the name of a lock", name);
+/** A valid request for a lock. */
+interface LockRequest extends Required<Use> {
+  mutex: string;
+  options: LockOptions;
+  ask: bigint;
+}
+
+export function toRequest(mutex: string, options: LockOptions): LockRequest {
+  checkName("the name of a lock", mutex);
   if (options.slots !== undefined) checkCount("slots", options.slots);
   if (options.shared && options.slots !== undefined) throw invalid("set either shared or slots, not both");
+  const shared = Boolean(options.shared) || options.slots !== undefined;
+  const ask = shared ? ++lastAsk : 0n;
+  const name = `lock "${mutex}"`;
+  return { mutex, options, ask, shared, name, line: shared ? `${name} (request ${ask})` : name };
 }
 
 export async function takeLock(
   lease: Lease,
-  name: string,
-  options: LockOptions,
+  { mutex: name, options, ask, shared, line }: LockRequest,
   wait: Wait,
-  done?: () => void,
+  seat?: Seat,
 ): Promise<Hold> {
   const inherited = enclosing.getStore()?.flatMap(({ rpc, hold }) => (rpc === lease.rpc ? [hold] : []));
   const kept = (options.keeps ?? inherited ?? []).filter((hold) => hold.held).slice(-maxKept);
@@ -83,14 +94,12 @@ export async function takeLock(
   const { signal, blocks } = wait;
   const { method } = MutexService;
   const kind = Lost_Kind.MUTEX;
-  const shared = Boolean(options.shared) || options.slots !== undefined;
-  const hold = (line: string, grants: Grant[], release: (key: GrantKey) => Promise<unknown>): Hold => {
+  const hold = (grants: Grant[], release: (key: GrantKey) => Promise<unknown>): Hold => {
     const grant = grants[0] as Grant;
-    return new Hold({ lease, grant, line, shared, done, release: () => release(grant.key) });
+    return new Hold({ lease, grant, line, shared, seat, release: () => release(grant.key) });
   };
 
   if (!shared) {
-    const line = `lock "${name}"`;
     const release = ({ token }: GrantKey): Promise<unknown> => lease.call(method.releaseMutex, { name, token });
     const { grants } = await acquire(lease, {
       method: method.acquireMutex,
@@ -101,11 +110,9 @@ export async function takeLock(
       keys: ({ token }) => [{ kind, name, token }],
       giveBack: release,
     });
-    return hold(line, grants, release);
+    return hold(grants, release);
   }
 
-  const ask = ++lastAsk;
-  const line = `lock "${name}" (request ${ask})`;
   const release = ({ token, slot }: GrantKey): Promise<unknown> =>
     lease.call(method.releaseLocks, { holds: [{ name, token, slot }] });
   const { grants } = await acquire(lease, {
@@ -117,7 +124,7 @@ export async function takeLock(
     keys: ({ token, slots }) => [{ kind, name, token, slot: slots[0] }],
     giveBack: release,
   });
-  return hold(line, grants, release);
+  return hold(grants, release);
 }
 
 /** Converts the rejection of a lock that is in use to `undefined`. */

@@ -2,12 +2,14 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type Instance, type Status, toInstance, toStatus } from "./discovery.js";
-import { createError, hasReason, isTransient, messageOf } from "./errors.js";
+import { type ConclaveError, createError, hasReason, isTransient, messageOf } from "./errors.js";
 import { LeaseService } from "./gen/conclave/v1/lease_pb.js";
 import { type InstanceSchema, RegistryService } from "./gen/conclave/v1/registry_pb.js";
 import { type Check, keepChecked, toCheck } from "./health.js";
+import { giveUp } from "./lease/acquire.js";
 import type { Lease } from "./lease/lease.js";
 import type { Leases } from "./lease/leases.js";
+import type { Seat } from "./lease/seats.js";
 import type { LeaseSettings } from "./lease/settings.js";
 import { checkOptions, knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
@@ -22,6 +24,8 @@ type InstanceInit = MessageInitShape<typeof InstanceSchema>;
 
 /** How many sessions of failed attempts are remembered as possible owners of the instance. */
 const maxFailed = 8;
+/** How long removing an instance may take. Otherwise, it expires. */
+const removeTimeoutMs = 3000;
 
 export interface InstanceUpdate {
   /** Default: `serving`. */
@@ -66,10 +70,10 @@ export class Registration implements AsyncDisposable {
   /** The last known state, which is registered again after an outage. */
   #instance: Instance;
   #revision = 0n;
-  /** The session of the last registration. */
-  #lease: Lease | undefined;
-  /** A session that waits for another process to give up the ID. */
-  #standby: Lease | undefined;
+  /** Its place in the session of the last registration. */
+  #seat: Seat | undefined;
+  /** A place in a session that waits for another process to give up the ID. */
+  #standby: Seat | undefined;
   /** Settles after the updates and health reports so far. They run in turn, so none overwrites a drain. */
   #turn: Promise<unknown> = Promise.resolve();
   /** The sessions that may own the instance, oldest first. */
@@ -109,7 +113,7 @@ export class Registration implements AsyncDisposable {
     try {
       if (!options.background) await registration.#register(callOptions(options));
     } catch (error) {
-      if (registration.#standby) await leases.discard(registration.#standby);
+      await registration.#standby?.leave();
       registration.#scope[Symbol.dispose]();
       throw error;
     }
@@ -159,6 +163,10 @@ export class Registration implements AsyncDisposable {
     return this.close();
   }
 
+  get #lease(): Lease | undefined {
+    return this.#seat?.lease;
+  }
+
   get #description(): string {
     return `instance "${this.id}" of service "${this.service}"`;
   }
@@ -193,8 +201,21 @@ export class Registration implements AsyncDisposable {
   }
 
   async #register(options: CallOptions): Promise<void> {
-    const lease = this.#standby?.alive ? this.#standby : await this.#leases.open(this.#settings, options);
+    const standby = this.#standby;
     this.#standby = undefined;
+    void this.#seat?.leave(); // its session is lost
+    const register = (seat: Seat): Promise<ConclaveError | undefined> => this.#registerIn(seat, options);
+    if (!standby?.lease.alive) void standby?.leave();
+    const taken = standby?.lease.alive
+      ? await register(standby)
+      : await this.#leases.instances.use(this.#settings, { name: this.#description }, options, register);
+    if (taken) throw taken;
+  }
+
+  /** If another process has the ID, it keeps the seat for the next attempt, and returns the rejection. */
+  async #registerIn(seat: Seat, options: CallOptions): Promise<ConclaveError | undefined> {
+    const { lease } = seat;
+    let listed = false;
     try {
       const { timeoutMs = lease.rpc.timeoutMs, signal } = options;
       // The instance may change while a request is open.
@@ -204,24 +225,46 @@ export class Registration implements AsyncDisposable {
         const status = toStatus(sent.weight === 0 ? "starting" : sent.status);
         const instance = { ...sent, status, leaseId: lease.id, card: lease.card };
         this.#revision = await this.#takeOver(lease, instance, { signal, timeoutMs });
+        listed = true;
         if (instance.weight === 0) {
           const request = { service: this.service, id: this.id, leaseId: lease.id, weight: 0 };
           await lease.call(method.updateInstance, { ...request, status: toStatus(sent.status) }, { signal, timeoutMs });
         }
       }
-      this.#lease = lease;
+      this.#seat = seat;
       this.#former = [lease.id];
+      return undefined;
     } catch (error) {
       if (hasReason(error, "INSTANCE_EXISTS")) {
         this.#former = [];
-        this.#standby = lease;
-      } else {
-        this.#former.push(lease.id);
-        if (this.#former.length > 1 + maxFailed) this.#former.splice(1, 1); // the first one is the last known owner
-        await this.#leases.discard(lease);
+        this.#standby = seat;
+        return error;
       }
+      if (!this.#former.includes(lease.id)) this.#former.push(lease.id);
+      if (this.#former.length > 1 + maxFailed) this.#former.splice(1, 1); // the first one is the last known owner
+      const unknown = hasReason(error, "OUTCOME_UNKNOWN");
+      lease.tainted ||= hasReason(error, "NOT_OWNER");
+      await (listed || unknown ? this.#remove(seat, unknown ? error : undefined) : seat.leave());
       throw options.signal?.aborted ? options.signal.reason : error;
     }
+  }
+
+  /**
+   * Removes the instance, and leaves its session. If the instance may remain or be in transit, as after `doubt`, the
+   * session is left to expire, and its other registrations move to a new one. It never rejects.
+   */
+  async #remove(seat: Seat, doubt?: unknown): Promise<void> {
+    const { lease } = seat;
+    if ((lease.alive && seat.alone) || lease.rpc.closing.aborted) {
+      await this.#leases.discard(lease);
+    } else if (lease.alive) {
+      const request = { service: this.service, id: this.id, leaseId: lease.id };
+      await lease.call(method.deregisterInstance, request, { timeoutMs: removeTimeoutMs }).catch((error) => {
+        if (!hasReason(error, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS")) doubt = error;
+      });
+      if (doubt) giveUp(lease, `${this.#description} could not be removed`, doubt);
+    }
+    await seat.leave();
   }
 
   async #update(lease: Lease, { status, weight, metadata }: InstanceUpdate, options: CallOptions): Promise<void> {
@@ -246,7 +289,8 @@ export class Registration implements AsyncDisposable {
         this.#leases.rpc.log.warn(`${this.#description} is no longer registered: ${messageOf(error)}`);
       scope.abort(error);
     }
-    for (const lease of [this.#lease, this.#standby]) if (lease) await this.#leases.discard(lease);
+    if (this.#seat) await this.#remove(this.#seat);
+    await this.#standby?.leave();
   }
 
   /** Resolves when the session or the registration ends. It rejects if another client removes the instance. */

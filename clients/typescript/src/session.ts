@@ -1,7 +1,7 @@
 import type { Lease } from "./lease/lease.js";
 import type { Leases } from "./lease/leases.js";
 import { Wait } from "./lease/wait.js";
-import { checkLock, type Hold, type LockCallback, type LockOptions, runLocked, takeLock, unlessHeld } from "./lock.js";
+import { type Hold, type LockCallback, type LockOptions, runLocked, takeLock, toRequest, unlessHeld } from "./lock.js";
 import { checkOptions, knownOptions } from "./options.js";
 import { defined } from "./util/arguments.js";
 
@@ -48,9 +48,9 @@ export class Session implements AsyncDisposable {
   }
 
   async #lock(name: string, options: LockOptions): Promise<Hold> {
-    checkLock(name, options);
-    using wait = new Wait(`lock "${name}"`, options);
-    return await takeLock(this.#lease, name, options, wait);
+    const request = toRequest(name, options);
+    using wait = new Wait(request.name, options);
+    return await takeLock(this.#lease, request, wait);
   }
 
   /** Takes a lock in this session if it is free. */

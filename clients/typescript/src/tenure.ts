@@ -1,5 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { afterStart, createError, LostAfterBlockError, LostError, messageOf } from "./errors.js";
+import { afterStart, createError, LostAfterBlockError, LostError, messageOf, released } from "./errors.js";
 import type { GuardSchema } from "./gen/conclave/v1/types_pb.js";
 import { isGone, occupy, releaseFailed } from "./lease/acquire.js";
 import { Block, type Ending } from "./lease/block.js";
@@ -8,6 +8,7 @@ import { continueInside } from "./lease/enclosing.js";
 import { describeGrant, type Grant, type GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import { wasClosed } from "./lease/leases.js";
+import type { Seat } from "./lease/seats.js";
 import { onAbort, settles } from "./util/abort.js";
 
 /** Something that can fence a write: a lock's hold, an election's term or a job. */
@@ -26,8 +27,8 @@ export interface TenureInit {
   shared?: boolean;
   /** Sends the release. */
   release(): Promise<unknown>;
-  /** Called once, when the session is no longer needed. */
-  done?(): void;
+  /** Its place in a shared session. */
+  seat?: Seat;
 }
 
 /** Why a release has failed. It is `early` if the grant had ended before. */
@@ -156,19 +157,22 @@ export abstract class Tenure implements Fence, AsyncDisposable {
     }
     this.#releasing = true;
     this.#block?.end();
-    this.#released = this.held ? this.#release(release).finally(this.#init.done) : this.#releaseEnded();
+    this.#released = this.held ? this.#release(release).finally(() => this.#leaveSeat()) : this.#releaseEnded();
     return await this.#released;
   }
 
   async #release(release: TenureInit["release"]): Promise<Unreleased | undefined> {
-    const { lease, grant, line, done } = this.#init;
+    const { lease, grant, line, seat } = this.#init;
     const what = describeGrant(grant.key);
     try {
       // The application stops first, because the next holder may start before the response arrives.
-      grant.end(createError("RELEASED", `${what} was released`));
+      grant.end(released(`${what} was released`));
       const sent = release();
-      // A session of its own is revoked instead.
-      if (!done) sent.catch((error) => releaseFailed(lease, line, error));
+      sent.catch((error) => {
+        lease.tainted = true;
+        // A shared session without other callers is revoked instead.
+        if (!seat?.alone) releaseFailed(lease, line, error);
+      });
       if (!(await settles(occupy(lease, line, sent), lease.rpc.timeoutMs))) {
         const message = `releasing ${what} timed out; it is released when the cluster responds or the session ends`;
         throw createError("OUTCOME_UNKNOWN", message);
@@ -186,10 +190,14 @@ export abstract class Tenure implements Fence, AsyncDisposable {
   async #releaseEnded(): Promise<Unreleased> {
     const { lease, grant } = this.#init;
     lease.tainted = true;
-    void releaseLost(this.#init).then(this.#init.done);
+    void releaseLost(this.#init).then(() => this.#leaveSeat());
     if (this.#block?.entered) this.#releaseIfDelayed();
     if (lease.blocks.size === 0) await lease.disposed; // the program may exit next
     return { error: grant.lifetime.reason, early: true };
+  }
+
+  #leaveSeat(): void {
+    void this.#init.seat?.leave();
   }
 
   /** Releases a grant of a closed session whose revocation waits for other blocks. */

@@ -165,7 +165,7 @@ export function releaseFailed(lease: Lease, line: string, error: unknown): void 
 }
 
 /** Lets a session expire, because its renewals may keep a grant that the application does not hold. */
-function giveUp(lease: Lease, problem: string, cause: unknown): void {
+export function giveUp(lease: Lease, problem: string, cause: unknown): void {
   if (!lease.alive) return;
   const message = `the session was given up: ${problem}: ${messageOf(cause)}`;
   lease.lose(createError("SESSION_LOST", message, { cause }), { expires: true });

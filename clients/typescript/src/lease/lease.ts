@@ -50,7 +50,7 @@ export class Lease {
   readonly lines = new Map<string, "waiting" | "held" | Promise<void>>();
   /** Whether the loss stream is open. */
   listening = false;
-  /** Whether the server may keep a grant or a wait that the client has given up. */
+  /** Whether the server may keep a grant or a wait that the client has given up. It then takes no new callers. */
   tainted = false;
   /** Aborts when the session ends for the application, and its renewals stop. */
   readonly lifetime = new Scope();

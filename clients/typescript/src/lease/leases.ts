@@ -10,11 +10,9 @@ import { Backoff } from "../util/backoff.js";
 import { stopWaitMs } from "./block.js";
 import { Stamp } from "./deadline.js";
 import { type Card, Lease } from "./lease.js";
+import { Seats } from "./seats.js";
 import { checkSettings, type LeaseSettings } from "./settings.js";
 
-/** How long an unused session is kept for the next lock, and how many are. */
-const idleMs = 3000;
-const maxIdle = 64;
 /** How much too early a timer can fire. */
 const timerErrorMs = 2;
 /** How long closing the client waits for tasks that return jobs or tokens. A worker first waits for its handlers. */
@@ -22,13 +20,16 @@ const taskWaitMs = stopWaitMs + 1000;
 /** How long it waits for handlers. One of them may be the caller, which must return before it is abandoned. */
 const handlerWaitMs = stopWaitMs - 500;
 
-/** The leases of a client, with a pool of idle ones, so that a lock does not cost a new lease and stream. */
+/** The leases of a client. */
 export class Leases {
   readonly rpc: Rpc;
+  /** For locks and terms. */
+  readonly holders: Seats = new Seats(this);
+  /** Registrations give up a session whenever they are in doubt, so they share none with locks. */
+  readonly instances: Seats = new Seats(this);
   readonly #card: Card;
   readonly #releaseOnDisconnectMs: number | undefined;
   readonly #open = new Set<Lease>();
-  readonly #idle: { lease: Lease; timer: NodeJS.Timeout }[] = [];
   readonly #tasks = new Set<Promise<unknown>>();
   readonly #closing = new Set<Promise<unknown>>();
   /** The revocations, including those that wait for a block. */
@@ -76,37 +77,6 @@ export class Leases {
     }
   }
 
-  /** Takes a session from the pool, if there is one whose renewals are on time. */
-  reuse({ ttlMs, releaseOnDisconnectMs }: LeaseSettings): Lease | undefined {
-    const index = this.#idle.findLastIndex(
-      ({ lease }) =>
-        lease.ttlMs === ttlMs &&
-        lease.presence?.graceMs === releaseOnDisconnectMs &&
-        lease.alive &&
-        lease.deadline.leftMs > ttlMs / 2,
-    );
-    const [entry] = index < 0 ? [] : this.#idle.splice(index, 1);
-    clearTimeout(entry?.timer);
-    entry?.lease.deadline.keepAlive(true);
-    return entry?.lease;
-  }
-
-  /** Puts a session into the pool if it certainly holds nothing, and otherwise closes it. */
-  recycle(lease: Lease): void {
-    const clean = lease.alive && !lease.tainted && lease.grants.size === 0 && lease.lines.size === 0;
-    if (!clean || this.#idle.length >= maxIdle) {
-      void this.discard(lease);
-      return;
-    }
-    const expire = (): void => {
-      this.#idle.splice(this.#idle.indexOf(entry), 1);
-      void this.discard(lease);
-    };
-    const entry = { lease, timer: setTimeout(expire, idleMs).unref() };
-    lease.deadline.keepAlive(false);
-    this.#idle.push(entry);
-  }
-
   /** Closes a session. Closing the client waits for that. It never rejects. */
   discard(lease: Lease, reason?: unknown): Promise<void> {
     const closed = lease.close(reason);
@@ -129,7 +99,6 @@ export class Leases {
 
   async #close(): Promise<void> {
     const { rpc } = this;
-    for (const { timer } of this.#idle.splice(0)) clearTimeout(timer);
     // Workers signal their own handlers, and need their sessions to return the jobs.
     for (const lease of [...this.#open]) {
       if ([...lease.blocks].some((block) => !block.isJob)) void this.discard(lease, rpc.closing.reason);

@@ -1,11 +1,11 @@
 import { type Duration, durationFromMs } from "@bufbuild/protobuf/wkt";
-import { type ConclaveError, createError, hasReason } from "../errors.js";
+import { type ConclaveError, createError } from "../errors.js";
 import type { Limits } from "../rpc/rpc.js";
 import type { Scope, Signal } from "../util/abort.js";
 import { checkMs, checkSignal } from "../util/arguments.js";
 import { WaitScope } from "./enclosing.js";
-import type { Lease } from "./lease.js";
 import type { Leases } from "./leases.js";
+import type { Seat, Use } from "./seats.js";
 import type { LeaseSettings } from "./settings.js";
 
 /** The longest timeout that the server accepts for a wait. */
@@ -48,30 +48,14 @@ export class Wait implements Disposable {
   }
 }
 
-/** Calls `take` with a session of its own. After a success, `take`'s result must call `done` when it ends. */
-export async function inOwnSession<T>(
+/** Calls `take` with a seat in a shared session. After a success, its result must leave the seat when it ends. */
+export function inSharedSession<T>(
   leases: Leases,
   options: Partial<LeaseSettings>,
+  use: Use,
   wait: Wait,
-  take: (lease: Lease, done: () => void) => Promise<T>,
+  take: (seat: Seat) => Promise<T>,
 ): Promise<T> {
-  const { rpc } = leases;
-  const settings = leases.settings(options);
-  const began = performance.now();
-  wait.signal.throwIfAborted();
-  for (let reused = leases.reuse(settings); ; reused = undefined) {
-    const timeoutMs = Math.min(rpc.timeoutMs, wait.blocks ? Math.max(wait.leftMs, minOpenMs) : Infinity);
-    const lease = reused ?? (await leases.open(settings, { signal: wait.signal, timeoutMs }));
-    try {
-      return await take(lease, () => leases.recycle(lease));
-    } catch (error) {
-      lease.tainted ||= hasReason(error, "NOT_OWNER");
-      leases.recycle(lease);
-      // An earlier revocation is reported by the response or by the loss stream, whichever is first.
-      // NOT_OWNER means that the session's user was deleted.
-      const ended = hasReason(error, "SESSION_LOST", "NOT_OWNER");
-      if (!reused || !ended || performance.now() - began > rpc.attemptTimeoutMs) throw error;
-      rpc.log.debug(`idle session ${lease.id} has ended; opening another`);
-    }
-  }
+  const timeoutMs = Math.min(leases.rpc.timeoutMs, wait.blocks ? Math.max(wait.leftMs, minOpenMs) : Infinity);
+  return leases.holders.use(leases.settings(options), use, { signal: wait.signal, timeoutMs }, take);
 }
