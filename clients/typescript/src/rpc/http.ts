@@ -95,6 +95,7 @@ export class Connections {
     headers: http.OutgoingHttpHeaders,
     body: Uint8Array,
     signal: Signal,
+    onConnected: () => void,
   ): Promise<HttpResponse> {
     const agent = traffic === "renewals" ? this.#renewals : this.#agent;
     const connects = traffic === "calls" && agent instanceof https.Agent && Object.keys(agent.freeSockets).length === 0;
@@ -104,7 +105,10 @@ export class Connections {
       throw new NetworkError(new Error(messageOf(signal.reason)), false);
     }
     return new Promise((resolve, reject) => {
-      const outgoing = this.#request({ agent, path, headers }, reject, endTurn);
+      const outgoing = this.#request({ agent, path, headers }, reject, () => {
+        endTurn?.();
+        onConnected();
+      });
       outgoing.on(
         "close",
         onAbort(signal, () => outgoing.destroy(new Error(messageOf(signal.reason)))),

@@ -2,11 +2,15 @@ import { onAbort, type Signal } from "../util/abort.js";
 
 /** How long a wait or a stream keeps its connection while others need one. */
 const turnMs = 1000;
+/** How many turns end at a time. Each costs a new connection, and more would leave no time for the responses. */
+const maxInterrupts = 64;
 
 /** A wait or a stream that its caller sends again when it is interrupted, without losing its position. */
 export interface Resumable {
   /** Whether it was sent before. */
   resumed: boolean;
+  /** When its turn began, as a time of `performance.now`. Its caller sets that once the node can respond. */
+  since?: number;
   interrupt(): void;
 }
 
@@ -19,8 +23,8 @@ export class Quota {
   /** New and resumed requests are served alternately, so that neither waits for all of the others. */
   readonly #queues: [Set<() => void>, Set<() => void>] = [new Set(), new Set()];
   #resumedNext = false;
-  /** When each open request that can be interrupted began, oldest first. */
-  readonly #resumable = new Map<Resumable, number>();
+  /** The open requests that can be interrupted, oldest first. */
+  readonly #resumable = new Set<Resumable>();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(limit: number) {
@@ -48,7 +52,7 @@ export class Quota {
 
   #begin(request: Resumable | undefined): () => void {
     this.#free--;
-    if (request) this.#resumable.set(request, performance.now());
+    if (request) this.#resumable.add(request);
     return () => {
       this.#free++;
       if (request) this.#resumable.delete(request);
@@ -63,10 +67,12 @@ export class Quota {
   #rotateSoon(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
-      let waiting = this.#queues[0].size + this.#queues[1].size;
+      let waiting = Math.min(this.#queues[0].size + this.#queues[1].size, maxInterrupts);
       if (waiting > 0) this.#rotateSoon();
-      for (const [request, began] of this.#resumable) {
-        if (waiting-- === 0 || performance.now() - began < turnMs) break;
+      const due = performance.now() - turnMs;
+      for (const request of this.#resumable) {
+        if ((request.since ?? Infinity) > due) continue;
+        if (waiting-- === 0) break;
         this.#resumable.delete(request);
         request.interrupt();
       }

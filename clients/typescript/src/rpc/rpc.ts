@@ -125,7 +125,8 @@ export class Rpc {
     request: MessageInitShape<I>,
     options: SendOptions,
   ): Promise<Prepared<I>> {
-    const message: Record<string, unknown> = { ...request };
+    // Adding properties to the result of a spread is several times slower.
+    const message: Record<string, unknown> = Object.assign({}, request);
     if (method.input.field.namespace && !message.namespace) {
       message.namespace = this.#namespace ?? (await this.#resolveNamespace(options));
     }
@@ -171,8 +172,9 @@ export class Rpc {
       const timeoutMs = wait || attempts.effect === "repeated" ? deadline - sent : this.#share(deadline - sent);
       const { headers } = options;
       const resumable = wait && { resumed, interrupt: () => wait.abort() };
+      const limits = { signal, timeoutMs, callDeadline: deadline, onRejected, headers, wait: resumable };
       try {
-        return await this.attempt(node, method, message, { signal, timeoutMs, onRejected, headers, wait: resumable });
+        return await this.attempt(node, method, message, limits);
       } catch (thrown) {
         const failure = toFailure(thrown, node.url);
         if (failure.unknown) attempts.mayHaveApplied();
@@ -204,11 +206,11 @@ export class Rpc {
     node: Endpoint,
     method: DescMethodUnary<I, O>,
     message: MessageInitShape<I>,
-    options: AttemptOptions & Pick<UnaryOptions, "headers" | "wait">,
+    options: AttemptOptions & Pick<UnaryOptions, "callDeadline" | "headers" | "wait">,
   ): Promise<Reply<O>> {
-    const { signal, headers, wait } = options;
+    const { signal, callDeadline, headers, wait } = options;
     const response = await this.credentials.authorize(node, options, (token, timeoutMs) =>
-      unary(node, method, message, { signal, timeoutMs, token, headers, wait }),
+      unary(node, method, message, { signal, timeoutMs, callDeadline, token, headers, wait }),
     );
     this.endpoints.follow(node, response.leaderUrls);
     return response;

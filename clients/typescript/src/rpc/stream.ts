@@ -17,6 +17,7 @@ import { procedureOf } from "./frames.js";
 import { NotUpgraded } from "./http.js";
 import { trafficOf } from "./lane.js";
 import { PipedStream } from "./piped.js";
+import type { Resumable } from "./quota.js";
 import type { Rpc } from "./rpc.js";
 import { encode } from "./unary.js";
 
@@ -56,6 +57,7 @@ function openResumable<I extends DescMessage, O extends DescMessage>(
   const silent = (): Failure => new Failure(createError("UNAVAILABLE", `no response from ${node.url}: timed out`));
   const timeoutMs = background ? Infinity : rpc.attemptTimeoutMs;
   stream.abortAfter(timeoutMs, silent);
+  const turn: Resumable = { resumed, interrupt: () => stream.abort() };
   let admitted = false;
   return rpc.credentials.authorize(node, { signal: stream, timeoutMs: Infinity }, async (token) => {
     const pipeline = node.lanes[trafficOf(method)].pipeline(token);
@@ -76,7 +78,7 @@ function openResumable<I extends DescMessage, O extends DescMessage>(
     }
     if (!admitted) {
       stream.abortAfter(Infinity); // the wait for a connection says nothing about the node
-      const end = await node.quotas.waits.take(stream, { resumed, interrupt: () => stream.abort() });
+      const end = await node.quotas.waits.take(stream, turn);
       if (!end) throw stream.reason;
       admitted = true;
       onAbort(stream, end);
@@ -85,7 +87,9 @@ function openResumable<I extends DescMessage, O extends DescMessage>(
     const transport = background ? node.background : node.transport;
     const response = await transport.stream(method, stream.signal, undefined, token, createAsyncIterable([request]));
     const rest = response.message[Symbol.asyncIterator]();
-    return { rest, first: await rest.next() };
+    const first = await rest.next();
+    turn.since = performance.now();
+    return { rest, first };
   });
 }
 

@@ -13,6 +13,7 @@ import { codeFromHttpStatus, contentTypeUnaryProto, errorFromJsonBytes } from "@
 import { createError, messageOf } from "../errors.js";
 import { Scope, type Signal } from "../util/abort.js";
 import type { Endpoint } from "./endpoints.js";
+import { Failure, toFailure } from "./failure.js";
 import { procedureOf } from "./frames.js";
 import { maxMessageBytes, NotUpgraded } from "./http.js";
 import { trafficOf } from "./lane.js";
@@ -41,6 +42,8 @@ export interface Reply<O extends DescMessage> {
 export interface UnaryOptions {
   signal: Signal;
   timeoutMs: number | undefined;
+  /** When the whole call ends, if that is later than this attempt. */
+  callDeadline?: number;
   token?: Record<string, string>;
   /** The application's own headers. */
   headers?: Headers;
@@ -80,12 +83,18 @@ async function post<I extends DescMessage, O extends DescMessage>(
   deadline: number,
   options: UnaryOptions,
 ): Promise<Reply<O>> {
-  const leftMs = (): number => Math.max(1, Math.ceil(deadline - performance.now()));
-  using call = new Scope(options.signal);
-  call.abortAfter(leftMs(), () => new Error("timed out"));
   const traffic = trafficOf(method);
-  const end = await node.quotas[options.wait ? "waits" : traffic].take(call, options.wait);
+  const queued = performance.now();
+  const { callDeadline = deadline } = options;
+  using queue = new Scope(options.signal, node.left);
+  queue.abortAfter(Math.max(1, Math.ceil(callDeadline - queued)));
+  const end = await node.quotas[options.wait ? "waits" : traffic].take(queue, options.wait);
   if (!end) throw createError("OVERLOADED", `all of this client's connections to ${node.url} are in use`);
+  // If the time in the queue counted, each attempt of a burst would begin too late to succeed.
+  const leftMs = Math.max(1, Math.ceil(Math.min(deadline - queued, callDeadline - performance.now())));
+  using call = new Scope(options.signal);
+  const late = options.wait && (options.wait.resumed || performance.now() - queued > 1000);
+  call.abortAfter(leftMs, () => new Error("timed out"));
   try {
     const sent: Record<string, string> = {
       ...options.token,
@@ -93,9 +102,12 @@ async function post<I extends DescMessage, O extends DescMessage>(
       "content-type": contentTypeUnaryProto,
       "connect-protocol-version": "1",
     };
-    if (deadline !== Infinity) sent["connect-timeout-ms"] = String(leftMs());
+    if (leftMs !== Infinity) sent["connect-timeout-ms"] = String(leftMs);
+    const onConnected = (): void => {
+      if (options.wait) options.wait.since = performance.now();
+    };
     const path = `/${method.parent.typeName}/${method.name}`;
-    const { status, headers, body } = await node.connections.post(traffic, path, sent, request, call);
+    const { status, headers, body } = await node.connections.post(traffic, path, sent, request, call, onConnected);
     if (status !== 200) {
       throw errorFromJsonBytes(body, undefined, new ConnectError(`HTTP ${status}`, codeFromHttpStatus(status)));
     }
@@ -103,6 +115,11 @@ async function post<I extends DescMessage, O extends DescMessage>(
     if (type !== contentTypeUnaryProto) throw new ConnectError(`unsupported content type ${type}`);
     const leaderUrls = headers["conclave-leader"]?.toString().split(",") ?? [];
     return { message: fromBinary(method.output, body), leaderUrls, headers };
+  } catch (error) {
+    // A wait that began late may have had too little time, which says nothing about the node.
+    if (!late || !call.aborted) throw error;
+    const failure = toFailure(error, node.url);
+    throw new Failure(failure.error, { ...failure, failOver: false });
   } finally {
     end();
   }
