@@ -3,6 +3,7 @@
 import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { readFileSync, writeSync } from "node:fs";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   Bury,
   Conclave,
@@ -277,9 +278,10 @@ const operations: Record<string, Operation> = {
     if (!response.ok) throw new Error(`status ${response.status}`);
     return { value: await response.text() };
   },
-  async watch({ key, revision = 0 }, { controller: { signal } }, emit) {
+  async watch({ key, revision = 0, linger_ms }, { controller: { signal } }, emit) {
     for await (const event of client.watch(key, { prefix: true, fromRevision: BigInt(revision), signal })) {
       emit("change", { key: event.key, value: event.entry?.value, revision: event.revision });
+      if (linger_ms) await sleep(linger_ms, undefined, { signal });
     }
     return {};
   },

@@ -36,6 +36,8 @@ type client struct {
 	partitions, unreachable bool
 	// cancels is set if its signal can end a block's wait for other code.
 	cancels bool
+	// shares is set if it has pipelines that the proxy carries, and shared sessions.
+	shares bool
 
 	built sync.Once
 	err   error
@@ -49,7 +51,7 @@ var clients = []*client{
 	{name: "python", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: slices.Concat([]string{"Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives"}, ownSessions, loopCases), unreachable: true},
 	{name: "asyncio", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: slices.Concat(ownSessions, loopCases), unreachable: true, cancels: true},
 	{
-		name: "typescript", dir: "../../../clients/typescript", extra: slices.Concat(ownSessions, loopCases),
+		name: "typescript", dir: "../../../clients/typescript", extra: slices.Concat(ownSessions, loopCases), shares: true,
 		build: []string{"npm", "run", "--silent", "build:test"}, run: []string{"node", "build/test/driver.js"},
 	},
 	javaClient,

@@ -207,8 +207,11 @@ func (r *rig) session(ttl time.Duration) *operation {
 }
 
 // lock makes the driver hold the mutex "m".
-func (r *rig) lock(ttl time.Duration) *operation {
-	hold := r.start("lock", fields{"name": "m", "ttl_ms": ttl})
+func (r *rig) lock(ttl time.Duration) *operation { return r.acquired("m", ttl) }
+
+// acquired makes the driver hold a mutex.
+func (r *rig) acquired(name string, ttl time.Duration) *operation {
+	hold := r.start("lock", fields{"name": name, "ttl_ms": ttl})
 	hold.ok()
 	return hold
 }

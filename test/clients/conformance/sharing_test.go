@@ -1,0 +1,274 @@
+package conformance
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
+)
+
+const (
+	// fewConnections is enough for any number of waits and watches.
+	fewConnections = 30
+	// plainConnections is the most that a client may have for waits without a pipeline.
+	plainConnections = 600
+)
+
+// slowSharing has the cases of this file that do not run for every commit.
+var slowSharing = []string{"Shared/FewConnections", "Shared/SlowWatch", "Shared/Fallback", "Shared/SilentConnection", "Shared/DeniedRelease"}
+
+func isSharing(name string) bool { return strings.HasPrefix(name, "Shared/") }
+
+// startMany starts n requests.
+func (r *rig) startMany(n int, op string, with func(i int) fields) (all []*operation) {
+	for i := range n {
+		all = append(all, r.start(op, with(i)))
+	}
+	return all
+}
+
+// lockMany makes the driver hold "m0", "m1" and so on, and requires that they have one session.
+func (r *rig) lockMany(n int, ttl time.Duration) (holds []*operation) {
+	for i := range n {
+		holds = append(holds, r.acquired(fmt.Sprint("m", i), ttl))
+	}
+	r.require(len(r.Calls("GrantLease")) == 1, "%d locks have %d sessions", n, len(r.Calls("GrantLease")))
+	return holds
+}
+
+// connections returns the connections that have carried calls of some methods.
+func (r *rig) connections(methods ...string) map[string]bool {
+	used := make(map[string]bool)
+	for _, method := range methods {
+		for _, call := range r.Calls(method) {
+			used[call.Connection()] = true
+		}
+	}
+	return used
+}
+
+// openCalls counts the calls of a method that are in progress, or with delivered those streams that have begun.
+func (r *rig) openCalls(method string, delivered bool) int {
+	return len(slices.DeleteFunc(r.Calls(method), func(c *proxy.Call) bool { return !c.Open() || delivered && c.Messages() == 0 }))
+}
+
+// sharingCases are about the connections and sessions that the callers of one client share.
+var sharingCases = map[string]func(*rig){
+	"Shared/FewConnections": func(r *rig) {
+		const watchers, followers, waiters = 500, 400, 100
+		r.enqueue(conclave.WithDedup("d"))
+		rival := r.rival()
+		for i := range waiters {
+			_, err := rival.Mutex(fmt.Sprint("m", i)).Lock(r.brief())
+			r.must(err)
+		}
+		watches := r.startMany(watchers, "watch", func(int) fields { return fields{"key": "k/"} })
+		r.until("all watches", func() bool { return r.openCalls("Watch", true) >= watchers })
+		waits := slices.Concat(
+			r.startMany(followers, "follow", func(int) fields { return fields{"name": "q", "key": "d"} }),
+			r.startMany(waiters, "lock", func(i int) fields { return fields{"name": fmt.Sprint("m", i), "ttl_ms": longTTL} }))
+		r.until("all waits", func() bool {
+			return len(r.Calls("WaitJob")) >= 2*followers && r.openCalls("AcquireMutex", false) >= waiters
+		})
+		r.put("k/1")
+		r.ackNext("")
+		r.revoke(rival.ID())
+		for _, watch := range watches {
+			watch.sees("k/1")
+		}
+		for _, wait := range waits {
+			wait.ok()
+		}
+		r.require(len(r.connections("")) <= fewConnections, "the client has used %d connections", len(r.connections("")))
+	},
+
+	"Shared/RenewalsHaveTheirOwnConnection": func(r *rig) {
+		r.start("watch", fields{"key": "k/"})
+		r.lock(ttl)
+		r.enqueue()
+		r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": ttl}).event("job")
+		r.until("renewals", func() bool { return len(r.Calls("RenewLease")) > 0 && len(r.Calls("ExtendClaim")) > 0 })
+		r.do("put", fields{"key": "k/1", "value": "v"})
+		application := r.connections("Watch", "AcquireMutex", "ClaimJobs", "Put")
+		for connection := range r.connections("RenewLease", "ExtendClaim") {
+			r.require(!application[connection], "renewals share %s with the application", connection)
+		}
+	},
+
+	// The stalled watch gets many times what a node sends ahead.
+	"Shared/SlowWatch": func(r *rig) {
+		const changes = 64
+		hold := r.lock(ttl)
+		stalled := r.start("watch", fields{"key": "k/", "linger_ms": longTTL})
+		r.streaming("Watch")
+		watch := r.start("watch", fields{"key": "k/"})
+		r.until("both watches", func() bool { return r.openCalls("Watch", true) == 2 })
+		for i := range changes {
+			key := fmt.Sprint("k/", i)
+			_, err := r.root.Put(r.brief(), key, strings.Repeat("v", 32<<10))
+			r.must(err)
+			watch.sees(key)
+		}
+		stalled.sees("k/0")
+		r.elapse(ttl)
+		r.do("put", fields{"key": "other", "value": "v"})
+		r.require(hold.held() && r.mutex("m").Hold != nil, "the hold was lost")
+		stalled.never("change")
+		unread := slices.DeleteFunc(r.Calls("Watch"), func(c *proxy.Call) bool { return c.Messages() >= changes/2 })
+		r.require(len(unread) > 0, "the client buffers all changes for a watch that is not read")
+	},
+
+	"Shared/CutConnection": func(r *rig) {
+		hold := r.lock(longTTL)
+		rival := r.take("busy")
+		waiter := r.start("lock", fields{"name": "busy", "ttl_ms": longTTL})
+		r.waiters("busy", 1)
+		watch := r.start("watch", fields{"key": "k/"})
+		r.streaming("Watch")
+		arrived, _ := r.delay("AddCounter")
+		add := r.start("add", fields{"name": "c"})
+		r.await("the write", arrived)
+		r.require(r.Calls("AddCounter")[0].Pipelined(), "the client uses no pipeline")
+		r.Freeze()
+		r.put("k/1")
+		r.Reset()
+		add.ok()
+		r.counted(1)
+		r.put("k/2")
+		watch.sees("k/1", "k/2")
+		r.require(r.mutex("busy").Waiting == 1 && hold.held(), "the wait or the hold has ended")
+		r.must(rival.Unlock(r.brief()))
+		waiter.ok()
+	},
+
+	// A load balancer is the only endpoint, and the node behind one connection no longer renews.
+	"Shared/SilentConnection": func(r *rig) {
+		r.restart("CONCLAVE_ENDPOINTS=" + r.URLs[0])
+		hold := r.lock(ttl)
+		r.Handle("RenewLease", func(c *proxy.Call) {
+			if c.Connection() == r.Calls("RenewLease")[0].Connection() {
+				c.Hang()
+			}
+			c.Pass()
+		})
+		r.elapse(ttl + ttl/2)
+		r.require(hold.held() && r.mutex("m").Hold != nil, "the hold was lost")
+	},
+
+	"Shared/Fallback": func(r *rig) {
+		const followers = 1000
+		r.RejectPipelines()
+		r.enqueue(conclave.WithDedup("d"))
+		hold := r.lock(3 * ttl)
+		watch := r.start("watch", fields{"key": "k/"})
+		r.streaming("Watch")
+		waits := r.startMany(followers, "follow", func(int) fields { return fields{"name": "q", "key": "d"} })
+		for end := time.Now().Add(3 * ttl); time.Now().Before(end); r.elapse(100 * time.Millisecond) {
+			open := r.openCalls("WaitJob", false)
+			r.require(open <= plainConnections, "%d waits have a connection each", open)
+		}
+		r.put("k/1")
+		watch.sees("k/1")
+		r.do("release", fields{"of": r.acquired("free", 3*ttl)})
+		r.require(hold.held(), "the hold was lost")
+		r.do("release", fields{"of": hold})
+		r.ackNext("")
+		for _, wait := range waits {
+			wait.ok()
+		}
+	},
+
+	"Shared/OneBrokenLock": func(r *rig) {
+		holds := r.lockMany(10, longTTL)
+		r.breakHold("m3")
+		holds[3].event("lost")
+		r.start("release", fields{"of": holds[3]}).fails()
+		r.take("m3")
+		again := r.start("lock", fields{"name": "m3", "ttl_ms": longTTL})
+		r.waiters("m3", 1)
+		again.never("")
+		for i, hold := range holds {
+			r.require(i == 3 || hold.held() && r.mutex(fmt.Sprint("m", i)).Hold != nil, "m%d was lost too", i)
+		}
+	},
+
+	"Shared/LostSession": func(r *rig) {
+		holds := r.lockMany(3, longTTL)
+		r.revoke(conclave.LeaseID(r.Calls("AcquireMutex")[0].Request.(*conclavev1.AcquireMutexRequest).GetLeaseId()))
+		for _, hold := range holds {
+			hold.event("lost")
+		}
+		r.acquired("m0", longTTL)
+	},
+
+	"Shared/CallersExcludeEachOther": func(r *rig) {
+		first := r.lockMany(2, longTTL)[0]
+		second := r.start("lock", fields{"name": "m0", "ttl_ms": longTTL})
+		r.waiters("m0", 1)
+		second.never("")
+		r.do("release", fields{"of": first})
+		second.ok()
+	},
+
+	"Shared/SlotsAndReadersWait": func(r *rig) {
+		for name, kind := range map[string]fields{"slots": {"slots": 1}, "readers": {"shared": true}} {
+			kind["name"], kind["ttl_ms"] = name, longTTL
+			first := r.start("lock", kind)
+			first.ok()
+			var writer *operation
+			if name == "readers" {
+				writer = r.start("lock", fields{"name": name, "ttl_ms": longTTL})
+				r.waiters(name, 1)
+			}
+			ahead := r.mutex(name).Waiting
+			second := r.start("lock", kind)
+			r.waiters(name, ahead+1)
+			r.do("release", fields{"of": first})
+			if writer != nil {
+				writer.ok()
+				second.never("")
+				r.do("release", fields{"of": writer})
+			}
+			second.ok()
+		}
+	},
+
+	// The session must not keep a lock that the application has released, and cannot be revoked under another.
+	"Shared/DeniedRelease": func(r *rig) {
+		holds := r.lockMany(2, ttl)
+		r.Handle("ReleaseMutex", func(c *proxy.Call) { deny(c, conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED) })
+		r.start("release", fields{"of": holds[0]}).response()
+		r.take("m0")
+		r.take("m1")
+		holds[1].lostByNow()
+	},
+
+	"Shared/Registrations": func(r *rig) {
+		var registrations []*operation
+		for i := range 3 {
+			registration := r.start("register", fields{"name": "web", "key": fmt.Sprint("w", i), "value": "10.0.0.7:80", "ttl_ms": longTTL})
+			registration.ok()
+			registrations = append(registrations, registration)
+		}
+		r.require(len(r.Calls("GrantLease")) == 1, "the registrations have %d sessions", len(r.Calls("GrantLease")))
+		r.do("release", fields{"of": registrations[0]})
+		left := r.instances()
+		r.require(len(left) == 2 && left[0].ID == "w1" && left[1].ID == "w2", "the instances are %v", left)
+	},
+
+	"Shared/DeniedDeregistration": func(r *rig) {
+		first := r.start("register", fields{"name": "web", "key": "w0", "value": "10.0.0.7:80", "ttl_ms": ttl})
+		first.ok()
+		r.do("register", fields{"name": "web", "key": "w1", "value": "10.0.0.8:80", "ttl_ms": ttl})
+		r.Handle("DeregisterInstance", func(c *proxy.Call) { deny(c, conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED) })
+		r.start("release", fields{"of": first}).response()
+		r.until("only w1 to be listed", func() bool {
+			left := r.instances()
+			return len(left) == 1 && left[0].ID == "w1"
+		})
+	},
+}
