@@ -4,10 +4,12 @@ import http from "node:http";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { AuthService } from "../src/gen/conclave/v1/auth_pb.js";
 import { LeaseService } from "../src/gen/conclave/v1/lease_pb.js";
-import { runProgram, TestNode } from "./fixture.js";
+import { runProgram, TestNode, until } from "./fixture.js";
 
 const node = TestNode.forFile();
+const secured = TestNode.forFile();
 
 function many<T>(count: number, run: (index: number) => Promise<T>): Promise<T[]> {
   return Promise.all(Array.from({ length: count }, (_, index) => run(index)));
@@ -25,9 +27,9 @@ async function listen(t: TestContext, server: Server) {
   return { endpoints: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, open };
 }
 
-function tcpProxy(): Server {
+function tcpProxy(to: TestNode = node): Server {
   return createServer((client) => {
-    const upstream = connect(Number(new URL(node.url).port), "127.0.0.1");
+    const upstream = connect(Number(new URL(to.url).port), "127.0.0.1");
     const close = (): void => void [client.destroy(), upstream.destroy()];
     for (const socket of [client, upstream]) socket.on("error", close).on("close", close);
     client.pipe(upstream).pipe(client);
@@ -112,6 +114,52 @@ test("without upgrades, connections are bounded and watches take turns", async (
     }
     await c.withLock("turns", () => c.put("turns", "2"));
   }
+});
+
+test("watches return to a pipeline once upgrades work again", async (t) => {
+  const [plain, upgrading] = [httpProxy(), tcpProxy()];
+  let declines = true;
+  const router = createServer((socket) => {
+    socket.once("data", (chunk) => {
+      socket.pause().unshift(chunk);
+      if (declines && chunk.includes("conclave-pipeline")) socket.end("HTTP/1.1 502 Bad Gateway\r\n\r\n");
+      else (declines ? plain : upgrading).emit("connection", socket);
+      socket.resume();
+    });
+  });
+  const { endpoints, open } = await listen(t, router);
+  await using c = node.connect({ endpoints });
+  const fromRevision = await c.put("return", "1");
+  const watches = Array.from({ length: 20 }, () => c.watch("return", { fromRevision }));
+  await Promise.all(watches.map((watch) => watch.next()));
+  const changes = Promise.all(watches.map((watch) => watch.next()));
+  assert(open.size >= 20);
+  declines = false;
+  await until(async () => (await c.get("return")) && open.size < 5);
+  await c.put("return", "2");
+  await changes;
+});
+
+test("watches stay on one connection when their token is revoked", async (t) => {
+  const login = { user: "root", password: "a password for the test" };
+  await using root = secured.connect(login);
+  await root.api(AuthService).addUser({ name: login.user, password: login.password, roles: ["root"] });
+  await root.api(AuthService).enableAuth({});
+  const proxy = tcpProxy(secured);
+  let connections = 0;
+  const { endpoints } = await listen(
+    t,
+    proxy.on("connection", () => connections++),
+  );
+  await using c = secured.connect({ endpoints, ...login });
+  const fromRevision = await c.put("token", "1");
+  const watches = Array.from({ length: 50 }, () => c.watch("token", { fromRevision }));
+  await Promise.all(watches.map((watch) => watch.next()));
+  const changes = Promise.all(watches.map((watch) => watch.next()));
+  await root.api(AuthService).revokeTokens({ name: login.user });
+  await c.put("token", "2");
+  for (const { value } of await changes) assert.equal(value?.entry?.value, "2");
+  assert(connections < 10, `${connections} connections`);
 });
 
 test("locks share sessions of up to 1,000 names", async () => {

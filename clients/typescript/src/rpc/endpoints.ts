@@ -32,7 +32,8 @@ export class Endpoint {
   constructor(url: string, tls: TlsSource | undefined) {
     this.url = url;
     this.connections = new Connections(url, tls);
-    this.lanes = { calls: new Lane(this.connections), renewals: new Lane(this.connections) };
+    const calls = new Lane(this.connections, () => this.quotas.waits.interruptAll());
+    this.lanes = { calls, renewals: new Lane(this.connections) };
     this.transport = this.#createTransport("foreground");
     this.background = this.#createTransport("background");
     this.presence = this.#createTransport("presence");

@@ -2,8 +2,11 @@ import http from "node:http";
 import https from "node:https";
 import type { Socket } from "node:net";
 import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import { TLSSocket } from "node:tls";
+import { ConnectError } from "@connectrpc/connect";
 import type { UniversalClientRequest, UniversalClientResponse } from "@connectrpc/connect/protocol";
+import { errorFromJsonBytes } from "@connectrpc/connect/protocol-connect";
 import { messageOf } from "../errors.js";
 import { onAbort, type Signal } from "../util/abort.js";
 import { Handshakes } from "./handshakes.js";
@@ -54,8 +57,8 @@ export class NotUpgraded extends Error {
 
   constructor(status?: number) {
     super("the connection was not upgraded");
-    // These come from a node that rejects a token or is full or stopping, or from a proxy without a node.
-    this.lasts = status !== undefined && ![401, 429, 502, 503, 504].includes(status);
+    // These come from a node that is stopping, or from a proxy without a node.
+    this.lasts = status !== undefined && ![429, 502, 503, 504].includes(status);
   }
 }
 
@@ -169,7 +172,7 @@ export class Connections {
         reject(error.sent ? new NotUpgraded() : error),
       );
       onAbort(signal, () => outgoing.destroy());
-      outgoing.on("socket", onSocket).on("response", (incoming) => reject(new NotUpgraded(incoming.statusCode)));
+      outgoing.on("socket", onSocket).on("response", (incoming) => void whyNotUpgraded(incoming).then(reject));
       outgoing.on("upgrade", (incoming, socket, head) => {
         if (incoming.headers.upgrade !== pipelineProtocol) return reject(new NotUpgraded(incoming.statusCode));
         socket.unshift(head);
@@ -204,6 +207,20 @@ export class Connections {
       fail(new NetworkError(error, connected));
     });
   }
+}
+
+/** A node that rejects a token or is full would do the same for each request. It never rejects. */
+async function whyNotUpgraded(response: http.IncomingMessage): Promise<Error> {
+  const { statusCode, headers } = response;
+  if (headers["content-type"]?.startsWith("application/json")) {
+    try {
+      const error = errorFromJsonBytes(await buffer(response), undefined, new ConnectError(""));
+      if (error.details.length > 0) return error;
+    } catch {
+      // It is a proxy's page.
+    }
+  }
+  return new NotUpgraded(statusCode);
 }
 
 export function toHeaders(received: http.IncomingHttpHeaders): Headers {

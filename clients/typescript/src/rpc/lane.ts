@@ -19,6 +19,7 @@ export function trafficOf(method: DescMethod): Traffic {
 /** The pipelines to one node for one kind of traffic. Only the newest takes requests. */
 export class Lane {
   readonly #connections: Connections;
+  readonly #onRestored: (() => void) | undefined;
   readonly #open = new Set<Pipeline>();
   #current: Pipeline | undefined;
   /** The token with which the current pipeline was opened. */
@@ -26,7 +27,9 @@ export class Lane {
   #plainUntil = 0;
   #closed = false;
 
-  constructor(connections: Connections) {
+  /** `onRestored` is called when pipelines work again after plain HTTP was used. */
+  constructor(connections: Connections, onRestored?: () => void) {
+    this.#onRestored = onRestored;
     this.#connections = connections;
   }
 
@@ -43,6 +46,11 @@ export class Lane {
       const { reason } = pipeline.closed;
       this.#open.delete(pipeline);
       if (reason instanceof NotUpgraded) this.#plainUntil = performance.now() + (reason.lasts ? declinedMs : failedMs);
+    });
+    onAbort(pipeline.greeted, () => {
+      if (this.#plainUntil === 0) return;
+      this.#plainUntil = 0;
+      this.#onRestored?.();
     });
     this.#current = pipeline;
     this.#authorization = token?.authorization;

@@ -49,6 +49,8 @@ export class Pipeline {
   readonly openedAt = performance.now();
   /** Aborts when the connection has ended. The reason is the error of the requests that were not sent. */
   readonly closed = new Scope();
+  /** Aborts when the node's first message has arrived. No request is written before. */
+  readonly greeted = new Scope();
   readonly #queued = new Set<Exchange>();
   readonly #sent = new Map<number, Exchange>();
   /** Cancellations, and room for streams. */
@@ -56,8 +58,6 @@ export class Pipeline {
   readonly #timer = setInterval(() => this.#tick(), tickMs).unref();
   #socket: Socket | undefined;
   #upgraded = false;
-  /** Whether the node's first message has arrived. No request is written before. */
-  #greeted = false;
   #retired = false;
   #flushing = false;
   #foreground = 0;
@@ -134,7 +134,7 @@ export class Pipeline {
     const broken = (cause: Error): void => {
       const error = new NetworkError(cause, true);
       // Nothing was sent before the greeting. A proxy may agree to an upgrade that it cannot carry.
-      if (this.#greeted || error.tls) this.#break(cause);
+      if (this.greeted.aborted || error.tls) this.#break(cause);
       else this.#end(new NotUpgraded());
     };
     this.#upgraded = true;
@@ -170,8 +170,8 @@ export class Pipeline {
           failOver,
         });
       this.#end(error, ({ streams }) => (streams ? error : unanswered()));
-    } else if (!this.#greeted) {
-      this.#greeted = true;
+    } else if (!this.greeted.aborted) {
+      this.greeted.abort(null);
       this.#flush();
     }
   }
@@ -186,7 +186,7 @@ export class Pipeline {
 
   /** Writes until the socket is full. A request that stays queued can still be withdrawn without an effect. */
   #flush(): void {
-    while (this.#greeted && !this.#socket?.writableNeedDrain && this.#queued.size + this.#notices.length > 0) {
+    while (this.greeted.aborted && !this.#socket?.writableNeedDrain && this.#queued.size + this.#notices.length > 0) {
       const calls = this.#notices.splice(0, maxFrameCalls);
       const now = performance.now();
       let bytes = 0;
@@ -212,11 +212,11 @@ export class Pipeline {
   /** Pings the node, and closes a connection that is silent or unused. */
   #tick(): void {
     if (++this.#silent >= silentTicks) {
-      if (this.#upgraded && !this.#greeted) this.#end(new NotUpgraded());
+      if (this.#upgraded && !this.greeted.aborted) this.#end(new NotUpgraded());
       else this.#break(new Error("timed out"));
     } else if (this.#empty && ++this.#idle >= idleTicks) {
       this.close();
-    } else if (this.#greeted && (this.#silent > 1 || performance.now() - this.#wroteAt > 2 * tickMs)) {
+    } else if (this.greeted.aborted && (this.#silent > 1 || performance.now() - this.#wroteAt > 2 * tickMs)) {
       this.#write([]);
     }
   }

@@ -50,6 +50,10 @@ export class Quota {
     });
   }
 
+  interruptAll(): void {
+    for (const request of [...this.#resumable]) request.interrupt();
+  }
+
   #begin(request: Resumable | undefined): () => void {
     this.#free--;
     if (request) this.#resumable.add(request);
