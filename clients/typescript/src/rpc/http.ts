@@ -70,7 +70,8 @@ export class Connections {
   readonly #renewals: http.Agent;
   /** Each presence stream and pipeline has a new connection, which may reach another node. Only its owner closes it. */
   readonly #single: http.Agent;
-  readonly #handshakes = new Handshakes();
+  /** A release must not queue behind the handshakes of waits, nor a new wait behind those that take turns. */
+  readonly #handshakes = { calls: new Handshakes(), waits: new Handshakes(), turns: new Handshakes() };
   readonly #target: http.RequestOptions;
 
   constructor(endpoint: string, tls: TlsSource | undefined) {
@@ -93,7 +94,7 @@ export class Connections {
 
   /** Sends a request, and reads the whole response. */
   async post(
-    traffic: Traffic,
+    traffic: Traffic | "waits" | "turns",
     path: string,
     headers: http.OutgoingHttpHeaders,
     body: Uint8Array,
@@ -101,8 +102,9 @@ export class Connections {
     onConnected: () => void,
   ): Promise<HttpResponse> {
     const agent = traffic === "renewals" ? this.#renewals : this.#agent;
-    const connects = traffic === "calls" && agent instanceof https.Agent && Object.keys(agent.freeSockets).length === 0;
-    const endTurn = connects ? await this.#handshakes.turn(signal) : undefined;
+    const connects =
+      traffic !== "renewals" && agent instanceof https.Agent && Object.keys(agent.freeSockets).length === 0;
+    const endTurn = connects ? await this.#handshakes[traffic].turn(signal) : undefined;
     if (signal.aborted) {
       endTurn?.();
       throw new NetworkError(new Error(messageOf(signal.reason)), false);

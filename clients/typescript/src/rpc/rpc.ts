@@ -163,6 +163,7 @@ export class Rpc {
     using call = new Scope(checkSignal(options.signal), options.cleanup ? this.#stopped : this.closing);
     // A node can reject a blocking call after it has joined the wait queue. The wait then continues.
     const onRejected = options.blocks ? () => attempts.mayHaveApplied() : undefined;
+    const polls = method.name === "WaitJob"; // each request continues an earlier one
     for (let resumed = false; !call.aborted; resumed = true) {
       const node = this.endpoints.current;
       const sent = performance.now();
@@ -171,7 +172,7 @@ export class Rpc {
       const signal = wait ?? call;
       const timeoutMs = wait || attempts.effect === "repeated" ? deadline - sent : this.#share(deadline - sent);
       const { headers } = options;
-      const resumable = wait && { resumed, interrupt: () => wait.abort() };
+      const resumable = wait && { resumed: resumed || polls, interrupt: () => wait.abort() };
       const limits = { signal, timeoutMs, callDeadline: deadline, onRejected, headers, wait: resumable };
       try {
         return await this.attempt(node, method, message, limits);

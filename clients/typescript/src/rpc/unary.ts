@@ -83,12 +83,12 @@ async function post<I extends DescMessage, O extends DescMessage>(
   deadline: number,
   options: UnaryOptions,
 ): Promise<Reply<O>> {
-  const traffic = trafficOf(method);
+  const traffic = options.wait ? "waits" : trafficOf(method);
   const queued = performance.now();
   const { callDeadline = deadline } = options;
   using queue = new Scope(options.signal, node.left);
   queue.abortAfter(Math.max(1, Math.ceil(callDeadline - queued)));
-  const end = await node.quotas[options.wait ? "waits" : traffic].take(queue, options.wait);
+  const end = await node.quotas[traffic].take(queue, options.wait);
   if (!end) throw createError("OVERLOADED", `all of this client's connections to ${node.url} are in use`);
   // If the time in the queue counted, each attempt of a burst would begin too late to succeed.
   const leftMs = Math.max(1, Math.ceil(Math.min(deadline - queued, callDeadline - performance.now())));
@@ -106,8 +106,9 @@ async function post<I extends DescMessage, O extends DescMessage>(
     const onConnected = (): void => {
       if (options.wait) options.wait.since = performance.now();
     };
+    const kind = options.wait?.resumed ? "turns" : traffic;
     const path = `/${method.parent.typeName}/${method.name}`;
-    const { status, headers, body } = await node.connections.post(traffic, path, sent, request, call, onConnected);
+    const { status, headers, body } = await node.connections.post(kind, path, sent, request, call, onConnected);
     if (status !== 200) {
       throw errorFromJsonBytes(body, undefined, new ConnectError(`HTTP ${status}`, codeFromHttpStatus(status)));
     }
