@@ -132,7 +132,7 @@ var sharingCases = map[string]func(*rig){
 		arrived, _ := r.delay("AddCounter")
 		add := r.start("add", fields{"name": "c"})
 		r.await("the write", arrived)
-		r.require(r.Calls("AddCounter")[0].Pipelined(), "the client uses no pipeline")
+		r.require(r.Calls("Watch")[0].Pipelined(), "the client uses no pipeline")
 		r.Freeze()
 		r.put("k/1")
 		r.Reset()
@@ -160,7 +160,7 @@ var sharingCases = map[string]func(*rig){
 	},
 
 	"Shared/Fallback": func(r *rig) {
-		const followers = 1000
+		const followers = plainConnections + 100
 		r.RejectPipelines()
 		r.enqueue(conclave.WithDedup("d"))
 		hold := r.lock(3 * ttl)
