@@ -69,7 +69,7 @@ DJANGO_TASKS = CONCLAVE_TEST_DJANGO_TASKS=$$($(CURDIR)/.ci/django-tasks)
 LIBRARIES = CONCLAVE_TEST_OLDEST_LIBRARIES=$$($(CURDIR)/.ci/database-libraries oldest) CONCLAVE_TEST_NEWEST_LIBRARIES=$$($(CURDIR)/.ci/database-libraries newest)
 
 # The Python programs outside clients/python.
-SCRIPTS := benchmarks/contenders/contender.py benchmarks/contenders/django_site examples/shop/web/app.py test/clients/database/driver.py test/clients/database/orms
+SCRIPTS := benchmarks/contenders/contender.py benchmarks/contenders/recipes.py benchmarks/contenders/django_site examples/shop/web/app.py test/clients/database/driver.py test/clients/database/orms
 
 # Own code, without what is generated or installed.
 GOFILES = $$(find . -name '*.go' -not -path './proto/gen/*' -not -path '*/node_modules/*')
@@ -292,7 +292,7 @@ lint-code: $(BUF) $(VITE) $(TSC) $(SITE)
 	cd tools/site && ../../$(dir $(VITE))biome ci --error-on-warnings . && ../../$(dir $(VITE))tsc
 	cd clients/typescript && npm run --silent lint
 	cd examples/shop/worker && ../../../$(dir $(TSC))biome lint --error-on-warnings worker.ts
-	cd benchmarks/contenders && ../../$(dir $(TSC))biome lint --error-on-warnings contender.js worker.js
+	cd benchmarks/contenders && ../../$(dir $(TSC))biome lint --error-on-warnings contender.js recipes.js worker.js
 	$(PYTHON) ruff check --no-cache --config clients/python/pyproject.toml $(SCRIPTS) test/clients/database/tasks
 	$(PYTHON) ruff format --no-cache --config clients/python/pyproject.toml --check test/clients/database examples/shop
 	$(PYTHON) MYPYPATH=clients/python/src mypy --strict --ignore-missing-imports --cache-dir=/dev/null $(SCRIPTS)
@@ -397,7 +397,7 @@ $(CONTENDERS): benchmarks/contenders/package-lock.json
 	npm ci --prefix benchmarks/contenders --ignore-scripts --no-audit --no-fund
 	touch $@
 
-$(JAVA_CONTENDER): benchmarks/contenders/java/Contender.java benchmarks/contenders/java/pom.xml $(JAR)
+$(JAVA_CONTENDER): $(wildcard benchmarks/contenders/java/*.java) benchmarks/contenders/java/pom.xml $(JAR)
 	rm -rf benchmarks/contenders/java/target
 	mvn --batch-mode --quiet --file $(<D) dependency:copy-dependencies
-	javac -cp '$(JAR):$(<D)/target/dependency/*' -proc:none -d $(@D) $<
+	javac -cp '$(JAR):$(<D)/target/dependency/*' -proc:none -d $(@D) $(filter %.java,$^)

@@ -23,6 +23,9 @@ func peerOf(w workload.Workload) string { return cmp.Or(w.Against, products[w.Be
 
 // table returns a header, and a row per figure. If the peers differ, each workload names its own.
 func table(workloads []workload.Workload, measured Measured) [][]string {
+	if m := workloads[0].Matrix; m != nil && !slices.ContainsFunc(workloads, func(w workload.Workload) bool { return w.Matrix != m }) {
+		return matrix(workloads, measured)
+	}
 	peer := peerOf(workloads[0])
 	mixed := slices.ContainsFunc(workloads, func(w workload.Workload) bool { return !w.Alone && peerOf(w) != peer })
 	if mixed || peer == "" {

@@ -6,7 +6,7 @@ import "slices"
 func All() []Workload {
 	return slices.Concat(
 		network(), puts(1), gets(), transactions(), mutexes(), elections(), recipes(), leases(), watches(),
-		puts(3), etcdClients(), peers(), clients(), java(), bounds(), scaling(), dnsQueries(), jobQueues(), djangoTasks(), takeovers(), presence(),
+		puts(3), etcdClients(), peers(), clients(), java(), languages(), bounds(), scaling(), dnsQueries(), jobQueues(), djangoTasks(), takeovers(), presence(),
 		placements(), quotas(),
 		[]Workload{removal(), idle(1), idle(3), growth(), backup(), manySessions(), heartbeats()},
 	)

@@ -51,6 +51,9 @@ func Page() []Section {
 		section("Keys and watches", `put-1 put-64 nodes3-put-1 get-256 txn-256 etcd-client-put-256 etcd-client-get-256 lease-64
 			watch-delay redis-get-1 redis-put-1 redis-put-8 postgres-get-1 postgres-put-1 postgres-put-64`,
 			"One node unless noted. Gets are linearizable."),
+		section("Each recipe in each client", "languages-1 languages-200",
+			"One node, and one process with so many threads, tasks or handlers. Go's column has the time per operation, and the server's CPU time for it.\n"+
+				"The other columns have the ratios to those two. A watch is opened for one put. Locks, terms and instances are taken and released without contention."),
 		section("Footprint", "idle idle-3 bounds-steady bounds-overwrite bounds-overwrite-256 sessions heartbeats",
 			"One node unless noted. Memory is resident memory, for all nodes together. Anonymous memory excludes mapped files: the program, and etcd's database.\n"+
 				"Both systems have etcd's heartbeat interval of 100 ms. With its default of 60 ms, an idle Conclave needs more CPU time than shown."),

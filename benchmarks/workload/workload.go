@@ -25,6 +25,8 @@ type Workload struct {
 	Group string
 	// Figures are its rows in a table.
 	Figures []Figure
+	// Matrix, if set, replaces those rows in a table whose workloads all have it.
+	Matrix *Matrix
 	// Load is its rate in the plot of latency against load, or 0.
 	Load int
 	// Duration, if not 0, replaces the default length of the window, and Size is the default of Bench.Size.
