@@ -224,6 +224,7 @@ class Operation(Request):
         start = self.fields.get("revision", 0)
         for event in client.watch(self.key, prefix=True, start_revision=start, stop=self.stop):
             self.emit_change(event)
+            time.sleep(self.fields.get("linger_ms", 0) / 1000)
 
     def do_observe(self):
         for leader in client.election(self.name).observe(stop=self.stop):

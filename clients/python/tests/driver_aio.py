@@ -194,6 +194,7 @@ class Operation(Request):
     async def do_watch(self):
         async for event in client.watch(self.key, prefix=True, start_revision=self.fields.get("revision", 0)):
             self.emit_change(event)
+            await asyncio.sleep(self.fields.get("linger_ms", 0) / 1000)
 
     async def do_observe(self):
         async for leader in client.election(self.name).observe():

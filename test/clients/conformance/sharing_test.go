@@ -66,14 +66,16 @@ var sharingCases = map[string]func(*rig){
 			_, err := rival.Mutex(fmt.Sprint("m", i)).Lock(r.brief())
 			r.must(err)
 		}
-		watches := r.startMany(watchers, "watch", func(int) fields { return fields{"key": "k/"} })
-		r.until("all watches", func() bool { return r.openCalls("Watch", true) >= watchers })
+		start := r.put("other")
+		watches := r.startMany(watchers, "watch", func(int) fields { return fields{"key": "k/", "revision": start} })
+		r.until("all watches", func() bool { return len(r.Calls("Watch")) >= watchers })
 		waits := slices.Concat(
 			r.startMany(followers, "follow", func(int) fields { return fields{"name": "q", "key": "d"} }),
 			r.startMany(waiters, "lock", func(i int) fields { return fields{"name": fmt.Sprint("m", i), "ttl_ms": longTTL} }))
-		r.until("all waits", func() bool {
-			return len(r.Calls("WaitJob")) >= 2*followers && r.openCalls("AcquireMutex", false) >= waiters
-		})
+		r.until("all waits for the job", func() bool { return len(r.Calls("WaitJob")) >= 2*followers })
+		for i := range waiters {
+			r.waiters(fmt.Sprint("m", i), 1)
+		}
 		r.put("k/1")
 		r.ackNext("")
 		r.revoke(rival.ID())
