@@ -24,7 +24,7 @@ func javaRun(java string, flags ...string) []string {
 }
 
 // javaClient has no balancer, and Maven must have built it.
-var javaClient = &client{name: "java", dir: javaModule, run: javaRun("java"), extra: append([]string{"Shared/FewConnections"}, ownSessions...), artifact: javaJar, quick: quickJava, shares: true}
+var javaClient = &client{name: "java", dir: javaModule, run: javaRun("java"), extra: append([]string{"Shared/Fallback", "Shared/FewConnections"}, ownSessions...), artifact: javaJar, quick: quickJava, shares: true}
 
 // interruptingJava is the same with interruptOnLoss.
 var interruptingJava = &client{name: "java-interrupts", dir: javaModule, run: javaRun("java", "-Ddriver.interrupts=true"), artifact: javaJar}
