@@ -40,7 +40,7 @@ export interface Exchange {
 }
 
 /** Returns what the same error over HTTP would throw. */
-export function fromCallError({ code, message, info }: CallError): ConnectError {
+export function fromCallError({ code, message, info }: CallError): Error {
   return new ConnectError(message, code, undefined, info && [{ desc: ErrorInfoSchema, value: info }]);
 }
 
