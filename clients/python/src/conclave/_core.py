@@ -7,7 +7,7 @@ import threading
 import weakref
 from contextvars import ContextVar
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from . import api
 from ._clock import now
@@ -69,14 +69,19 @@ class Core:
         self._start()
         _cores.add(self)
 
-    if not TYPE_CHECKING:  # a type checker would accept any attribute
+    @property
+    def card(self) -> api.Card:
+        notice_fork()  # the drivers do so for all calls, and these properties for the code outside of them
+        return self._card
 
-        def __getattribute__(self, name: str) -> Any:
-            notice_fork()  # here, so that no use of the client gets its parent's IDs, threads or sessions
-            return object.__getattribute__(self, name)
+    @property
+    def tasks(self) -> Scheduler:
+        """Runs the background work that guards no deadline."""
+        notice_fork()
+        return self._tasks
 
     def _start(self) -> None:
-        self.card: api.Card = {
+        self._card: api.Card = {
             "identity": self.config.identity,
             "host": socket.gethostname(),
             "pid": os.getpid(),
@@ -86,8 +91,7 @@ class Core:
         """Runs the presence streams, which outlast `close` unless their session is revoked."""
         self.keepers = Scheduler(self.threads)
         """Runs what guards a deadline: renewals, and the supervision of claims and blocks."""
-        self.tasks = Scheduler(self.threads)
-        """Runs all other background work."""
+        self._tasks = Scheduler(self.threads)
         self.drivers: dict[Any, Any] = {}
         """The state of conclave.aio for each event loop."""
         self.leases: set[OpenLease] = set()
@@ -100,7 +104,7 @@ class Core:
     def _new_node(self, endpoint: Endpoint) -> Node:
         tls, leases = self.config.tls, self.leases
         return Node(
-            Link(Transport(endpoint, tls), self.threads, self.tasks, _MAX_CALLS, lambda: False),
+            Link(Transport(endpoint, tls), self.threads, self._tasks, _MAX_CALLS, lambda: False),
             Link(Transport(endpoint, tls), self.threads, self.keepers, _MAX_RENEWALS, lambda: bool(leases)),
         )
 
@@ -122,6 +126,7 @@ class Core:
         done.subscribe(lambda: self._cleanups.pop(done, None))
 
     def close(self) -> None:
+        notice_fork()
         error = Closed("the client is closed; create a new one")
         if not self.closing.fire(error):
             return

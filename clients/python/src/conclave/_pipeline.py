@@ -15,6 +15,7 @@ from ._clock import MAX_SLEEP, now
 from ._exchange import Carrier, Exchange, StreamExchange
 from ._http import Connection
 from ._signal import Signal
+from ._steps import suspends
 from ._transport import (
     Interrupted,
     NotUpgradable,
@@ -72,7 +73,11 @@ class Pipeline(Carrier):
     def submit(self, exchange: Exchange) -> None:
         exchange.id = next(self._ids)
         self._open[exchange.id] = exchange
-        self._send(exchange)
+        if defer := suspends.get():  # so that the calls of many tasks share a frame
+            self._outbox.append(exchange)
+            defer(self._ring)
+        else:
+            self._send(exchange)
         if self.ended.fired:
             self._fail(exchange)
 

@@ -13,6 +13,7 @@ from ._call import Call, Caller, call
 from ._clock import Backoff
 from ._core import REVOKE_TIMEOUT
 from ._discovery import Instance, Status, instance_from, to_status
+from ._forks import notice_fork
 from ._grants import Expiring
 from ._health import Checker
 from ._lease import Lease
@@ -140,9 +141,10 @@ class Registration(Block):
         The default signals are SIGINT and SIGTERM, and a second one skips the wait. Call it in the main
         thread, after the web server has installed its own handlers.
         """
+        notice_fork()
         if any(map(handled_by_event_loop, signals or STOP_SIGNALS)):
             raise RuntimeError("the event loop handles the signal; call `drain` in its handler instead")
-        seconds, threads, ended = check_seconds("delay", delay), self._caller.core.threads, self._life.ended
+        seconds, threads, ended = check_seconds("delay", delay), self._core.threads, self._life.ended
         numbers, received, passed = list[int](), Signal(), Signal()
 
         def handle(number: int, frame: FrameType | None) -> None:

@@ -67,6 +67,7 @@ class Scheduler:
         self._ready: deque[_Task] = deque()
         self._waiting: set[_Task] = set()
         self._timers = Timers()
+        self._deferred: set[Callable[[], None]] = set()
         self._bell: dict[None, SimpleQueue[None]] = {}  # the thread that has set it runs the tasks
 
     def spawn(self, steps: Steps[object], context: Context | None = None) -> Signal:
@@ -76,7 +77,7 @@ class Scheduler:
             task.done.fire()
             steps.close()
             return task.done
-        task.context.run(suspends.set, True)
+        task.context.run(suspends.set, self._deferred.add)
         self._resume(task)
         if not self._bell:
             try:
@@ -112,6 +113,8 @@ class Scheduler:
             with suppress(IndexError):  # see `spawn`
                 for _ in range(len(ready)):
                     self._step(ready.popleft())
+            while self._deferred:
+                self._deferred.pop()()
 
     def _step(self, task: _Task) -> None:
         if task.done.fired:

@@ -14,6 +14,7 @@ from threading import get_ident
 from typing import Any, ParamSpec, TypeVar, cast
 
 from ._clock import now
+from ._forks import notice_fork
 from ._signal import Signal, interrupted_by, raise_if_fired, wait_any
 
 P = ParamSpec("P")
@@ -23,8 +24,11 @@ Steps = Coroutine[Any, Any, T]
 Suspension = tuple[Sequence[Signal], float]
 """A driver resumes the coroutine after one of the signals or at the deadline. It may also do so earlier."""
 
-suspends: ContextVar[bool] = ContextVar("conclave.suspends", default=False)
-"""Whether the current coroutine shares its thread, and so must not block."""
+Defer = Callable[[Callable[[], None]], None]
+"""Calls a function once, after the driver has run the other coroutines that are ready."""
+
+suspends: ContextVar[Defer | None] = ContextVar("conclave.suspends", default=None)
+"""Set by a driver whose coroutines share a thread, and so must not block."""
 
 
 @types.coroutine
@@ -61,9 +65,10 @@ def blocked_thread() -> int:
 
 def block(steps: Steps[T]) -> T:
     """Runs a coroutine in this thread. Its context is a copy, so no interruption can leave a scope set."""
+    notice_fork()
     context = copy_context()
     if suspends.get():  # a hook, a finalizer or a signal handler has made the call
-        context.run(suspends.set, False)
+        context.run(suspends.set, None)
     try:
         context.run(steps.send, None)
     except StopIteration as done:

@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 
 from ._call import Caller, call
 from ._clock import now
+from ._forks import notice_fork
 from ._grants import Grant, Key
 from ._lease import Lease
 from ._lifetime import Lifetime
@@ -298,6 +299,7 @@ class Tenure(Fenced, Block):
                 await self._ask.release_quietly(self._grant.key)
             await self._return_session(clean=False)
 
+        notice_fork()
         if self._outlasts_its_code():
             return
         next(self._releases)

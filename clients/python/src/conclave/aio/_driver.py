@@ -10,6 +10,7 @@ from typing import Any, Generic
 
 from .._clock import MAX_SLEEP, now
 from .._core import Core
+from .._forks import notice_fork
 from .._log import log
 from .._scheduler import Timers
 from .._signal import Signal, scope, uninterrupted
@@ -35,7 +36,7 @@ class Flight(Generic[T]):
         self._signals: Sequence[Signal] = ()
         self._canceled = Signal()
         self._context = copy_context()
-        self._context.run(suspends.set, True)
+        self._context.run(suspends.set, driver.defer)
         if cancels:
             self._context.run(scope.set, (*scope.get(), self._canceled))
 
@@ -100,12 +101,14 @@ class Driver:
         self._parked: dict[Flight[Any], bool] = {}
         self._woken: deque[Flight[Any]] = deque()
         self._scheduled = False
+        self._deferred: set[Callable[[], None]] = set()
         self._timers = Timers()
         self._timer: asyncio.TimerHandle | None = None
         self._watched = False
 
     @classmethod
     def of(cls, core: Core) -> "Driver":
+        notice_fork()
         loop, drivers = asyncio.get_running_loop(), core.drivers
         if (driver := drivers.get(loop)) is None:
             for each in list(drivers):
@@ -125,6 +128,15 @@ class Driver:
     def unpark(self, flight: Flight[Any]) -> None:
         self._timers.deadlines.pop(flight, None)
         self._parked.pop(flight, False)
+
+    def defer(self, callback: Callable[[], None]) -> None:
+        if not self._deferred:
+            self.loop.call_soon(self._run_deferred)
+        self._deferred.add(callback)
+
+    def _run_deferred(self) -> None:
+        while self._deferred:
+            self._deferred.pop()()
 
     def wake(self, flight: Flight[Any]) -> None:
         """Any thread may call it."""
