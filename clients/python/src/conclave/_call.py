@@ -46,6 +46,8 @@ class Call(Generic[Req, Res]):
         self._wait = wait
         self._message = dict(cast(Mapping[str, Any], request))
         self._body = b""
+        # Over plain HTTP, requests queue by age. A release and a wait for a grant begin at the front.
+        self._rank = 0 if method.name in _ENDS or (wait and method is not api.WAIT_JOB) else now()
         self._ids: RequestIDs | None = None
         if method.request_id and "requestId" not in self._message:
             self._ids = core.wait_ids if wait else core.ids
@@ -137,14 +139,15 @@ class Call(Generic[Req, Res]):
         link = node.renewals if vital else node.calls
         # Only a request that can be resent risks the end of a shared connection. A renewal tries both.
         shared = (method.read_only or method.request_id) and not (vital and self.sends % 2)
-        urgent = method.name in _ENDS or (waits and not self.sends and method is not api.WAIT_JOB)
         self.sends += 1
         self.in_doubt = not method.read_only  # stays set after a KeyboardInterrupt
         try:
             response, leader = await link.post(
-                method.name, self._body, token, deadline, signals, waits=waits, shared=shared, urgent=urgent
+                method.name, self._body, token, deadline, signals, waits=waits, shared=shared, rank=self._rank
             )
         except Error as error:
+            if waits and getattr(error, "sent", True):
+                self._rank = now()  # it has had its turn
             # A wait may have joined the queue before the node failed or the token was revoked.
             queued = now() - began > 1 if isinstance(error, _DENIED) else not isinstance(error, NoResponse)
             queued = queued and error.reason not in BEFORE_LOOKUP  # those are rejected before they join

@@ -1,7 +1,8 @@
 """A bounded number of plain HTTP requests, for what no pipeline carries."""
 
+import heapq
+import itertools
 import math
-from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
@@ -16,6 +17,8 @@ from .errors import Error
 
 _TURN = 0.5
 """How long a wait or a stream keeps its connection while others need one."""
+_TURNS_PER_TICK = 25
+"""Each needs a new connection. More would take the GIL from the renewals."""
 _MAX_UNREAD = 16
 
 
@@ -42,18 +45,18 @@ class Lane(Carrier):
         self._threads = threads
         self._tasks = tasks
         self._free = [True] * width
-        self._urgent: deque[_Request] = deque()
-        self._others: deque[_Request] = deque()
+        self._queue: list[tuple[float, int, _Request]] = []  # a heap
+        self._numbers = itertools.count()
         self._open: dict[Exchange, _Request] = {}
         self._running: dict[_Request, bool] = {}  # oldest first
         self._rotation: Signal | None = None
         self._closed = Signal()
         super().__init__()
 
-    def submit(self, exchange: Exchange, token: str, deadline: float, resumable: bool, urgent: bool) -> None:
-        """For a stream, the deadline is that of the response's head."""
+    def submit(self, exchange: Exchange, token: str, deadline: float, resumable: bool, rank: float) -> None:
+        """The lowest `rank` starts first. For a stream, the deadline is that of the response's head."""
         request = self._open[exchange] = _Request(exchange, token, deadline, resumable)
-        (self._urgent if urgent else self._others).append(request)
+        heapq.heappush(self._queue, (rank, next(self._numbers), request))
         try:
             if self._free:
                 self._threads.spawn(self._serve)
@@ -84,17 +87,17 @@ class Lane(Carrier):
         while self._open and not await until((self._closed,), _TURN / 2):
             waiting = 0 if self._free else len(self._open) - len(self._running)
             due = [each for each in self._running.copy() if each.resumable and now() - each.began > _TURN]
-            for request in due[: max(waiting, 0)]:
+            for request in due[: min(max(waiting, 0), _TURNS_PER_TICK)]:
                 request.stopped.fire()
 
     def _serve(self) -> None:
-        while self._urgent or self._others:
+        while self._queue:
             if not _take(self._free.pop):
                 return
             try:
-                while request := _take(self._urgent.popleft) or _take(self._others.popleft):
-                    if request.exchange.begin():
-                        self._run(request)
+                while entry := _take(lambda: heapq.heappop(self._queue)):
+                    if entry[2].exchange.begin():
+                        self._run(entry[2])
             finally:
                 self._free.append(True)
 

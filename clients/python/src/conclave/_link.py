@@ -20,7 +20,7 @@ from ._threads import Threads
 from ._transport import Interrupted, NoResponse, NotUpgradable, Transport, envelope, no_response
 
 _MAX_DIRECT = 4
-_MAX_WAITS = 512
+_MAX_WAITS = 256
 _MAX_SHARED_BYTES = 256 << 10
 _ABORT_TIMEOUT = 0.2
 
@@ -57,9 +57,9 @@ class Link:
         *,
         waits: bool = False,
         shared: bool = True,
-        urgent: bool = False,
+        rank: float = 0,
     ) -> tuple[Any, str]:
-        """Returns the response and the leader's URLs. In a lane, an `urgent` request overtakes others."""
+        """Returns the response and the leader's URLs. `rank` orders the requests that queue in a lane."""
         direct = self._direct[waits]
         # On a thread of the client, the caller is a finalizer, which may have interrupted the pipeline.
         if not suspends.get() and (len(direct) < _MAX_DIRECT or self._threads.is_current()):
@@ -81,7 +81,7 @@ class Link:
                 if pipeline:
                     pipeline.submit(exchange)
                 else:
-                    lane.submit(exchange, token, deadline, waits, urgent)
+                    lane.submit(exchange, token, deadline, waits, rank)
                 await until((exchange.ended, *signals), deadline - now())
             finally:
                 if not exchange.ended.fired:
@@ -102,7 +102,7 @@ class Link:
         signals: tuple[Signal, ...],
         *,
         resumable: bool = False,
-        urgent: bool = True,
+        rank: float = 0,
     ) -> tuple["Responses", Any]:
         """Opens a stream, and reads its first message. Only one that can resume shares a connection."""
         while True:
@@ -114,7 +114,7 @@ class Link:
                 if pipeline:
                     pipeline.submit(exchange)
                 else:
-                    self._waits.submit(exchange, token, deadline, resumable, urgent)
+                    self._waits.submit(exchange, token, deadline, resumable, rank)
                 return responses, await responses.read(signals, deadline)
             except NotUpgradable:
                 continue

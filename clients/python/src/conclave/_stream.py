@@ -53,6 +53,7 @@ class Feed(Generic[Req, Res]):
         self._optional = optional
         self._reader: Responses | None = None
         self._started = False
+        self._rank = 0.0  # over plain HTTP, the end of its last turn
         self._node, self._left = core.nodes.current
 
     async def read(self, deadline: float = math.inf, *extra: Signal) -> Res | None:
@@ -80,7 +81,8 @@ class Feed(Generic[Req, Res]):
                 return cast("Res | None", response)
 
     async def _recover(self, error: Error, retry: Retry, signals: tuple[Signal, ...]) -> None:
-        established = not self.is_first
+        if established := not self.is_first:
+            self._rank = now()
         if established and not self._resumes:
             raise error
         revoked = established and error.reason == "UNAUTHENTICATED"  # the next attempt logs in
@@ -113,7 +115,7 @@ class Feed(Generic[Req, Res]):
                 deadline,
                 signals,
                 resumable=self._resumes,
-                urgent=not self._started,
+                rank=self._rank,
             )
             return first  # a node rejects a token in place of this response
 
