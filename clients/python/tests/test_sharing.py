@@ -1,9 +1,11 @@
 """Calls share a connection, and locks and registrations share sessions."""
 
 import asyncio
+import gc
 import logging
 import textwrap
 import threading
+import weakref
 from unittest import mock
 
 import pytest
@@ -112,6 +114,20 @@ def test_broken_lock_spares_the_others_of_its_session(client):
     with client.lock("m", ttl=300):
         assert int(mutex(client)["hold"]["leaseId"]) != session
     client.put("k", "v", guard=second)
+
+
+def test_released_lock_leaves_no_cycle(run):
+    @run
+    async def _(client):
+        gc.disable()
+        try:
+            holds = []
+            for _ in range(2):  # the task's context has the latest one
+                async with client.lock("m") as hold:
+                    holds.append(weakref.ref(hold._sync))
+            assert holds[0]() is None
+        finally:
+            gc.enable()
 
 
 def test_canceled_wait_leaves_nothing_in_a_session_that_continues(run, client):

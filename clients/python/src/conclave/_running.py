@@ -180,7 +180,7 @@ class Running:
         self._supervisor = supervisor
         self._pid = os.getpid()
         self._gone: Callable[[], bool] | None = None
-        self._recover: Callable[[], None] = self.stop
+        self._recover: Callable[[], None] | None = None
         self._timer: ExitTimer | None = None
         if supervisor.core.config.exit_on_loss and grant.key.kind != "KIND_CLAIM":
             self._arm()
@@ -216,7 +216,7 @@ class Running:
 
         `gone` reports that the code has ended even if nothing has called `stop`. Then `recover` is called.
         """
-        self._gone, self._recover = gone, recover or self.stop
+        self._gone, self._recover = gone, recover
         self.is_block, self.thread = True, threading.get_ident()
         self._supervisor.running.add(self)  # first, so that either a close sees the block, or this the close
         self.enter()
@@ -250,6 +250,7 @@ class Running:
         """Ends the block. If its session was closed meanwhile, this gives up the grant."""
         self.stop()
         self._supervisor.running.discard(self)
+        self._recover = None  # a cycle, whose collection would double the cost of a lock
         try:
             if self.is_block and self._supervisor.closed.fired:
                 await self._supervisor.settle()
@@ -258,7 +259,7 @@ class Running:
 
     def tend(self) -> None:
         if self.is_gone():
-            self._recover()
+            (self._recover or self.stop)()
             self._gone = None
         self.set_timer()
 

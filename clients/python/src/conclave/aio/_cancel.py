@@ -56,6 +56,10 @@ class Canceler:
         """Starts when the signal fires. Returns a function that unsubscribes."""
         return signal.subscribe(lambda: self._wanted() and call_soon(self.task.get_loop(), self._start))
 
+    def end(self) -> None:
+        """Cancels no more, and drops its reference to the block, which would be a cycle."""
+        self._wanted = lambda: False
+
     def enclose(self) -> None:
         """Makes `is_canceled` cover the current task, and those that it starts."""
         _enclosing.set((*(each for each in _enclosing.get() if each._wanted()), self))

@@ -123,6 +123,7 @@ class Block:
     def _stop_canceling(self) -> None:
         self._closing = True
         if self._canceler is not None:
+            self._canceler.end()
             self._canceler.task.remove_done_callback(self._warn_of_orphan)
 
     def _take_interruption(self, raised: BaseException | None) -> Error | None:
