@@ -46,7 +46,7 @@ class _Shared:
         return not self.seats
 
     def close_if_unused(self) -> None:
-        if not self.seats and self.retire() and self.lease is not None and not self.lease.ended.fired:
+        if not self.seats and self.retire() and self.lease is not None:
             self.lease.discard()
 
 
@@ -148,7 +148,8 @@ class Pool:
                 session.retire()
                 session.opened.fire()
                 sessions.pop(session, None)
-                session.close_if_unused()
+                if session.lease is not None and session.lease.alive():
+                    session.close_if_unused()
 
         self._core.tasks.spawn(keep())  # not the caller's task, whose end must not affect the others
         sessions[session] = None
