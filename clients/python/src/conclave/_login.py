@@ -71,6 +71,7 @@ class Login:
         self._threads = threads
         self._closed = closed
         self._state = (0, "")  # the number of logins, and the token
+        self._rejected = 0  # the last login whose token was rejected, so that requests await the next
         # One for each node, so that a silent node does not delay the requests that have failed over.
         self._pending: dict[Node, Signal] = {}
         self._expires = -math.inf
@@ -90,8 +91,8 @@ class Login:
         """Calls `send` with a token, and again after a new login if the node rejects the token."""
         if not (self._config.user or self._config.id_token_file):
             return await send("")
-        if self._state[0] == 0:
-            await self._refresh(node, 0, deadline, signals)
+        if (logins := self._state[0]) == 0 or (logins == self._rejected and node in self._pending):
+            await self._refresh(node, logins, deadline, signals)
         rejections = Backoff(free=1)
         while True:
             logins, token = self._state
@@ -107,6 +108,7 @@ class Login:
                     raise
                 if rejections.failures == _MAX_REJECTIONS:
                     raise
+                self._rejected = logins
                 log.debug("logging in again at %s: %s", node.url, error)
             await until(signals, rejections.next())
             await self._refresh(node, logins, deadline, signals)

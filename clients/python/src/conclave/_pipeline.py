@@ -238,8 +238,8 @@ class Pipeline(Carrier):
             exchange.ended.fire(NotUpgradable("the node does not pipeline this call"))
         else:
             error = reply_error(self._transport.endpoint, reply["error"])
-            if isinstance(error, Unauthenticated):  # the connection keeps the credentials of its upgrade
-                self.retire()
+            if isinstance(error, Unauthenticated) and not self.token:
+                self.retire()  # no login replaces this connection, which keeps its certificate
             exchange.ended.fire(error)
 
     def end_inherited(self) -> None:
