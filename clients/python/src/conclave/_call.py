@@ -146,7 +146,7 @@ class Call(Generic[Req, Res]):
                 method.name, self._body, token, deadline, signals, waits=waits, shared=shared, rank=self._rank
             )
         except Error as error:
-            if waits and getattr(error, "sent", True):
+            if isinstance(error, Interrupted) and error.sent:
                 self._rank = now()  # it has had its turn
             # A wait may have joined the queue before the node failed or the token was revoked.
             queued = now() - began > 1 if isinstance(error, _DENIED) else not isinstance(error, NoResponse)

@@ -28,6 +28,7 @@ class _Request:
     token: str
     deadline: float
     resumable: bool
+    rank: float
     began: float = math.inf
     stopped: Signal = field(default_factory=Signal)
     read: Signal = field(default_factory=Signal)
@@ -55,7 +56,7 @@ class Lane(Carrier):
 
     def submit(self, exchange: Exchange, token: str, deadline: float, resumable: bool, rank: float) -> None:
         """The lowest `rank` starts first. For a stream, the deadline is that of the response's head."""
-        request = self._open[exchange] = _Request(exchange, token, deadline, resumable)
+        request = self._open[exchange] = _Request(exchange, token, deadline, resumable, rank)
         heapq.heappush(self._queue, (rank, next(self._numbers), request))
         try:
             if self._free:
@@ -87,6 +88,7 @@ class Lane(Carrier):
         while self._open and not await until((self._closed,), _TURN / 2):
             waiting = 0 if self._free else len(self._open) - len(self._running)
             due = [each for each in self._running.copy() if each.resumable and now() - each.began > _TURN]
+            due.sort(key=lambda each: each.rank == 0)  # waits for jobs yield before watches and locks
             for request in due[: min(max(waiting, 0), _TURNS_PER_TICK)]:
                 request.stopped.fire()
 

@@ -81,7 +81,8 @@ class Feed(Generic[Req, Res]):
                 return cast("Res | None", response)
 
     async def _recover(self, error: Error, retry: Retry, signals: tuple[Signal, ...]) -> None:
-        if established := not self.is_first:
+        established = not self.is_first
+        if established and isinstance(error, Interrupted):
             self._rank = now()
         if established and not self._resumes:
             raise error
