@@ -12,7 +12,7 @@ from ._scheduler import Scheduler
 from ._signal import Signal, wait_any
 from ._steps import T, until
 from ._threads import Threads
-from ._transport import Interrupted, Transport, no_response
+from ._transport import Interrupted, NoResponse, Transport, no_response
 from .errors import Error
 
 _TURN = 0.5
@@ -29,6 +29,7 @@ class _Request:
     deadline: float
     resumable: bool
     rank: float
+    submitted: float = field(default_factory=now)
     began: float = math.inf
     stopped: Signal = field(default_factory=Signal)
     read: Signal = field(default_factory=Signal)
@@ -57,6 +58,7 @@ class Lane(Carrier):
     def submit(self, exchange: Exchange, token: str, deadline: float, resumable: bool, rank: float) -> None:
         """The lowest `rank` starts first. For a stream, the deadline is that of the response's head."""
         request = self._open[exchange] = _Request(exchange, token, deadline, resumable, rank)
+        exchange.delayed = True
         heapq.heappush(self._queue, (rank, next(self._numbers), request))
         try:
             if self._free:
@@ -105,6 +107,7 @@ class Lane(Carrier):
 
     def _run(self, request: _Request) -> None:
         exchange, request.began = request.exchange, now()
+        exchange.delayed = request.began - request.submitted > (request.deadline - request.submitted) / 4
         failure: Error | None = no_response(f"{self._transport.url}: the request has failed", sent=True)
         try:
             self._running[request] = True
@@ -118,9 +121,12 @@ class Lane(Carrier):
             failure = None
         except Error as error:
             failure = error
-            if request.stopped.fired and not exchange.canceled and not error.info:
+            evicted = request.stopped.fired and not exchange.canceled
+            if isinstance(error, NoResponse) and (
+                evicted or (exchange.delayed and now() >= request.deadline)
+            ):
                 failure = Interrupted("other requests needed the connection")
-                failure.sent = True
+                failure.sent = error.sent
         finally:
             del self._running[request]
             self._open.pop(exchange, None)

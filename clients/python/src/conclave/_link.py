@@ -20,7 +20,7 @@ from ._threads import Threads
 from ._transport import Interrupted, NoResponse, NotUpgradable, Transport, envelope, no_response
 
 _MAX_DIRECT = 4
-_MAX_WAITS = 256
+_MAX_WAITS = 128
 _MAX_SHARED_BYTES = 256 << 10
 _ABORT_TIMEOUT = 0.2
 
@@ -91,7 +91,7 @@ class Link:
             if exchange.sent and not (pipeline or exchange.ended.fired):
                 await until((exchange.ended,), _ABORT_TIMEOUT)  # only its thread knows whether it has left
             if not isinstance(error := exchange.ended.error, NotUpgradable):
-                raise error or _unanswered(self.transport.url, exchange.sent, deadline, not pipeline)
+                raise error or _unanswered(self.transport.url, exchange.sent, deadline, exchange.delayed)
 
     async def open(
         self,
@@ -199,7 +199,7 @@ class Responses:
                 return None
             if not arrived.fired:
                 self.close()
-                raise _unanswered(self._url, exchange.sent, deadline, isinstance(self._carrier, Lane))
+                raise _unanswered(self._url, exchange.sent, deadline, exchange.delayed)
         message, cost = messages.popleft()
         self._carrier.consume(exchange, cost)
         return message
@@ -210,9 +210,11 @@ class Responses:
     __del__ = close
 
 
-def _unanswered(url: str, sent: bool, deadline: float, in_lane: bool) -> NoResponse:
-    if in_lane and not sent:  # which is not the node's fault
-        return Interrupted(f"{url}: all connections are in use")
+def _unanswered(url: str, sent: bool, deadline: float, delayed: bool) -> NoResponse:
+    if delayed:
+        busy = Interrupted(f"{url}: all connections are in use")
+        busy.sent = sent
+        return busy
     timed_out = now() >= deadline
     error = no_response(f"{url}: {'timed out' if timed_out else 'the request was interrupted'}", sent=sent)
     error.timed_out = timed_out
