@@ -3,6 +3,7 @@ package rpc_test
 import (
 	"context"
 	"fmt"
+	"iter"
 	"net/http"
 	"strings"
 	"testing"
@@ -85,5 +86,40 @@ func TestNodeStepsAsideAndReturns(t *testing.T) {
 	testkit.Must(t, put(alone, patience))
 	if _, err := alone.Get(testkit.Within(t, patience), "rejected"); err == nil {
 		t.Error("a rejected put was applied")
+	}
+}
+
+// Behind a load balancer, a watch reaches another node only over a new connection.
+func TestSlowNodeEndsTheConnectionsOfWatches(t *testing.T) {
+	t.Parallel()
+	fitness := new(testkit.Fitness)
+	s, ctx := serveConfig(t, newSite(t).node, rpc.Config{Condition: fitness.Condition}), within(t)
+	client := testkit.Value(conclave.Dial(ctx, []string{s.url}))(t)
+	defer client.Close()
+	next, stop := iter.Pull2(client.Watch(ctx, "k", conclave.FromRevision(testkit.Value(client.Put(ctx, "k", "before"))(t))))
+	defer stop()
+	_, err, _ := next()
+	testkit.Must(t, err)
+	watching, calling := s.jsonPipe(), s.jsonPipe()
+	watching.send(`{"callId":1,"procedure":"/conclave.v1.WatchService/Watch","request":{"span":{"key":"k"}}}`)
+	watching.next(1)
+
+	fitness.Set(condition.SlowDisk)
+	last := watching.receive()
+	for last.Ended == nil {
+		last = watching.receive()
+	}
+	if !strings.Contains(last.Ended.Message, "much slower") {
+		t.Errorf("the pipeline has ended with %+v", last.Ended)
+	}
+	calling.send(`{"callId":1,"procedure":"/conclave.v1.KVService/Put","request":{"key":"k"}}`)
+	if reply := calling.next(1); reply.Error != nil {
+		t.Errorf("a pipeline without watches got %+v", reply.Error)
+	}
+	_, err, _ = next()
+	testkit.Must(t, err)
+	res := testkit.Value(s.client.Post(s.url+"/conclave.v1.WatchService/Watch", "application/connect+json", strings.NewReader("\x00\x00\x00\x00\x02{}")))(t)
+	if err := res.Body.Close(); err != nil || !res.Close {
+		t.Errorf("a new stream leaves its connection open: %v", err)
 	}
 }

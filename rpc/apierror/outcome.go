@@ -59,7 +59,7 @@ func Answered(ctx context.Context, answer *queryv1.Answer, err error) (*queryv1.
 // SentAway returns why the server ended a wait or a stream, or nil if it did not.
 func SentAway(ctx context.Context) error {
 	cause := context.Cause(ctx)
-	if errors.Is(cause, ErrDraining) || errors.Is(cause, ErrLeaderless) || errors.Is(cause, ErrLoginExpired) {
+	if errors.Is(cause, ErrDraining) || errors.Is(cause, ErrLeaderless) || errors.Is(cause, ErrSlow) || errors.Is(cause, ErrLoginExpired) {
 		return cause
 	}
 	return nil

@@ -112,6 +112,9 @@ func namespaceOf(request proto.Message) string {
 func (e *Edge) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
 		conn.ResponseHeader().Set("X-Accel-Buffering", "no") // nginx would hold back the messages
+		if e.serving.Slow() {                                // behind a load balancer, the client's next stream can then reach another node
+			conn.ResponseHeader().Set("Connection", "close")
+		}
 		return e.Stream(ctx, conn.Spec().Procedure, func(ctx context.Context) error {
 			if aside := e.Aside(); aside != nil {
 				return aside

@@ -43,6 +43,8 @@ const (
 type pipe struct {
 	*Server
 	stream Stream
+	// sendAway ends the stream as a drain does.
+	sendAway context.CancelCauseFunc
 	// json is set if the requests and responses of the calls are JSON.
 	json bool
 	// life is done when the client no longer reads answers. patience, for calls that may
@@ -71,12 +73,14 @@ type pipe struct {
 // are answered before a drain ends it. over is closed once no goroutine receives, which may
 // be later.
 func (s *Server) converse(ctx context.Context, stream Stream, json bool) (over <-chan struct{}, err error) {
+	ctx, sendAway := context.WithCancelCause(ctx)
+	defer sendAway(nil)
 	life, die := context.WithCancel(context.WithoutCancel(ctx))
 	defer die()
 	patience, cut := context.WithCancelCause(life)
 	defer context.AfterFunc(ctx, func() { cut(context.Cause(ctx)) })()
 	p := &pipe{
-		Server: s, stream: stream, json: json, life: life, patience: patience,
+		Server: s, stream: stream, json: json, life: life, patience: patience, sendAway: sendAway,
 		turn: make(chan struct{}, 1), over: make(chan struct{}),
 	}
 	p.turn <- struct{}{}

@@ -3,6 +3,7 @@ package pipeline
 import (
 	"bytes"
 	"context"
+	"errors"
 	"math"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,12 @@ const (
 	// messageCost is added to the size of each message, so that empty ones count too.
 	messageCost = 64
 )
+
+// slowError ends a pipeline with watches at a slow node.
+type slowError struct{}
+
+func (slowError) Error() string   { return apierror.ErrSlow.Error() }
+func (slowError) Unwrap() []error { return []error{apierror.ErrSlow, apierror.ErrDraining} }
 
 // window pauses a stream whose reader is slow, so that the client can keep reading the connection.
 type window struct {
@@ -59,6 +66,9 @@ func (p *pipe) follow(began time.Time, call openCall, request []byte) {
 		var failure *conclavev1.CallError
 		var counted error
 		if err := p.relay(began, call, request); err != nil {
+			if errors.Is(err, apierror.ErrSlow) { // behind a load balancer, only a new connection reaches another node
+				p.sendAway(slowError{})
+			}
 			f := p.Edge.Explain(call.procedure.Path, err)
 			failure, counted = f.CallError(), apierror.Connect(f)
 		}

@@ -23,6 +23,7 @@ const (
 // Gate follows the condition of a node. It is safe for concurrent use.
 type Gate struct {
 	period, turn atomic.Pointer[context.Context]
+	slow         atomic.Bool
 }
 
 // NewGate returns a gate that follows a condition until draining is done. With nil, the node is never aside.
@@ -40,7 +41,8 @@ func (g *Gate) follow(draining context.Context, current func() condition.Conditi
 	for last := condition.Well; pause.For(draining, check); {
 		now := current()
 		// A distant node keeps its watches, because its clients may be distant too.
-		if (now == condition.SlowDisk || now == condition.SlowCPU) && time.Since(turned) >= turnLasts {
+		g.slow.Store(now == condition.SlowDisk || now == condition.SlowCPU)
+		if g.Slow() && time.Since(turned) >= turnLasts {
 			ended := endTurn
 			endTurn, turned = open(context.WithoutCancel(draining), &g.turn), time.Now()
 			ended(nil)
@@ -81,3 +83,6 @@ func Aside(period context.Context) error {
 	}
 	return nil
 }
+
+// Slow reports whether the node ends its watches from time to time.
+func (g *Gate) Slow() bool { return g.slow.Load() }
