@@ -18,6 +18,10 @@ import (
 // checkPause is how often a stream checks that its replica is still usable.
 const checkPause = 100 * time.Millisecond
 
+// lastResortFor is how long a stream lasts that begins at a node that has given way. Its reader could not reach
+// the leader, or did not know it yet.
+const lastResortFor = 3 * time.Second
+
 var errTooSlow = connect.NewError(connect.CodeResourceExhausted, errors.New("the events were not read in time"))
 
 // Follow implements ReplicaService.
@@ -44,7 +48,10 @@ func (s *Server) Follow(ctx context.Context, stream *connect.BidiStream[peerv1.F
 
 	ticker := time.NewTicker(checkPause)
 	defer ticker.Stop()
-	lastResort := s.gaveWay(r) // a stream begins at the leader if it can
+	var lastResortEnds time.Time
+	if s.gaveWay(r) {
+		lastResortEnds = time.Now().Add(lastResortFor)
+	}
 	for {
 		select {
 		case <-out.filled:
@@ -57,7 +64,7 @@ func (s *Server) Follow(ctx context.Context, stream *connect.BidiStream[peerv1.F
 				return err
 			}
 		case <-ticker.C:
-			if !s.usable(r) || s.isolated(r) || !lastResort && s.gaveWay(r) {
+			if !s.usable(r) || s.isolated(r) || s.gaveWay(r) && time.Now().After(lastResortEnds) {
 				return errNoReplica
 			}
 		case <-ctx.Done():
