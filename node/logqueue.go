@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"sync"
 	"time"
@@ -14,12 +15,16 @@ const (
 	maxQueuedLog = 1 << 20
 )
 
+var errOutputBlocks = errors.New("a write does not return")
+
 // logQueue keeps a hung disk or a stalled reader of the log from stopping the node. While the output works, a
 // line is written before Write returns, so that an exit or a crash loses none. zerolog's diode does not wait.
 type logQueue struct {
 	out io.Writer
 	// report is told how many lines were dropped, once the output works again. It may call Write.
 	report func(lines int)
+	// failed, if set, is told at once why a line is dropped. It must not call Write.
+	failed func(error)
 
 	mu sync.Mutex
 	// lines are the unwritten ones. A goroutine runs while there are any, and is writing the first.
@@ -55,7 +60,7 @@ func (q *logQueue) add(text []byte) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.size >= maxQueuedLog {
-		q.dropped++
+		q.dropLocked(errOutputBlocks)
 		return nil
 	}
 	line := queuedLine{bytes.Clone(text), make(chan struct{})}
@@ -68,6 +73,12 @@ func (q *logQueue) add(text []byte) <-chan struct{} {
 	return line.written
 }
 
+func (q *logQueue) dropLocked(cause error) {
+	if q.dropped++; q.failed != nil {
+		q.failed(cause)
+	}
+}
+
 // drain writes the first line and all that follow.
 func (q *logQueue) drain(line queuedLine) {
 	for {
@@ -75,7 +86,7 @@ func (q *logQueue) drain(line queuedLine) {
 		close(line.written)
 		q.mu.Lock()
 		if q.lines, q.size = q.lines[1:], q.size-len(line.text); err != nil {
-			q.dropped++
+			q.dropLocked(err)
 		}
 		if len(q.lines) > 0 {
 			line = q.lines[0]

@@ -63,9 +63,14 @@ func (g *rightsOf) openAudit(path string, log zerolog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("--audit-log: %w", err)
 	}
-	g.audit, g.cfg.Audit = file, rights.NewAudit(&logQueue{out: file, report: func(lines int) {
-		log.Error().Int("lines", lines).Msg("lines of the audit log were dropped, because its file did not accept them")
-	}})
+	rarely := log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute})
+	g.audit, g.cfg.Audit = file, rights.NewAudit(&logQueue{
+		out: file,
+		report: func(lines int) {
+			log.Error().Int("lines", lines).Msg("lines of the audit log were dropped, because its file did not accept them")
+		},
+		failed: func(cause error) { rarely.Error().Err(cause).Msg("cannot write to the audit log") },
+	})
 	return nil
 }
 
