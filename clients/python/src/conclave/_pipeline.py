@@ -166,7 +166,7 @@ class Pipeline(Carrier):
         selector.register(alarm, selectors.EVENT_READ)
         selector.register(descriptor := connection.fileno(), events := selectors.EVENT_READ)
         received, unsent, readable = bytearray(), memoryview(b""), True
-        heard = used = pinged = now()  # the node's first message is like the answer to a ping
+        heard = spoke = used = pinged = now()  # the node's first message is like the answer to a ping
         while not self.ended.fired:
             time = now()  # before the read, so that a stall of this process is not taken for silence
             if readable and (data := connection.receive_ready()):  # first, so that no call follows a close
@@ -182,9 +182,11 @@ class Pipeline(Carrier):
             self._rung = False
             if not unsent and self._outbox:
                 unsent, used = memoryview(self._next_frame()), time
-            if time - heard > _PING_AFTER and pinged == math.inf:
+            # The node also closes a connection over which it only sends.
+            if time - min(heard, spoke) > _PING_AFTER and pinged == math.inf:
                 unsent, pinged = memoryview(bytes(unsent) + envelope(b"{}")), now()
             if unsent:
+                spoke = time
                 unsent = unsent[connection.send_ready(unsent) :]
             wanted = selectors.EVENT_READ | (selectors.EVENT_WRITE if unsent or self._outbox else 0)
             if wanted != events:
