@@ -143,6 +143,20 @@ def test_canceled_wait_leaves_nothing_in_a_session_that_continues(run, client):
             await aio_client.put("k", "v", guard=other)
 
 
+def test_wait_on_a_blocked_loop_reports_the_close_of_its_session(run, client):
+    @run
+    async def _(aio_client):
+        session = await aio_client.session()
+        with client.lock("m"):
+            waiting = asyncio.create_task(session.lock("m").acquire())
+            await asyncio.to_thread(until, lambda: mutex(client).get("waiting"))
+            (pipeline,) = pipelines(aio_client)
+            session._sync.close()
+            until(lambda: not pipeline._open)
+            with pytest.raises(conclave.Closed):
+                await waiting
+
+
 def test_closed_registration_spares_the_others_of_its_session(client):
     first, second = (client.register("web", "a:1", id=name) for name in "ab")
     assert len(leases(client)) == 1

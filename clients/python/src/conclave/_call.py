@@ -17,7 +17,7 @@ from ._signal import Signal, raise_if_fired
 from ._steps import blocking
 from ._transport import Interrupted, NoResponse
 from ._values import encode
-from .errors import Error, NotFound, OutcomeUnknown, PermissionDenied, Unauthenticated
+from .errors import Error, Lost, NotFound, OutcomeUnknown, PermissionDenied, Unauthenticated
 
 _DENIED = (Unauthenticated, PermissionDenied)
 _ENDS = {
@@ -101,7 +101,10 @@ class Call(Generic[Req, Res]):
                 log.debug("retrying %s with a new client ID: %s", self._method.name, failure)
                 continue
             if not is_transient(failure) and not (self.in_doubt and failure.reason in BEFORE_LOOKUP):
-                raise self._rejected(failure)
+                rejection = self._rejected(failure)
+                if self._wait and isinstance(rejection, Lost):
+                    raise_if_fired(signals)  # a close has ended the session, and its reason says more
+                raise rejection
             raise_if_fired(signals)
             retry.unknown = self.in_doubt
             if self.in_doubt and not self._method.request_id:
