@@ -12,7 +12,7 @@ const operations = {
     for await (const _ of client.watch(name, { fromRevision: await client.put(name, value) })) return;
   },
   lock: (name) => client.withLock(name, {}, async () => {}),
-  election: async (name) => (await client.election(name).campaign()).resign(),
+  election: async (name) => (await client.election(name).campaign()).release(),
   enqueue: (name) => client.queue(name).enqueue(value),
   register: async (name) => (await client.register(name, "127.0.0.1:80"))[Symbol.asyncDispose](),
   counter: (name) => client.counter(name).add(1),
