@@ -484,14 +484,14 @@ def test_no_task_inherits_a_dead_connection(conclave_sandbox, start_worker, end,
 
 
 @postgres_only
-def test_only_a_task_that_uses_a_connection_ends_it(conclave_sandbox, start_worker, end):
+def test_a_connection_ends_once_it_is_used_or_idle(conclave_sandbox, start_worker, end):
+    unused, used = tasks.unused_backend_pid, tasks.backend_pid
+    backlog = [unused.enqueue(), used.enqueue("here"), unused.enqueue()]
     start_worker("--queue-name", "default", DATABASE={"CONN_MAX_AGE": 0})
-    end(tasks.echo.enqueue())
-    kept = {pid for (pid,) in sql("SELECT pid FROM pg_stat_activity")}
-    end(tasks.echo.enqueue())
-    first, second = (end(tasks.backend_pid.enqueue("here")).return_value for _ in range(2))
-    assert first in kept
-    assert second != first
+    first, second, third = (end(result).return_value for result in backlog)
+    assert first == second != third
+    time.sleep(3.1)
+    assert end(unused.enqueue()).return_value != third
 
 
 @postgres_only

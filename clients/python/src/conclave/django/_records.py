@@ -21,6 +21,8 @@ from ._statements import MAX_PRUNED, VENDORS, Statements
 T = TypeVar("T")
 
 _PRUNE_EVERY = 60.0
+_MAX_IDLE = 3.0
+"""How long a connection that is not persistent is reused. A firewall drops an idle one without notice."""
 _NO_FLUSH = "set_config('synchronous_commit', 'off', true) = 'off'"
 """A condition that lets PostgreSQL commit without waiting for its disk or a standby."""
 
@@ -43,6 +45,7 @@ class Records(Statements):
         self._keep = backend.keep if backend.uses_outbox else 0
         self._checks = supervised and self._db.vendor in VENDORS  # a test may forbid queries
         self._sandbox, self._prune_at = backend.sandbox, 0.0
+        self._used_at = now()
         self._lazily = self._pick(_NO_FLUSH, "TRUE")
 
     def check(self) -> None:
@@ -104,6 +107,10 @@ class Records(Statements):
         """Runs idempotent statements. It tries a new connection if an open one fails."""
         if self._db.in_atomic_block:  # that of a test
             return statements()
+        if now() - self._used_at > _MAX_IDLE and self._db.settings_dict["CONN_MAX_AGE"] == 0:
+            with suppress(db.Error):
+                self._db.close()
+        self._used_at = now()
         if self._db.connection is not None:
             with suppress(db.Error):
                 return self._commit(statements)

@@ -188,3 +188,8 @@ def record(signal, task_result, **_):
         Path(os.environ["FIFO"]).read_text()
     if task_result.args == ["break the receiver"]:
         raise RuntimeError("the receiver is broken")
+
+
+@task
+def unused_backend_pid():
+    return connection.connection.info.backend_pid
