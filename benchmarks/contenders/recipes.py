@@ -3,7 +3,6 @@
 import asyncio
 import itertools
 import sys
-import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -52,7 +51,7 @@ def repeat(client: conclave.Client, recipe: str, name: str, times: int) -> None:
 
 
 def work(client: conclave.Client, queue: str, handlers: int, jobs: int) -> None:
-    stop, handled = threading.Event(), itertools.count(1)
+    stop, handled = conclave.Stop(), itertools.count(1)
 
     def handle(_: conclave.Job) -> None:
         if next(handled) == jobs:
