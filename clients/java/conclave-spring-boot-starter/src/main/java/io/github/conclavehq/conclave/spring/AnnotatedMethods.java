@@ -4,7 +4,6 @@ import java.lang.annotation.Annotation;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -24,7 +23,6 @@ import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.scheduling.annotation.Schedules;
 import org.springframework.util.Assert;
 import org.springframework.util.ClassUtils;
-import org.springframework.util.ReflectionUtils;
 
 /** Finds the beans' annotated methods, and stops the application's start if one of them would be unprotected. */
 record AnnotatedMethods(ConfigurableListableBeanFactory beans) {
@@ -62,15 +60,6 @@ record AnnotatedMethods(ConfigurableListableBeanFactory beans) {
 
     static Set<Scheduled> schedules(Method method) {
         return AnnotatedElementUtils.getMergedRepeatableAnnotations(method, Scheduled.class, Schedules.class);
-    }
-
-    /** Reports whether any bean has a method with a schedule. */
-    boolean hasSchedules() {
-        return Arrays.stream(beans.getBeanNamesForType(Object.class))
-                .map(this::typeOf)
-                .filter(type -> type != null && AnnotationUtils.isCandidateClass(type, Scheduled.class))
-                .flatMap(type -> Arrays.stream(ReflectionUtils.getUniqueDeclaredMethods(type)))
-                .anyMatch(method -> !schedules(method).isEmpty());
     }
 
     /** Returns the methods with an annotation, also of lazy beans, and checks that a proxy can intercept them. */

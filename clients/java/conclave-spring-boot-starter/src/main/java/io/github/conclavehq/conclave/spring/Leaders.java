@@ -27,8 +27,8 @@ import org.springframework.context.ApplicationContext;
 import org.springframework.util.ClassUtils;
 
 /**
- * Implements {@link LeaderOnly}. It campaigns in an election from the first call of one of its methods. If those
- * have schedules that this application does not run, a call gets a term of its own, unless another process leads.
+ * Implements {@link LeaderOnly}. It campaigns in an election from the first call that a schedule of this process will
+ * repeat. Until then, a call gets a term of its own, unless another process leads.
  */
 final class Leaders extends Loops implements MethodInterceptor, SmartInitializingSingleton {
     private static final Log LOG = LogFactory.getLog(Leaders.class);
@@ -42,10 +42,10 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
     private final class Election {
         final String name;
         volatile boolean fenced;
-        /** Whether one of its methods has a schedule, has one that runs here, or has none. */
-        volatile boolean hasSchedule, scheduled, calledByOthers;
+        /** Whether one of its methods has a schedule that runs here, and whether one has none. */
+        volatile boolean scheduled, calledByOthers;
 
-        private boolean joined;
+        private volatile boolean joined;
         private volatile @Nullable Candidacy candidacy;
 
         /** Completes once a leader is known, or after 5 s. Otherwise, even a sole process would skip its first calls. */
@@ -136,13 +136,9 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                     !name.isBlank() && !name.contains("${"),
                     "needs the name of an election; set spring.application.name, or name one");
             Election election = elections.computeIfAbsent(name, Election::new);
-            boolean hasSchedule = !found.schedules().isEmpty();
-            Periods periods = new Periods(blocks.methods().beans());
-            // With scheduling off, a task that usually calls the method may run in other processes.
-            election.hasSchedule |= hasSchedule
-                    || (!periods.isSchedulingOn() && blocks.methods().hasSchedules());
-            election.scheduled |= periods.isScheduled(found);
-            election.calledByOthers |= !hasSchedule;
+            boolean scheduled = new Periods(blocks.methods().beans()).isScheduled(found);
+            election.scheduled |= scheduled;
+            election.calledByOthers |= !scheduled;
             election.fenced |= blocks.fencing().isWanted(found.annotation().fenced(), found.method());
         }
     }
@@ -173,10 +169,10 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                     + invocation.getMethod().getName()
                     + " is skipped; remove @LeaderOnly, because each job runs in one process");
         }
-        if (election.calledByOthers) {
-            new Periods(blocks.methods().beans()).checkCaller(invocation.getMethod());
-        }
-        boolean candidate = election.scheduled || !election.hasSchedule;
+        boolean recurs =
+                election.calledByOthers && new Periods(blocks.methods().beans()).recurs(invocation.getMethod());
+        // A leader that is never called again would keep the method from running anywhere.
+        boolean candidate = recurs || election.scheduled || election.joined;
         if (candidate) {
             election.join();
         }

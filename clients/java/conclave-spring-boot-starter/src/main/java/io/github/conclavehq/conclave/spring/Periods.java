@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.beans.factory.config.EmbeddedValueResolver;
 import org.springframework.format.annotation.DurationFormat;
@@ -20,6 +21,11 @@ import org.springframework.util.ReflectionUtils;
  */
 record Periods(ConfigurableListableBeanFactory beans) {
     private static final Duration LONGEST = Duration.ofHours(1);
+    /** The frames beneath a periodic task that has no annotation: of an executor, and of a SchedulingConfigurer. */
+    private static final Set<String> REPEATERS = Set.of(
+            "java.util.concurrent.FutureTask.runAndReset",
+            "org.springframework.scheduling.config.Task$OutcomeTrackingRunnable.run");
+
     private static final String REMEDY =
             "would skip a time at which the leader changes; give it a fixedDelay or fixedRate of at most an hour,"
                     + " or replace both annotations by @JobListener with a cron, which runs each time once";
@@ -31,18 +37,24 @@ record Periods(ConfigurableListableBeanFactory beans) {
         return !active.isEmpty();
     }
 
-    /** Rejects the call of a method from a task whose schedule could miss its time. */
-    void checkCaller(Method called) {
-        StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE).forEach(frame -> {
+    /** Reports whether the current call comes from a periodic task, and rejects a task that could miss its time. */
+    boolean recurs(Method called) {
+        boolean recurs = false;
+        for (StackWalker.StackFrame frame : StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE)
+                .walk(Stream::toList)) {
+            String name = frame.getClassName() + "." + frame.getMethodName();
             Method caller = ReflectionUtils.findMethod(frame.getDeclaringClass(), frame.getMethodName());
-            if (caller != null && !active(caller).stream().allMatch(this::isFrequent)) {
-                throw new IllegalStateException("@LeaderOnly method " + called.getName() + ", which the task "
-                        + frame.getClassName() + "." + caller.getName() + " calls, " + REMEDY);
+            List<Scheduled> active = caller == null ? List.of() : active(caller);
+            if (!active.stream().allMatch(this::isFrequent)) {
+                throw new IllegalStateException(
+                        "@LeaderOnly method " + called.getName() + ", which the task " + name + " calls, " + REMEDY);
             }
-        });
+            recurs |= !active.isEmpty() || REPEATERS.contains(name);
+        }
+        return recurs;
     }
 
-    boolean isSchedulingOn() {
+    private boolean isSchedulingOn() {
         return beans.getBeanNamesForType(ScheduledAnnotationBeanPostProcessor.class, true, false).length > 0;
     }
 

@@ -17,7 +17,10 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
@@ -26,6 +29,7 @@ import org.junit.jupiter.api.condition.EnabledIf;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.builder.SpringApplicationBuilder;
@@ -39,6 +43,9 @@ import org.springframework.orm.jpa.support.OpenEntityManagerInViewFilter;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.scheduling.concurrent.SimpleAsyncTaskScheduler;
+import org.springframework.scheduling.config.FixedRateTask;
+import org.springframework.scheduling.config.ScheduledTaskRegistrar;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.util.ClassUtils;
@@ -249,6 +256,57 @@ final class StartupTest {
             assertEquals(
                     Optional.of("led"), web.getBean(UnscheduledLeader.class).run());
             assertEquals(Optional.of("led"), worker.getBean(Triggers.class).hourly());
+        }
+    }
+
+    private static SpringApplicationBuilder untriggered(Sandbox sandbox) {
+        return Applications.on(sandbox, Applications.Plain.class, UnscheduledLeader.class);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void manualCallDoesNotTakeTheLeadFromARestartedWorker(boolean scheduling, Sandbox sandbox) {
+        SpringApplicationBuilder builder = untriggered(sandbox);
+        try (var web = (scheduling ? builder.sources(LifecycleTest.Scheduling.class) : builder).run()) {
+            UnscheduledLeader manual = web.getBean(UnscheduledLeader.class);
+            for (int start = 0; start < 2; start++) {
+                try (var worker = triggered(sandbox)
+                        .sources(LifecycleTest.Scheduling.class)
+                        .run()) {
+                    assertEquals(
+                            Optional.of("led"), worker.getBean(Triggers.class).hourly());
+                    assertEquals(Optional.empty(), manual.run());
+                }
+                assertEquals(Optional.of("led"), manual.run());
+            }
+        }
+    }
+
+    @Test
+    void periodicTaskWithoutAnAnnotationKeepsTheLead(Sandbox sandbox) {
+        Duration hour = Duration.ofHours(1);
+        ScheduledExecutorService executor = Executors.newSingleThreadScheduledExecutor();
+        try (var threadPerTask = new SimpleAsyncTaskScheduler();
+                var web = untriggered(sandbox).run()) {
+            ScheduledTaskRegistrar registrar = new ScheduledTaskRegistrar();
+            registrar.setScheduler(threadPerTask);
+            for (Consumer<Runnable> schedule : List.<Consumer<Runnable>>of(
+                    task -> executor.scheduleWithFixedDelay(task, 0, 1, TimeUnit.HOURS),
+                    task -> registrar.scheduleFixedRateTask(new FixedRateTask(task, hour, Duration.ZERO)))) {
+                try (var worker = untriggered(sandbox).run()) {
+                    CompletableFuture<Optional<String>> first = new CompletableFuture<>();
+                    schedule.accept(() -> first.complete(
+                            worker.getBean(UnscheduledLeader.class).run()));
+                    assertEquals(
+                            Optional.of("led"),
+                            first.orTimeout(1, TimeUnit.MINUTES).join());
+                    assertEquals(
+                            Optional.empty(),
+                            web.getBean(UnscheduledLeader.class).run());
+                }
+            }
+        } finally {
+            executor.shutdownNow();
         }
     }
 
