@@ -152,7 +152,9 @@ class Call(Generic[Req, Res]):
             if isinstance(error, Interrupted) and error.sent:
                 self._rank = now()  # it has had its turn
             # A wait may have joined the queue before the node failed or the token was revoked.
-            queued = now() - began > 1 if isinstance(error, _DENIED) else not isinstance(error, NoResponse)
+            # A node that denies the permission has removed it from there.
+            queued = not isinstance(error, NoResponse | PermissionDenied)
+            queued = now() - began > 1 if isinstance(error, Unauthenticated) else queued
             queued = queued and error.reason not in BEFORE_LOOKUP  # those are rejected before they join
             if isinstance(error, Unauthenticated) and self._core.config.id_token_file:
                 queued = True  # such a login can expire at any moment of the wait
