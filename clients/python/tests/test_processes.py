@@ -191,6 +191,28 @@ def test_gevent_patches_after_the_client_was_created(tmp_path):
         assert run(program, {"endpoints": node.url}) == (0, ["x" * 8])
 
 
+def test_child_under_gevent_continues_no_background_work(settings):
+    program = """
+        import gevent.monkey
+        gevent.monkey.patch_all()
+        client = conclave.Client()
+        registration = client.register("s", "127.0.0.1:1")
+        def sessions():
+            return client.call(conclave.api.LIST_LEASES, {})["leases"]
+        client._core.threads.spawn(lambda: print("task", flush=True))
+        if (child := os.fork()) == 0:
+            time.sleep(1)
+            with client.lock("m"):
+                print(len(sessions()), registration.registered, flush=True)
+            client.close()
+            os._exit(0)
+        os.waitpid(child, 0)
+        print(registration.registered, len(client.instances("s")))
+        client.close()
+    """
+    assert run(program, settings) == (0, ["task", "2", "False", "True", "1"])
+
+
 def test_identity_is_the_programs_name(settings):
     program = """
         sys.argv[0] = "/srv/billing.py"

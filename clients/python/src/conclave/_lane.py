@@ -79,6 +79,7 @@ class Lane(Carrier):
             request.read.fire()
 
     def end_inherited(self) -> None:
+        self._queue.clear()  # a greenlet survives a fork, and would send these again
         for exchange in self._open.copy():
             exchange.ended.fire(no_response("the request belongs to the parent process", sent=True))
 

@@ -1,6 +1,7 @@
 """Runs many coroutines on one background thread."""
 
 import math
+import os
 import sys
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -64,6 +65,7 @@ class Scheduler:
 
     def __init__(self, threads: Threads) -> None:
         self._threads = threads
+        self._pid = os.getpid()
         self._ready: deque[_Task] = deque()
         self._waiting: set[_Task] = set()
         self._timers = Timers()
@@ -117,6 +119,8 @@ class Scheduler:
                 self._deferred.pop()()
 
     def _step(self, task: _Task) -> None:
+        if self._pid != os.getpid():
+            Signal().wait()  # a greenlet survives a fork; an exit would run the cleanup of the parent's tasks
         if task.done.fired:
             return
         for signal in task.signals:

@@ -1,5 +1,6 @@
 """The background threads of a client."""
 
+import os
 import sys
 import threading
 from collections.abc import Callable
@@ -13,7 +14,9 @@ from ._signal import Signal
 
 _IDLE_SECONDS = 10.0
 
-_Inbox = SimpleQueue[tuple[Callable[[], object], Signal] | None]
+_Work = tuple[Callable[[], object], Signal, int]
+"""A task, the signal for its end, and the ID of its process."""
+_Inbox = SimpleQueue[_Work | None]
 
 
 class Threads:
@@ -36,7 +39,7 @@ class Threads:
         if sys.is_finalizing():  # no other thread runs anymore, and starting one would hang
             done.fire()
         else:
-            (self._take_idle() or self._start()).put((task, done))
+            (self._take_idle() or self._start()).put((task, done, os.getpid()))
         return done
 
     def is_current(self) -> bool:
@@ -62,7 +65,8 @@ class Threads:
     def _serve(self, inbox: _Inbox) -> None:
         while work := self._next(inbox):
             try:
-                Context().run(work[0])
+                if work[2] == os.getpid():  # a greenlet survives a fork
+                    Context().run(work[0])
             except Exception as error:
                 log.error("a background task failed", exc_info=error)
             except BaseException:
@@ -80,7 +84,7 @@ class Threads:
         except Exception as error:
             log.error("on_thread_exit failed", exc_info=error)
 
-    def _next(self, inbox: _Inbox) -> tuple[Callable[[], object], Signal] | None:
+    def _next(self, inbox: _Inbox) -> _Work | None:
         try:
             return inbox.get(timeout=None if self._at_exit else _IDLE_SECONDS)
         except Empty:
