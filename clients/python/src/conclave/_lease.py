@@ -3,7 +3,7 @@
 import itertools
 import math
 import threading
-from collections.abc import Hashable
+from collections.abc import Awaitable, Callable, Hashable
 from typing import Any
 
 from . import api
@@ -19,7 +19,7 @@ from ._method import Unary
 from ._presence import Presence
 from ._running import Supervisor
 from ._signal import interrupted_by, raise_if_fired
-from ._steps import blocked_thread, pause, until
+from ._steps import T, blocked_thread, pause, until
 from ._stream import Feed
 from ._values import from_duration, number, to_duration
 from .errors import Closed, Error, Lost, NotFound, OutcomeUnknown, SessionLost, Unavailable
@@ -290,6 +290,25 @@ class Lease(Expiring):
             unused = grant not in in_use and self._unreleased.pop(grant, False)
             if unused and grant.release and not await self.give_up(*grant.release, grant.key):
                 return
+
+    def lingers(self) -> bool:
+        """Reports whether the session is closed, but a block delays its revocation."""
+        closed = self.ended.fired and isinstance(self.ended.error, Closed) and self in self.core.leases
+        return closed and now() < self.until and bool(self.supervisor.blocks())
+
+    async def persist(self, send: Callable[[float], Awaitable[T]]) -> T:
+        """Calls `send` with a deadline: none while the session lives, and a short one while it lingers."""
+        try:
+            with interrupted_by(self.ended):
+                return await send(math.inf)
+        except Closed:
+            if not self.lingers():
+                raise
+        outer = outlives_close.set(True)
+        try:
+            return await send(now() + REVOKE_TIMEOUT)
+        finally:
+            outlives_close.reset(outer)
 
     async def give_up(self, method: Unary[Any, Any], request: dict[str, Any], what: object) -> bool:
         """Makes a call for a closed session, even if the client is closed. A lost one is left to expire."""

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Hashable
 from contextlib import closing, suppress
+from functools import partial
 from typing import Any, Generic
 
 from ._call import Call, call
@@ -48,9 +49,8 @@ class Wait(Generic[Req, Res]):
         raise NotImplementedError
 
     async def call(self, method: Unary[Any, Any], request: dict[str, Any]) -> None:
-        """Makes a call that is retried for as long as the session lives."""
-        with interrupted_by(self.lease.ended):
-            await call(self.lease.core, method, request, math.inf)
+        """Makes a call that is retried for as long as the session lives or lingers."""
+        await self.lease.persist(partial(call, self.lease.core, method, request))
 
     async def run(self, request: Req, wait: float, deadline: float) -> tuple[Res, list[Grant]]:
         """Sends the request and records its grants. If that fails, nothing stays queued or held.
@@ -67,13 +67,16 @@ class Wait(Generic[Req, Res]):
                 response = await pending.send(deadline)
                 self.received = now()
                 grants = await lease.admit(self.keys(response), self.sent, resent=pending.sends > 1)
+                if lease.lingers():  # the close has missed these grants
+                    lease.check()
             pending.close()
             self.granted = grants
             return response, grants
         except BaseException as error:
             if isinstance(error, Error):
                 lease.end_if_gone(error)
-            if pending is not None and (pending.in_doubt or pending.succeeded) and lease.alive():
+            remains = lease.alive() or lease.lingers()
+            if pending is not None and (pending.in_doubt or pending.succeeded) and remains:
                 self.line.leaving = True
                 await until((lease.core.tasks.spawn(self._undo(pending, wait)),), _UNDO_PATIENCE)
             else:
@@ -92,8 +95,7 @@ class Wait(Generic[Req, Res]):
 
         async def resend() -> None:
             try:
-                with interrupted_by(lease.ended):
-                    responses.append(await pending.send(math.inf))
+                responses.append(await lease.persist(pending.send))
             except Error:
                 if pending.in_doubt:
                     self._abandon_session("its outcome is unknown")
