@@ -5,6 +5,7 @@ import gc
 import logging
 import textwrap
 import threading
+import time
 import weakref
 from unittest import mock
 
@@ -15,8 +16,9 @@ from conclave import api
 from conclave._call import Call
 from conclave._steps import pause
 from conclave._threads import Threads
+from conclave._transport import envelope
 from conclave.txn import Put
-from conftest import PATIENCE, leases, mutex, run_program, until
+from conftest import PATIENCE, Node, leases, mutex, run_program, until
 
 PRELUDE = """
 import asyncio, resource, threading
@@ -114,6 +116,44 @@ def test_broken_lock_spares_the_others_of_its_session(client):
     with client.lock("m", ttl=300):
         assert int(mutex(client)["hold"]["leaseId"]) != session
     client.put("k", "v", guard=second)
+
+
+def test_denied_wait_spares_the_others_of_its_session(tmp_path, background):
+    def permission(name):
+        allowed = {"namespace": "default", "thing": "mutex", "name": name, "rights": ["write"]}
+        return {"role": "app", "permission": allowed}
+
+    with (
+        Node(tmp_path) as node,
+        conclave.Client(node.url, user="root", password="secret") as root,
+        conclave.Client(node.url, user="app", password="secret") as app,
+    ):
+        root.call(api.ADD_ROLE, {"name": "app"})
+        for name in "mn":
+            root.call(api.GRANT_PERMISSION, permission(name))
+        for name in "root", "app":
+            root.call(api.ADD_USER, {"name": name, "password": "secret", "roles": [name]})
+        root.call(api.ENABLE_AUTH, {})
+        with root.lock("m"), app.lock("n") as other:
+            waiting = background(app.lock("m").acquire)
+            until(lambda: mutex(root).get("waiting"))
+            time.sleep(1.1)  # an earlier denial counts as a rejection in any case
+            root.call(api.REVOKE_PERMISSION, permission("m"))
+            assert isinstance(waiting.exception(PATIENCE), conclave.PermissionDenied)
+            assert not mutex(root).get("waiting")
+            assert other.held
+
+
+def test_close_cancels_the_waits_while_a_block_is_open(settings, client, background):
+    closing = conclave.Client(**settings)
+    with client.lock("m"), pytest.raises(conclave.Closed), closing.lock("n", ttl=300):
+        waiting = background(closing.lock("m", ttl=300).acquire)
+        until(lambda: mutex(client).get("waiting"))
+        closing.close()
+        assert isinstance(waiting.exception(PATIENCE), conclave.Closed)
+        until(lambda: not mutex(client).get("waiting"))
+        assert mutex(client, "n").get("hold")
+        raise waiting.exception()
 
 
 def test_released_lock_leaves_no_cycle(run):
@@ -233,6 +273,28 @@ def test_waits_and_watches_take_turns_over_plain_http(plain_http, run, client):
         assert [event.key for event in await reads] == names
         await asyncio.gather(*(aio_client.counter("c").add() for _ in range(200)))
         assert await aio_client.counter("c").get() == 200
+
+
+def test_node_that_only_sends_is_pinged(run, client, monkeypatch):
+    pinged = threading.Event()
+
+    def frame(body):
+        if body == b"{}":
+            pinged.set()
+        return envelope(body)
+
+    monkeypatch.setattr("conclave._pipeline.envelope", frame)
+    monkeypatch.setattr("conclave._pipeline._PING_AFTER", 0.5)
+
+    @run
+    async def _(aio_client):
+        async with aio_client.watch("k"):
+            pinged.clear()
+            for _ in range(100):  # too few for the stream's flow control
+                client.put("k", "v")
+                if pinged.wait(0.02):
+                    break
+            assert pinged.is_set()
 
 
 def test_large_values(run):
