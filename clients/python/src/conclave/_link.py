@@ -20,6 +20,7 @@ from ._threads import Threads
 from ._transport import Interrupted, NoResponse, NotUpgradable, Transport, envelope, no_response
 
 _MAX_DIRECT = 4
+"""While fewer calls are open, a thread sends its own over plain HTTP, which saves it two switches."""
 _MAX_WAITS = 128
 _MAX_SHARED_BYTES = 256 << 10
 _ABORT_TIMEOUT = 0.2
@@ -39,7 +40,7 @@ class Link:
         self.transport = transport
         self._threads = threads
         self._wanted = wanted
-        self._direct: tuple[set[object], set[object]] = set(), set()  # calls and waits
+        self._posts: tuple[set[object], set[object]] = set(), set()  # the open calls and waits
         self._calls = Lane(transport, threads, tasks, width)
         self._waits = Lane(transport, threads, tasks, _wait_limit())
         self._pipelines: dict[str, Pipeline] = {}  # by token, because a login applies to a connection
@@ -60,15 +61,28 @@ class Link:
         rank: float = 0,
     ) -> tuple[Any, str]:
         """Returns the response and the leader's URLs. `rank` orders the requests that queue in a lane."""
-        direct = self._direct[waits]
+        others, key = self._posts[waits], object()
         # On a thread of the client, the caller is a finalizer, which may have interrupted the pipeline.
-        if not suspends.get() and (len(direct) < _MAX_DIRECT or self._threads.is_current()):
-            key = object()
-            try:
-                direct.add(key)
+        direct = not suspends.get() and (len(others) < _MAX_DIRECT or self._threads.is_current())
+        try:
+            others.add(key)
+            if direct:
                 return self.transport.post(name, body, token, deadline, signals, not waits)
-            finally:
-                direct.discard(key)
+            return await self._post_queued(name, body, token, deadline, signals, waits, shared, rank)
+        finally:
+            others.discard(key)
+
+    async def _post_queued(
+        self,
+        name: str,
+        body: bytes,
+        token: str,
+        deadline: float,
+        signals: tuple[Signal, ...],
+        waits: bool,
+        shared: bool,
+        rank: float,
+    ) -> tuple[Any, str]:
         while True:
             pipeline = self._pipelines.get(token)
             if not shared or len(body) > _MAX_SHARED_BYTES:
