@@ -16,6 +16,8 @@ import java.lang.annotation.RetentionPolicy;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.Timer;
+import java.util.TimerTask;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
@@ -286,12 +288,14 @@ final class StartupTest {
     void periodicTaskWithoutAnAnnotationKeepsTheLead(Sandbox sandbox) {
         Duration hour = Duration.ofHours(1);
         ScheduledExecutorService executor = Executors.newSingleThreadScheduledExecutor();
+        Timer timer = new Timer(true);
         try (var threadPerTask = new SimpleAsyncTaskScheduler();
                 var web = untriggered(sandbox).run()) {
             ScheduledTaskRegistrar registrar = new ScheduledTaskRegistrar();
             registrar.setScheduler(threadPerTask);
             for (Consumer<Runnable> schedule : List.<Consumer<Runnable>>of(
                     task -> executor.scheduleWithFixedDelay(task, 0, 1, TimeUnit.HOURS),
+                    task -> timer.schedule(timerTask(task), 0, hour.toMillis()),
                     task -> registrar.scheduleFixedRateTask(new FixedRateTask(task, hour, Duration.ZERO)))) {
                 try (var worker = untriggered(sandbox).run()) {
                     CompletableFuture<Optional<String>> first = new CompletableFuture<>();
@@ -307,7 +311,17 @@ final class StartupTest {
             }
         } finally {
             executor.shutdownNow();
+            timer.cancel();
         }
+    }
+
+    private static TimerTask timerTask(Runnable task) {
+        return new TimerTask() {
+            @Override
+            public void run() {
+                task.run();
+            }
+        };
     }
 
     @Test
