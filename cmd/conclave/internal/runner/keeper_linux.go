@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strconv"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -51,6 +52,7 @@ func (t *processTree) startKept() (wait func() exit, err error) {
 		if <-k.ended; errno != 0 {
 			return nil, failed(errno)
 		}
+		t.killUnreported()
 		return nil, errors.New("its parent process has been killed")
 	}
 	t.keeper = k
@@ -66,6 +68,19 @@ func (t *processTree) startKept() (wait func() exit, err error) {
 		}
 		return exit{status: status}
 	}, nil
+}
+
+// killUnreported kills what a command has started if its keeper was killed before it could report the start.
+func (t *processTree) killUnreported() {
+	for began := time.Now(); time.Since(began) < killTimeout; time.Sleep(time.Millisecond) {
+		left := t.descendants()
+		if len(left) == 0 {
+			return
+		}
+		for _, p := range left {
+			killProcess(p.ID)
+		}
+	}
 }
 
 // startKeeper starts a keeper with the environment and the standard streams of cmd.
