@@ -356,3 +356,16 @@ def test_start_of_a_thread_does_not_check_all_others():
 def test_mock_of_the_client_is_synchronous():
     assert not isinstance(mock.Mock(spec=conclave.Client).put, mock.AsyncMock)
     assert not isinstance(mock.create_autospec(conclave.Client).put, mock.AsyncMock)
+
+
+def test_canceled_invalid_request_spares_the_others_of_its_session(run):
+    async def main(client):
+        async with client.lock("other") as other:
+            for delay in (0, 0.0001, 0.0003, 0.001) * 2:
+                with pytest.raises((TimeoutError, conclave.InvalidArgument)):
+                    async with asyncio.timeout(delay), client.lock(f"{delay}" + "x" * 5000):
+                        pass
+                await asyncio.sleep(0.05)
+            assert other.held
+
+    run(main)

@@ -16,7 +16,7 @@ from ._method import Req, Res, Unary
 from ._signal import interrupted_by
 from ._steps import until
 from ._values import to_duration
-from .errors import Error, Lost, NotFound, OutcomeUnknown, Unavailable, WaitTimeout
+from .errors import Error, InvalidArgument, Lost, NotFound, OutcomeUnknown, Unavailable, WaitTimeout
 
 _MAX_SERVER_WAIT = 600.0
 _RESPONSE_TIME = 2.0
@@ -103,7 +103,7 @@ class Wait(Generic[Req, Res]):
         try:
             answered = lease.core.tasks.spawn(resend())
             while wait and not answered.fired:  # the request may still be in transit
-                with suppress(NotFound):
+                with suppress(NotFound, InvalidArgument):  # the request is then rejected too
                     await self.cancel()
                 await until((answered,), _CANCEL_PAUSE)
             await until((answered,))
