@@ -109,7 +109,7 @@ func startRecipes(cmd *exec.Cmd, endpoint string) (func(round) error, error) {
 	}, cmd.Start()
 }
 
-// timeRecipe doubles the operations until a round takes a sixth of the window. The earlier rounds are the warm-up.
+// timeRecipe doubles the operations until a round takes a twelfth of the window. The earlier rounds are the warm-up.
 func timeRecipe(ctx context.Context, b *Bench, c *conclave.Client, client string, run func(round) error, r round) error {
 	for r.times = 1; ; r.times *= 2 {
 		r.name = fmt.Sprint(r.recipe, "-", client, "-", r.times, "-")
@@ -127,7 +127,7 @@ func timeRecipe(ctx context.Context, b *Bench, c *conclave.Client, client string
 		if err := errors.Join(err1, err2, err3); err != nil {
 			return err
 		}
-		if took >= b.Duration/6 && r.times >= 4 {
+		if took >= b.Duration/12 && r.times >= 4 {
 			b.Extra[r.recipe+"/"+client] = took.Seconds() * 1e6 / float64(operations)
 			b.Extra[r.recipe+"/"+client+"/server"] = (after - before).Seconds() * 1e6 / float64(operations)
 			return nil
