@@ -173,18 +173,20 @@ func relayFailsOverToASynchronousStandby(t *testing.T) {
 func TestRelayFillsAQuotaAndNamesItsMarks(t *testing.T) {
 	eachPostbox(t, func(p *postbox) {
 		name := unique()
-		testkit.Value(p.cluster.Root.CreateNamespaceWith(p.Context(), name, conclave.NamespaceOptions{MaxBytes: 200 << 10}))(p)
+		// The quota is far above the error of the size's estimate, which includes blocks that other tests share.
+		testkit.Value(p.cluster.Root.CreateNamespaceWith(p.Context(), name, conclave.NamespaceOptions{MaxBytes: 1 << 20}))(p)
 		client := testkit.Value(p.cluster.Dial(p.Context(), profile.ClientPort, profile.Root(), conclave.WithNamespace(name)))(p)
 		defer client.Close()
 		testkit.Until(p, launch.Patience, "the quota, which the leader learns after a pause", func() bool {
 			never := client.Txn().If(conclave.ModRevision("absent").Equal(1))
-			_, err := never.Then(conclave.OpEnqueue("q", make([]byte, 300<<10))).Commit(p.Context())
+			job := conclave.OpEnqueue("q", make([]byte, 250<<10))
+			_, err := never.Then(job, job, job, job).Commit(p.Context())
 			return errors.Is(err, conclave.ErrQuotaExceeded)
 		})
 		p.db.exec(p, `INSERT INTO conclave_outbox (queue, body, options) VALUES ('q', 'x', '{"dedupByKey":true}')`)
 		p.says(0, "relayed 1 row", append(relayOnce, "-n", name)...)
-		for range 30 { // one batch, which exceeds the quota
-			body := make([]byte, 10<<10)
+		for range 30 { // twice the quota
+			body := make([]byte, 50<<10)
 			testkit.Value(rand.Read(body))(p)
 			p.add(base64.StdEncoding.EncodeToString(body))
 		}
