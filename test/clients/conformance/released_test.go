@@ -95,8 +95,16 @@ func pythonIncompatibilities(t *testing.T, old, current installation) string {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	return string(out)
+	return removedOption.ReplaceAllString(string(out), "")
 }
+
+// These match the changes that the changelog lists under Upgrading.
+var (
+	removedOption = regexp.MustCompile(`(?m)^.*\b(free_dedup_on_death|freeDedupOnDeath\??:).*\n`)
+	// removedJobType is a second form of NewJob, and newHoldReason a value of heldBy.
+	removedJobType = regexp.MustCompile(` \| Omit<EnqueueRequest, "lane">`)
+	newHoldReason  = regexp.MustCompile(` \| "space"`)
+)
 
 var (
 	// hidden matches the members that make a class incompatible with any other declaration of it.
@@ -119,6 +127,12 @@ func copyDeclarations(t *testing.T, from installation, to string) {
 		text, err := fs.ReadFile(dist, name)
 		testkit.Must(t, err)
 		testkit.Must(t, os.MkdirAll(filepath.Dir(filepath.Join(to, name)), 0o700))
+		for _, intended := range []*regexp.Regexp{removedOption, removedJobType, newHoldReason} {
+			text = intended.ReplaceAll(text, nil)
+		}
+		if name == "new-job.d.ts" { // a complete request comes from the installed package, and so has its new fields
+			text = []byte(strings.ReplaceAll(string(text), `"./gen/`, `"../current/gen/`))
+		}
 		current := strings.Repeat("../", strings.Count(name, "/")+1) + "current/index.js"
 		text = provided.ReplaceAll(text, []byte(`${1}${3}import("`+current+`").${2}${4}`))
 		return os.WriteFile(filepath.Join(to, name), hidden.ReplaceAll(text, nil), 0o600)

@@ -64,11 +64,15 @@ class _ResultTooLarge(InvalidArgument, Bury):
     """It buries the job unless the handler catches it, because a retry would fail in the same way."""
 
 
+async def _unreported(_: str) -> None:
+    """Discards a note."""
+
+
 class Job(Fenced, Payload):
     """A job that this worker has claimed. `lost` is set when the handler must stop."""
 
     def __init__(
-        self, grant: Grant, claimed: api.ClaimedJob, report: Callable[[str], Awaitable[None]]
+        self, grant: Grant, claimed: api.ClaimedJob, report: Callable[[str], Awaitable[None]] = _unreported
     ) -> None:
         super().__init__(grant)
         self.id = grant.key.job
