@@ -26,18 +26,26 @@ func ClaimJobs(tx Tx, cmd *logv1.ClaimJobs) (*logv1.ClaimJobsResult, *logv1.Refu
 		Confirms: cmd.GetConfirms(),
 	}
 	q := open(tx, cmd.GetQueue())
+	result := &logv1.ClaimJobsResult{AllowsAhead: cmd.GetConfirms() && q.allowsAhead()}
 	var jobs []*job
 	if q.canClaim() {
-		jobs = q.claim(worker, false, nil)
+		ahead := min(max(cmd.GetAhead(), 0), worker.Max)
+		worker.Max -= ahead
+		if jobs = q.claim(worker, false, nil); result.AllowsAhead && len(jobs) == int(worker.Max) {
+			jobs = q.claimAhead(jobs, worker, ahead)
+		}
 	}
 	if len(jobs) == 0 {
 		if q.postponed > 0 {
 			q.close()
 		}
+		if cmd.GetWaitMs() == 0 || cmd.GetAhead() > 0 {
+			return result, nil
+		}
 		return q.await(worker, cmd.GetWaitMs())
 	}
 
-	result := &logv1.ClaimJobsResult{}
+	result.Jobs = make([]*logv1.ClaimedJob, 0, len(jobs))
 	for _, j := range jobs {
 		result.Jobs = append(result.Jobs, j.claimed(tx, q.name))
 	}
@@ -82,10 +90,11 @@ func (q *openQueue) next() *job {
 
 // grant gives a ready job to a worker.
 //
-// A worker that can confirm claims has to do so after a wait, during which it may have died, and
-// for a job's last attempt. Other claims save the extra commit. It may start the job first,
+// A worker that can confirm claims has to do so if the job's start is uncertain: after a wait, during which
+// the worker may have died, or if it was claimed ahead. It also does for a job's last attempt.
+// Other claims save the extra commit. It may start the job first,
 // except for the last attempt, and after such a claim was lost: the job may crash its workers.
-func (q *openQueue) grant(j *job, worker *storagev1.QueueWaiterRecord, waited bool) {
+func (q *openQueue) grant(j *job, worker *storagev1.QueueWaiterRecord, uncertain bool) {
 	q.clearState(j)
 	q.takeToken()
 	isolate := q.suspect(j) && !runsSuspect(q.tx, worker)
@@ -98,16 +107,26 @@ func (q *openQueue) grant(j *job, worker *storagev1.QueueWaiterRecord, waited bo
 		q.isolate(j)
 	}
 	last := j.rec.Attempt >= j.rec.MaxAttempts
-	j.rec.Unconfirmed = worker.GetConfirms() && (waited || last)
-	limit := cmp.Or(j.rec.TimeoutMs, q.rec.GetPolicy().GetJobTimeoutMs())
+	j.rec.Unconfirmed = worker.GetConfirms() && (uncertain || last)
 	if since(q.tx, format14) {
-		j.rec.MayStart = j.rec.Unconfirmed && !last && !j.rec.MustConfirm && (limit == 0 || limit >= confirmWithinMS)
+		j.rec.MayStart = j.rec.Unconfirmed && !last && q.mayStartUnconfirmed(j)
 	}
 	q.resetStall()
-	if limit > 0 {
+	if limit := q.timeLimit(j); limit > 0 {
 		j.rec.TimeoutDueMs = int64(later(q.tx, limit))
 	}
 	q.setState(j, logv1.JobState_JOB_STATE_CLAIMED, j.claimEnd(q.tx))
+}
+
+// mayStartUnconfirmed reports whether an attempt other than the last can start before its confirmation.
+func (q *openQueue) mayStartUnconfirmed(j *job) bool {
+	limit := q.timeLimit(j)
+	return !j.rec.MustConfirm && (limit == 0 || limit >= confirmWithinMS)
+}
+
+// timeLimit returns the milliseconds that an attempt may take, 0 without a limit.
+func (q *openQueue) timeLimit(j *job) int64 {
+	return cmp.Or(j.rec.TimeoutMs, q.rec.GetPolicy().GetJobTimeoutMs())
 }
 
 // claimEnd returns the end of a claim that begins or is extended now.
@@ -132,6 +151,7 @@ func ExtendClaim(tx Tx, cmd *logv1.ExtendClaim) (*logv1.ExtendClaimResult, *logv
 		return nil, refusal
 	}
 	j.rec.ClaimMs = cmp.Or(max(cmd.GetClaimMs(), 0), j.rec.ClaimMs)
+	j.rec.Extended = since(tx, format17) && (!j.rec.Unconfirmed || j.rec.MayStart)
 	j.rec.Unconfirmed, j.rec.MayStart = false, false
 	if cmd.GetNote() != "" {
 		j.rec.Note = cmd.GetNote()

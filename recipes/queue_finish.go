@@ -23,6 +23,9 @@ const (
 // resultDropped is the stored reason of an ack whose result a leader of 0.6.0 has removed.
 const resultDropped = "the result was dropped at a limit"
 
+// mayNotHaveStarted is added to the stored reason of a last attempt whose worker has given no sign of starting it.
+const mayNotHaveStarted = "the job may not have started"
+
 // AckJob finishes a job. The job is kept for its own or the queue's retention time, or for an hour
 // if there is none but it has a result; otherwise it is removed.
 func AckJob(tx Tx, cmd *logv1.AckJob) (*logv1.AckJobResult, *logv1.Refusal) {
@@ -236,6 +239,9 @@ func (q *openQueue) fail(j *job, how failure, due Clock) (dead bool) {
 		how.reason = strings.TrimPrefix(how.reason+"; "+j.suspicion(), "; ")
 	}
 	if j.rec.Attempt >= j.rec.MaxAttempts {
+		if lostWorker(how.outcome, how.reason) && !j.rec.Extended && since(q.tx, format17) {
+			how.reason = strings.TrimPrefix(how.reason+"; "+mayNotHaveStarted, "; ")
+		}
 		q.bury(j, how.outcome, how.reason)
 		return true
 	}

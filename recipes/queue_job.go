@@ -102,7 +102,7 @@ func (q *openQueue) clearState(j *job) {
 		}
 		j.rec.Receipt, j.rec.LeaseId, j.rec.ClaimMs = 0, 0, 0
 		j.rec.Worker, j.rec.Note, j.rec.Unconfirmed = nil, "", false
-		j.rec.TimeoutDueMs, j.rec.MayStart, j.rec.IsolatedUntilMs = 0, false, 0
+		j.rec.TimeoutDueMs, j.rec.MayStart, j.rec.IsolatedUntilMs, j.rec.Extended = 0, false, 0, false
 	case logv1.JobState_JOB_STATE_DONE:
 		clearColdTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
 		if j.rec.DoneMs != 0 {

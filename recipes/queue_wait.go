@@ -14,11 +14,8 @@ var queueLine = line[*storagev1.QueueWaiterRecord]{
 	until:  (*storagev1.QueueWaiterRecord).GetDueMs,
 }
 
-// await adds a worker to the line for the next job, if it wants to wait.
+// await adds a worker to the wait queue for the next job.
 func (q *openQueue) await(worker *storagev1.QueueWaiterRecord, waitMS int64) (*logv1.ClaimJobsResult, *logv1.Refusal) {
-	if waitMS == 0 {
-		return &logv1.ClaimJobsResult{}, nil
-	}
 	if q.rec.Waiting >= maxQueueWaiters {
 		return nil, refuse(logv1.Reason_REASON_TOO_MANY, "%d workers wait for queue %q", q.rec.Waiting, q.name)
 	}

@@ -1,6 +1,8 @@
 package rpc
 
 import (
+	"net"
+	"net/url"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/api/jobmeta"
@@ -58,6 +60,11 @@ func (c *check) claimJobs(req *conclavev1.ClaimJobsRequest) {
 	if req.GetMax() < 0 || req.GetMax() > maxPage {
 		c.invalid("max", "must be 0 (for 1) to %d, not %d", maxPage, req.GetMax())
 	}
+	if ahead := req.GetAhead(); ahead < 0 || ahead > req.GetMax() {
+		c.invalid("ahead", "must be 0 to max, which is %d, not %d", req.GetMax(), ahead)
+	} else if ahead > 0 && (!req.GetConfirms() || req.GetWait() != nil || req.GetWaitForever()) {
+		c.invalid("ahead", "requires confirms, and no wait")
+	}
 	c.duration("claim_for", req.GetClaimFor(), minTTL, maxTTL)
 	c.wait(req.GetWait(), req.GetWaitForever())
 	c.card(req.GetCard())
@@ -108,6 +115,9 @@ func (c *check) registerInstance(req *conclavev1.RegisterInstanceRequest) {
 	c.name("instance.service", i.GetService())
 	c.name("instance.id", i.GetId())
 	c.optionalName("instance.address", i.GetAddress())
+	if !callable(i.GetAddress()) {
+		c.invalid("instance.address", "is %q, which nobody can call; use the host and port at which other machines reach the instance", i.GetAddress())
+	}
 	c.labels("instance.metadata", i.GetMetadata())
 	between(c, "instance.weight", i.GetWeight(), 0, maxWeight)
 	c.optionalName("instance.zone", i.GetZone())
@@ -136,4 +146,16 @@ func (c *check) listing(req interface {
 	c.optionalName("prefix", req.GetPrefix())
 	c.optionalName("after", req.GetAfter())
 	c.page("limit", req.GetLimit())
+}
+
+// callable reports whether an address is more than one to listen on, such as ":80", "0.0.0.0:80" or a port of 0.
+func callable(address string) bool {
+	if u, err := url.Parse(address); err == nil && u.Host != "" {
+		address = u.Host
+	}
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return !net.ParseIP(address).IsUnspecified()
+	}
+	return host != "" && port != "0" && !net.ParseIP(host).IsUnspecified()
 }

@@ -114,6 +114,12 @@ func TestRecipeRules(t *testing.T) {
 		{"a replayed job without a key", func(c *check) {
 			c.enqueue(&conclavev1.EnqueueRequest{Queue: "q", DedupByKey: true})
 		}, "dedup_by_key requires the header conclave-key"},
+		{"more ahead than in all", func(c *check) {
+			c.claimJobs(&conclavev1.ClaimJobsRequest{Queue: "q", LeaseId: 1, Max: 2, Ahead: 3, Confirms: true})
+		}, "ahead must be 0 to max, which is 2, not 3"},
+		{"ahead with a wait", func(c *check) {
+			c.claimJobs(&conclavev1.ClaimJobsRequest{Queue: "q", LeaseId: 1, Max: 2, Ahead: 1, Confirms: true, WaitForever: true})
+		}, "ahead requires confirms, and no wait"},
 		{"ack without receipt", func(c *check) {
 			c.ackJob(&conclavev1.AckJobRequest{Queue: "q", JobId: 1})
 		}, "receipt must be the positive number from the grant, not 0"},
@@ -135,4 +141,15 @@ func TestRecipeRules(t *testing.T) {
 			c.listing(&conclavev1.ListMutexesRequest{Namespace: "A"})
 		}, `namespace must be 1 to 64 of a-z, 0-9, '-', '_' and '.', starting with a letter or digit; it is "A"`},
 	})
+}
+
+func TestCallableAddresses(t *testing.T) {
+	for address, want := range map[string]bool{
+		"10.0.0.7:80": true, "[::1]:80": true, "web": true, "web_1:80": true, "https://web/api": true, "/run/web.sock": true, "": true,
+		"0.0.0.0:80": false, "[::]:80": false, ":80": false, "0.0.0.0": false, "web:0": false, "http://0.0.0.0:80/api": false,
+	} {
+		if got := callable(address); got != want {
+			t.Errorf("callable(%q) = %t", address, got)
+		}
+	}
 }

@@ -185,6 +185,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	"claim_jobs": func(g *generator, c *logv1.Command) {
 		claim := g.claimJobs()
 		claim.Confirms = g.rng.IntN(2) == 0
+		claim.Ahead = g.rng.Int32N(3)
 		c.Body = &logv1.Command_ClaimJobs{ClaimJobs: claim}
 	},
 	"extend_claim": func(g *generator, c *logv1.Command) {

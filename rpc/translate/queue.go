@@ -57,12 +57,13 @@ func ClaimJobsCommand(req *conclavev1.ClaimJobsRequest) *logv1.ClaimJobs {
 		Card:    LogCard(req.GetCard()),
 
 		Confirms: req.GetConfirms(),
+		Ahead:    req.GetAhead(),
 	}
 }
 
 // ClaimJobsResponse returns the answer to a claim.
-func ClaimJobsResponse(revision int64, claimed []*logv1.ClaimedJob) *conclavev1.ClaimJobsResponse {
-	return &conclavev1.ClaimJobsResponse{Revision: revision, Jobs: Each(claimed, claimedJob)}
+func ClaimJobsResponse(revision int64, r *logv1.ClaimJobsResult) *conclavev1.ClaimJobsResponse {
+	return &conclavev1.ClaimJobsResponse{Revision: revision, Jobs: Each(r.GetJobs(), claimedJob), AllowsAhead: r.GetAllowsAhead()}
 }
 
 func claimedJob(j *logv1.ClaimedJob) *conclavev1.ClaimedJob {

@@ -91,7 +91,7 @@ func txnOpResponse(revision int64, op *conclavev1.TxnOp, r *logv1.TxnOpResult) *
 			Enqueue: EnqueueResponse(revision, result.Enqueue)}}
 	case *logv1.TxnOpResult_ClaimJobs:
 		return &conclavev1.TxnOpResponse{Response: &conclavev1.TxnOpResponse_ClaimJobs{
-			ClaimJobs: ClaimJobsResponse(revision, result.ClaimJobs.GetJobs())}}
+			ClaimJobs: ClaimJobsResponse(revision, result.ClaimJobs)}}
 	case *logv1.TxnOpResult_AckJob:
 		return &conclavev1.TxnOpResponse{Response: &conclavev1.TxnOpResponse_AckJob{
 			AckJob: &conclavev1.AckJobResponse{Revision: revision, ResultDropped: result.AckJob.GetResultDropped()}}}

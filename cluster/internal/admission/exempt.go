@@ -102,6 +102,7 @@ func (t *trimmer) claim(claim *logv1.ClaimJobs, reached limits) {
 		}
 	}
 	if claim.GetMax() > 1 && reached != memoryLimit && t.queue(t.command, claim.GetQueue()).GetClaimed() >= manyJobs {
+		claim.Ahead = claim.Ahead / claim.Max // the one job is ahead only if all were
 		claim.Max, t.changed = 1, true
 	}
 }

@@ -233,7 +233,7 @@ DeleteResponse = TypedDict("DeleteResponse", {"revision": Int64, "deleted": Int6
 CompareTarget = Literal["COMPARE_TARGET_UNSPECIFIED", "COMPARE_TARGET_VERSION", "COMPARE_TARGET_CREATE_REVISION", "COMPARE_TARGET_MOD_REVISION", "COMPARE_TARGET_VALUE", "COMPARE_TARGET_LEASE"]
 CompareOperator = Literal["COMPARE_OPERATOR_UNSPECIFIED", "COMPARE_OPERATOR_EQUAL", "COMPARE_OPERATOR_NOT_EQUAL", "COMPARE_OPERATOR_GREATER", "COMPARE_OPERATOR_LESS"]
 Compare = TypedDict("Compare", {"span": Span, "target": CompareTarget, "operator": CompareOperator, "number": Int64, "value": Value}, total=False)
-ClaimJobsRequest = TypedDict("ClaimJobsRequest", {"namespace": str, "requestId": RequestId, "queue": str, "leaseId": Int64, "max": int, "claimFor": Duration, "wait": Duration, "waitForever": bool, "card": Card, "confirms": bool, "allowEmpty": bool}, total=False)
+ClaimJobsRequest = TypedDict("ClaimJobsRequest", {"namespace": str, "requestId": RequestId, "queue": str, "leaseId": Int64, "max": int, "claimFor": Duration, "wait": Duration, "waitForever": bool, "card": Card, "confirms": bool, "allowEmpty": bool, "ahead": int}, total=False)
 AckJobRequest = TypedDict("AckJobRequest", {"namespace": str, "requestId": RequestId, "queue": str, "jobId": Int64, "receipt": Int64, "result": Value}, total=False)
 NackJobRequest = TypedDict("NackJobRequest", {"namespace": str, "requestId": RequestId, "queue": str, "jobId": Int64, "receipt": Int64, "delay": Duration, "reason": str, "notFailed": bool, "stack": str}, total=False)
 HoldRef = TypedDict("HoldRef", {"name": str, "slot": int, "token": Int64}, total=False)
@@ -242,7 +242,7 @@ TxnOp = TypedDict("TxnOp", {"put": PutRequest, "range": RangeRequest, "delete": 
 TxnRequest = TypedDict("TxnRequest", {"namespace": str, "requestId": RequestId, "guards": list[Guard], "compares": list[Compare], "success": list[TxnOp], "failure": list[TxnOp]}, total=False)
 EnqueueResponse = TypedDict("EnqueueResponse", {"revision": Int64, "jobId": Int64, "duplicate": bool, "state": JobState, "key": str}, total=False)
 ClaimedJob = TypedDict("ClaimedJob", {"jobId": Int64, "receipt": Int64, "body": Value, "attempt": int, "maxAttempts": int, "priority": int, "group": str, "headers": dict[str, str], "claimFor": Duration, "enqueued": Timestamp, "unconfirmed": bool, "mayStart": bool, "lane": str, "timeout": Duration}, total=False)
-ClaimJobsResponse = TypedDict("ClaimJobsResponse", {"revision": Int64, "jobs": list[ClaimedJob]}, total=False)
+ClaimJobsResponse = TypedDict("ClaimJobsResponse", {"revision": Int64, "jobs": list[ClaimedJob], "allowsAhead": bool}, total=False)
 AckJobResponse = TypedDict("AckJobResponse", {"revision": Int64, "resultDropped": bool}, total=False)
 NackJobResponse = TypedDict("NackJobResponse", {"revision": Int64, "dead": bool}, total=False)
 ReleaseLocksResponse = TypedDict("ReleaseLocksResponse", {"revision": Int64, "lost": list[HoldRef]}, total=False)

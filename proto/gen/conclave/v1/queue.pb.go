@@ -438,7 +438,11 @@ type ClaimJobsRequest struct {
 	Confirms bool `protobuf:"varint,10,opt,name=confirms,proto3" json:"confirms,omitempty"`
 	// Respond without jobs when wait is over, instead of with WAIT_TIMEOUT, which proxies count as a
 	// failure.
-	AllowEmpty    bool `protobuf:"varint,11,opt,name=allow_empty,json=allowEmpty,proto3" json:"allow_empty,omitempty"`
+	AllowEmpty bool `protobuf:"varint,11,opt,name=allow_empty,json=allowEmpty,proto3" json:"allow_empty,omitempty"`
+	// How many of max are for no free handler, and will wait in the worker for a moment. They follow the others, and are
+	// unconfirmed with may_start, so they keep their attempts if the worker dies. Requires confirms, and no wait. Set it
+	// only after a response with allows_ahead.
+	Ahead         int32 `protobuf:"varint,12,opt,name=ahead,proto3" json:"ahead,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -550,10 +554,20 @@ func (x *ClaimJobsRequest) GetAllowEmpty() bool {
 	return false
 }
 
+func (x *ClaimJobsRequest) GetAhead() int32 {
+	if x != nil {
+		return x.Ahead
+	}
+	return 0
+}
+
 type ClaimJobsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Jobs          []*ClaimedJob          `protobuf:"bytes,2,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Jobs     []*ClaimedJob          `protobuf:"bytes,2,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	// The next request may set ahead. Otherwise the worker returns the jobs that wait in it, because the queue may be
+	// paused or limited.
+	AllowsAhead   bool `protobuf:"varint,3,opt,name=allows_ahead,json=allowsAhead,proto3" json:"allows_ahead,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -600,6 +614,13 @@ func (x *ClaimJobsResponse) GetJobs() []*ClaimedJob {
 		return x.Jobs
 	}
 	return nil
+}
+
+func (x *ClaimJobsResponse) GetAllowsAhead() bool {
+	if x != nil {
+		return x.AllowsAhead
+	}
+	return false
 }
 
 // ClaimedJob is a job that a worker has claimed.
@@ -2924,7 +2945,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x1c\n" +
 	"\tduplicate\x18\x03 \x01(\bR\tduplicate\x12+\n" +
 	"\x05state\x18\x04 \x01(\x0e2\x15.conclave.v1.JobStateR\x05state\x12\x10\n" +
-	"\x03key\x18\x05 \x01(\tR\x03key\"\x98\x03\n" +
+	"\x03key\x18\x05 \x01(\tR\x03key\"\xae\x03\n" +
 	"\x10ClaimJobsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2939,10 +2960,12 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\bconfirms\x18\n" +
 	" \x01(\bR\bconfirms\x12\x1f\n" +
 	"\vallow_empty\x18\v \x01(\bR\n" +
-	"allowEmpty\"\\\n" +
+	"allowEmpty\x12\x14\n" +
+	"\x05ahead\x18\f \x01(\x05R\x05ahead\"\x7f\n" +
 	"\x11ClaimJobsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12+\n" +
-	"\x04jobs\x18\x02 \x03(\v2\x17.conclave.v1.ClaimedJobR\x04jobs\"\xc8\x04\n" +
+	"\x04jobs\x18\x02 \x03(\v2\x17.conclave.v1.ClaimedJobR\x04jobs\x12!\n" +
+	"\fallows_ahead\x18\x03 \x01(\bR\vallowsAhead\"\xc8\x04\n" +
 	"\n" +
 	"ClaimedJob\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x18\n" +

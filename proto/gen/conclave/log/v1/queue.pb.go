@@ -473,7 +473,9 @@ type ClaimJobs struct {
 	WaitMs int64 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	Card   *Card `protobuf:"bytes,6,opt,name=card,proto3" json:"card,omitempty"`
 	// The worker confirms an unconfirmed claim with ExtendClaim before it starts the job.
-	Confirms      bool `protobuf:"varint,7,opt,name=confirms,proto3" json:"confirms,omitempty"`
+	Confirms bool `protobuf:"varint,7,opt,name=confirms,proto3" json:"confirms,omitempty"`
+	// How many of max are for no free handler. They are granted only as claims that cost no attempt if they are lost.
+	Ahead         int32 `protobuf:"varint,8,opt,name=ahead,proto3" json:"ahead,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -557,11 +559,20 @@ func (x *ClaimJobs) GetConfirms() bool {
 	return false
 }
 
+func (x *ClaimJobs) GetAhead() int32 {
+	if x != nil {
+		return x.Ahead
+	}
+	return 0
+}
+
 type ClaimJobsResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Jobs  []*ClaimedJob          `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
 	// Set when nothing was ready and the caller waits.
-	Ticket        int64 `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	Ticket int64 `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// From format 17: the worker confirms claims, and no pause or limit of the queue forbids claiming ahead.
+	AllowsAhead   bool `protobuf:"varint,3,opt,name=allows_ahead,json=allowsAhead,proto3" json:"allows_ahead,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -608,6 +619,13 @@ func (x *ClaimJobsResult) GetTicket() int64 {
 		return x.Ticket
 	}
 	return 0
+}
+
+func (x *ClaimJobsResult) GetAllowsAhead() bool {
+	if x != nil {
+		return x.AllowsAhead
+	}
+	return false
 }
 
 // ClaimedJob is a job that a worker has claimed.
@@ -2866,7 +2884,7 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12/\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x10\n" +
-	"\x03key\x18\x04 \x01(\tR\x03key\"\xc9\x01\n" +
+	"\x03key\x18\x04 \x01(\tR\x03key\"\xe9\x01\n" +
 	"\tClaimJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x10\n" +
@@ -2874,10 +2892,12 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\bclaim_ms\x18\x04 \x01(\x03R\aclaimMs\x12\x17\n" +
 	"\await_ms\x18\x05 \x01(\x03R\x06waitMs\x12)\n" +
 	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x1a\n" +
-	"\bconfirms\x18\a \x01(\bR\bconfirms\"Z\n" +
+	"\bconfirms\x18\a \x01(\bR\bconfirms\x12\x1e\n" +
+	"\x05ahead\x18\b \x01(\x05B\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\x05ahead\"}\n" +
 	"\x0fClaimJobsResult\x12/\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1b.conclave.log.v1.ClaimedJobR\x04jobs\x12\x16\n" +
-	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\"\x8d\x04\n" +
+	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12!\n" +
+	"\fallows_ahead\x18\x03 \x01(\bR\vallowsAhead\"\x8d\x04\n" +
 	"\n" +
 	"ClaimedJob\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x18\n" +

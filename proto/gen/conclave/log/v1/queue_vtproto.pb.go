@@ -97,6 +97,7 @@ func (m *ClaimJobs) CloneVT() *ClaimJobs {
 	r.WaitMs = m.WaitMs
 	r.Card = m.Card.CloneVT()
 	r.Confirms = m.Confirms
+	r.Ahead = m.Ahead
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -114,6 +115,7 @@ func (m *ClaimJobsResult) CloneVT() *ClaimJobsResult {
 	}
 	r := new(ClaimJobsResult)
 	r.Ticket = m.Ticket
+	r.AllowsAhead = m.AllowsAhead
 	if rhs := m.Jobs; rhs != nil {
 		tmpContainer := make([]*ClaimedJob, len(rhs))
 		for k, v := range rhs {
@@ -1093,6 +1095,11 @@ func (m *ClaimJobs) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Ahead != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Ahead))
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.Confirms {
 		i--
 		if m.Confirms {
@@ -1172,6 +1179,16 @@ func (m *ClaimJobsResult) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.AllowsAhead {
+		i--
+		if m.AllowsAhead {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x18
 	}
 	if m.Ticket != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Ticket))
@@ -3283,6 +3300,9 @@ func (m *ClaimJobs) SizeVT() (n int) {
 	if m.Confirms {
 		n += 2
 	}
+	if m.Ahead != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Ahead))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3301,6 +3321,9 @@ func (m *ClaimJobsResult) SizeVT() (n int) {
 	}
 	if m.Ticket != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Ticket))
+	}
+	if m.AllowsAhead {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4974,6 +4997,25 @@ func (m *ClaimJobs) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Confirms = bool(v != 0)
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Ahead", wireType)
+			}
+			m.Ahead = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Ahead |= int32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5078,6 +5120,26 @@ func (m *ClaimJobsResult) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AllowsAhead", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AllowsAhead = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -10867,6 +10929,25 @@ func (m *ClaimJobs) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.Confirms = bool(v != 0)
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Ahead", wireType)
+			}
+			m.Ahead = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Ahead |= int32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -518,7 +518,9 @@ type JobRecord struct {
 	// CLAIMED only: the log clock until which this suspect excludes others from its process.
 	IsolatedUntilMs int64 `protobuf:"varint,32,opt,name=isolated_until_ms,json=isolatedUntilMs,proto3" json:"isolated_until_ms,omitempty"`
 	// As enqueued.
-	Replayed      bool `protobuf:"varint,33,opt,name=replayed,proto3" json:"replayed,omitempty"`
+	Replayed bool `protobuf:"varint,33,opt,name=replayed,proto3" json:"replayed,omitempty"`
+	// CLAIMED only: the worker has extended the claim while the job was free to start.
+	Extended      bool `protobuf:"varint,34,opt,name=extended,proto3" json:"extended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -784,6 +786,13 @@ func (x *JobRecord) GetReplayed() bool {
 	return false
 }
 
+func (x *JobRecord) GetExtended() bool {
+	if x != nil {
+		return x.Extended
+	}
+	return false
+}
+
 // JobLostResultRecord is a removed job that had a result, or whose result was dropped.
 type JobLostResultRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1038,7 +1047,7 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\x05floor\x18\x02 \x01(\x03R\x05floor\x12$\n" +
 	"\x0efloor_clock_ms\x18\x03 \x01(\x03R\ffloorClockMs\x12\x18\n" +
 	"\askipped\x18\x04 \x01(\x04R\askipped\x12\x1b\n" +
-	"\tjob_floor\x18\x05 \x01(\x04R\bjobFloor\"\xf2\b\n" +
+	"\tjob_floor\x18\x05 \x01(\x04R\bjobFloor\"\x8e\t\n" +
 	"\tJobRecord\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x15\n" +
 	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12\x1a\n" +
@@ -1080,7 +1089,8 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"key_suffix\x18\x1f \x01(\x06R\tkeySuffix\x12*\n" +
 	"\x11isolated_until_ms\x18  \x01(\x03R\x0fisolatedUntilMs\x12\x1a\n" +
-	"\breplayed\x18! \x01(\bR\breplayed\x1a:\n" +
+	"\breplayed\x18! \x01(\bR\breplayed\x12\x1a\n" +
+	"\bextended\x18\" \x01(\bR\bextended\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +

@@ -153,6 +153,7 @@ func (m *JobRecord) CloneVT() *JobRecord {
 	r.KeySuffix = m.KeySuffix
 	r.IsolatedUntilMs = m.IsolatedUntilMs
 	r.Replayed = m.Replayed
+	r.Extended = m.Extended
 	if rhs := m.Headers; rhs != nil {
 		tmpContainer := make(map[string]string, len(rhs))
 		for k, v := range rhs {
@@ -649,6 +650,18 @@ func (m *JobRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Extended {
+		i--
+		if m.Extended {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x90
 	}
 	if m.Replayed {
 		i--
@@ -1410,6 +1423,9 @@ func (m *JobRecord) SizeVT() (n int) {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.IsolatedUntilMs))
 	}
 	if m.Replayed {
+		n += 3
+	}
+	if m.Extended {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -3303,6 +3319,26 @@ func (m *JobRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Replayed = bool(v != 0)
+		case 34:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Extended", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Extended = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -1,0 +1,38 @@
+package recipes
+
+import storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
+
+// A worker whose handlers are faster than a commit claims jobs ahead, for which it has no free handler yet.
+// Those claims are unconfirmed, so their jobs keep their attempts if the worker dies (guarantee Q26).
+
+// maxAheadBytes limits the bodies that one claim grants ahead.
+const maxAheadBytes = 256 << 10
+
+// allowsAhead reports whether jobs may wait in workers. They must not count against a limit, or start during a pause.
+func (q *openQueue) allowsAhead() bool {
+	policy := q.rec.GetPolicy()
+	return since(q.tx, format17) && policy.GetMaxRunning() == 0 && policy.GetRate() == nil && !paused(q.tx, &q.rec) && !q.rec.AwaitsSpace
+}
+
+// claimAhead adds up to n jobs to a claim. It stops at the first job that must not wait in a worker, so that
+// no later one passes it.
+func (q *openQueue) claimAhead(jobs []*job, worker *storagev1.QueueWaiterRecord, n int32) []*job {
+	for bytes := int64(0); n > 0; n-- {
+		j := q.next()
+		if j == nil || !q.mayWaitInWorker(j) {
+			break
+		}
+		if bytes += j.rec.BodyBytes; bytes > maxAheadBytes {
+			break
+		}
+		q.grant(j, worker, true)
+		jobs = append(jobs, j)
+	}
+	return jobs
+}
+
+// mayWaitInWorker reports whether a ready job can be claimed ahead. A job with a history cannot: it may
+// be slow or crash its worker, and each return adds to that history. A lane has its own limit and pause.
+func (q *openQueue) mayWaitInWorker(j *job) bool {
+	return len(j.rec.History) == 0 && j.rec.Attempt == 0 && j.rec.MaxAttempts > 1 && j.rec.Lane == "" && q.mayStartUnconfirmed(j)
+}
