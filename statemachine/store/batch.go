@@ -35,7 +35,9 @@ type Batch struct {
 	coldBytes int
 	// lastRead is the last committed record that Get read. A transaction compares a key and then writes it.
 	lastRead struct{ key, value []byte }
-	err      error
+	// jobs and bodies read those tables.
+	jobs, bodies seeker
+	err          error
 }
 
 // keptChanges is the number of changes up to which a batch keeps its memory for the
@@ -95,7 +97,7 @@ func (b *Batch) committed(key []byte) []byte {
 	if in := b.db.underway.Load(); in != nil && b.db.recent.mayLack(view(key), in.number) {
 		b.fail(in.wait())
 	}
-	value, err := get(b.db.pebble, key)
+	value, err := b.stored(key)
 	b.fail(err)
 	return value
 }

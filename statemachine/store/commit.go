@@ -90,6 +90,8 @@ func (b *Batch) reset() {
 	for i := range b.lanes {
 		b.lanes[i].reset()
 	}
+	b.jobs.reset()
+	b.bodies.reset()
 	clear(b.dirty)
 	clear(b.changed)
 	clear(b.undo)

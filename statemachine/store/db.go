@@ -125,6 +125,10 @@ func (d *DB) Close() error {
 		return ErrClosed
 	}
 	d.views.Wait()
+	if b := d.batch; b != nil { // one that has failed may not have ended
+		b.jobs.close()
+		b.bodies.close()
+	}
 	if err := errors.Join(d.endMoment(), d.flush(), d.pebble.Close(), d.disk.Close()); err != nil {
 		return fmt.Errorf("store: close: %w", err)
 	}
