@@ -13,13 +13,13 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// await waits until the place in line that a command got is granted. index is that of the
+// await waits until the place in line that a command got is granted. result is that of the
 // log entry that created the place, or answered a retry.
 //
 // The place outlives the call (promise R4): only the wait's bound, the end of the
 // session, the Cancel calls and the loss of the permission end it.
-func (s *core) await(ctx context.Context, where api.Namespace, cmd *logv1.Command, ticket int64, index uint64) (*queryv1.TicketEvent, error) {
-	grant, err := s.awaitEnd(ctx, where, cmd, ticket, index)
+func (s *core) await(ctx context.Context, where api.Namespace, cmd *logv1.Command, ticket int64, result *logv1.Result) (*queryv1.TicketEvent, error) {
+	grant, err := s.awaitEnd(ctx, where, cmd, ticket, result)
 	if err == nil || apierror.From(err).Info.GetReason() != conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED {
 		return grant, err
 	}
@@ -33,7 +33,7 @@ func (s *core) await(ctx context.Context, where api.Namespace, cmd *logv1.Comman
 }
 
 // awaitEnd waits for the end of a ticket, and returns the grant.
-func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Command, ticket int64, index uint64) (*queryv1.TicketEvent, error) {
+func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Command, ticket int64, result *logv1.Result) (*queryv1.TicketEvent, error) {
 	ctx, done := s.edge.Waiting(rights.Waiting(ctx, cmd))
 	defer done()
 	ctx, released := s.whileLed(ctx, where.Shard)
@@ -47,16 +47,19 @@ func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Com
 	}
 	defer sub.Close()
 
-	read := api.ReadOptions{Serializable: true, MinIndex: index}
-	for {
-		answer, err := s.ask(ctx, where, read, &queryv1.Query{
-			Body: &queryv1.Query_GetTicket{GetTicket: &queryv1.GetTicket{Ticket: ticket}},
-		})
-		if err != nil {
-			return nil, stillInLine(ctx, err)
+	read := api.ReadOptions{Serializable: true, MinIndex: result.GetIndex()}
+	for waiting := !result.GetReplayed() && sub.WillSeeEnd(ticket, result.GetIndex()); ; waiting = false {
+		var end *queryv1.TicketEvent
+		if !waiting {
+			answer, err := s.ask(ctx, where, read, &queryv1.Query{
+				Body: &queryv1.Query_GetTicket{GetTicket: &queryv1.GetTicket{Ticket: ticket}},
+			})
+			if err != nil {
+				return nil, stillInLine(ctx, err)
+			}
+			end = answer.GetGetTicket()
 		}
-		end := answer.GetGetTicket()
-		if end.GetOutcome() == logv1.TicketOutcome_TICKET_OUTCOME_WAITING {
+		if waiting || end.GetOutcome() == logv1.TicketOutcome_TICKET_OUTCOME_WAITING {
 			if err := s.streams.MayWait(ctx); err != nil {
 				return nil, resendLater(err)
 			}

@@ -63,7 +63,7 @@ func mutate[Req, Res procedures.Message](ctx context.Context, s *core, req Req, 
 	if ticket == 0 {
 		return c.respond(result), nil
 	}
-	grant, err := s.await(ctx, where, c.command, ticket, result.GetIndex())
+	grant, err := s.await(ctx, where, c.command, ticket, result)
 	switch {
 	case err == nil:
 		return c.granted(result, grant), nil

@@ -42,6 +42,7 @@ type Feed struct {
 		touched []*topic
 		// sinks get everything that is published; see Relay.
 		sinks []Sink
+		ended endedTickets
 	}
 }
 
@@ -68,6 +69,7 @@ func NewSized(buffer, bytes int) *Feed {
 	f.mu.topics = map[Filter]*topic{}
 	f.mu.ranges = map[uint32]*ranges{}
 	f.mu.keys = map[uint32]int{}
+	f.mu.ended.highest = map[uint32]int64{}
 	return f
 }
 
@@ -85,6 +87,7 @@ func (f *Feed) PublishExcept(omitted []Filter, events []*queryv1.Event, progress
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
+	f.mu.ended.record(events)
 	if len(f.mu.topics) > 0 {
 		for _, event := range events {
 			f.matchLocked(event)
@@ -248,6 +251,7 @@ func (f *Feed) Reset(progress []Progress, index uint64) {
 	defer f.mu.Unlock()
 
 	f.mu.index = index
+	f.mu.ended.restart(index)
 	clear(f.mu.revisions)
 	for _, p := range progress {
 		f.mu.revisions[p.Namespace] = p.Revision
@@ -267,6 +271,7 @@ func (f *Feed) ResetNamespace(namespace uint32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
+	f.mu.ended.restart(f.mu.index)
 	for filter, t := range f.mu.topics {
 		if filter.namespace != namespace || filter.kind == kindSystem {
 			continue
