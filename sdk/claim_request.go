@@ -47,47 +47,71 @@ func (w *Worker) claimOnce(ctx context.Context, n int, wait time.Duration, cfg c
 	return sendClaim(ctx, w, cfg, wait, claim, (*conclavev1.ClaimJobsResponse).GetJobs)
 }
 
-// ackAndClaim acks up to maxAcksPerClaim jobs, and claims as many in the same transaction. If that fails,
-// for example because one of the claims has ended, it acks each job by itself. errs has their results.
-func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, cfg claimConfig, opts []AckOption) (next []*Job, errs []error) {
+// demand is how many jobs a request claims for free handlers, and how many ahead.
+type demand struct{ slots, ahead int }
+
+// exchange is the result of ackAndClaim.
+type exchange struct {
+	errs        []error // of each ack
+	jobs        []*Job
+	allowsAhead bool
+}
+
+// ackAndClaim acks up to maxAcksPerClaim jobs, and claims others in the same transaction. If that fails,
+// for example because one of the claims has ended, it acks each job by itself.
+func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, want demand, cfg claimConfig, opts []AckOption) exchange {
 	ctx, stop := outliving(ctx)
 	defer stop()
 	req := &conclavev1.TxnRequest{Namespace: w.client.namespaceAddress()}
-	errs = make([]error, len(done))
-	var acking []*Job
+	got := exchange{errs: make([]error, len(done))}
+	acking := make([]*Job, 0, len(done))
 	for i, j := range done {
-		if errs[i] = j.beginFinish(); errs[i] == nil {
-			defer j.finishing()()
+		if got.errs[i] = j.beginFinish(); got.errs[i] == nil {
 			acking, req.Success = append(acking, j), append(req.Success, j.OpAck(opts...).op)
 		}
 	}
 	if len(acking) == 0 {
-		return nil, errs
+		return got
 	}
-	req.Success = append(req.Success, &conclavev1.TxnOp{Op: &conclavev1.TxnOp_ClaimJobs{ClaimJobs: w.claimRequest(len(acking), cfg)}})
-	txn := standing[*conclavev1.TxnRequest, *conclavev1.TxnResponse]{
-		// No cancel can hit this request, so it need not wait until others are undone.
-		key:    lineKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name, ask: w.session.asks.Add(1)},
-		method: procedures.Txn, req: req, slot: &req.RequestId,
-	}
-	var acked atomic.Bool
-	// If only the claim has failed, the next one reports why.
-	next, _ = sendClaim(ctx, w, cfg, 0, txn, func(res *conclavev1.TxnResponse) []*conclavev1.ClaimedJob {
-		results := res.GetResponses()
-		if len(results) <= len(acking) {
-			return nil
-		}
+	defer w.session.grants.intendAll(each(acking, func(j *Job) *grant { return j.grant }), finishing)()
+	var acked, allowsAhead atomic.Bool
+	ack := func() {
 		if !acked.Swap(true) {
 			for _, j := range acking {
 				j.end()
 			}
 		}
-		return results[len(acking)].GetClaimJobs().GetJobs()
-	})
-	if !acked.Load() {
-		inParallel(acking, func(j *Job) { errs[slices.Index(done, j)] = j.sendOutcome(ctx, false, j.sendAck(opts)) })
 	}
-	return next, errs
+	switch {
+	case want != demand{}:
+		claim := w.claimRequest(want.slots+want.ahead, cfg)
+		claim.Ahead = narrow(want.ahead)
+		req.Success = append(req.Success, &conclavev1.TxnOp{Op: &conclavev1.TxnOp_ClaimJobs{ClaimJobs: claim}})
+		txn := standing[*conclavev1.TxnRequest, *conclavev1.TxnResponse]{
+			// No cancel can hit this request, so it need not wait until others are undone.
+			key:    lineKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name, ask: w.session.asks.Add(1)},
+			method: procedures.Txn, req: req, slot: &req.RequestId,
+		}
+		// If only the claim has failed, the next one reports why.
+		got.jobs, _ = sendClaim(ctx, w, cfg, 0, txn, func(res *conclavev1.TxnResponse) []*conclavev1.ClaimedJob {
+			results := res.GetResponses()
+			if len(results) <= len(acking) {
+				return nil
+			}
+			ack()
+			claimed := results[len(acking)].GetClaimJobs()
+			allowsAhead.Store(claimed.GetAllowsAhead())
+			return claimed.GetJobs()
+		})
+	case len(acking) > 1:
+		if _, err := mutate(ctx, w.client, procedures.Txn, req, &req.RequestId); err == nil {
+			ack()
+		}
+	}
+	if got.allowsAhead = allowsAhead.Load(); !acked.Load() {
+		inParallel(acking, func(j *Job) { got.errs[slices.Index(done, j)] = j.sendOutcome(ctx, false, j.sendAck(opts)) })
+	}
+	return got
 }
 
 // sendClaim sends a request that claims jobs, and returns those that the application may start. jobsOf

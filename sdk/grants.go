@@ -199,11 +199,16 @@ func (g *grants) beliefs() []belief {
 
 // intend announces a request, so that a check does not mistake its effect for a loss. The caller
 // calls done after it has recorded the outcome; further calls do nothing.
-func (g *grants) intend(of *grant, what intent) (done func()) {
+func (g *grants) intend(of *grant, what intent) (done func()) { return g.intendAll([]*grant{of}, what) }
+
+// intendAll is intend for a request about several grants.
+func (g *grants) intendAll(all []*grant, what intent) (done func()) {
 	count := func(n int) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		of.pending[what] += n
+		for _, of := range all {
+			of.pending[what] += n
+		}
 	}
 	count(1)
 	return sync.OnceFunc(func() { count(-1) })

@@ -72,6 +72,9 @@ func (v *verdict) Unwrap() error { return v.err }
 // of a handler that returns after that goes back to the queue, and keeps its attempt, even if the handler
 // returns nil. Work does not wait for abandoned handlers, whose claims expire.
 //
+// If handlers are faster than a commit, Work claims jobs ahead. Those wait for at most 200 ms, and keep their attempts
+// if they never start.
+//
 // Work returns nil after ctx has ended. Otherwise it stops in the same way and returns why, for example
 // ErrSessionLost or ErrHandlersAbandoned. An outcome that the service does not record is logged; see WithLogger.
 func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOption) error {

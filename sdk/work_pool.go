@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,8 +22,7 @@ const minAbandoned = 10
 // and more than 10. Only a restart of the process frees what they hold.
 var ErrHandlersAbandoned = newSentinel("too many handlers ignore their canceled contexts", reasonHandlersAbandoned)
 
-// handlerPool runs the handlers of one Work call. A handler that succeeds keeps its slot: its ack claims
-// the next job. Only the slots that get none that way return to Work, which waits for jobs.
+// handlerPool runs the handlers of one Work call.
 type handlerPool struct {
 	worker *Worker
 	cfg    claimConfig
@@ -35,9 +32,7 @@ type handlerPool struct {
 	handle     Handler
 	busy       chan struct{}  // has an element for each slot in use
 	handlers   sync.WaitGroup // without the abandoned ones
-
-	mu   sync.Mutex // protects the fields below
-	done []*Job     // waiting for their acks
+	slots
 }
 
 func newHandlerPool(w *Worker, n int, work, life context.Context, fail context.CancelCauseFunc, handle Handler) *handlerPool {
@@ -53,16 +48,19 @@ func (p *handlerPool) start(jobs []*Job, slots int) {
 		jobs = nil
 	}
 	for _, job := range jobs {
-		p.handlers.Add(1)
-		go p.run(job)
+		p.launch(job)
 	}
 	for range slots - len(jobs) {
 		<-p.busy
 	}
 }
 
-// stop waits for the handlers that are not abandoned.
-func (p *handlerPool) stop() { p.handlers.Wait() }
+// stop returns the jobs that wait, and waits for the handlers that are not abandoned.
+func (p *handlerPool) stop() {
+	p.mu.Lock()
+	p.returnAndUnlock(stoppedWaiting)
+	p.handlers.Wait()
+}
 
 // supervise calls the handler, and abandons it if it outlasts its context by stopTimeout.
 func (p *handlerPool) supervise(ctx context.Context, job *Job, abandoned *bool) error {
@@ -101,7 +99,7 @@ func (p *handlerPool) abandon(job *Job) {
 	if n > max(cap(p.busy), minAbandoned) {
 		p.fail(&Error{Reason: reasonHandlersAbandoned, Message: fmt.Sprintf("%d handlers ignore their canceled contexts; restart the process", n)})
 	}
-	<-p.busy
+	p.vacate()
 	p.handlers.Done()
 }
 
@@ -111,59 +109,30 @@ func (p *handlerPool) count(change int64) int {
 	return int(n.(*atomic.Int64).Add(change))
 }
 
+// launch runs a job in a slot that is in use.
+func (p *handlerPool) launch(job *Job) {
+	p.handlers.Add(1)
+	go p.run(job)
+}
+
+// run runs a job, and then those that its slot gets at once.
 func (p *handlerPool) run(job *Job) {
-	var ack, abandoned bool
+	var abandoned bool
 	defer func() { // the handler may exit its goroutine
 		if abandoned {
 			return
 		}
-		if !ack {
-			<-p.busy
+		if job != nil {
+			p.vacate()
 		}
 		p.handlers.Done()
 	}()
-	if ack = job.do(p.work, p.life, func(ctx context.Context, job *Job) error { return p.supervise(ctx, job, &abandoned) }); !ack {
-		return
-	}
-	p.mu.Lock()
-	p.done = append(p.done, job)
-	first := len(p.done) == 1
-	p.mu.Unlock()
-	if !first {
-		return
-	}
-	runtime.Gosched() // handlers that finish together share a request
-	p.mu.Lock()
-	done := p.done
-	p.done = nil
-	p.mu.Unlock()
-	for len(done) > maxAcksPerClaim {
-		part := slices.Clip(done[:maxAcksPerClaim])
-		p.handlers.Go(func() { p.ack(part) })
-		done = done[maxAcksPerClaim:]
-	}
-	p.ack(done)
-}
-
-// ack acks jobs, and passes their slots on.
-func (p *handlerPool) ack(done []*Job) {
-	w := p.worker
-	ctx, stop := w.reporting(context.WithoutCancel(p.life))
-	defer stop()
-	var next []*Job
-	errs := make([]error, len(done))
-	if p.work.Err() == nil {
-		next, errs = w.ackAndClaim(ctx, done, p.cfg, nil)
-	} else {
-		inParallel(done, func(j *Job) { errs[slices.Index(done, j)] = j.Ack(ctx) })
-	}
-	for i, j := range done {
-		if !j.isFinished() {
-			j.end() // the ack was rejected; without extensions, the job runs again
+	handle := func(ctx context.Context, job *Job) error { return p.supervise(ctx, job, &abandoned) }
+	for job != nil {
+		began := time.Now()
+		if !job.do(p.work, p.life, handle) {
+			return
 		}
-		if errs[i] != nil {
-			w.client.warnOfJob(outcomeLost, w.name, j.ID, errs[i])
-		}
+		job = p.succeeded(job, time.Since(began))
 	}
-	p.start(next, len(done))
 }

@@ -1,0 +1,170 @@
+package conclave
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"time"
+)
+
+// slots passes a pool's slots from one job to the next. The slot of a handler that has ended goes to a job that was
+// claimed ahead, or else to a job that an ack claims. Only if it gets neither does it return to Work, which waits for jobs.
+type slots struct {
+	mu    sync.Mutex // protects the fields below
+	ahead lookahead
+	done  []*Job // waiting for their acks
+	// free counts the slots that have no handler, and for which no job is requested.
+	free int
+	// extra counts the claims without a slot: requested ahead, waiting, or done.
+	extra int
+	// sending counts the requests in flight. gathering is set while the next is about to be sent.
+	sending   int
+	gathering bool
+	expiry    *time.Timer // is set while jobs may be waiting
+}
+
+// succeeded schedules the ack of a job whose handler took that long. It returns the next job for its slot, if one waits.
+func (p *handlerPool) succeeded(job *Job, took time.Duration) (next *Job) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ahead.took = averaged(p.ahead.took, took)
+	p.done = append(p.done, job)
+	p.extra++
+	if next = p.takeLocked(); next == nil {
+		p.free++
+	}
+	p.flushLocked()
+	return next
+}
+
+// vacate frees the slot of a handler whose job needs no ack.
+func (p *handlerPool) vacate() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.free++
+	p.assignLocked()
+}
+
+func (p *handlerPool) takeLocked() *Job {
+	if len(p.ahead.waiting) == 0 || p.work.Err() != nil {
+		return nil
+	}
+	job := p.ahead.take()
+	if job != nil {
+		p.extra--
+	}
+	return job
+}
+
+// assignLocked finds a use for the free slots. They stay here while jobs may still arrive ahead, which would
+// otherwise find no slot.
+func (p *handlerPool) assignLocked() {
+	for ; p.free > 0; p.free-- {
+		if job := p.takeLocked(); job != nil {
+			p.launch(job)
+		} else if p.extra == 0 {
+			<-p.busy
+		} else {
+			break
+		}
+	}
+	p.flushLocked()
+}
+
+// flushLocked sends the acks, unless more can join them without delaying a handler.
+func (p *handlerPool) flushLocked() {
+	if p.gathering || len(p.done) == 0 || p.free == 0 && p.sending > 0 && len(p.done) < min(p.extra/4, maxAcksPerClaim) {
+		return
+	}
+	p.gathering = true
+	p.handlers.Go(func() {
+		runtime.Gosched() // handlers that finish together share a request
+		p.ack(p.gather())
+	})
+}
+
+// gather returns the jobs that the next request acks, and what it claims.
+func (p *handlerPool) gather() (done []*Job, want demand) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n := min(len(p.done), maxAcksPerClaim)
+	done, p.done = p.done[:n:n], p.done[n:]
+	p.extra -= n
+	if p.work.Err() == nil {
+		want.slots = min(max(p.free-len(p.done), 0), maxJobsPerCall)
+		want.ahead = min(max(p.ahead.wanted(cap(p.busy))-p.extra, 0), 2*n, maxJobsPerCall-want.slots) // it grows gradually
+	}
+	p.free, p.extra = p.free-want.slots, p.extra+want.ahead
+	p.sending, p.gathering = p.sending+1, false
+	p.assignLocked()
+	return done, want
+}
+
+// ack acks jobs, and distributes those that it claims.
+func (p *handlerPool) ack(done []*Job, want demand) {
+	w, began := p.worker, time.Now()
+	ctx, stop := w.reporting(context.WithoutCancel(p.life))
+	defer stop()
+	got := w.ackAndClaim(ctx, done, want, p.cfg, nil)
+	for i, j := range done {
+		if !j.isFinished() {
+			j.end() // the ack was rejected; without extensions, the job runs again
+		}
+		if got.errs[i] != nil {
+			w.client.warnOfJob(outcomeLost, w.name, j.ID, got.errs[i])
+		}
+	}
+
+	p.mu.Lock()
+	p.sending--
+	p.ahead.trip = averaged(p.ahead.trip, time.Since(began))
+	if want != (demand{}) {
+		p.ahead.allowed = got.allowsAhead
+	}
+	started, stopping := min(want.slots, len(got.jobs)), p.work.Err() != nil
+	if stopping {
+		started = 0
+	}
+	for _, job := range got.jobs[:started] {
+		p.launch(job)
+	}
+	p.ahead.add(got.jobs[started:])
+	p.free += want.slots - started
+	p.extra += len(got.jobs) - started - want.ahead
+	if len(p.ahead.waiting) > 0 && p.expiry == nil {
+		p.expiry = time.AfterFunc(maxAheadWait, p.expire)
+	}
+	switch {
+	case stopping:
+		p.returnAndUnlock(stoppedWaiting)
+	case !p.ahead.allowed:
+		p.returnAndUnlock("the queue was paused or limited")
+	default:
+		p.assignLocked()
+		p.mu.Unlock()
+	}
+}
+
+// expire returns the waiting jobs if the handlers have become slow.
+func (p *handlerPool) expire() {
+	p.mu.Lock()
+	if len(p.ahead.waiting) == 0 {
+		p.expiry = nil
+	} else if left := p.ahead.timeLeft(); left > 0 {
+		p.expiry.Reset(left)
+	} else {
+		p.expiry, p.ahead.took = nil, maxAheadWait
+		p.returnAndUnlock(noHandler)
+		return
+	}
+	p.mu.Unlock()
+}
+
+// returnAndUnlock returns the waiting jobs to the queue.
+func (p *handlerPool) returnAndUnlock(reason string) {
+	jobs := p.ahead.takeAll()
+	p.extra -= len(jobs)
+	p.assignLocked()
+	p.mu.Unlock()
+	p.worker.session.giveBack(jobs, reason)
+}
