@@ -23,7 +23,7 @@ func TestClaimAhead(t *testing.T) {
 		"a long limit":    {"timeout=1m", "", 4, true},
 		"a large body":    {"body=" + strings.Repeat("x", 257<<10), "", 2, true},
 		"a limited queue": {"", "set-queue-policy queue=q max-running=100", 1, false},
-		"a queue's rate":  {"", "set-queue-policy queue=q rate='count:100 period_ms:1000 burst:100'", 1, false},
+		"a queue's rate":  {"", "set-queue-policy queue=q rate='tokens:100 period_ms:1000 burst:100'", 1, false},
 		"a paused queue":  {"", "pause-queue queue=q", 0, false},
 	} {
 		t.Run(name, func(t *testing.T) {

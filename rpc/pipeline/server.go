@@ -20,9 +20,9 @@ import (
 // Config configures a Server. All fields are required.
 type Config struct {
 	Cluster Cluster
-	// Await waits until the place in line that a command got is granted. The log entry at
-	// index created it.
-	Await func(ctx context.Context, where api.Namespace, cmd *logv1.Command, ticket int64, index uint64) (*queryv1.TicketEvent, error)
+	// Await waits until the place in line that a command got is granted. The log entry with
+	// that result created it.
+	Await func(ctx context.Context, where api.Namespace, cmd *logv1.Command, ticket int64, result *logv1.Result) (*queryv1.TicketEvent, error)
 	// ReadHint returns the leader's client URLs if this node has no replica of a shard. It may be nil.
 	ReadHint func(shard uint64) []string
 	// Procedures are the calls that can be made.

@@ -26,7 +26,7 @@ func (p *pipe) stand(began time.Time, call openCall, ticket int64, result *logv1
 		defer claim.Release()
 		ctx, done := p.waiting(began, call)
 		defer done()
-		end, err := p.Await(ctx, call.where, call.change.Proposal(call.where), ticket, result.GetIndex())
+		end, err := p.Await(ctx, call.where, call.change.Proposal(call.where), ticket, result)
 		var response proto.Message
 		if err == nil {
 			response = call.change.Granted(result, end)
