@@ -103,6 +103,13 @@ public final class Election {
         return Leader.of(election == null ? null : election.leader);
     }
 
+    /** Reports whether a candidate waits for the next term. */
+    public boolean hasCandidates() {
+        Wire.Election election =
+                caller.call(new Wire.GetElectionRequest().name(name).candidates(1)).election;
+        return election != null && !election.candidates.isEmpty();
+    }
+
     /** Delivers the current leader, and then each change of the leader or its value. */
     public Watch<Optional<Leader>> observe() {
         AtomicReference<List<Long>> known = new AtomicReference<>();

@@ -28,7 +28,7 @@ import org.springframework.util.ClassUtils;
 
 /**
  * Implements {@link LeaderOnly}. It campaigns in an election from the first call that a schedule of this process will
- * repeat. Until then, a call gets a term of its own, unless another process leads.
+ * repeat. Until then, calls run in a {@link Stint}.
  */
 final class Leaders extends Loops implements MethodInterceptor, SmartInitializingSingleton {
     private static final Log LOG = LogFactory.getLog(Leaders.class);
@@ -41,6 +41,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
 
     private final class Election {
         final String name;
+        final Stint stint;
         volatile boolean fenced;
         /** Whether one of its methods has a schedule that runs here, and whether one has none. */
         volatile boolean scheduled, calledByOthers;
@@ -53,8 +54,9 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
 
         Election(String name) {
             this.name = name;
+            stint = new Stint(blocks.client().election(name));
             if (HAS_METERS) {
-                Meters.gauge(context, name, () -> term().isPresent() ? 1 : 0);
+                Meters.gauge(context, name, () -> term().or(stint::term).isPresent() ? 1 : 0);
             }
         }
 
@@ -81,6 +83,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                         .withTimeout(Duration.ofSeconds(1))
                         .election(name)
                         .leader()
+                        .filter(leader -> !leader.value().equals(Stint.VALUE)) // it is about to resign
                         .ifPresent(leader -> {
                             LOG.info("another process leads the election \"" + name + "\", in term " + leader.token());
                             decided.complete(false);
@@ -181,7 +184,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
         return blocks.enter(
                 invocation,
                 reentrant,
-                call -> candidate || reentrant ? run(call, election, term) : runInOwnTerm(call, election));
+                call -> candidate || reentrant ? run(call, election, term) : runInStint(call, election));
     }
 
     private static @Nullable Term enclosingTerm(String name) {
@@ -192,16 +195,11 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                 .orElse(null);
     }
 
-    private @Nullable Object runInOwnTerm(MethodInvocation call, Election election) throws Throwable {
-        Optional<Term> own = blocks.client().election(election.name).tryCampaign(Duration.ZERO);
+    private @Nullable Object runInStint(MethodInvocation call, Election election) throws Throwable {
         try {
-            return run(call, election, own.orElse(null));
+            return run(call, election, election.stint.begin().orElse(null));
         } finally {
-            try {
-                own.ifPresent(Term::close);
-            } catch (ConclaveException e) { // the block reports a loss, and the release continues in the background
-                LOG.debug("cannot resign from \"" + election.name + "\"", e);
-            }
+            election.stint.end();
         }
     }
 

@@ -21,11 +21,10 @@ import org.springframework.util.ReflectionUtils;
  */
 record Periods(ConfigurableListableBeanFactory beans) {
     private static final Duration LONGEST = Duration.ofHours(1);
-    /** The frames beneath a periodic task that has no annotation: from the JDK, Quartz or a SchedulingConfigurer. */
+    /** The frames beneath a periodic task that has no annotation: from the JDK or a SchedulingConfigurer. */
     private static final Set<String> REPEATERS = Set.of(
             "java.util.concurrent.FutureTask.runAndReset",
             "java.util.TimerThread.run",
-            "org.quartz.core.JobRunShell.run",
             "org.springframework.scheduling.config.Task$OutcomeTrackingRunnable.run");
 
     private static final String REMEDY =

@@ -129,7 +129,7 @@ final class LifecycleTest {
     }
 
     @Test
-    void processWithoutSchedulingLeadsOnlyDuringItsCall(Sandbox sandbox) {
+    void processWithoutSchedulingLeadsUntilAnotherJoins(Sandbox sandbox) {
         try (var web = Applications.on(sandbox, Applications.Plain.class, Service.class)
                 .run()) {
             assertTrue(leads(web, () -> assertTrue(leads(web), "a nested call")));
@@ -140,6 +140,25 @@ final class LifecycleTest {
             try (var restarted = service(sandbox).run()) {
                 assertTrue(leads(restarted));
             }
+        }
+    }
+
+    @Test
+    void eventThatReachesEveryProcessRunsInOne(Sandbox sandbox) {
+        try (var first = Applications.on(sandbox, Applications.Plain.class, Service.class)
+                        .run();
+                var second = Applications.on(sandbox, Applications.Plain.class, Service.class)
+                        .run()) {
+            for (int event = 0; event < 2; event++) {
+                assertTrue(leads(first));
+                assertFalse(leads(second));
+            }
+            leads(
+                    first,
+                    () -> assertTrue(
+                            CompletableFuture.supplyAsync(() -> leads(first)).join(), "a concurrent event"));
+            first.close();
+            assertTrue(leads(second));
         }
     }
 
