@@ -91,7 +91,7 @@ class Job(Fenced, Payload):
         self._report = report
         self._settled = Signal()  # the outcome is reported or discarded
         self._ended: bool | None = None  # whether the outcome has ended the job; None unless it was accepted
-        self._confirm: Callable[[], None] = lambda: None  # for a run that leaves that to its handler
+        self._confirm: Callable[[bool], None] = lambda _: None  # for a run that leaves that to its handler
 
     @blocking
     async def progress(self, note: str) -> None:

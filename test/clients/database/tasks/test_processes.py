@@ -150,3 +150,15 @@ def test_reload(conclave_sandbox, start_worker, eventually, tmp_path):
     eventually(lambda: version() == b"22")
     worker.terminate()
     assert worker.wait(60) == 0
+
+
+def test_a_task_that_kills_the_whole_worker_runs_once(conclave_sandbox, start_worker, eventually, tmp_path):
+    """It dies before its claim is confirmed, so only the database knows that it has started."""
+    result = tasks.kill_the_worker.enqueue(str(path := tmp_path / "starts"))
+    assert start_worker("--queue-name", "default").wait(60) == -signal.SIGKILL
+    conclave_sandbox.lose_sessions()
+    worker = start_worker("--queue-name", "default", "--batch", FINISHED=str(finished := tmp_path / "finished"))
+    assert worker.wait(60) == 0
+    result.refresh()
+    assert [error.exception_class for error in result.errors] == [conclave.ClaimLost]
+    assert (path.read_text(), finished.read_text()) == ("started\n", "FAILED FAILED\n")

@@ -29,7 +29,9 @@ _MAX_POSTPONED = 15
 """How often a job waits for a newer worker. With the delays, that is about 40 minutes."""
 _MAX_DELAY = 300
 _MAX_REASON = 1024
-_NO_OUTCOME = "conclave.ClaimLost: the task had started before a restore or a replay, and has no outcome"
+_NO_OUTCOME = "conclave.ClaimLost: the task has started before, and has no outcome"
+_UNCONFIRMED = "the worker never received the job"
+"""The stored reason of a claim that has ended without a confirmation."""
 
 
 class Host(Protocol):
@@ -62,11 +64,11 @@ class Runner:
             self._host.pause(failure)
             raise Later(0, f"the database is unavailable: {failure}") from failure
         if earlier and self._repeats(job, earlier, name):
-            self._restore(job, earlier)
+            self._restore(job, earlier, name)
             return
         ended, error = None, None
         try:
-            job._confirm()
+            job._confirm(not earlier and job.max_attempts == 1 and self._records.guards(job))
             job._settled.subscribe(partial(self._host.later, lambda: self._announce(job, result, error)))
             with self._host.limited(job):
                 ended = Record(name, True, self._run(job, result))
@@ -88,18 +90,21 @@ class Runner:
         """Reports whether the job would repeat a task that has succeeded, or has used its only attempt."""
         if earlier.succeeded:
             return True
-        return earlier.job != name and job.max_attempts == 1 and not self._has_failed(job)
+        if job.max_attempts > 1 or self._has_failed(job):
+            return False
+        return earlier.job != name or _lost_unconfirmed(self._read(job))
 
     def _has_failed(self, job: Job) -> bool:
         """Reports whether the job itself has had an attempt. With only one, a user has then retried it."""
         info = self._read(job)
         return any(each.outcome != "returned" for each in (info.history if info else ()))
 
-    def _restore(self, job: Job, earlier: Record) -> None:
+    def _restore(self, job: Job, earlier: Record, name: str) -> None:
         """Gives the job the recorded outcome. It is announced only if that may be new."""
         log.info("job %d of queue %r does not run, because its task has run before", job.id, job.queue)
-        if earlier.succeeded is None or self._has_failed(job):
-            announce = partial(self.announce_stored, job.queue, job.id, job.attempt)
+        unstored = earlier.job == name and _lost_unconfirmed(self._read(job))
+        if earlier.succeeded is None or unstored or self._has_failed(job):
+            announce = partial(self.announce_stored, job.queue, job.id, job.attempt, restored=True)
             job._settled.subscribe(partial(self._host.later, announce))
         if not earlier.succeeded:
             raise Bury(earlier.outcome.decode(errors="replace") or _NO_OUTCOME)
@@ -179,7 +184,7 @@ class Runner:
             except BaseException:  # Django's receiver logs the exception that is being handled
                 self._send_finished(result)
 
-    def announce_stored(self, queue: str, job_id: int, attempt: int) -> None:
+    def announce_stored(self, queue: str, job_id: int, attempt: int, restored: bool = False) -> None:
         """Sends `task_finished` if the job has ended with an attempt whose outcome this process lacks."""
         while True:
             try:
@@ -189,12 +194,24 @@ class Runner:
                 log.warning("cannot read the outcome of job %d of queue %r: %s", job_id, queue, error)
                 if self._host.stop.wait(1):
                     return
-        if info and info.attempt == attempt and info.state in ("done", "dead"):
+        if not info or info.attempt != attempt or info.state not in ("done", "dead"):
+            return
+        if restored or not _restored_by_another(info):
             with suppress(TaskResultDoesNotExist):
                 self._send_finished(self._backend.result_of(queue, info))
 
     def _send_finished(self, result: Any) -> None:
         signals.task_finished.send_robust(type(self._backend), task_result=result)
+
+
+def _lost_unconfirmed(info: JobInfo | None) -> bool:
+    """Reports whether a worker may have started the job without using its attempt."""
+    return any(each.reason == _UNCONFIRMED for each in (info.history if info else ()))
+
+
+def _restored_by_another(info: JobInfo) -> bool:
+    """Reports whether a later worker has stored the job's outcome, and so announces it."""
+    return _lost_unconfirmed(info) and info.history[-1].outcome in ("acked", "buried")
 
 
 def session_of(job: Job) -> Any:

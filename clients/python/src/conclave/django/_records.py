@@ -23,6 +23,7 @@ T = TypeVar("T")
 _PRUNE_EVERY = 60.0
 _MAX_IDLE = 3.0
 """How long a connection that is not persistent is reused. A firewall drops an idle one without notice."""
+_LONG_KEPT = 3600.0
 _NO_FLUSH = "set_config('synchronous_commit', 'off', true) = 'off'"
 """A condition that lets PostgreSQL commit without waiting for its disk or a standby."""
 
@@ -55,6 +56,10 @@ class Records(Statements):
         elif self._checks:
             self._run(lambda: self._query("SELECT 1"))
 
+    def guards(self, job: Job) -> bool:
+        """Reports whether the job's record outlasts a crash of this process until another one gets the job."""
+        return self._keep >= _LONG_KEPT and not self._db.in_atomic_block and bool(self._id(job))
+
     def start(self, job: Job, name: str) -> Record | None:
         """Records that the job `name` starts a task, unless it has a record. Then it returns that."""
         if not (id := self._id(job)):
@@ -63,7 +68,7 @@ class Records(Statements):
 
         def insert() -> Record | None:
             into = f"INTO conclave_task (id, job, seen_at) SELECT %s, %s, {self._now}"
-            postgres = f"INSERT {into} WHERE {_NO_FLUSH} ON CONFLICT (id) DO NOTHING"
+            postgres = f"INSERT {into} ON CONFLICT (id) DO NOTHING"
             if self._execute(self._pick(postgres, f"INSERT IGNORE {into}"), [id, name]):
                 return None
             # A replay renews the kept row, which must not outlast the record.
@@ -81,12 +86,13 @@ class Records(Statements):
         """Stores an outcome, or with None, that the task has yet to run. It only logs a failure."""
         if not (id := self._id(job)):
             return
-        text, values = "DELETE FROM conclave_task", list[object]()
+        text, values = "DELETE FROM conclave_task WHERE id = %s", list[object]()
         if record:
-            text = "UPDATE conclave_task SET job = %s, succeeded = %s, outcome = %s"
+            columns = "job = %s, succeeded = %s, outcome = %s"
+            text = f"UPDATE conclave_task SET {columns} WHERE id = %s AND {self._lazily}"
             values = [record.job, record.succeeded, record.outcome]
         try:
-            self._run(lambda: self._execute(f"{text} WHERE id = %s AND {self._lazily}", [*values, id]))
+            self._run(lambda: self._execute(text, [*values, id]))
             if now() >= self._prune_at:
                 self._run(self._prune)
         except db.Error as error:

@@ -4,6 +4,7 @@ import math
 from typing import Any
 
 from .. import api
+from .._clock import now
 from .._grants import Grant
 from .._job import AckAndClaim, Job, Later, Owner, Run
 from .._signal import Signal
@@ -24,6 +25,7 @@ class TaskRun(Run):
         self._job._confirm = self._confirm
         self._stop_reporting = Signal()  # the server's clock stops in an outage, so the claim may be valid
         self._handled = False
+        self._fresh_until = wait.sent + claim_for / 3
 
     async def supervise(self, worker: Owner, ack: AckAndClaim) -> None:
         def handler(job: Job) -> None:
@@ -44,8 +46,10 @@ class TaskRun(Run):
         else:
             await self._return(_NOT_STARTED)
 
-    def _confirm(self) -> None:
-        if (self._doubtful and not block(super()._extend())) or not self._grant.alive():
+    def _confirm(self, recorded: bool) -> None:
+        """If the database has `recorded` the start, that prevents a second one, and the confirmation can wait."""
+        needed = self._doubtful and not (recorded and now() < self._fresh_until)
+        if (needed and not block(super()._extend())) or not self._grant.alive():
             raise Later(0, _NOT_STARTED)
         self._doubtful = False
 

@@ -108,6 +108,14 @@ def crash(how):
 
 
 @task
+def kill_the_worker(path):
+    with open(path, "a") as file:
+        file.write("started\n")
+    os.kill(os.getppid(), signal.SIGKILL)
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+@task
 def touch(path):
     Path(path).touch()
 
