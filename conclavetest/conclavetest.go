@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/embed"
+	"github.com/conclavehq/conclave/internal/api/sandbox"
 	"github.com/conclavehq/conclave/internal/api/sessions"
 	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/internal/security/secure"
@@ -80,6 +81,7 @@ func start(t testing.TB, scheme string, names ...string) *Server {
 		s.cluster.addPath(n.endpoint, n.runs)
 		n.config.ClientURL, n.config.InitialCluster, n.config.ClusterToken = n.endpoint, strings.Join(members, ","), token
 	}
+	t.Cleanup(sandbox.Enter(s.cluster.owns))
 	t.Cleanup(func() { s.Stop(t) })
 	s.Start(t)
 	if scheme == "https" {
@@ -142,6 +144,13 @@ func (c *cluster) addPath(endpoint string, open func() bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.paths[endpoint] = open
+}
+
+// owns reports whether all endpoints lead to this cluster.
+func (c *cluster) owns(endpoints []string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !slices.ContainsFunc(endpoints, func(endpoint string) bool { return c.paths[endpoint] == nil })
 }
 
 // reaches reports whether a client with these endpoints may reach a node.

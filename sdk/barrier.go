@@ -79,7 +79,7 @@ func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 	if err != nil {
 		return nil, withOp(err, "enter barrier %q", b.name)
 	}
-	return &Round{t, b, t.grant.key.token}, nil
+	return &Round{t.observedAs(kindBarrier), b, t.grant.key.token}, nil
 }
 
 // Do runs fn in a round, and then waits until all others have left it. The context passed to
@@ -90,18 +90,21 @@ func (b *Barrier) Do(ctx context.Context, fn func(ctx context.Context, r *Round)
 		return notStarted(err)
 	}
 	done := false
+	inner, observed := r.observeBlock(ctx)
 	defer func() {
+		observed(errUnfinished, r.lostUnderCode()) // unless the function has returned
 		if !done {
 			bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
 			defer cancel()
 			_ = r.GiveUp(bounded) // if that fails, the session is given up
 		}
 	}()
-	both, stop := r.deriveContext(ctx)
+	both, stop := r.deriveContext(inner)
 	defer stop()
 	if skipped := under(func() { err = fn(both, r) }, r.block()); skipped != nil {
 		return notStarted(skipped)
 	}
+	observed(err, r.lostUnderCode())
 	if err != nil || r.outlasted() != nil {
 		return blockError(err, r.lostUnderCode())
 	}

@@ -78,7 +78,7 @@ func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, want demand, cfg 
 	ack := func() {
 		if !acked.Swap(true) {
 			for _, j := range acking {
-				j.end()
+				j.endAs(EndedDone)
 			}
 		}
 	}

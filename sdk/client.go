@@ -27,8 +27,11 @@ type Client struct {
 	callerLog      *slog.Logger
 	requestTimeout time.Duration
 	jobHeaders     jobs.Hook
-	exitOnLoss     bool
-	created        time.Time
+	observer       Observer // may be nil
+	// envEndpoints is set if the endpoints are those of the environment.
+	envEndpoints bool
+	exitOnLoss   bool
+	created      time.Time
 
 	user        *credentials // nil without WithUser or WithIDTokenFile
 	connections *connection.Pool
@@ -85,7 +88,8 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 	if err := cfg.resolveIdentity(); err != nil {
 		return nil, err
 	}
-	if len(endpoints) == 0 {
+	envEndpoints := len(endpoints) == 0
+	if envEndpoints {
 		endpoints = cfg.endpoints
 	}
 	urls, err := parseEndpoints(endpoints, cfg.scheme())
@@ -110,6 +114,8 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		callerLog:      cfg.logger,
 		requestTimeout: cfg.requestTimeout,
 		jobHeaders:     cfg.jobHeaders,
+		observer:       cfg.observer,
+		envEndpoints:   envEndpoints,
 		exitOnLoss:     cfg.exitOnLoss,
 		created:        time.Now(),
 		scheme:         cfg.scheme(),

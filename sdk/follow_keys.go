@@ -11,12 +11,11 @@ import (
 // of the initial keys. Unlike Watch, it resynchronizes when its revision was compacted, and then
 // yields what has changed meanwhile, deletions included. So a program that applies each event to a map
 // always has the current keys. In a recreated or restored cluster, it yields all keys again, and
-// revisions may decrease. It ends with the error of ctx.
+// revisions may decrease. It ends with the error of ctx. To see only whole transactions, use View.
 func (c *Client) Follow(ctx context.Context, prefix string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		f := following{client: c, prefix: prefix, known: make(map[string]Revision), yield: yield}
-		for f.identify(ctx) && f.load(ctx) && f.watch(ctx) {
-		}
+		f.run(ctx)
 	}
 }
 
@@ -28,12 +27,23 @@ type following struct {
 	known   map[string]Revision // the version of each key that was yielded
 	at      Revision            // all changes up to it were yielded
 	yield   func(Event, error) bool
+	// watching has further options of the watch.
+	watching []WatchOption
+	// loading is set from the start of a load until it has yielded its EventProgress.
+	loading bool
+}
+
+// run yields events until yield says to stop, or gets an error. It can be called again after an error.
+func (f *following) run(ctx context.Context) {
+	for f.identify(ctx) && f.load(ctx) && f.watch(ctx) {
+	}
 }
 
 // identify learns the history before any key is read, so that the watch detects every later
 // replacement. It reports whether to go on.
 func (f *following) identify(ctx context.Context) bool {
 	var now historyID
+	f.loading = true
 	for _, err := range f.client.watchIn(ctx, &now, f.prefix, WithPrefix(), WithProgress(time.Minute)) {
 		if err != nil {
 			return f.failed(err)
@@ -75,13 +85,13 @@ func (f *following) load(ctx context.Context) bool {
 			return false
 		}
 	}
-	f.at = head.Revision
+	f.at, f.loading = head.Revision, false
 	return f.yield(Event{Type: EventProgress, Revision: f.at}, nil)
 }
 
 // watch yields changes until they are compacted or the cluster is replaced. It reports whether to go on.
 func (f *following) watch(ctx context.Context) bool {
-	for event, err := range f.client.watchIn(ctx, &f.history, f.prefix, WithPrefix(), FromRevision(f.at+1)) {
+	for event, err := range f.client.watchIn(ctx, &f.history, f.prefix, append([]WatchOption{WithPrefix(), FromRevision(f.at + 1)}, f.watching...)...) {
 		if err != nil {
 			return f.failed(err)
 		}

@@ -93,6 +93,16 @@ func (l *Locks) Do(ctx context.Context, fn func(ctx context.Context, h Holds) er
 	return err
 }
 
+func (l *Locks) kind() string {
+	switch {
+	case len(l.mutexes) > 1:
+		return kindLocks
+	case l.mutexes[0].room > 0:
+		return kindSemaphore
+	}
+	return kindLock
+}
+
 func (l *Locks) String() string {
 	names := make([]string, len(l.mutexes))
 	for i, m := range l.mutexes {
@@ -158,11 +168,13 @@ func (s *Session) releaseLocks(ctx context.Context, id *requestID, holds []*conc
 	return err
 }
 
-func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
+func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 	s := l.session
 	if len(l.mutexes) == 0 {
 		return nil, invalid("no mutex was specified")
 	}
+	waited := s.client.observeWait(ctx, l.kind(), l.mutexes[0].name)
+	defer func() { waited(err) }()
 	req := &conclavev1.AcquireLocksRequest{
 		Namespace: s.client.namespaceAddress(),
 		LeaseId:   int64(s.id),
@@ -219,7 +231,7 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (Holds, error) {
 	}
 	holds := make(Holds, len(l.mutexes))
 	for i, m := range l.mutexes {
-		holds[i] = m.held(s.tenure(granted[i]))
+		holds[i] = m.held(s.tenure(granted[i]).observedAs(l.kind()))
 	}
 	for _, hold := range holds {
 		if err := hold.grant.err(); err != nil {

@@ -46,6 +46,7 @@ type config struct {
 	unary          bool
 	fixed          bool
 	jobHeaders     func(context.Context, map[string]string)
+	observer       Observer
 	exitOnLoss     bool
 	disconnect     time.Duration
 	fromEnv        bool

@@ -127,9 +127,12 @@ func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenur
 		*patience -= time.Since(began)
 		err = interrupted(both, nil, false)
 	default:
-		if skipped := under(func() { err = fn(both, mine) }, t.block()); skipped != nil {
+		inner, observed := t.observeBlock(both)
+		defer observed(errUnfinished, nil) // unless the function returns
+		if skipped := under(func() { err = fn(inner, mine) }, t.block()); skipped != nil {
 			err = skipped
 		}
+		observed(err, t.lostUnderCode())
 		*patience = sharePatience
 	}
 	lost := t.lostUnderCode()
@@ -156,7 +159,7 @@ func (g *Group) admitShare(ctx context.Context) (*conclavev1.GroupMember, tenure
 	if err != nil {
 		return nil, tenure{}, err
 	}
-	return share, s.tenure(granted[0]), nil
+	return share, s.tenure(granted[0]).observedAs(kindPartitions), nil
 }
 
 // share returns what the member has, after it has let go of what it should. Nothing runs on its

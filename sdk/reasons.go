@@ -14,6 +14,7 @@ const (
 	reasonLeaseNotFound  Reason = "LEASE_NOT_FOUND"
 	reasonNoNamespace    Reason = "NAMESPACE_NOT_FOUND"
 	reasonStaleToken     Reason = "STALE_TOKEN"
+	reasonGuardFailed    Reason = "GUARD_FAILED"
 	reasonNotHeld        Reason = "NOT_HELD"
 	reasonNoLeader       Reason = "NO_LEADER"
 	reasonWaitTimeout    Reason = "WAIT_TIMEOUT"
@@ -106,8 +107,8 @@ var (
 	// Revision.
 	ErrFutureRevision = newSentinel("the revision is in the future", "FUTURE_REVISION")
 	// ErrGuardFailed means that a guard's token, term or receipt is not the
-	// current one. Nothing was written.
-	ErrGuardFailed = newSentinel("a fencing check (guard) failed", "GUARD_FAILED")
+	// current one. Nothing was written. The error also matches ErrLost.
+	ErrGuardFailed = newSentinel("a fencing check (guard) failed", reasonGuardFailed)
 	// ErrLeaseNotFound means that the lease has ended or never existed.
 	ErrLeaseNotFound = newSentinel("no such lease", reasonLeaseNotFound)
 	// ErrLeaseExists means that the requested lease ID is taken.
@@ -148,7 +149,7 @@ var (
 var (
 	// ErrLost matches every loss: the caller no longer has what it held.
 	ErrLost = newSentinel("lost", reasonLost, reasonBroken, reasonSessionExpired, reasonSessionLost,
-		reasonStaleToken, reasonNotHeld, reasonStaleReceipt)
+		reasonStaleToken, reasonNotHeld, reasonStaleReceipt, reasonGuardFailed)
 	// ErrBroken means that an administrator ended the hold, term or claim; Message has the reason, and
 	// Actor names the administrator.
 	ErrBroken = newSentinel("broken by an administrator", reasonBroken)

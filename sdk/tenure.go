@@ -21,6 +21,7 @@ const releaseFailed = "conclave: a release failed; it is retried, or the session
 type tenure struct {
 	session *Session
 	grant   *grant
+	kind    string // for the observer
 
 	once *sync.Once // guards the release
 }
@@ -57,7 +58,9 @@ func (t *tenure) settle(release func()) {
 // runUnder calls fn with a context that also ends with the tenures, and leave afterwards. It returns the
 // error for the application, and the loss that is part of it, if any.
 func runUnder(ctx context.Context, fn, leave func(context.Context) error, all ...*tenure) (err, loss error) {
-	s, both := all[0].session, ctx
+	s := all[0].session
+	both, observed := all[0].observeBlock(ctx)
+	failure := errUnfinished
 	for _, t := range all {
 		var stop func()
 		both, stop = t.deriveContext(both)
@@ -76,11 +79,13 @@ func runUnder(ctx context.Context, fn, leave func(context.Context) error, all ..
 		case left != nil:
 			s.client.warnings.Warn(releaseFailed, "session", s.id, "error", left)
 		}
+		observed(failure, loss)
 		if err = blockError(err, loss); skipped != nil {
 			err = notStarted(skipped)
 		}
 	}()
 	skipped = under(func() { err = fn(both) }, each(all, (*tenure).block)...)
+	failure = cmp.Or(err, skipped)
 	return err, nil
 }
 

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -91,8 +94,47 @@ func WithProgress(every time.Duration) WatchOption {
 // node failures. It ends with the error of ctx, or with ErrCompacted if the
 // revision to resume from was compacted; start over from the *Error's Revision.
 // It never continues in a recreated or restored cluster; see ErrClusterReplaced.
+//
+// Without FromRevision, Watch reads the current revision, so the first loop over its result gets every change
+// after the call, even if it begins later. That loop also gets the error of the read.
 func (c *Client) Watch(ctx context.Context, key string, opts ...WatchOption) iter.Seq2[Event, error] {
-	return func(yield func(Event, error) bool) { c.watchIn(ctx, new(historyID), key, opts...)(yield) }
+	start, err := c.watchStart(ctx, newWatch(c, key, opts).req)
+	var used atomic.Bool
+	return func(yield func(Event, error) bool) {
+		switch first := !used.Swap(true); {
+		case !first:
+			c.Watch(ctx, key, opts...)(yield)
+		case err != nil:
+			yield(Event{}, withOp(err, "watch %q", key))
+		default:
+			c.watchIn(ctx, new(historyID), key, append(slices.Clip(opts), FromRevision(start))...)(yield)
+		}
+	}
+}
+
+// watchStart returns the first revision of a watch that begins now.
+func (c *Client) watchStart(ctx context.Context, req *conclavev1.WatchRequest) (Revision, error) {
+	if span := req.GetSpan(); strings.HasSuffix(span.GetKey(), "/") && proto.Equal(span, &conclavev1.Span{Key: span.GetKey()}) {
+		return 0, invalid("the key ends with a slash, but the watch is for that key alone; watch it as a prefix, or as a range")
+	}
+	if start := req.GetStartRevision(); start != 0 {
+		return Revision(start), nil
+	}
+	head, err := c.rangePage(ctx, rangeRequest("", []RangeOption{
+		rangeOptionFunc(func(r *conclavev1.RangeRequest) { r.Span = req.GetSpan() }), WithLimit(1), KeysOnly(), withoutCount(),
+	}))
+	if err != nil {
+		return 0, err
+	}
+	return head.Revision + 1, nil
+}
+
+func newWatch(c *Client, key string, opts []WatchOption) *watch {
+	w := &watch{req: &conclavev1.WatchRequest{Namespace: c.namespaceAddress(), Span: &conclavev1.Span{Key: key}}}
+	for _, opt := range opts {
+		opt.applyWatch(w)
+	}
+	return w
 }
 
 // historyID identifies the history to which revisions belong. It is 0 until a node reports it.
@@ -109,12 +151,7 @@ func (h *historyID) check(reported historyID) error {
 // watchIn is Watch for changes that may continue those of an earlier watch.
 func (c *Client) watchIn(ctx context.Context, history *historyID, key string, opts ...WatchOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		w := &watch{
-			req: &conclavev1.WatchRequest{Namespace: c.namespaceAddress(), Span: &conclavev1.Span{Key: key}},
-		}
-		for _, opt := range opts {
-			opt.applyWatch(w)
-		}
+		w := newWatch(c, key, opts)
 		var replaced error
 		err := follow(ctx, c, (*services).watchKeys, w.open, func(n *watchNews) bool {
 			replaced = history.check(n.history)
@@ -141,6 +178,16 @@ type watch struct {
 	skipping int   // how many of them to skip
 
 	bookmark int64 // the latest revision received
+
+	streams streamListener // may be nil
+}
+
+// streamListener learns what the events of a watch do not show.
+type streamListener interface {
+	// opening is called before each attempt to open a stream.
+	opening()
+	// reached is called after each message: all changes up to that revision were yielded.
+	reached(Revision)
 }
 
 // watchNews is a message to one watch, or to several that share it.
@@ -156,6 +203,9 @@ func newsFrom(res *conclavev1.WatchResponse) *watchNews {
 
 // open returns the request that resumes after the last message.
 func (w *watch) open() *conclavev1.WatchRequest {
+	if w.streams != nil {
+		w.streams.opening()
+	}
 	w.skipping = w.yielded
 	req := proto.CloneOf(w.req)
 	req.ProgressEvery = cmp.Or(req.ProgressEvery, durationpb.New(bookmarkEvery))
@@ -188,7 +238,9 @@ func (w *watch) yieldNews(n *watchNews, yield func(Event, error) bool) bool {
 		w.yielded = 0
 	}
 	w.bookmark = max(w.bookmark, n.revision)
-	if len(n.events) == 0 && w.req.GetProgressEvery() != nil {
+	if w.streams != nil {
+		w.streams.reached(Revision(w.bookmark))
+	} else if len(n.events) == 0 && w.req.GetProgressEvery() != nil {
 		return yield(Event{Type: EventProgress, Revision: Revision(w.bookmark)}, nil)
 	}
 	return true

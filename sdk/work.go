@@ -153,12 +153,13 @@ func (j *Job) do(work, life context.Context, handle Handler) (ack bool) {
 		if err := j.conclude(context.WithoutCancel(life), failure, stopped); err != nil {
 			j.worker.client.warnOfJob(outcomeLost, j.worker.name, j.ID, err)
 		}
+		j.attemptEnded(failure)
 	}()
 	_ = under(func() { // the error is that of j.ctx
 		j.mu.Lock()
 		j.started, j.work, started = true, work, true
 		j.mu.Unlock()
-		failure = j.handle(ctx, handle)
+		failure = j.handle(j.observeAttempt(ctx), handle)
 	}, j.block())
 	return false
 }
@@ -186,7 +187,7 @@ func (j *Job) conclude(ctx context.Context, failure error, stopped bool) (err er
 	case told:
 		err = j.Nack(ctx, NotFailed(), RetryIn(said.later), WithReason(reason))
 	case stopped:
-		err = j.Nack(ctx, NotFailed(), WithReason("the worker stopped"))
+		err = j.recorded(EndedReturned, j.Nack(ctx, NotFailed(), WithReason("the worker stopped")))
 	default:
 		err = j.Nack(ctx, WithReason(reason), WithStack(stackOf(failure)))
 	}

@@ -94,6 +94,7 @@ func (p *handlerPool) supervise(ctx context.Context, job *Job, abandoned *bool) 
 func (p *handlerPool) abandon(job *Job) {
 	w := p.worker
 	w.session.claims.remove(job)
+	job.attemptEnded(nil)
 	n := p.count(1)
 	w.client.warnings.Error("conclave: abandoning a handler that ignores its canceled context", "queue", w.name, "job", job.ID, "abandoned", n)
 	if n > max(cap(p.busy), minAbandoned) {

@@ -113,6 +113,7 @@ func (p *handlerPool) ack(done []*Job, want demand) {
 		if got.errs[i] != nil {
 			w.client.warnOfJob(outcomeLost, w.name, j.ID, got.errs[i])
 		}
+		j.attemptEnded(got.errs[i])
 	}
 
 	p.mu.Lock()

@@ -11,6 +11,8 @@ import (
 const (
 	// KeyHeader has the key of a job. Clients remove it from a job's headers, which a handler may pass to other jobs.
 	KeyHeader = "conclave-key"
+	// FormatHeader marks a body that looks like JSON as text. Clients remove it, too.
+	FormatHeader = "conclave-format"
 	// MaxKeyBytes is the size up to which a key does not count toward the limits of a job's headers.
 	MaxKeyBytes = 300
 	// ProcessLabel is the label of a claim's owner metadata that has a random ID of the worker's process.

@@ -1,0 +1,52 @@
+// Package sandbox keeps the SDK's clients away from real clusters while a test of this process uses a temporary one.
+// It imports only the standard library.
+package sandbox
+
+import (
+	"net"
+	"net/url"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// defaultPort is that of a server that a developer has started.
+const defaultPort = "7400"
+
+var (
+	// open has a function for each temporary cluster, which reports whether endpoints lead to it.
+	open  sync.Map
+	count atomic.Int64
+)
+
+// Enter records a temporary cluster until leave is called.
+func Enter(owns func(endpoints []string) bool) (leave func()) {
+	open.Store(&owns, owns)
+	count.Add(1)
+	return func() {
+		open.Delete(&owns)
+		count.Add(-1)
+	}
+}
+
+// Active reports whether there is a temporary cluster.
+func Active() bool { return count.Load() > 0 }
+
+// Allows reports whether a client may call its endpoints while Active. Apart from those of temporary clusters, that
+// is so for other servers that a test may have started: on this machine, and not named by the environment.
+func Allows(endpoints []string, fromEnvironment bool) bool {
+	for _, owns := range open.Range {
+		if owns.(func([]string) bool)(endpoints) {
+			return true
+		}
+	}
+	return !fromEnvironment && !slices.ContainsFunc(endpoints, mayBeReal)
+}
+
+func mayBeReal(endpoint string) bool {
+	u, err := url.Parse(endpoint)
+	if err != nil || u.Scheme == "unix" {
+		return err != nil
+	}
+	return u.Port() == defaultPort || u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
+}

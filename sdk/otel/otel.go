@@ -1,0 +1,130 @@
+// Package otel reports a Conclave client's operations to OpenTelemetry, as metrics and spans:
+//
+//	c, err := conclave.Dial(ctx, nil, conclave.FromEnv(), otel.Observe())
+//
+// A job's span continues the trace of whoever enqueued it. docs/telemetry.md lists the names.
+package otel
+
+import (
+	"context"
+	"time"
+
+	global "go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/propagation"
+	"go.opentelemetry.io/otel/trace"
+
+	conclave "github.com/conclavehq/conclave/sdk"
+)
+
+const scope = "conclave"
+
+// buckets are in seconds. OpenTelemetry's default ones are for milliseconds.
+var buckets = []float64{0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800}
+
+// Observe returns the option that reports to the global providers, also if they are set later.
+func Observe() conclave.Option {
+	return conclave.WithObserver(Observer(global.GetTracerProvider(), global.GetMeterProvider()))
+}
+
+// Observer returns an observer that reports to these providers.
+func Observer(traces trace.TracerProvider, metrics metric.MeterProvider) conclave.Observer {
+	meter := metrics.Meter(scope)
+	histogram := func(name string) metric.Float64Histogram {
+		h, err := meter.Float64Histogram(name, metric.WithUnit("s"), metric.WithExplicitBucketBoundaries(buckets...))
+		report(err)
+		return h
+	}
+	o := &observer{
+		tracer: traces.Tracer(scope), delay: histogram("conclave.job.delay"),
+		times: make(map[conclave.OperationType]metric.Float64Histogram), losses: make(map[conclave.OperationType]metric.Int64Counter),
+	}
+	for _, name := range []conclave.OperationType{conclave.OperationLockWait, conclave.OperationBlock, conclave.OperationTerm, conclave.OperationJob, conclave.OperationJobSend} {
+		o.times[name] = histogram(string(name))
+	}
+	for _, name := range []conclave.OperationType{conclave.OperationBlockLost, conclave.OperationJobLost, conclave.OperationSessionLost} {
+		counter, err := meter.Int64Counter(string(name))
+		report(err)
+		o.losses[name] = counter
+	}
+	return o.observe
+}
+
+// report passes on the error of an instrument, which is usable anyway.
+func report(err error) {
+	if err != nil {
+		global.Handle(err)
+	}
+}
+
+// Inject adds the trace of ctx to the headers of a job. It is for outbox.WithJobHeaders.
+func Inject(ctx context.Context, headers map[string]string) {
+	propagator().Inject(ctx, propagation.MapCarrier(headers))
+}
+
+// propagator returns the global propagator. By default that passes nothing on, so the W3C one replaces it.
+func propagator() propagation.TextMapPropagator {
+	if p := global.GetTextMapPropagator(); len(p.Fields()) > 0 {
+		return p
+	}
+	return propagation.TraceContext{}
+}
+
+type observer struct {
+	tracer trace.Tracer
+	delay  metric.Float64Histogram
+	times  map[conclave.OperationType]metric.Float64Histogram
+	losses map[conclave.OperationType]metric.Int64Counter
+}
+
+func (o *observer) observe(ctx context.Context, op conclave.Operation) (context.Context, func(conclave.Outcome, error)) {
+	labels := labelsOf(op)
+	if counter, isLoss := o.losses[op.Type]; isLoss {
+		counter.Add(ctx, 1, metric.WithAttributes(labels...))
+		return ctx, func(conclave.Outcome, error) {}
+	}
+	start := []trace.SpanStartOption{trace.WithAttributes(labels...), trace.WithAttributes(attribute.String("name", op.Name))}
+	switch op.Type {
+	case conclave.OperationJobSend:
+		start = append(start, trace.WithSpanKind(trace.SpanKindProducer))
+	case conclave.OperationJob: // it is no part of the trace in which the worker was started
+		ctx = propagator().Extract(trace.ContextWithSpanContext(ctx, trace.SpanContext{}), propagation.MapCarrier(op.Job.Headers))
+		start = append(start, trace.WithSpanKind(trace.SpanKindConsumer),
+			trace.WithAttributes(attribute.String("job", op.Job.ID.String()), attribute.Int("attempt", op.Job.Attempt)))
+		if op.Job.Attempt == 1 {
+			o.delay.Record(ctx, max(time.Since(op.Job.Enqueued), 0).Seconds(), metric.WithAttributes(labels...))
+		}
+	}
+	began := time.Now()
+	ctx, span := o.tracer.Start(ctx, string(op.Type), start...)
+	if op.Headers != nil {
+		Inject(ctx, op.Headers)
+	}
+	return ctx, func(outcome conclave.Outcome, err error) {
+		label := attribute.String("outcome", string(outcome))
+		o.times[op.Type].Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(append(labels, label)...))
+		span.SetAttributes(label)
+		if err != nil && outcome != conclave.EndedPostponed && outcome != conclave.EndedReturned && outcome != conclave.EndedCanceled {
+			span.RecordError(err)
+			span.SetStatus(codes.Error, err.Error())
+		}
+		span.End()
+	}
+}
+
+// labelsOf returns the attributes of an operation's metric. Locks often have a name for each customer or
+// order, so only spans have that.
+func labelsOf(op conclave.Operation) (labels []attribute.KeyValue) {
+	if op.Kind != "" {
+		labels = append(labels, attribute.String("kind", op.Kind))
+	}
+	switch op.Type {
+	case conclave.OperationJob, conclave.OperationJobSend, conclave.OperationJobLost:
+		labels = append(labels, attribute.String("queue", op.Name))
+	case conclave.OperationTerm:
+		labels = append(labels, attribute.String("name", op.Name))
+	}
+	return labels
+}

@@ -1,0 +1,62 @@
+package otel_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/metric/metricdata"
+	"go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+
+	"github.com/conclavehq/conclave/conclavetest"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/sdk/otel"
+)
+
+func TestJobContinuesItsProducersTrace(t *testing.T) {
+	spans, reader := tracetest.NewSpanRecorder(), metric.NewManualReader()
+	traces := trace.NewTracerProvider(trace.WithSpanProcessor(spans))
+	c := conclavetest.Start(t).Client(t, conclave.WithObserver(otel.Observer(traces, metric.NewMeterProvider(metric.WithReader(reader)))))
+	s, err := c.NewSession(t.Context())
+	testkit.Must(t, err)
+
+	request, span := traces.Tracer("test").Start(t.Context(), "request")
+	_, err = c.Queue("q").Enqueue(request, nil)
+	testkit.Must(t, err)
+	main, _ := traces.Tracer("test").Start(t.Context(), "main")
+	main, stop := context.WithCancel(main)
+	defer stop()
+	testkit.Must(t, s.Worker("q").Work(main, 1, func(ctx context.Context, _ *conclave.Job) error {
+		defer stop()
+		return s.Mutex("order/7").Do(ctx, func(context.Context, *conclave.Hold) error { return nil })
+	}))
+
+	var names []string
+	for _, ended := range spans.Ended() {
+		if names = append(names, ended.Name()); ended.SpanContext().TraceID() != span.SpanContext().TraceID() {
+			t.Errorf("%s is in another trace", ended.Name())
+		}
+	}
+	if want := []string{"conclave.job.send", "conclave.lock.wait", "conclave.block", "conclave.job"}; !slices.Equal(names, want) {
+		t.Errorf("the spans are %q, want %q", names, want)
+	}
+
+	var collected metricdata.ResourceMetrics
+	testkit.Must(t, reader.Collect(t.Context(), &collected))
+	outcomes := map[string]string{
+		"conclave.job.send": "ok", "conclave.lock.wait": "granted", "conclave.block": "ok", "conclave.job": "done", "conclave.job.delay": "",
+	}
+	for _, m := range collected.ScopeMetrics[0].Metrics {
+		point := m.Data.(metricdata.Histogram[float64]).DataPoints[0]
+		if outcome, _ := point.Attributes.Value("outcome"); point.Count != 1 || outcome.AsString() != outcomes[m.Name] || point.Attributes.HasValue("name") {
+			t.Errorf("%s is %+v", m.Name, point)
+		}
+		delete(outcomes, m.Name)
+	}
+	if len(outcomes) > 0 {
+		t.Errorf("metrics are missing: %v", outcomes)
+	}
+}
