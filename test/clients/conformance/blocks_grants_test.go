@@ -3,9 +3,14 @@ package conformance
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
 )
 
 // resource is the name of a block's lock, election, queue or group. No log message contains it by chance.
@@ -37,7 +42,7 @@ type successor struct {
 // done is the attempt of a job that was acked.
 const done = -1
 
-var grantKinds = []*grantKind{lockGrant, termGrant, jobGrant, partitionsGrant}
+var grantKinds = []*grantKind{lockGrant, termGrant, jobGrant, partitionsGrant, locksGrant, barrierGrant}
 
 var lockGrant = &grantKind{
 	name: "lock", releases: []string{"ReleaseMutex", "ReleaseLocks"},
@@ -48,6 +53,50 @@ var lockGrant = &grantKind{
 	},
 	awaited:   func(r *rig) bool { return r.mutex(resource).Waiting == 1 },
 	interrupt: func(r *rig) { r.breakHold(resource) },
+}
+
+// The block has a second lock, and the successor wants only the first.
+var locksGrant = &grantKind{
+	name: "locks", releases: lockGrant.releases,
+	prepare: lockGrant.prepare, succeed: lockGrant.succeed, awaited: lockGrant.awaited, interrupt: lockGrant.interrupt,
+}
+
+// The proxy gives the driver's barrier a second party. That is the successor, which waits until the first has left.
+var barrierGrant = &grantKind{
+	name: "barrier", releases: []string{"LeaveBarrier"},
+	prepare: func(r *rig, _ string) {
+		r.Handle("EnterBarrier", func(c *proxy.Call) {
+			req := proto.CloneOf(c.Request.(*conclavev1.EnterBarrierRequest))
+			req.Parties = 2
+			c.Rewrite(req)
+			c.Pass()
+		})
+		partner := r.rival().Barrier(resource, 2, conclave.BreakOnLoss)
+		r.round = sync.OnceValues(func() (*conclave.Round, error) { return partner.Enter(r.ctx) })
+		go r.round()
+	},
+	succeed: func(ctx context.Context, r *rig, _ *conclave.Session) successor {
+		if len(r.Calls("EnterBarrier")) == 0 { // the code was rejected before
+			return successor{}
+		}
+		round, err := r.round()
+		if err == nil {
+			err = round.Leave(ctx)
+		}
+		if errors.Is(err, conclave.ErrLost) || errors.Is(err, conclave.ErrWaitCanceled) {
+			return successor{}
+		}
+		return successor{err: err}
+	},
+	awaited: func(r *rig) bool {
+		info, err := r.root.Barrier(resource).Info(r.brief())
+		r.must(err)
+		return len(info.Rounds) == 1 && info.Rounds[0].Leaving == 1
+	},
+	interrupt: func(r *rig) {
+		_, err := r.root.Barrier(resource).Break(r.brief(), "deploy 42", "ada")
+		r.must(err)
+	},
 }
 
 var termGrant = &grantKind{

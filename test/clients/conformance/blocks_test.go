@@ -46,7 +46,7 @@ func cellsOf(client *client) (cells []cell) {
 			for _, ending := range endings {
 				c := cell{grant, form, ending}
 				switch {
-				case grant == partitionsGrant && !client.partitions:
+				case client.lacks("Block/" + grant.name + "/"):
 				case client == wrapper && whyNotForWrapper(c) != "":
 				case ending == "limit" && grant != jobGrant:
 				case form == "never" && c.endsWith("return", "exception", "denied"):
@@ -71,7 +71,7 @@ func blockClients(t *testing.T) []*client {
 	}
 	for _, c := range clients {
 		if len(c.run) > 0 && c.run[0] == "python3" {
-			all = append(all, &client{name: "newest-" + c.name, dir: c.dir, run: append([]string{newest}, c.run[1:]...), unreachable: c.unreachable})
+			all = append(all, &client{name: "newest-" + c.name, dir: c.dir, run: append([]string{newest}, c.run[1:]...), unreachable: c.unreachable, missing: c.missing})
 		}
 	}
 	return all
@@ -241,6 +241,8 @@ func (s *scene) endByItself() {
 		s.require(s.successor.attempt == want, "the job's next attempt is %d, want %d", s.successor.attempt, want)
 	case failure != "":
 		s.fails("APPLICATION")
+	case s.grant == barrierGrant && s.ending == "denied":
+		s.fails() // its caller must not assume that the others have left
 	default:
 		s.ok() // also if the release has failed
 	}
@@ -279,7 +281,7 @@ func (s *scene) expires() {
 
 // reportsLoss requires that the error of a lock's block says how far its code ran.
 func (s *scene) reportsLoss() {
-	if s.grant != lockGrant || s.form == "never" {
+	if s.grant != lockGrant && s.grant != locksGrant || s.form == "never" {
 		return
 	}
 	completed := s.form == "swallowing"

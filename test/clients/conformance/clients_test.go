@@ -31,9 +31,11 @@ type client struct {
 	quick []string
 	// extra has the cases of optionalCases that apply to it.
 	extra []string
-	// partitions is set if it has partition groups. With unreachable, some forms of code get no signal:
+	// missing has the beginnings of the names of cases for features that it does not have.
+	missing []string
+	// With unreachable, some forms of code get no signal:
 	// a decorated function has no hold to check, and a task that enters a block may not be the one that runs it.
-	partitions, unreachable bool
+	unreachable bool
 	// cancels is set if its signal can end a block's wait for other code.
 	cancels bool
 	// shares is set if it has pipelines that the proxy carries, and shared sessions.
@@ -47,14 +49,20 @@ type client struct {
 var ownSessions = []string{"WorkerOutlastsItsClaims", "RegistrationInTheBackground", "RegistrationWaitsForItsID", "RegistrationTakesOverAfterRejections"}
 
 var clients = []*client{
-	{name: "go", dir: "../../../sdk", extra: append([]string{"UnknownDowngrade", "Presence/Killed/partitions"}, loopCases...), partitions: true},
-	{name: "python", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: slices.Concat([]string{"Shared/FewConnections", "Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives"}, ownSessions, loopCases), unreachable: true, shares: true},
-	{name: "asyncio", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: slices.Concat([]string{"Shared/Fallback", "Shared/FewConnections"}, ownSessions, loopCases), unreachable: true, cancels: true, shares: true},
+	{name: "go", dir: "../../../sdk", extra: append([]string{"UnknownDowngrade", "Presence/Killed/partitions"}, loopCases...)},
+
+	{missing: []string{"Ahead/", "View/", "WatchStands", "Observer/", "Block/partitions/", "Block/locks/", "Block/barrier/"}, name: "python", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: slices.Concat([]string{"Shared/FewConnections", "Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives"}, ownSessions, loopCases), unreachable: true, shares: true},
+	{missing: []string{"Ahead/", "View/", "WatchStands", "Observer/", "Block/partitions/", "Block/locks/", "Block/barrier/"}, name: "asyncio", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: slices.Concat([]string{"Shared/Fallback", "Shared/FewConnections"}, ownSessions, loopCases), unreachable: true, cancels: true, shares: true},
 	{
 		name: "typescript", dir: "../../../clients/typescript", extra: slices.Concat([]string{"Shared/Fallback", "Shared/FewConnections"}, ownSessions, loopCases), shares: true,
 		build: []string{"npm", "run", "--silent", "build:test"}, run: []string{"node", "build/test/driver.js"},
+		missing: []string{"Ahead/", "View/", "WatchStands", "Observer/", "Block/partitions/", "Block/locks/", "Block/barrier/"},
 	},
 	javaClient,
+}
+
+func (c *client) lacks(name string) bool {
+	return slices.ContainsFunc(c.missing, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // hasBalancer reports whether the driver knows the operation "request".

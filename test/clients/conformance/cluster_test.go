@@ -31,7 +31,7 @@ func productionCluster(t *testing.T) (*cluster, *profile.Cluster) {
 	issuer := oidctest.Start(t)
 	p := profile.ForTest(t, profile.Config{Flags: []string{"--auth-issuers", issuer.Setting()}})
 	user, err := p.User(t.Context(), profile.ReadKeys, profile.WriteKeys, profile.Lock, profile.ReadMutexes, profile.Campaign, profile.TakeTokens,
-		profile.ReadElections, profile.Work, profile.Count, profile.Register, profile.ReadServices, profile.JoinPartitions, profile.ReadPartitions)
+		profile.ReadElections, profile.Work, profile.Count, profile.Register, profile.ReadServices, profile.EnterBarriers, profile.JoinPartitions, profile.ReadPartitions)
 	testkit.Must(t, err)
 	testkit.Must(t, p.Root.AddUser(t.Context(), "test:"+idSubject, "", user.Name))
 	c := &cluster{issuer: issuer, urls: p.Endpoints(profile.ClientPort), options: p.DialOptions(profile.Root()), env: p.Env(user), client: p.TLS()}

@@ -24,10 +24,10 @@ func javaRun(java string, flags ...string) []string {
 }
 
 // javaClient has no balancer, and Maven must have built it.
-var javaClient = &client{name: "java", dir: javaModule, run: javaRun("java"), extra: append([]string{"Shared/Fallback", "Shared/FewConnections"}, ownSessions...), artifact: javaJar, quick: quickJava, shares: true}
+var javaClient = &client{missing: []string{"Ahead/", "View/", "WatchStands", "Observer/", "Block/partitions/", "Block/locks/", "Block/barrier/"}, name: "java", dir: javaModule, run: javaRun("java"), extra: append([]string{"Shared/Fallback", "Shared/FewConnections"}, ownSessions...), artifact: javaJar, quick: quickJava, shares: true}
 
 // interruptingJava is the same with interruptOnLoss.
-var interruptingJava = &client{name: "java-interrupts", dir: javaModule, run: javaRun("java", "-Ddriver.interrupts=true"), artifact: javaJar}
+var interruptingJava = &client{name: "java-interrupts", dir: javaModule, run: javaRun("java", "-Ddriver.interrupts=true"), missing: javaClient.missing, artifact: javaJar}
 
 // quickJava has the cases that run for every commit, because each JVM costs seconds of CPU time.
 var quickJava = []string{
@@ -50,7 +50,7 @@ func javaVariants(t *testing.T) []*client {
 		return []*client{interruptingJava}
 	}
 	virtual := func(name string, flags ...string) *client {
-		return &client{name: name, dir: javaModule, run: javaRun(newest, append(flags, "-Ddriver.virtual=true")...), artifact: javaJar}
+		return &client{name: name, dir: javaModule, run: javaRun(newest, append(flags, "-Ddriver.virtual=true")...), missing: javaClient.missing, artifact: javaJar}
 	}
 	return []*client{interruptingJava, virtual("java-virtual"), virtual("java-virtual-interrupts", "-Ddriver.interrupts=true")}
 }

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 var cases = func() map[string]func(*rig) {
 	all := make(map[string]func(*rig))
 	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, registryCases, userCases, codeCases, exitCases, wrapperCases,
-		attachCases, breakCases, takeoverCases, identityCases, followCases, runtimeCases, enclosedCases, sharingCases} {
+		attachCases, breakCases, takeoverCases, identityCases, followCases, runtimeCases, enclosedCases, sharingCases, aheadCases, viewCases, observerCases} {
 		maps.Copy(all, group)
 	}
 	return all
@@ -60,7 +60,7 @@ func runCases(t *testing.T, c *cluster, selected func(of *client, name string) b
 			start := client.driver(t)
 			for _, name := range slices.Sorted(maps.Keys(cases)) {
 				if client != wrapper && (wrapperCases[name] != nil || slices.Contains(optionalCases, name) && !slices.Contains(client.extra, name)) ||
-					strings.HasPrefix(name, "Balancer") && !client.hasBalancer() || isSharing(name) && !client.shares || !selected(client, name) {
+					strings.HasPrefix(name, "Balancer") && !client.hasBalancer() || isSharing(name) && !client.shares || client.lacks(name) || !selected(client, name) {
 					continue
 				}
 				t.Run(name, func(t *testing.T) {

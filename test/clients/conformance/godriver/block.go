@@ -25,6 +25,10 @@ func (o *operation) block() (_ fields, err error) {
 	switch s := o.session; o.Grant {
 	case "lock":
 		err = s.Mutex(o.Name).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error { return code(ctx) })
+	case "locks":
+		err = s.All(s.Mutex(o.Name), s.Mutex(o.Name+"-2")).Do(ctx, func(ctx context.Context, _ conclave.Holds) error { return code(ctx) })
+	case "barrier":
+		err = s.Barrier(o.Name, 1, conclave.BreakOnLoss).Do(ctx, func(ctx context.Context, _ *conclave.Round) error { return code(ctx) })
 	case "term":
 		err = s.Election(o.Name).Run(ctx, "", func(ctx context.Context, _ *conclave.Term) error { return code(ctx) })
 	case "job":

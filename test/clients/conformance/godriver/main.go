@@ -3,9 +3,11 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log"
 	"log/slog"
 	"os"
@@ -23,6 +25,8 @@ type request struct {
 	Check, CA                      string
 	Every                          int64 `json:"every_ms"`
 	Shared, Txn, Direct, Read      bool
+	Parse                          bool
+	Delay                          int64 `json:"delay_ms"`
 	Slots, Concurrency             int
 	Revision                       conclave.Revision
 	Job                            conclave.JobID
@@ -44,6 +48,7 @@ type operation struct {
 	cancel  context.CancelFunc
 	session *conclave.Session
 	hold    *conclave.Hold
+	view    *conclave.View[string]
 	release func() error
 	// handlers has each running job.
 	handlers sync.Map
@@ -116,12 +121,21 @@ func (o *operation) emit(out fields, err error) {
 	}
 }
 
+func observe(ctx context.Context, op conclave.Operation) (context.Context, func(conclave.Outcome, error)) {
+	return ctx, func(outcome conclave.Outcome, _ error) {
+		new(operation).emit(fields{"event": "observed", "message": fmt.Sprintf("%s %s %s", op.Type, cmp.Or(op.Name, "-"), outcome)}, nil)
+	}
+}
+
 func main() {
 	// The proxy needs to see each call.
 	opts := []conclave.Option{conclave.FromEnv(), conclave.WithoutPipeline(), conclave.WithJobHeaders(inject),
 		conclave.WithLogger(slog.New(blockable{slog.NewTextHandler(os.Stderr, nil)}))}
 	if os.Getenv("DRIVER_EXIT_ON_LOSS") != "" {
 		opts = append(opts, conclave.WithExitOnLoss())
+	}
+	if os.Getenv("DRIVER_OBSERVE") != "" {
+		opts = append(opts, conclave.WithObserver(observe))
 	}
 	if disconnectMs != "" {
 		grace, err := time.ParseDuration(disconnectMs + "ms")

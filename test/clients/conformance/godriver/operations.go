@@ -3,9 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"syscall"
 	"time"
 
@@ -63,6 +65,9 @@ func (o *operation) run() (fields, error) {
 		}
 		fallthrough
 	case "check":
+		if view := earlier(o.Of).view; view != nil {
+			return fields{"held": view.Current()}, nil
+		}
 		return fields{"held": earlier(o.Of).hold.Held()}, nil
 	case "skip":
 		return fields{"held": earlier(o.Of).session.Remaining() > millis(o.Skip)}, nil
@@ -98,6 +103,8 @@ func (o *operation) run() (fields, error) {
 		return o.send()
 	case "watch":
 		return nil, o.watch()
+	case "view":
+		return nil, o.followView()
 	case "observe":
 		for leader, err := range client.Election(o.Name).Observe(o.ctx) {
 			if err != nil {
@@ -234,6 +241,9 @@ func (o *operation) follow() (fields, error) {
 }
 
 func (o *operation) handle(ctx context.Context, job *conclave.Job) error {
+	if string(job.Body) == "fast" {
+		return nil
+	}
 	outcome := make(chan string, 1)
 	o.handlers.Store(job.ID, &handler{job, ctx, outcome})
 	o.emit(fields{"event": "job", "job": job.ID, "value": string(job.Body), "attempt": job.Attempt, "token": job.Receipt, "key": job.Key, "headers": job.Headers}, nil)
@@ -259,11 +269,37 @@ func (o *operation) watch() error {
 	if o.Revision > 0 {
 		opts = append(opts, conclave.FromRevision(o.Revision))
 	}
-	for event, err := range client.Watch(o.ctx, o.Key, opts...) {
+	events := client.Watch(o.ctx, o.Key, opts...)
+	if o.Delay > 0 {
+		o.emit(fields{"event": "standing"}, nil)
+		time.Sleep(millis(o.Delay))
+	}
+	for event, err := range events {
 		if err != nil {
 			return err
 		}
 		o.emit(fields{"event": "change", "key": event.KV.Key, "value": event.KV.String(), "revision": event.Revision}, nil)
+	}
+	return nil
+}
+
+func (o *operation) followView() (err error) {
+	o.view, err = conclave.ParsedView(o.ctx, client, o.Key, func(state conclave.State) (string, error) {
+		var pairs []string
+		for key, kv := range state.All() {
+			if pairs = append(pairs, key+"="+kv.String()); o.Parse && kv.String() == "bad" {
+				return "", errApplication
+			}
+		}
+		return fmt.Sprint(state.Revision, " ", strings.Join(pairs, ",")), nil
+	})
+	if err != nil {
+		return err
+	}
+	defer o.view.Close()
+	for text := range o.view.Values(o.ctx) {
+		revision, pairs, _ := strings.Cut(text, " ")
+		o.emit(fields{"event": "state", "revision": json.Number(revision), "value": pairs}, nil)
 	}
 	return nil
 }

@@ -1,0 +1,209 @@
+package conformance
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
+)
+
+// ackTime is how long the proxy delays a transaction, so that a handler that returns at once is faster.
+const ackTime = 40 * time.Millisecond
+
+// backlog enqueues jobs with a body. The driver's handlers return at once from "fast" ones.
+func (r *rig) backlog(n int, body string) {
+	for ; n > 0; n -= 100 {
+		op := conclave.OpEnqueue("q", []byte(body), conclave.WithRetain(time.Hour))
+		_, err := r.root.Txn().Then(slices.Repeat([]conclave.Op{op}, min(n, 100))...).Commit(r.brief())
+		r.must(err)
+	}
+}
+
+// claimOf returns the claim of a transaction, or nil.
+func claimOf(c *proxy.Call) *conclavev1.ClaimJobsRequest {
+	ops := c.Request.(*conclavev1.TxnRequest).GetSuccess()
+	return ops[len(ops)-1].GetClaimJobs()
+}
+
+// workAhead starts a worker with one handler. change gets each response to a transaction's claim, and its jobs that were claimed ahead.
+func (r *rig) workAhead(change func(res *conclavev1.ClaimJobsResponse, ahead []*conclavev1.ClaimedJob)) *operation {
+	var one sync.Mutex
+	r.Handle("Txn", func(c *proxy.Call) {
+		res := c.Fetch()
+		if txn, _ := res.Message.(*conclavev1.TxnResponse); txn != nil && claimOf(c) != nil {
+			claimed, firm := txn.GetResponses()[len(txn.GetResponses())-1].GetClaimJobs(), int(claimOf(c).GetMax()-claimOf(c).GetAhead())
+			one.Lock()
+			change(claimed, claimed.GetJobs()[min(firm, len(claimed.GetJobs())):])
+			one.Unlock()
+		}
+		r.elapse(ackTime)
+		c.Reply(res)
+	})
+	return r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": longTTL, "grace_ms": patience, "ttl_ms": longTTL})
+}
+
+// stalled starts a worker, and returns when its handler runs a job that waits for finish. At least one job per body
+// then waits in the worker, and ids has them in that order.
+func (r *rig) stalled(bodies ...string) (worker *operation, running int64, ids []conclave.JobID) {
+	var behind sync.Map
+	r.backlog(500, "fast")
+	worker = r.workAhead(func(_ *conclavev1.ClaimJobsResponse, ahead []*conclavev1.ClaimedJob) {
+		if len(ahead) <= len(bodies) {
+			return
+		}
+		var ids []conclave.JobID
+		for i, body := range append([]string{"stalls"}, bodies...) {
+			ahead[i].Body = &conclavev1.Value{Kind: &conclavev1.Value_Text{Text: body}}
+			ids = append(ids, conclave.JobID(ahead[i].GetJobId()))
+		}
+		behind.Store(int64(ids[0]), ids[1:])
+	})
+	running = worker.event("job").Job
+	found, _ := behind.Load(running)
+	r.require(found != nil, "job %d has started before an earlier one", running)
+	return worker, running, found.([]conclave.JobID)
+}
+
+func (r *rig) askedAhead() bool {
+	return slices.ContainsFunc(r.Calls("Txn"), func(c *proxy.Call) bool { return claimOf(c).GetAhead() > 0 })
+}
+
+func (r *rig) drained(n int64) {
+	r.until("the jobs to be done", func() bool {
+		stats, err := r.root.Queue("q").Stats(r.brief())
+		return err == nil && stats.Done == n
+	})
+}
+
+// returnedUnstarted requires that a job goes back to the queue with its attempt.
+func (r *rig) returnedUnstarted(id conclave.JobID) {
+	r.until("the job's return", func() bool {
+		job, err := r.root.Queue("q").Get(r.brief(), id)
+		r.must(err)
+		return len(job.History) > 0
+	})
+	job, err := r.root.Queue("q").Get(r.brief(), id)
+	r.must(err)
+	r.require(job.History[0].Outcome == "returned", "the job was not returned: %+v", job.History)
+}
+
+func (o *operation) neverStarts(id conclave.JobID) {
+	o.elapse(300 * time.Millisecond)
+	for {
+		m, changed := o.driver.take(o.id, "job")
+		if changed != nil {
+			return
+		}
+		o.require(m.Job != int64(id), "job %d has started", id)
+	}
+}
+
+// aheadCases are about claiming ahead (guarantee Q26).
+var aheadCases = map[string]func(*rig){
+	"Ahead/FastHandlers": func(r *rig) {
+		r.backlog(500, "fast")
+		r.workAhead(func(*conclavev1.ClaimJobsResponse, []*conclavev1.ClaimedJob) {})
+		r.drained(500)
+		r.require(r.askedAhead() && len(r.Calls("Txn")) < 400, "%d transactions for 500 jobs", len(r.Calls("Txn")))
+	},
+
+	"Ahead/NotAllowed": func(r *rig) {
+		r.backlog(40, "fast")
+		r.workAhead(func(res *conclavev1.ClaimJobsResponse, _ []*conclavev1.ClaimedJob) { res.AllowsAhead = false })
+		r.drained(40)
+		r.require(!r.askedAhead(), "the worker has asked for jobs ahead, which an old node rejects")
+	},
+
+	"Ahead/SlowHandlers": func(r *rig) {
+		r.backlog(6, "slow")
+		worker := r.workAhead(func(*conclavev1.ClaimJobsResponse, []*conclavev1.ClaimedJob) { r.elapse(200 * time.Millisecond) })
+		for range 6 {
+			job := worker.event("job").Job
+			r.elapse(50 * time.Millisecond)
+			r.do("finish", fields{"of": worker, "job": job})
+		}
+		r.drained(6)
+		r.require(!r.askedAhead(), "the worker has asked for jobs ahead")
+	},
+
+	"Ahead/HandlersTurnSlow": func(r *rig) {
+		_, _, waiting := r.stalled("waits")
+		r.returnedUnstarted(waiting[0])
+	},
+
+	"Ahead/Canceled": func(r *rig) {
+		worker, running, waiting := r.stalled("waits")
+		losses := func() (n int) {
+			for _, c := range r.Calls("WatchLease") {
+				n += c.Messages()
+			}
+			return n
+		}
+		before := losses()
+		r.must(r.root.Queue("q").Cancel(r.brief(), waiting[0], "withdrawn"))
+		for end := time.Now().Add(time.Second); losses() == before && time.Now().Before(end); { // it may have been returned
+			r.elapse(2 * time.Millisecond)
+		}
+		r.elapse(50 * time.Millisecond)
+		r.do("finish", fields{"of": worker, "job": running})
+		worker.neverStarts(waiting[0])
+	},
+
+	"Ahead/Paused": func(r *rig) {
+		r.backlog(500, "fast")
+		last := make(chan conclave.JobID, 1)
+		r.workAhead(func(res *conclavev1.ClaimJobsResponse, ahead []*conclavev1.ClaimedJob) {
+			if len(ahead) == 0 {
+				return
+			}
+			res.AllowsAhead = false
+			select {
+			case last <- conclave.JobID(ahead[len(ahead)-1].GetJobId()):
+			default:
+			}
+		})
+		r.until("a job to be claimed ahead", func() bool { return len(last) > 0 })
+		r.returnedUnstarted(<-last)
+	},
+
+	"Ahead/Stopped": func(r *rig) {
+		worker, running, waiting := r.stalled("waits")
+		worker.cancel()
+		r.elapse(50 * time.Millisecond)
+		r.do("finish", fields{"of": worker, "job": running})
+		worker.response()
+		r.require(r.jobIn(waiting[0], conclave.JobReady).Attempt == 0, "the job has used an attempt")
+		r.jobIn(conclave.JobID(running), conclave.JobDone)
+		stats, err := r.root.Queue("q").Stats(r.brief())
+		r.require(err == nil && stats.Claimed == 0, "jobs are still claimed: %+v, %v", stats, err)
+		worker.never("job")
+	},
+
+	"Ahead/Bytes": func(r *rig) {
+		worker, running, _ := r.stalled("next", strings.Repeat("x", 1100<<10))
+		r.do("finish", fields{"of": worker, "job": running})
+		r.jobIn(conclave.JobID(running), conclave.JobDone)
+		for _, c := range r.Calls("Txn") {
+			acks := slices.ContainsFunc(c.Request.(*conclavev1.TxnRequest).GetSuccess(), func(op *conclavev1.TxnOp) bool {
+				return op.GetAckJob().GetJobId() == uint64(running)
+			})
+			r.require(!acks || claimOf(c).GetAhead() == 0, "the worker asks for more while over 1 MiB is waiting")
+		}
+	},
+
+	"Ahead/Priority": func(r *rig) {
+		r.backlog(500, "fast")
+		worker := r.workAhead(func(_ *conclavev1.ClaimJobsResponse, ahead []*conclavev1.ClaimedJob) {
+			if len(ahead) > 1 {
+				ahead[0].Body = &conclavev1.Value{Kind: &conclavev1.Value_Text{Text: "ordinary"}}
+				ahead[1].Body, ahead[1].Priority = &conclavev1.Value{Kind: &conclavev1.Value_Text{Text: "urgent"}}, 1
+			}
+		})
+		first := worker.event("job").Value
+		r.require(first == "urgent", "the %s job has started first", first)
+	},
+}
