@@ -24,6 +24,12 @@ await build({
   plugins: [collectNotices],
   output: { dir: "dist", chunkFileNames: "client.js", comments: false },
 });
+await build({
+  input: `${compiled}/otel.js`,
+  platform: "node",
+  external: ["@opentelemetry/api"],
+  output: { dir: "dist", comments: false },
+});
 notices.delete(undefined);
 const preface = "client.js contains @bufbuild/protobuf and @connectrpc/connect.\n";
 writeFileSync("dist/licenses.txt", [preface, ...notices].join("\n").replace(/^\/\/ ?/gm, ""));

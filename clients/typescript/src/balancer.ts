@@ -7,6 +7,7 @@ import { checkOptions, knownOptions } from "./options.js";
 import type { Rpc } from "./rpc/rpc.js";
 import { pause, type Signal, settles } from "./util/abort.js";
 import { checkSignal, defined } from "./util/arguments.js";
+import { inBackground } from "./util/background.js";
 import { Backoff } from "./util/backoff.js";
 
 const avoidMs = 5000;
@@ -103,7 +104,7 @@ export class Balancer {
   }
 
   async #awaitList(signal: Signal | undefined): Promise<void> {
-    this.#known ??= new Promise((resolve) => void this.#follow(resolve));
+    this.#known ??= new Promise((resolve) => void inBackground(() => this.#follow(resolve)));
     if (!this.#usable) await settles(this.#known, this.#rpc.timeoutMs, { signal });
     signal?.throwIfAborted();
     this.#rpc.closing.throwIfAborted();

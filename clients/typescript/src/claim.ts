@@ -1,12 +1,15 @@
+import { setImmediate } from "node:timers";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
-import { createError, messageOf, released } from "./errors.js";
+import { createError, LostError, messageOf, released } from "./errors.js";
 import { type AckJobRequestSchema, type ClaimedJob, QueueService } from "./gen/conclave/v1/queue_pb.js";
 import { isGone } from "./lease/acquire.js";
 import { Block } from "./lease/block.js";
 import { Deadline, Stamp, slackMs } from "./lease/deadline.js";
-import { describeGrant, type Grant } from "./lease/grants.js";
+import { describeGrant, type Grant, timedOut } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
+import type { ObservedJob } from "./observer.js";
+import type { Observed } from "./telemetry.js";
 import { onAbort, pause, Scope } from "./util/abort.js";
 import { type Data, toValue } from "./values.js";
 
@@ -18,48 +21,66 @@ const confirmAfterMs = 250;
 
 export type AckRequest = MessageInitShape<typeof AckJobRequestSchema>;
 
-/** What becomes of a job. A job that is returned keeps its attempt. */
+/** What becomes of a job. A job that is returned or postponed keeps its attempt. */
 export type Outcome =
-  | {
-      type: "done";
-      /** Acks the job together with a claim. It resolves to false if the job still needs its ack. */
-      ackAndClaim?(ack: AckRequest): Promise<boolean>;
-    }
-  | { type: "failed" | "buried"; reason: string; stack?: string }
-  | { type: "returned"; reason: string; delayMs?: number };
+  | { type: "done" }
+  | { type: "failed" | "buried"; reason: string; stack?: string; error?: unknown }
+  | { type: "returned" | "postponed"; reason: string; delayMs?: number };
 
 export const stopped = { type: "returned", reason: "the worker stopped" } as const;
 
+/** What the claims of one response have in common. */
+export interface Origin {
+  lease: Lease;
+  claimMs: number;
+  sent: Stamp;
+  received: Stamp;
+  /** The reason with which the signal of a finished job aborts. */
+  finished: unknown;
+}
+
 /** Keeps a job claimed until its outcome is reported. */
 export class Claim {
+  /** The claims that have begun in this turn of the event loop. Those that also end in it need no timers. */
+  static readonly #begun: Claim[] = [];
   readonly job: ClaimedJob;
   readonly grant: Grant;
   /** The handler's signal. It aborts when the grant ends, or earlier if the worker stops. */
   readonly lifetime: Scope;
-  readonly description: string;
   /** What was left of the attempt's time limit when the job was claimed. */
   readonly limitMs: number;
+  /** The time limit counts from the arrival of the claim's response. */
+  readonly received: Stamp;
   result: Data | undefined;
+  observed: Observed | undefined;
+  readonly #origin: Origin;
   readonly #lease: Lease;
   readonly #claimMs: number;
-  readonly #receipt: { queue: string; jobId: bigint; receipt: bigint };
-  /** The time limit counts from the arrival of the claim's response. */
-  readonly #received: Stamp;
+  /** When the request was sent that has confirmed the claim before its start. */
+  #confirmed: Stamp | undefined;
+  #beganAt = 0;
   #deadline: Deadline | undefined;
   #started = false;
   #finished: Promise<void> | undefined;
 
-  constructor(lease: Lease, grant: Grant, job: ClaimedJob, claimMs: number, received: Stamp) {
+  constructor(origin: Origin, grant: Grant, job: ClaimedJob) {
     this.job = job;
     this.grant = grant;
     this.lifetime = new Scope(grant.lifetime);
-    this.#received = received;
-    this.description = describeGrant(grant.key);
-    this.#lease = lease;
-    this.#claimMs = claimMs;
-    this.#receipt = { queue: grant.key.name, jobId: job.jobId, receipt: job.receipt };
+    this.received = origin.received;
+    this.#origin = origin;
+    this.#lease = origin.lease;
+    this.#claimMs = origin.claimMs;
     this.limitMs = job.timeout ? durationMs(job.timeout) : Infinity;
     if (job.timeout) void this.#timeOut(this.#limitLeftMs);
+  }
+
+  get lease(): Lease {
+    return this.#lease;
+  }
+
+  get description(): string {
+    return describeGrant(this.grant.key);
   }
 
   get isLast(): boolean {
@@ -76,27 +97,57 @@ export class Claim {
     return this.lifetime;
   }
 
-  get #limitLeftMs(): number {
-    return this.job.timeout ? this.limitMs - this.#received.ageMs : Infinity;
+  /** Whether it needs `confirm` before it begins. */
+  get stale(): boolean {
+    return (this.job.unconfirmed && !this.job.mayStart) || this.#origin.sent.ageMs > this.#claimMs / 3;
   }
 
-  /** Starts the claim's deadline, which counts from the request. The job may run once this has resolved. */
-  async begin(requested: Stamp): Promise<void> {
-    const { unconfirmed, mayStart } = this.job;
-    const stale = (unconfirmed && !mayStart) || requested.ageMs > this.#claimMs / 3;
-    const since = stale ? await this.#extend(this.#claimMs) : requested;
-    const deadline = new Deadline(since, this.#claimMs, () =>
-      this.#lose("its claim was not extended in time; the cluster was unreachable or the event loop was blocked"),
-    );
-    this.#deadline = deadline;
-    onAbort(this.grant.lifetime, () => deadline.stop());
-    if (!this.held) throw this.grant.lifetime.reason;
-    void this.#keep(deadline, stale || !unconfirmed);
+  get ack(): AckRequest {
+    const ack: AckRequest = this.#receipt;
+    if (this.result !== undefined) ack.result = toValue(this.result);
+    return ack;
+  }
+
+  get #receipt(): { queue: string; jobId: bigint; receipt: bigint } {
+    return { queue: this.grant.key.name, jobId: this.job.jobId, receipt: this.job.receipt };
+  }
+
+  get #limitLeftMs(): number {
+    return this.job.timeout ? this.limitMs - this.received.ageMs : Infinity;
+  }
+
+  async confirm(): Promise<void> {
+    this.#confirmed = await this.#extend(this.#claimMs);
+  }
+
+  /** Starts the claim's deadline, which counts from its last request. */
+  begin(): void {
+    const since = this.#confirmed ?? this.#origin.sent;
+    const why = "its claim was not extended in time; the cluster was unreachable or the event loop was blocked";
+    this.#deadline = new Deadline(since, this.#claimMs, () => this.#lose(why));
+    this.#beganAt = performance.now();
+    if (Claim.#begun.push(this) === 1) setImmediate(Claim.#keepBegun);
+  }
+
+  static #keepBegun(): void {
+    for (const claim of Claim.#begun.splice(0)) {
+      if (!claim.grant.lifetime.aborted) void claim.#keep(claim.#deadline as Deadline);
+    }
   }
 
   /** Opens the block for the handler. */
-  enter(): Block {
+  enter(job: ObservedJob): Block {
     this.#started = true;
+    const { telemetry } = this.#lease.rpc;
+    if (telemetry) {
+      const { name } = this.grant.key;
+      const { lifetime } = this.grant;
+      this.observed = telemetry.start({ type: "conclave.job", name, job });
+      onAbort(lifetime, () => {
+        const lost = lifetime.reason instanceof LostError && !this.grant.acked;
+        if (lost) telemetry.lost({ type: "conclave.job.lost", name, job }, lifetime.reason);
+      });
+    }
     const stopMs = slackMs(this.#lease.ttlMs) / 2;
     return new Block(this.#lease, this.grant, this, () =>
       this.grant.acked ? Infinity : Math.min(this.#deadline?.stopInMs ?? 0, this.#limitLeftMs + stopMs),
@@ -112,6 +163,7 @@ export class Claim {
   /** Stops extending the claim of a handler that has ignored its signal. */
   abandon(): void {
     this.grant.end(this.lifetime.reason, { expires: true });
+    this.#observeEnd();
   }
 
   beginAck(): (acked: boolean) => void {
@@ -123,40 +175,68 @@ export class Claim {
     await this.#extend(this.#lease.rpc.timeoutMs, clip(note, maxReasonBytes));
   }
 
+  /** Ends the claim of a job that is done, if it needs an ack. `acked` or `ackAlone` then follows, and else `finish`. */
+  complete(): boolean {
+    if (this.grant.acked || !this.held) return false;
+    this.grant.end(this.#origin.finished);
+    return true;
+  }
+
+  acked(): void {
+    this.observed?.end("done");
+  }
+
+  /** It never rejects. */
+  ackAlone(): Promise<void> {
+    return this.#lease.call(method.ackJob, this.ack, this.#patience).then(
+      () => this.acked(),
+      (error) => this.#notRecorded(error),
+    );
+  }
+
   /** Ends the claim for the handler, and then reports the first outcome. It never rejects. */
   finish(outcome: Outcome): Promise<void> {
-    this.#finished ??= this.#report(outcome).catch((error) => {
-      const message = `the outcome of ${this.description} was not recorded, so it may run again: ${messageOf(error)}`;
-      this.#lease.rpc.log.warn(message);
-    });
+    this.#finished ??= this.#report(outcome).catch((error) => this.#notRecorded(error));
     return this.#finished;
   }
 
+  get #patience(): { timeoutMs: number } {
+    return { timeoutMs: Math.max(this.#claimMs, this.#lease.rpc.timeoutMs) };
+  }
+
   async #report(outcome: Outcome): Promise<void> {
-    if (this.grant.acked) return this.grant.end(released(`${this.description} is finished`));
-    if (!this.held) {
-      if (outcome.type === "done") throw this.grant.lifetime.reason;
-      return; // the loss was logged, and the server returns the job
-    }
-    const why = outcome.type === "returned" ? `was returned: ${outcome.reason}` : "is finished";
-    this.grant.end(released(`${this.description} ${why}`));
-    const lease = this.#lease;
-    const options = { timeoutMs: Math.max(this.#claimMs, lease.rpc.timeoutMs) };
-    if (outcome.type === "done") {
-      const result = this.result === undefined ? undefined : toValue(this.result);
-      const ack = { ...this.#receipt, result };
-      if (!(await outcome.ackAndClaim?.(ack))) await lease.call(method.ackJob, ack, options);
-      return;
+    if (this.grant.acked) this.grant.end(this.#origin.finished);
+    if (!this.held || outcome.type === "done") {
+      this.#observeEnd();
+      if (outcome.type === "done" && !this.grant.acked) throw this.grant.lifetime.reason;
+      return; // a loss was logged, and the server returns the job
     }
     const request = { ...this.#receipt, reason: clip(outcome.reason, maxReasonBytes) };
-    if (outcome.type === "returned") {
-      const delay = outcome.delayMs === undefined ? undefined : durationFromMs(outcome.delayMs);
-      await lease.call(method.nackJob, { ...request, delay, notFailed: true }, options);
+    if (outcome.type === "failed" || outcome.type === "buried") {
+      this.grant.end(this.#origin.finished);
+      const failure = { ...request, stack: clip(outcome.stack ?? "", maxStackBytes) };
+      if (outcome.type === "buried") await this.#lease.call(method.buryJob, failure, this.#patience);
+      else await this.#lease.call(method.nackJob, failure, this.#patience);
+      this.observed?.end(outcome.type, outcome.error);
       return;
     }
-    const failure = { ...request, stack: clip(outcome.stack ?? "", maxStackBytes) };
-    if (outcome.type === "buried") await lease.call(method.buryJob, failure, options);
-    else await lease.call(method.nackJob, failure, options);
+    this.grant.end(released(`${this.description} was returned: ${outcome.reason}`));
+    const delay = "delayMs" in outcome && outcome.delayMs !== undefined ? durationFromMs(outcome.delayMs) : undefined;
+    await this.#lease.call(method.nackJob, { ...request, delay, notFailed: true }, this.#patience);
+    this.observed?.end(outcome.type);
+  }
+
+  /** Reports a claim that has ended without a request for its outcome. */
+  #observeEnd(): void {
+    const { reason } = this.grant.lifetime;
+    if (this.grant.acked) this.acked();
+    else this.observed?.end(timedOut.has(reason as object) ? "timeout" : "lost", reason);
+  }
+
+  #notRecorded(error: unknown): void {
+    const message = `the outcome of ${this.description} was not recorded, so it may run again: ${messageOf(error)}`;
+    this.#lease.rpc.log.warn(message);
+    this.observed?.end("lost", error);
   }
 
   /** Ends the job when the server ends its attempt, even if that news is slow. */
@@ -166,10 +246,14 @@ export class Claim {
   }
 
   /** Extends the claim whenever half of its time is left. It never rejects. */
-  async #keep(deadline: Deadline, confirmed: boolean): Promise<void> {
+  async #keep(deadline: Deadline): Promise<void> {
     const signal = this.grant.lifetime;
+    deadline.start();
+    onAbort(signal, () => deadline.stop());
+    let confirmed = this.#confirmed !== undefined || !this.job.unconfirmed;
     for (let least = 0; ; least = this.#claimMs / 10) {
-      const dueMs = Math.min(deadline.leftMs - this.#claimMs / 2, confirmed ? Infinity : confirmAfterMs);
+      const confirmInMs = confirmed ? Infinity : this.#beganAt + confirmAfterMs - performance.now();
+      const dueMs = Math.min(deadline.leftMs - this.#claimMs / 2, confirmInMs);
       await pause(Math.max(least, dueMs), { signal });
       if (!this.held || this.grant.acked) return;
       using _quiet = this.#lease.rpc.log.hold();
@@ -200,6 +284,7 @@ export class Claim {
   #lose(why: string): void {
     if (this.grant.lifetime.aborted || this.grant.acked) return;
     const loss = createError("LOST", `${this.description} was lost (${why})`);
+    if (why === "timed out") timedOut.add(loss);
     this.grant.end(loss);
     this.#lease.rpc.log.warn(loss.message);
   }

@@ -2,15 +2,31 @@ import type { DescMethod, DescService } from "@bufbuild/protobuf";
 import { createClient } from "@connectrpc/connect";
 import type { ApiClient, ApiOptions } from "./api.js";
 import { Balancer } from "./balancer.js";
+import { Barrier, type BarrierOptions } from "./barrier.js";
 import { type ClientOptions, resolveConfig } from "./config.js";
 import { Counter } from "./counter.js";
 import { type Instance, listInstances, watchInstances } from "./discovery.js";
 import { Election } from "./election.js";
+import { defaultEnvironment } from "./isolation.js";
 import * as keys from "./keys.js";
 import { Leases } from "./lease/leases.js";
 import { inSharedSession, Wait } from "./lease/wait.js";
-import { type Hold, type LockCallback, type LockOptions, runLocked, takeLock, toRequest, unlessHeld } from "./lock.js";
+import {
+  type Hold,
+  type Holds,
+  type LockCallback,
+  type LockOptions,
+  observeWait,
+  runLocked,
+  takeLock,
+  takeLocks,
+  toRequest,
+  toRequestForAll,
+  unlessHeld,
+} from "./lock.js";
+import { type BreakOptions, breakLock, type LockInfo, lockInfo } from "./lock-admin.js";
 import { checkOptions, checkRequest, knownOptions } from "./options.js";
+import { Partitions, type PartitionsOptions } from "./partitions.js";
 import { Queue, type QueueFormat } from "./queue.js";
 import { type Rate, RateLimit } from "./rate.js";
 import { type RegisterOptions, Registration } from "./registration.js";
@@ -21,9 +37,16 @@ import { Session, type SessionOptions } from "./session.js";
 import { type Transaction, type TransactionResult, txn } from "./txn.js";
 import { checkName, defined } from "./util/arguments.js";
 import type { Data } from "./values.js";
-import { type WatchEvent, type WatchOptions, watch } from "./watch.js";
+import { View, type ViewOptions } from "./view.js";
+import type { ViewState } from "./view-state.js";
+import { type Watch, type WatchOptions, watch } from "./watch.js";
 
 export interface ClientLockOptions extends LockOptions, SessionOptions {}
+
+export interface LocksOptions extends Omit<ClientLockOptions, "shared" | "slots"> {}
+
+/** The block of `withLocks`. */
+export type LocksCallback<T> = (holds: Holds) => T | PromiseLike<T>;
 
 /** A client for one namespace of a Conclave cluster. It connects on first use; share one per process. */
 export class Conclave implements AsyncDisposable {
@@ -33,7 +56,7 @@ export class Conclave implements AsyncDisposable {
   #closed: Promise<void> | undefined;
 
   /** Settings that are not given come from the variables in `env`. */
-  constructor(options: ClientOptions = {}, env: Record<string, string | undefined> = process.env) {
+  constructor(options: ClientOptions = {}, env: Record<string, string | undefined> = defaultEnvironment()) {
     checkOptions("Conclave", options, knownOptions.client);
     checkOptions("tls", options.tls, knownOptions.tls);
     const config = resolveConfig(options, env);
@@ -61,9 +84,42 @@ export class Conclave implements AsyncDisposable {
   async #lock(name: string, options: ClientLockOptions): Promise<Hold> {
     const request = toRequest(name, options);
     using wait = new Wait(request.name, options);
-    return await inSharedSession(this.#leases, options, request, wait, (seat) =>
-      takeLock(seat.lease, request, wait, seat),
+    return await observeWait(this.#rpc, request, wait, () =>
+      inSharedSession(this.#leases, options, request, wait, (seat) => takeLock(seat.lease, request, wait, seat)),
     );
+  }
+
+  /** Like `withLock`, for up to 16 locks. It takes them in one commit, and holds none while it waits. */
+  withLocks<T>(names: readonly string[], callback: LocksCallback<T>): Promise<T>;
+  withLocks<T>(names: readonly string[], options: LocksOptions, callback: LocksCallback<T>): Promise<T>;
+  withLocks<T>(
+    names: readonly string[],
+    second: LocksOptions | LocksCallback<T>,
+    third?: LocksCallback<T>,
+  ): Promise<T> {
+    return runLocked(this.#rpc, (options?: LocksOptions) => this.locks(names, options), second, third);
+  }
+
+  /** Like `lock`, for up to 16 locks. The caller must release them, also after a loss. */
+  async locks(names: readonly string[], options: LocksOptions = {}): Promise<Holds> {
+    checkOptions("locks", options, knownOptions.locks);
+    const request = toRequestForAll(names, options);
+    using wait = new Wait(request.name, options);
+    return await observeWait(this.#rpc, request, wait, () =>
+      inSharedSession(this.#leases, options, request, wait, (seat) => takeLocks(seat, request, wait)),
+    );
+  }
+
+  /** Returns the holders of a lock, and how many wait for it. */
+  async lockInfo(name: string, options: CallOptions = {}): Promise<LockInfo> {
+    checkOptions("lockInfo", options, knownOptions.call);
+    return await lockInfo(this.#rpc, name, options);
+  }
+
+  /** Takes a lock from its holders, who get the reason. The next one starts when they have stopped. It needs `admin`. */
+  async breakLock(name: string, reason: string, options: BreakOptions = {}): Promise<void> {
+    checkOptions("breakLock", options, knownOptions.break);
+    await breakLock(this.#rpc, this.#leases.identity, name, reason, options);
   }
 
   /** Takes a lock if it is free. */
@@ -121,18 +177,36 @@ export class Conclave implements AsyncDisposable {
   /**
    * Yields each change once and in order, also across reconnects. It throws an error with the reason
    * `COMPACTED` if the changes to resume from were discarded, and `CLUSTER_REPLACED` in a recreated or restored
-   * cluster.
+   * cluster. It starts at once: after `await watch.ready`, it misses no change, even if the iteration begins later.
    */
-  watch(key: string, options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
+  watch(key: string, options: WatchOptions = {}): Watch {
     checkOptions("watch", options, knownOptions.watch);
     return watch(this.#rpc, key, options);
+  }
+
+  /** Loads the keys with a prefix, and keeps them current. It rejects if `parse` rejects the first state. */
+  async view<T = ViewState>(prefix: string, options: ViewOptions<T> = {}): Promise<View<T>> {
+    checkOptions("view", options, knownOptions.view);
+    return await View.open(this.#rpc, prefix, options);
+  }
+
+  /** Returns a barrier. All parties must agree on their number, at most 1000, and on `onLoss`. */
+  barrier(name: string, parties: number, options: BarrierOptions = {}): Barrier {
+    checkOptions("barrier", options, knownOptions.barrier);
+    return new Barrier(this.#leases, name, parties, options);
+  }
+
+  /** Returns a group that divides the partitions from 0 to `of - 1`. All members must agree on `of`, at most 4096. */
+  partitions(name: string, of: number, options: PartitionsOptions = {}): Partitions {
+    checkOptions("partitions", options, knownOptions.partitions);
+    return new Partitions(this.#leases, name, of, options);
   }
 
   election(name: string): Election {
     return new Election(this.#leases, name);
   }
 
-  /** Returns a queue. The data of its jobs is JSON unless `format` says otherwise. */
+  /** Returns a queue. Unless `format` says otherwise, a string is stored as its text, and other data as JSON. */
   queue(name: string, options: { format: "text" }): Queue<string>;
   queue(name: string, options: { format: "bytes" }): Queue<Uint8Array>;
   queue<T = unknown, R = unknown>(name: string, options?: { format?: "json" }): Queue<T, R>;
@@ -146,7 +220,7 @@ export class Conclave implements AsyncDisposable {
   }
 
   counter(name: string): Counter {
-    return new Counter(this.#rpc, name);
+    return new Counter(this.#leases, name);
   }
 
   /** Returns a rate limit. A rate that an administrator has set takes precedence over `rate`. */

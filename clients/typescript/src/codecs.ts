@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import { messageOf } from "./errors.js";
 import type { Value } from "./gen/conclave/v1/types_pb.js";
 import { describe, invalid } from "./util/arguments.js";
@@ -6,16 +7,36 @@ import { bytesOf, type Data, textOf } from "./values.js";
 /** How a queue encodes the data of its jobs. */
 export type QueueFormat = "json" | "text" | "bytes";
 
+/** With the value `text`, it marks a string that a reader would otherwise take for JSON. */
+export const formatHeader = "conclave-format";
+
+interface Body {
+  body?: Value | undefined;
+  headers: Record<string, string>;
+}
+
+/** The decoders throw a `SyntaxError` for another format, and `INVALID_ARGUMENT` rather than change the data. */
 export interface Codec {
+  /** For results. */
   encode(data: unknown): Data;
-  /** Throws a `SyntaxError` for another format, and `INVALID_ARGUMENT` rather than round an integer. */
-  decode(body: Value | undefined): unknown;
+  decode(value: Value | undefined): unknown;
+  encodeBody(data: unknown): { body: Data; headers?: Record<string, string> };
+  decodeBody(job: Body): unknown;
+}
+
+function unchanged(decode: Codec["decode"]): Codec {
+  return {
+    encode: (data) => data as Data,
+    decode,
+    encodeBody: (data) => ({ body: data as Data }),
+    decodeBody: ({ body }) => decode(body),
+  };
 }
 
 export const codecs: Record<QueueFormat, Codec> = {
-  json: { encode: toJson, decode: fromJson },
-  text: { encode: (data) => data as Data, decode: textOf },
-  bytes: { encode: (data) => data as Data, decode: bytesOf },
+  json: { encode: toJson, decode: fromJson, encodeBody: toBody, decodeBody: fromBody },
+  text: unchanged(textOf),
+  bytes: unchanged(bytesOf),
 };
 
 export function codecFor(format: QueueFormat = "json"): Codec {
@@ -38,6 +59,40 @@ function fromJson(body: Value | undefined): unknown {
   const text = textOf(body);
   if (text === "") return undefined; // as from a schedule without a body
   return parseExactly(text, 'set the queue\'s format to "text"');
+}
+
+/** Matches all JSON. It spares most other text a `SyntaxError`, which costs as much as a job. */
+const mayBeJson = /^\s*(["[{]|(-?\d[\d.e+-]*|true|false|null)\s*$)/i;
+
+function isJson(text: string): boolean {
+  if (!mayBeJson.test(text)) return false;
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** A string is stored as its text, as in the other clients, unless only JSON can represent it. */
+function toBody(data: unknown): ReturnType<Codec["encodeBody"]> {
+  if (typeof data !== "string" || /\p{Surrogate}/u.test(data)) return { body: toJson(data) };
+  const ambiguous = data === "" || /^["[{]/.test(data) || isJson(data);
+  return ambiguous ? { body: data, headers: { [formatHeader]: "text" } } : { body: data };
+}
+
+function fromBody({ body, headers }: Body): unknown {
+  if (body?.kind.case === "bytes" && !isUtf8(body.kind.value)) {
+    throw invalid("the job's body is not text; set the queue's format to \"bytes\"");
+  }
+  const text = textOf(body);
+  if (headers[formatHeader] === "text" || (text !== "" && !mayBeJson.test(text))) return text;
+  try {
+    return fromJson(body);
+  } catch (error) {
+    if (error instanceof SyntaxError && !/^[[{]/.test(text)) return text;
+    throw error;
+  }
 }
 
 /** Parses JSON, but rounds no integer. The remedy says how to get the text. */

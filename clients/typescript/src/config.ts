@@ -2,7 +2,9 @@ import { basename, resolve } from "node:path";
 import { messageOf } from "./errors.js";
 import { checkGrace } from "./lease/settings.js";
 import { checkHook, type JobHeaders } from "./new-job.js";
+import type { Observer } from "./observer.js";
 import { Certificates, type TlsOptions } from "./rpc/tls.js";
+import { checkObserver } from "./telemetry.js";
 import { checkFunction, checkMs, checkName, checkString, describe, invalid } from "./util/arguments.js";
 
 /** Receives the client's log lines. `console` and most logging libraries fit. */
@@ -44,6 +46,8 @@ export interface ClientOptions {
    * precedence. It does not apply to schedules.
    */
   jobHeaders?: JobHeaders;
+  /** Sees waits, blocks, terms, jobs and losses. `@conclavehq/client/otel` has one for OpenTelemetry. */
+  observer?: Observer;
   /**
    * Ends the process with exit code 4 if code still runs under a lost lock or term, before an expiry lets a
    * successor start. It works while the event loop is blocked. Default: false.
@@ -69,6 +73,7 @@ export interface Config {
   exitOnLoss: boolean;
   releaseOnDisconnectMs: number | undefined;
   jobHeaders: JobHeaders | undefined;
+  observer: Observer | undefined;
 }
 
 /** Validates the options, and fills in defaults from the environment variables of the CLI. */
@@ -93,6 +98,7 @@ export function resolveConfig(options: ClientOptions, env: NodeJS.ProcessEnv): C
     exitOnLoss,
     releaseOnDisconnectMs: checkGrace(options.releaseOnDisconnectMs),
     jobHeaders: checkHook(options.jobHeaders),
+    observer: checkObserver(options.observer),
   };
 }
 
@@ -132,7 +138,7 @@ function resolveLogin(options: ClientOptions, env: NodeJS.ProcessEnv): Config["l
   return { name: checkString("user", name), password: checkString("password", password) };
 }
 
-function resolveLogger(logger: Logger | undefined): Required<Logger> {
+export function resolveLogger(logger: Logger | undefined): Required<Logger> {
   if (!logger) {
     return {
       debug: () => {},

@@ -1,4 +1,8 @@
 import { CounterService } from "./gen/conclave/v1/counter_pb.js";
+import { CounterAdminService } from "./gen/conclave/v1/counteradmin_pb.js";
+import { acquire } from "./lease/acquire.js";
+import type { Leases } from "./lease/leases.js";
+import { inSharedSession, Wait } from "./lease/wait.js";
 import { checkOptions, knownOptions } from "./options.js";
 import { type CallOptions, callOptions, type Rpc } from "./rpc/rpc.js";
 import { checkCount, checkName, optionalInt64, toInt64 } from "./util/arguments.js";
@@ -18,14 +22,29 @@ export interface SetOptions extends CallOptions {
   ifValue?: number | bigint;
 }
 
+export interface CounterWaitOptions {
+  signal?: AbortSignal;
+  /** How long to wait before rejecting with a `BusyError`; 0 does not wait. Default: no limit. */
+  timeoutMs?: number;
+}
+
+export interface DeleteCountersOptions extends CallOptions {
+  /** Delete all counters whose names start with this one's. */
+  prefix?: boolean;
+  /** Also delete counters that have issued IDs, which then issue them again. It needs `admin`. */
+  force?: boolean;
+}
+
 /** A 64-bit counter, which starts at 0. */
 export class Counter {
   readonly name: string;
   readonly #rpc: Rpc;
+  readonly #leases: Leases;
 
-  constructor(rpc: Rpc, name: string) {
+  constructor(leases: Leases, name: string) {
     this.name = checkName("the name of a counter", name);
-    this.#rpc = rpc;
+    this.#rpc = leases.rpc;
+    this.#leases = leases;
   }
 
   async get(options: CallOptions = {}): Promise<bigint> {
@@ -53,6 +72,46 @@ export class Counter {
     const ifValue = optionalInt64("ifValue", options.ifValue);
     const request = { name: this.name, value: toInt64("the value", value), ifValue };
     return (await this.#rpc.call(method.setCounter, request, callOptions(options))).before;
+  }
+
+  /** Waits until the value is at least `target`, and returns the value that has ended the wait. */
+  async wait(target: number | bigint, options: CounterWaitOptions = {}): Promise<bigint> {
+    checkOptions("counter.wait", options, knownOptions.call);
+    const atLeast = toInt64("the target", target);
+    const line = `the value ${atLeast} of counter "${this.name}"`;
+    using wait = new Wait(line, {
+      ...callOptions(options),
+      timeoutMs: options.timeoutMs === 0 ? 1 : options.timeoutMs,
+    });
+    return await inSharedSession(this.#leases, {}, { name: line }, wait, async (seat) => {
+      const { lease } = seat;
+      const request = { name: this.name, atLeast, leaseId: lease.id };
+      const { response } = await acquire(lease, {
+        method: method.awaitCounter,
+        request: { ...request, card: lease.card, ...wait.begin() },
+        line,
+        signal: wait.signal,
+        cancel: () => lease.call(method.cancelAwait, request),
+        keys: () => [],
+        giveBack: async () => {},
+      });
+      void seat.leave();
+      return response.value;
+    });
+  }
+
+  /** Deletes the counter or, with `prefix`, many. `kept` counts those that remain because they have issued IDs. */
+  async delete(options: DeleteCountersOptions = {}): Promise<{ deleted: number; kept: number }> {
+    checkOptions("counter.delete", options, knownOptions.deleteCounters);
+    const total = { deleted: 0, kept: 0 };
+    const request = { name: this.name, prefix: options.prefix, force: options.force, after: "" };
+    do {
+      const step = await this.#rpc.call(CounterAdminService.method.deleteCounters, request, callOptions(options));
+      total.deleted += Number(step.deleted);
+      total.kept += Number(step.kept);
+      request.after = step.next;
+    } while (request.after !== "");
+    return total;
   }
 
   /** Takes consecutive IDs that are never issued again. */

@@ -1,9 +1,11 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import type { Logger } from "./config.js";
-import { afterStart, isTransient, LostError, messageOf } from "./errors.js";
+import { afterStart, isTransient, LostError, messageOf, namedIfRejected } from "./errors.js";
 import { ElectionService, type Leader as LeaderMessage } from "./gen/conclave/v1/election_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { acquire, isGone } from "./lease/acquire.js";
-import { WaitScope } from "./lease/enclosing.js";
+import type { Ending } from "./lease/block.js";
+import { inEnclosedBackground, WaitScope } from "./lease/enclosing.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Leases } from "./lease/leases.js";
 import { inSharedSession, Wait } from "./lease/wait.js";
@@ -35,6 +37,13 @@ export interface CampaignOptions extends SessionOptions {
 export interface RunOptions extends Omit<CampaignOptions, "timeoutMs"> {
   /** Stops the loop: it aborts `term.signal`, waits for the callback and resigns. */
   signal?: AbortSignal;
+}
+
+export interface HandOverOptions extends CallOptions {
+  /** The identity of the next leader. Default: the next candidate. */
+  to?: string;
+  /** For the current leader, and for operators. */
+  reason?: string;
 }
 
 export interface Leader {
@@ -106,6 +115,11 @@ export class Election {
   async run(lead: (term: Term) => unknown, options: RunOptions = {}): Promise<void> {
     checkOptions("election.run", options, knownOptions.run);
     checkFunction("the callback", lead);
+    const inCaller = AsyncLocalStorage.snapshot();
+    await inEnclosedBackground(() => this.#run((term) => inCaller(() => term.run(() => lead(term))), options));
+  }
+
+  async #run(lead: Lead, options: RunOptions): Promise<void> {
     const { log, closing } = this.#leases.rpc;
     closing.throwIfAborted();
     using stop = new Scope(checkSignal(options.signal), closing);
@@ -125,6 +139,20 @@ export class Election {
       if (await serve(term, lead, log)) return;
       if (performance.now() - began > steadyMs) backoff.reset();
     }
+  }
+
+  /** Ends the current term, and signals its leader. The next one begins when that has stopped. It needs `admin`. */
+  async handOver(options: HandOverOptions = {}): Promise<void> {
+    checkOptions("handOver", options, knownOptions.handOver);
+    const request = {
+      name: this.name,
+      to: options.to,
+      reason: options.reason || "handed over",
+      actor: this.#leases.identity,
+    };
+    await this.#leases.rpc.call(method.handOver, request, callOptions(options)).catch((error) => {
+      throw namedIfRejected(`election "${this.name}"`, error);
+    });
   }
 
   /** Returns the current leader, if there is one. */
@@ -172,19 +200,22 @@ export class Election {
         giveBack: resign,
       });
       const grant = grants[0] as Grant;
-      return new Term({ lease, grant, line, seat, release: () => resign(grant.key) }, stop);
+      return new Term({ lease, grant, line, kind: "term", seat, release: () => resign(grant.key) }, stop);
     });
   }
 }
 
+/** Runs the application's callback as the block of a term. */
+type Lead = (term: Term) => Promise<Ending<unknown>> | undefined;
+
 /** Runs one term and resigns. It returns false if the term was lost before the callback had ended. */
-async function serve(term: Term, lead: (term: Term) => unknown, log: Logger): Promise<boolean> {
-  const ending = term.signal.aborted ? undefined : await term.run(() => lead(term));
+async function serve(term: Term, lead: Lead, log: Logger): Promise<boolean> {
+  const ending = term.signal.aborted ? undefined : await lead(term);
   const failed = ending !== undefined && ending.type !== "returned";
   // Resigning aborts the signal too.
   const known = !term.held && term.signal.reason instanceof LostError;
   const expected = failed && causedBy(ending.error, term.signal);
-  const lost = (await term.leave()) instanceof LostError;
+  const lost = (await term.exit()) instanceof LostError;
   if (!failed || expected) return !lost && !known;
   if (!(known || lost) || ending.type === "lazy") throw afterStart(ending.error);
   log.warn(`the leader of "${term.name}" failed after its term was lost: ${messageOf(ending.error)}`);

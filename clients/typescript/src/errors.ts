@@ -11,6 +11,7 @@ export type Reason =
   | "LOST"
   | "BROKEN"
   | "RELEASED"
+  | "PARTITIONS_CHANGED"
   | "HANDLERS_ABANDONED"
   | `RESULT_${"DROPPED" | "EXPIRED"}`
   | "CLOSED";
@@ -127,6 +128,19 @@ export function released(message: string): ConclaveError {
   const error = createError("RELEASED", message);
   Reflect.set(Error, "stackTraceLimit", limit);
   return error;
+}
+
+/** Returns an error like `error` that names its subject, such as `lock "orders"`, and a holder if one is known. */
+export function named(subject: string, error: ConclaveError): ConclaveError {
+  const { reason, info, cause } = error;
+  const holder = info?.holder?.identity;
+  const held = holder && !error.message.includes(`held by ${holder}`) ? `; held by ${holder}` : "";
+  return createError(reason, `${subject}: ${error.message}${held}`, { info, cause });
+}
+
+/** Applies `named` to the errors of the server. Others name their subject, or belong to the caller. */
+export function namedIfRejected(subject: string, error: unknown): unknown {
+  return error instanceof ConclaveError && error.info && !originals.has(error) ? named(subject, error) : error;
 }
 
 /** Maps each error that several callers can receive, and each copy of it, to the original. */

@@ -91,9 +91,9 @@ export function stateName(state: JobState): JobStateName {
 }
 
 /** Decodes into a property. If that would round an integer, reading it throws, and the others can still be read. */
-function decoded(codec: Codec, value: JobMessage["body"]): PropertyDescriptor {
+function decoded(decode: () => unknown): PropertyDescriptor {
   try {
-    return { value: codec.decode(value) };
+    return { value: decode() };
   } catch (error) {
     // `setResult` takes any text, and a worker buries a job in another format.
     if (!hasReason(error, "INVALID_ARGUMENT")) return { value: undefined };
@@ -125,8 +125,17 @@ export function toDetails<T, R>(codec: Codec, job: JobMessage): JobDetails<T, R>
     startedAt: date((job.worker ?? last?.worker)?.since),
     endedAt: state === "done" || state === "dead" ? date(last?.ended) : undefined,
   };
-  if (job.result) Object.defineProperty(details, "value", decoded(codec, job.result));
-  return Object.defineProperty(details, "data", decoded(codec, job.body));
+  if (job.result)
+    Object.defineProperty(
+      details,
+      "value",
+      decoded(() => codec.decode(job.result)),
+    );
+  return Object.defineProperty(
+    details,
+    "data",
+    decoded(() => codec.decodeBody(job)),
+  );
 }
 
 const outcomes: Partial<Record<JobOutcome, JobEnd<unknown>["outcome"]>> = {
@@ -139,7 +148,12 @@ export function toEnd<T, R>(codec: Codec, response: WaitJobResponse): JobEnd<T, 
   const job = response.job && toDetails<T, R>(codec, response.job);
   const outcome = outcomes[response.outcome] ?? "unknown";
   const end = { id: response.jobId, outcome, value: undefined, result: job?.result ?? "", error: response.error, job };
-  if (response.job?.result) Object.defineProperty(end, "value", decoded(codec, response.job.result));
+  if (response.job?.result)
+    Object.defineProperty(
+      end,
+      "value",
+      decoded(() => codec.decode(response.job?.result)),
+    );
   if (response.resultLoss === ResultLoss.UNSPECIFIED) return end;
   return withLoss(end, response.resultLoss === ResultLoss.DROPPED ? "dropped" : "expired");
 }

@@ -1,3 +1,5 @@
+import { timestampDate } from "@bufbuild/protobuf/wkt";
+import { formatHeader } from "./codecs.js";
 import { createError } from "./errors.js";
 import type { ClaimedJob } from "./gen/conclave/v1/queue_pb.js";
 import type { Fence } from "./tenure.js";
@@ -11,7 +13,10 @@ const maxResultBytes = 64 << 10;
 
 /** What a job needs of its claim. */
 export interface JobClaim {
-  readonly job: Pick<ClaimedJob, "jobId" | "receipt" | "attempt" | "maxAttempts" | "group" | "lane" | "headers">;
+  readonly job: Pick<
+    ClaimedJob,
+    "jobId" | "receipt" | "attempt" | "maxAttempts" | "group" | "lane" | "headers" | "enqueued"
+  >;
   readonly grant: { readonly key: { readonly name: string } };
   readonly lifetime: Scope;
   readonly held: boolean;
@@ -69,10 +74,16 @@ export class Job<T> implements Fence {
     this.maxAttempts = claim.job.maxAttempts;
     this.group = claim.job.group;
     this.lane = claim.job.lane;
-    const { "conclave-key": key, ...headers } = claim.job.headers;
+    const { "conclave-key": key, [formatHeader]: _, ...headers } = claim.job.headers;
     this.key = key || String(this.id);
     this.headers = headers;
     this.#claim = claim;
+  }
+
+  /** When the job was enqueued, by the cluster's clock. */
+  get enqueued(): Date {
+    const { enqueued } = this.#claim.job;
+    return enqueued ? timestampDate(enqueued) : new Date(0);
   }
 
   /** Aborts when the claim is lost, the time limit has passed, or the worker's grace period is over. */

@@ -2,6 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { parseExactly } from "./codecs.js";
 import { type KeyValue, KVService, type SpanSchema } from "./gen/conclave/v1/kv_pb.js";
 import type { Value } from "./gen/conclave/v1/types_pb.js";
+import type { Holds } from "./lock.js";
 import { type CallOptions, callOptions, type Rpc } from "./rpc/rpc.js";
 import type { Session } from "./session.js";
 import type { Fence } from "./tenure.js";
@@ -25,9 +26,9 @@ export interface WriteOptions extends CallOptions {
    * Write only if this hold, term or job is still current; otherwise, the call rejects with a `LostError`. An
    * explicit `undefined` is rejected, because it usually comes from a `tryLock` that failed.
    */
-  guard?: Fence | readonly Fence[];
+  guard?: Fence | Holds | readonly (Fence | Holds)[];
   /** The API's name for `guard`. If both are set, all of them apply. */
-  guards?: Fence | readonly Fence[];
+  guards?: Fence | Holds | readonly (Fence | Holds)[];
 }
 
 export interface GetOptions extends CallOptions {
@@ -103,9 +104,10 @@ export function toSpan(key: string, { prefix, end }: SpanOptions): MessageInitSh
 export function fencesOf(options: WriteOptions): Fence[] {
   const given = (["guard", "guards"] as const).filter((name) => name in options);
   return given.flatMap((name) =>
-    [options[name]].flat().map((fence) => {
-      if (typeof fence?.check !== "function") throw invalid(`${name} must be a hold, a term or a job`);
-      return fence;
+    [options[name]].flat().flatMap((fence: Partial<Fence & Pick<Holds, "fences">> | undefined) => {
+      if (fence?.fences) return fence.fences;
+      if (typeof fence?.check === "function" && typeof fence.guard === "object") return fence as Fence;
+      throw invalid(`${name} must be a hold, a term, a job or share.guard(partition)`);
     }),
   );
 }

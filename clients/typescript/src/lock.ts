@@ -1,14 +1,18 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { afterStart, createError, hasReason, LostError, originalOf, StaleFenceError } from "./errors.js";
-import { MutexService } from "./gen/conclave/v1/mutex_pb.js";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { afterStart, BusyError, createError, hasReason, LostError, originalOf, StaleFenceError } from "./errors.js";
+import { type AcquireMutexRequestSchema, MutexService } from "./gen/conclave/v1/mutex_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
-import { acquire } from "./lease/acquire.js";
+import { acquire, releaseFailed } from "./lease/acquire.js";
+import type { Ending } from "./lease/block.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
+import { wasClosed } from "./lease/leases.js";
 import type { Seat, Use } from "./lease/seats.js";
 import type { Wait } from "./lease/wait.js";
 import type { Rpc } from "./rpc/rpc.js";
-import { type Fence, Tenure, type TenureInit } from "./tenure.js";
+import { type Fence, Possession, Tenure, type TenureInit } from "./tenure.js";
+import { onAbort } from "./util/abort.js";
 import { checkCount, checkFunction, checkName, invalid, optionalDuration } from "./util/arguments.js";
 
 export interface LockOptions {
@@ -49,8 +53,27 @@ export class Hold extends Tenure {
   }
 }
 
+/** Several exclusive locks that were granted together, with one token. The loss of one is the loss of all. */
+export class Holds extends Possession {
+  readonly names: readonly string[];
+
+  constructor(init: TenureInit, names: readonly string[]) {
+    super(init);
+    this.names = names;
+  }
+
+  /** One for each lock. As the `guard` of a write, `Holds` stands for all of them. */
+  get fences(): Fence[] {
+    const { token } = this;
+    return this.names.map((name) => ({
+      guard: { hold: { case: "mutex", value: { name, token } } },
+      check: () => this.check(),
+    }));
+  }
+}
+
 /** The holds of the enclosing `withLock` blocks. */
-const enclosing = new AsyncLocalStorage<{ rpc: Rpc; hold: Hold }[]>();
+const enclosing = new AsyncLocalStorage<{ rpc: Rpc; hold: Hold | Holds }[]>();
 
 /** How many kept holds a request can list. */
 const maxKept = 64;
@@ -59,7 +82,10 @@ const maxKept = 64;
 let lastAsk = 0n;
 
 /** A valid request for a lock. */
-interface LockRequest extends Required<Use> {
+interface LockRequest extends Use {
+  line: string;
+  kind: "lock" | "semaphore" | "locks";
+  /** The name of the lock, or the first of several. */
   mutex: string;
   options: LockOptions;
   ask: bigint;
@@ -72,31 +98,75 @@ export function toRequest(mutex: string, options: LockOptions): LockRequest {
   const shared = Boolean(options.shared) || options.slots !== undefined;
   const ask = shared ? ++lastAsk : 0n;
   const name = `lock "${mutex}"`;
-  return { mutex, options, ask, shared, name, line: shared ? `${name} (request ${ask})` : name };
+  const kind = options.slots === undefined ? "lock" : "semaphore";
+  return { mutex, kind, options, ask, shared, name, line: shared ? `${name} (request ${ask})` : name };
+}
+
+export function toRequestForAll(given: readonly string[], options: LockOptions): LockRequest & { mutexes: string[] } {
+  const mutexes = Array.isArray(given) ? [...new Set(given.map((name) => checkName("the name of a lock", name)))] : [];
+  const [mutex] = mutexes;
+  if (mutex === undefined) throw invalid("the names must be a list of at least one lock");
+  const ask = ++lastAsk;
+  const name = `locks ${mutexes.map((each) => `"${each}"`).join(", ")}`;
+  const others = mutexes.map((each) => `lock "${each}"`);
+  return { mutex, mutexes, kind: "locks", options, ask, name, others, line: name };
+}
+
+/** Reports a request for locks to the observer. */
+export function observeWait<T>(rpc: Rpc, { mutex, kind }: LockRequest, wait: Wait, take: () => Promise<T>): Promise<T> {
+  const observed = rpc.telemetry?.start({ type: "conclave.lock.wait", name: mutex, kind });
+  if (!observed) return take();
+  const observe = async (): Promise<T> => {
+    try {
+      const hold = await take();
+      observed.end("granted");
+      return hold;
+    } catch (error) {
+      const busy = error instanceof BusyError && error.reason !== "DEADLOCK";
+      observed.end(busy ? "timeout" : wait.signal.aborted || wasClosed(error) ? "canceled" : "failed", error);
+      throw error;
+    }
+  };
+  return observe();
+}
+
+function refsOf(hold: Hold | Holds): { name: string; token: bigint; slot: number }[] {
+  const { token } = hold;
+  if (hold instanceof Holds) return hold.names.map((name) => ({ name, token, slot: 0 }));
+  return [{ name: hold.name, token, slot: hold.slot }];
+}
+
+/** Starts the wait's timer, and returns the fields that all requests for locks have. */
+function fieldsOf(
+  lease: Lease,
+  options: LockOptions,
+  wait: Wait,
+): Omit<MessageInitShape<typeof AcquireMutexRequestSchema>, "$typeName"> {
+  const inherited = enclosing.getStore()?.flatMap(({ rpc, hold }) => (rpc === lease.rpc ? [hold] : []));
+  const kept: readonly (Hold | Holds)[] = options.keeps ?? inherited ?? [];
+  return {
+    leaseId: lease.id,
+    ...wait.begin(),
+    lockDelay: optionalDuration("lockDelayMs", options.lockDelayMs),
+    card: { ...lease.card, purpose: options.purpose },
+    keeps: kept.flatMap((hold) => (hold.held ? refsOf(hold) : [])).slice(-maxKept),
+  };
 }
 
 export async function takeLock(
   lease: Lease,
-  { mutex: name, options, ask, shared, line }: LockRequest,
+  { mutex: name, kind: observedAs, options, ask, shared, line }: LockRequest,
   wait: Wait,
   seat?: Seat,
 ): Promise<Hold> {
-  const inherited = enclosing.getStore()?.flatMap(({ rpc, hold }) => (rpc === lease.rpc ? [hold] : []));
-  const kept = (options.keeps ?? inherited ?? []).filter((hold) => hold.held).slice(-maxKept);
   const leaseId = lease.id;
-  const request = {
-    leaseId,
-    ...wait.begin(),
-    lockDelay: optionalDuration("lockDelayMs", options.lockDelayMs),
-    card: { ...lease.card, purpose: options.purpose },
-    keeps: kept.map((hold) => ({ name: hold.name, token: hold.token, slot: hold.slot })),
-  };
+  const request = fieldsOf(lease, options, wait);
   const { signal, blocks } = wait;
   const { method } = MutexService;
   const kind = Lost_Kind.MUTEX;
   const hold = (grants: Grant[], release: (key: GrantKey) => Promise<unknown>): Hold => {
     const grant = grants[0] as Grant;
-    return new Hold({ lease, grant, line, shared, seat, release: () => release(grant.key) });
+    return new Hold({ lease, grant, line, kind: observedAs, shared, seat, release: () => release(grant.key) });
   };
 
   if (!shared) {
@@ -127,6 +197,40 @@ export async function takeLock(
   return hold(grants, release);
 }
 
+export async function takeLocks(
+  seat: Seat,
+  { mutexes: names, options, ask, line }: ReturnType<typeof toRequestForAll>,
+  wait: Wait,
+): Promise<Holds> {
+  const { lease } = seat;
+  const { method } = MutexService;
+  const { grants } = await acquire(lease, {
+    method: method.acquireLocks,
+    request: { ...fieldsOf(lease, options, wait), ask, parts: names.map((name) => ({ name })) },
+    line,
+    signal: wait.signal,
+    cancel: wait.blocks ? () => lease.call(method.cancelLocks, { leaseId: lease.id, ask, names }) : undefined,
+    keys: ({ token }) => names.map((name) => ({ kind: Lost_Kind.MUTEX, name, token })),
+    giveBack: ({ name, token }) => lease.call(method.releaseLocks, { holds: [{ name, token }] }),
+  });
+  for (const ended of grants) {
+    onAbort(ended.lifetime, () => {
+      for (const other of grants) other.end(ended.lifetime.reason, { expires: ended.expires });
+    });
+  }
+  const grant = grants[0] as Grant;
+  const release = async (): Promise<void> => {
+    const holds = names.map((name) => ({ name, token: grant.key.token }));
+    const { lost } = await lease.call(method.releaseLocks, { holds }).catch((error) => {
+      // After the loss of one lock, the session still has the others.
+      if (grant.lifetime.reason instanceof LostError) releaseFailed(lease, line, error);
+      throw error;
+    });
+    if (lost[0]) throw createError("NOT_HELD", `lock "${lost[0].name}" is not held`);
+  };
+  return new Holds({ lease, grant, line, kind: "locks", seat, release }, names);
+}
+
 /** Converts the rejection of a lock that is in use to `undefined`. */
 export async function unlessHeld(attempt: Promise<Hold>): Promise<Hold | undefined> {
   try {
@@ -137,20 +241,24 @@ export async function unlessHeld(attempt: Promise<Hold>): Promise<Hold | undefin
   }
 }
 
-/** Implements both overloads of `withLock`. */
-export async function runLocked<T, Options extends LockOptions>(
+/** Implements both overloads of `withLock` and `withLocks`. */
+export async function runLocked<T, Options extends LockOptions, H extends Hold | Holds>(
   rpc: Rpc,
-  lock: (options?: Options) => Promise<Hold>,
-  second: Options | LockCallback<T>,
-  third: LockCallback<T> | undefined,
+  lock: (options?: Options) => Promise<H>,
+  second: Options | ((hold: H) => T | PromiseLike<T>),
+  third: ((hold: H) => T | PromiseLike<T>) | undefined,
 ): Promise<T> {
   if (typeof second === "function" && third !== undefined) throw invalid("the options must precede the callback");
-  const callback = (typeof second === "function" ? second : third) as LockCallback<T>;
+  const callback = (typeof second === "function" ? second : third) as (hold: H) => T | PromiseLike<T>;
   checkFunction("the callback", callback);
   const hold = await lock(typeof second === "function" ? undefined : second);
   const outer = enclosing.getStore()?.filter((entry) => entry.hold.held) ?? [];
-  const ending = await hold.run(() => enclosing.run([...outer, { rpc, hold }], callback, hold));
-  const early = await hold.leave();
+  return await concludeBlock(hold, await hold.run(() => enclosing.run([...outer, { rpc, hold }], callback, hold)));
+}
+
+/** Releases a grant after its block, and returns or throws what the caller gets. */
+export async function concludeBlock<T>(hold: Possession, ending: Ending<T> | undefined): Promise<T> {
+  const early = await hold.exit();
   if (!ending) throw early;
   if (ending.type === "returned") {
     if (early) throw hold.afterReturn(early, ending.value);

@@ -1,5 +1,6 @@
 import type { Logger } from "./config.js";
 import { pollDeadlines } from "./lease/deadline.js";
+import { inBackground } from "./util/background.js";
 
 /** How many lines may wait. Further ones are dropped and counted. */
 const maxPending = 1024;
@@ -21,7 +22,7 @@ function flushAll(): void {
  */
 export class Log implements Logger {
   readonly #logger: Required<Logger>;
-  readonly #pending: { level: keyof Logger; message: string; due: number }[] = [];
+  readonly #pending: { write(): void; due: number }[] = [];
   readonly #warned = new Set<string>();
   #dropped = 0;
   #holds = 0;
@@ -53,6 +54,12 @@ export class Log implements Logger {
     else this.#dropped++;
   }
 
+  /** Calls other code of the application, which must not throw, in the same way as the logger. */
+  defer(write: () => void): void {
+    if (this.#pending.length < 4 * maxPending) this.#push(write);
+    else this.#dropped++;
+  }
+
   /** Holds lines back until the result is disposed. */
   hold(): Disposable {
     this.#holds++;
@@ -69,7 +76,11 @@ export class Log implements Logger {
   }
 
   #add(level: keyof Logger, message: string): void {
-    if (this.#pending.push({ level, message, due: performance.now() + maxHoldMs }) > 1) return;
+    this.#push(() => this.#logger[level](message));
+  }
+
+  #push(write: () => void): void {
+    if (this.#pending.push({ write, due: performance.now() + maxHoldMs }) > 1) return;
     if (unwritten.size === 0) process.on("exit", flushAll);
     unwritten.add(this);
     this.#writeSoon();
@@ -78,10 +89,11 @@ export class Log implements Logger {
   #writeSoon(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
-    setImmediate(() => {
+    const write = (): void => {
       this.#scheduled = false;
       this.#writeSlice();
-    });
+    };
+    inBackground(() => setImmediate(write));
   }
 
   #writeSlice(): void {
@@ -111,7 +123,7 @@ export class Log implements Logger {
       this.#dropped = 0;
     }
     const called = performance.now();
-    this.#logger[line.level](line.message);
+    line.write();
     // After a logger has blocked, the application's callbacks could run before the deadlines' timers.
     if (performance.now() - called > sliceMs) pollDeadlines();
   }

@@ -1,7 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Codec } from "./codecs.js";
 import type { EnqueueRequestSchema } from "./gen/conclave/v1/queue_pb.js";
-import { fitHeaders } from "./job-limits.js";
 import { checkOptions, knownOptions } from "./options.js";
 import { checkFunction, defined, optionalDuration } from "./util/arguments.js";
 import { toValue } from "./values.js";
@@ -43,16 +42,17 @@ export type JobHeaders = (headers: Record<string, string>) => void;
 export function newJob(queue: string, codec: Codec, data: unknown, options: JobOptions): JobRequest {
   checkOptions("backoff", options.backoff, knownOptions.backoff);
   const { priority, group, lane, dedupId, maxAttempts, backoff, headers } = options;
+  const encoded = codec.encodeBody(data);
   return {
     queue,
-    body: toValue(codec.encode(data)),
+    body: toValue(encoded.body),
     priority,
     group,
     lane,
     timeout: optionalDuration("jobTimeoutMs", options.jobTimeoutMs || undefined),
     dedupId,
     maxAttempts,
-    headers: defined(headers),
+    headers: { ...defined(headers), ...encoded.headers },
     delay: optionalDuration("delayMs", options.delayMs),
     retain: optionalDuration("retainMs", options.retainMs),
     backoff: backoff && {
@@ -65,12 +65,4 @@ export function newJob(queue: string, codec: Codec, data: unknown, options: JobO
 export function checkHook(hook: JobHeaders | undefined): JobHeaders | undefined {
   if (hook !== undefined) checkFunction("jobHeaders", hook);
   return hook;
-}
-
-/** Returns a job with the hook's headers that fit. The job's own take precedence. */
-export function withHeaders(job: NewJob, hook: JobHeaders | undefined): JobRequest {
-  if (!hook) return toRequest(job);
-  const headers: Record<string, string> = {};
-  hook(headers);
-  return toRequest({ ...job, headers: fitHeaders(defined(job.headers), defined(headers)) });
 }

@@ -40,6 +40,7 @@ export const knownOptions = {
     attemptTimeoutMs: true,
     logger: true,
     jobHeaders: true,
+    observer: true,
     exitOnLoss: true,
     releaseOnDisconnectMs: true,
   }),
@@ -55,6 +56,16 @@ export const knownOptions = {
   sessionTryLock: names(lock),
   campaign: names({ ...candidacy, ...call }),
   run: names(candidacy),
+  locks: names({ ...call, ...session, lockDelayMs: true, purpose: true, keeps: true }),
+  break: names({ ...call, token: true, now: true }),
+  handOver: names({ ...call, to: true, reason: true }),
+  barrier: names({ onLoss: true }),
+  enter: names({ ...call, ...session }),
+  partitions: names({ weight: true }),
+  partitionsRun: names({ signal, ...session }),
+  view: names({ ...call, parse: true }),
+  kick: names({ ...call, ids: true, state: true }),
+  deleteCounters: names({ ...call, prefix: true, force: true }),
   get: names({ ...call, revision: true }),
   put: names({ ...write, session: true }),
   delete: names({ ...write, ...span }),
@@ -77,7 +88,7 @@ export const knownOptions = {
   wait: names({ ...call, expect: true }),
   cancel: names({ ...call, reason: true }),
   pause: names({ ...call, reason: true, durationMs: true }),
-  outbox: names({ jobHeaders: true }),
+  outbox: names({ jobHeaders: true, observer: true }),
   outboxJob: names({ ...job, format: true }),
   work: names({ signal, ...session, concurrency: true, graceMs: true, claimMs: true, storeResult: true }),
   schedule: names({
@@ -108,6 +119,12 @@ export const knownOptions = {
   update: names(instance),
 } satisfies Record<string, readonly string[]>;
 
+/** What users of other libraries, such as BullMQ, guess. */
+const synonyms = new Map([
+  ["jobId", "dedupId"],
+  ["attempts", "maxAttempts"],
+]);
+
 /** Rejects unknown options, because plain JavaScript has no type check. It never shows a value, which may be secret. */
 export function checkOptions(method: string, options: unknown, known: readonly string[]): void {
   if (options === undefined || options === null) return;
@@ -118,8 +135,9 @@ export function checkOptions(method: string, options: unknown, known: readonly s
     reject("takes an object of options");
   // Inherited options apply too, as in Object.create(defaults).
   for (const name in options) {
-    if (!known.includes(name) && Reflect.get(options, name) !== undefined)
-      reject(`has no option ${JSON.stringify(name)}`);
+    if (known.includes(name) || Reflect.get(options, name) === undefined) continue;
+    const meant = synonyms.get(name) ?? `${name}Ms`;
+    reject(`has no option ${JSON.stringify(name)}${known.includes(meant) ? `; use ${meant}` : ""}`);
   }
 }
 

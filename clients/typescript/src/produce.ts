@@ -4,10 +4,12 @@ import { messageOf, OutcomeUnknownError } from "./errors.js";
 import { type JobStateName, stateName } from "./follow.js";
 import { KVService } from "./gen/conclave/v1/kv_pb.js";
 import { EnqueueRequestSchema, type EnqueueResponse, QueueService } from "./gen/conclave/v1/queue_pb.js";
+import { fitHeaders } from "./job-limits.js";
 import { toGuards, type WriteOptions } from "./keys.js";
-import type { JobRequest } from "./new-job.js";
+import { type JobHeaders, type JobRequest, type NewJob, toRequest } from "./new-job.js";
 import { callOptions, type Rpc } from "./rpc/rpc.js";
-import { invalid } from "./util/arguments.js";
+import type { Observed, Telemetry } from "./telemetry.js";
+import { defined, invalid } from "./util/arguments.js";
 
 const maxOperations = 128;
 const maxBytes = 1 << 20;
@@ -30,6 +32,47 @@ export class PartlyEnqueuedError extends OutcomeUnknownError {
     });
     this.enqueued = enqueued;
   }
+}
+
+/** What adds headers to jobs, and observes their sending. */
+export interface JobHooks {
+  readonly jobHeaders: JobHeaders | undefined;
+  readonly telemetry: Telemetry | undefined;
+}
+
+/** Returns a job with the headers of the hook and the observer that fit. The job's own take precedence. */
+export type WithHeaders = (job: NewJob) => JobRequest;
+
+/** Runs a call that sends jobs. It must pass each of them through `withHeaders`. */
+export function sending<T>(
+  { jobHeaders, telemetry }: JobHooks,
+  send: (withHeaders: WithHeaders) => Promise<T>,
+): Promise<T> {
+  if (!jobHeaders && !telemetry) return send(toRequest);
+  const started: Observed[] = [];
+  const withHeaders: WithHeaders = (job) => {
+    const headers: Record<string, string> = {};
+    if (telemetry) started.push(telemetry.start({ type: "conclave.job.send", name: job.queue ?? "", headers }));
+    const hooked: Record<string, string> = {};
+    jobHeaders?.(hooked);
+    return toRequest({
+      ...job,
+      headers: fitHeaders(defined(job.headers), { ...defined(hooked), ...defined(headers) }),
+    });
+  };
+  const observe = async (): Promise<T> => {
+    try {
+      const result = await send(withHeaders);
+      for (const observed of started) observed.end("ok");
+      return result;
+    } catch (error) {
+      const added = error instanceof PartlyEnqueuedError ? error.enqueued.length : 0;
+      for (const observed of started.splice(0, added)) observed.end("ok");
+      for (const observed of started) observed.end("failed", error);
+      throw error;
+    }
+  };
+  return observe();
 }
 
 /** Adds jobs in one commit. */

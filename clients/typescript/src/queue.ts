@@ -4,20 +4,23 @@ import {
   type JobDetails,
   type JobEnd,
   type JobSelector,
+  type JobStateName,
   select,
   toDetails,
   toEnd,
   type WaitOptions,
   waitForJob,
 } from "./follow.js";
+import { LaneService } from "./gen/conclave/v1/lane_pb.js";
 import { QueueService, type QueueStats as StatsMessage } from "./gen/conclave/v1/queue_pb.js";
 import type { JobHandler } from "./job.js";
 import type { WriteOptions } from "./keys.js";
 import { WaitScope } from "./lease/enclosing.js";
 import type { Leases } from "./lease/leases.js";
-import { type JobOptions, type NewJob, newJob, withHeaders } from "./new-job.js";
+import { type JobOptions, type NewJob, newJob } from "./new-job.js";
 import { checkOptions, knownOptions } from "./options.js";
-import { type Enqueued, send, sendAll } from "./produce.js";
+import { type Enqueued, send, sendAll, sending } from "./produce.js";
+import { type KickOptions, kickJobs, listJobs, purgeLane } from "./queue-admin.js";
 import {
   type Lane,
   listLanes,
@@ -30,7 +33,7 @@ import {
   toFlow,
 } from "./queue-flow.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
-import { checkName, checkSignal, invalid } from "./util/arguments.js";
+import { checkName, checkSignal, checkString, invalid } from "./util/arguments.js";
 import { Worker, type WorkOptions } from "./worker.js";
 
 export type { JobOptions, QueueFormat };
@@ -62,7 +65,7 @@ export class Queue<T, R = unknown> {
     checkOptions("enqueue", options, knownOptions.enqueue);
     const { rpc } = this.#leases;
     const job = newJob(this.name, this.#codec, data, options);
-    const [added] = await send(rpc, [withHeaders(job, rpc.jobHeaders)], options);
+    const [added] = await sending(rpc, (withHeaders) => send(rpc, [withHeaders(job)], options));
     return added as Enqueued;
   }
 
@@ -76,9 +79,9 @@ export class Queue<T, R = unknown> {
     const requests = [...jobs].map((job) => {
       if (job?.data === undefined) throw invalid("each job must be an object with its data and options: { data, ... }");
       const { data, ...own } = job;
-      return withHeaders(this.job(data, own), rpc.jobHeaders);
+      return this.job(data, own);
     });
-    return await sendAll(rpc, requests, options);
+    return await sending(rpc, (withHeaders) => sendAll(rpc, requests.map(withHeaders), options));
   }
 
   /** Describes a job for a transaction or a schedule. It sends nothing. */
@@ -138,6 +141,18 @@ export class Queue<T, R = unknown> {
     }
   }
 
+  /** Yields all jobs in a state. It reads them in pages, so it may miss one that changes its state meanwhile. */
+  async *jobs(state: JobStateName = "ready", options: CallOptions = {}): AsyncGenerator<JobDetails<T, R>, void> {
+    checkOptions("queue.jobs", options, knownOptions.call);
+    for await (const job of listJobs(this.#leases.rpc, this.name, state, options)) yield toDetails(this.#codec, job);
+  }
+
+  /** Makes all dead jobs ready, or the selected ones, and returns how many. It needs `admin`. */
+  async kick(options: KickOptions = {}): Promise<number> {
+    checkOptions("queue.kick", options, knownOptions.kick);
+    return await kickJobs(this.#leases.rpc, this.name, options);
+  }
+
   /** Changes the given limits for all workers, and keeps the others. It ends no pause, and needs `admin`. */
   set(options: PolicyOptions): Promise<void> {
     return setPolicy(this.#leases.rpc, this.name, options);
@@ -150,6 +165,25 @@ export class Queue<T, R = unknown> {
 
   resume(options: CallOptions = {}): Promise<void> {
     return resumeQueue(this.#leases.rpc, this.name, options);
+  }
+
+  /** Stops the claims of one lane until `resumeLane`. */
+  async pauseLane(lane: string, options: CallOptions = {}): Promise<void> {
+    checkOptions("queue.pauseLane", options, knownOptions.call);
+    const request = { queue: this.name, lane: checkString("the lane", lane) };
+    await this.#leases.rpc.call(LaneService.method.pauseLane, request, callOptions(options));
+  }
+
+  async resumeLane(lane: string, options: CallOptions = {}): Promise<void> {
+    checkOptions("queue.resumeLane", options, knownOptions.call);
+    const request = { queue: this.name, lane: checkString("the lane", lane) };
+    await this.#leases.rpc.call(LaneService.method.resumeLane, request, callOptions(options));
+  }
+
+  /** Removes the unclaimed jobs of a lane, and returns how many. */
+  async purgeLane(lane: string, options: CancelOptions = {}): Promise<number> {
+    checkOptions("queue.purgeLane", options, knownOptions.cancel);
+    return await purgeLane(this.#leases.rpc, this.name, lane, options);
   }
 
   /** Returns the lanes that are paused or have a ready or claimed job, by name. */

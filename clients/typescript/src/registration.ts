@@ -16,6 +16,7 @@ import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import type { SessionOptions } from "./session.js";
 import { pause, Scope, settles } from "./util/abort.js";
 import { checkMs, checkName, checkString, defined } from "./util/arguments.js";
+import { inBackground } from "./util/background.js";
 import { Backoff } from "./util/backoff.js";
 
 const { method } = RegistryService;
@@ -117,11 +118,13 @@ export class Registration implements AsyncDisposable {
       registration.#scope[Symbol.dispose]();
       throw error;
     }
-    registration.#kept = registration.#keep();
-    if (check)
+    inBackground(() => {
+      registration.#kept = registration.#keep();
+      if (!check) return;
       void keepChecked(check, everyMs, registration.#scope, (...args) =>
         registration.#inTurn((earlier) => earlier.then(() => registration.#reportHealth(...args))),
       );
+    });
     return registration;
   }
 
@@ -285,8 +288,8 @@ export class Registration implements AsyncDisposable {
         await this.#restored;
       }
     } catch (error) {
-      if (!scope.aborted)
-        this.#leases.rpc.log.warn(`${this.#description} is no longer registered: ${messageOf(error)}`);
+      const state = this.#seat ? "is no longer registered" : "cannot be registered";
+      if (!scope.aborted) this.#leases.rpc.log.warn(`${this.#description} ${state}: ${messageOf(error)}`);
       scope.abort(error);
     }
     if (this.#seat) await this.#remove(this.#seat);

@@ -1,7 +1,16 @@
 import type { Lease } from "./lease/lease.js";
 import type { Leases } from "./lease/leases.js";
 import { Wait } from "./lease/wait.js";
-import { type Hold, type LockCallback, type LockOptions, runLocked, takeLock, toRequest, unlessHeld } from "./lock.js";
+import {
+  type Hold,
+  type LockCallback,
+  type LockOptions,
+  observeWait,
+  runLocked,
+  takeLock,
+  toRequest,
+  unlessHeld,
+} from "./lock.js";
 import { checkOptions, knownOptions } from "./options.js";
 import { defined } from "./util/arguments.js";
 
@@ -50,7 +59,7 @@ export class Session implements AsyncDisposable {
   async #lock(name: string, options: LockOptions): Promise<Hold> {
     const request = toRequest(name, options);
     using wait = new Wait(request.name, options);
-    return await takeLock(this.#lease, request, wait);
+    return await observeWait(this.#lease.rpc, request, wait, () => takeLock(this.#lease, request, wait));
   }
 
   /** Takes a lock in this session if it is free. */

@@ -1,38 +1,47 @@
 import type { Claim } from "./claim.js";
 import type { Block } from "./lease/block.js";
-import type { Stamp } from "./lease/deadline.js";
-import { type Signal, settles } from "./util/abort.js";
 
 /** A worker tolerates this many abandoned handlers, or its concurrency if that is higher. */
 const minAbandoned = 10;
 
-/** A slot runs one job after another, for as long as each ack claims the next. */
+/** The place of one handler. */
 export interface Slot {
-  claim: Claim;
-  requested: Stamp;
+  /** A job that was claimed ahead is chosen when the slot has its turn. */
+  claim: Claim | undefined;
+  /** When it was occupied, as a time of `performance.now`. */
+  readonly since: number;
 }
 
 /** Counts a worker's handlers. A job occupies its slot until its handler has ended or is abandoned. */
 export class Slots {
   readonly busy = new Set<Slot>();
+  /** The slots for which open requests claim jobs. */
+  reserved = 0;
   abandoned = 0;
   readonly #concurrency: number;
-  #onVacated: (() => void) | undefined;
+  readonly #onVacated: () => void;
 
-  constructor(concurrency: number) {
+  constructor(concurrency: number, onVacated: () => void) {
     this.#concurrency = concurrency;
+    this.#onVacated = onVacated;
   }
 
   get free(): number {
-    return this.#concurrency - this.busy.size;
+    return this.#concurrency - this.busy.size - this.reserved;
   }
 
   get tooManyAbandoned(): boolean {
     return this.abandoned > Math.max(this.#concurrency, minAbandoned);
   }
 
+  occupy(claim?: Claim): Slot {
+    const slot = { claim, since: performance.now() };
+    this.busy.add(slot);
+    return slot;
+  }
+
   vacate(slot: Slot): void {
-    if (this.busy.delete(slot)) this.#onVacated?.();
+    if (this.busy.delete(slot)) this.#onVacated();
   }
 
   /** Frees the slot of a handler that has ignored its signal, and counts the handler until it ends. */
@@ -40,16 +49,5 @@ export class Slots {
     this.abandoned++;
     void block.ended.then(() => this.abandoned--);
     this.vacate(slot);
-  }
-
-  /** Waits until `count` slots are free, the time is over or the signal aborts. It supports one caller at a time. */
-  async awaitFree(count: number, ms: number, signal?: Signal): Promise<void> {
-    if (this.free >= count) return;
-    const freed = new Promise<void>((resolve) => {
-      this.#onVacated = () => {
-        if (this.free >= count) resolve();
-      };
-    });
-    await settles(freed, ms, { signal });
   }
 }

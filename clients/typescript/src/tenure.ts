@@ -1,5 +1,14 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { afterStart, createError, LostAfterBlockError, LostError, messageOf, released } from "./errors.js";
+import {
+  afterStart,
+  ConclaveError,
+  createError,
+  LostAfterBlockError,
+  LostError,
+  messageOf,
+  named,
+  released,
+} from "./errors.js";
 import type { GuardSchema } from "./gen/conclave/v1/types_pb.js";
 import { isGone, occupy, releaseFailed } from "./lease/acquire.js";
 import { Block, type Ending } from "./lease/block.js";
@@ -9,7 +18,9 @@ import { describeGrant, type Grant, type GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import { wasClosed } from "./lease/leases.js";
 import type { Seat } from "./lease/seats.js";
-import { onAbort, settles } from "./util/abort.js";
+import type { ObservedKind } from "./observer.js";
+import type { Observed } from "./telemetry.js";
+import { causedBy, onAbort, settles } from "./util/abort.js";
 
 /** Something that can fence a write: a lock's hold, an election's term or a job. */
 export interface Fence {
@@ -23,6 +34,7 @@ export interface TenureInit {
   lease: Lease;
   grant: Grant;
   line: string;
+  kind: ObservedKind;
   /** Whether other holders may have the same token. */
   shared?: boolean;
   /** Sends the release. */
@@ -37,9 +49,9 @@ interface Unreleased {
   early: boolean;
 }
 
-/** What holds of locks and terms of elections have in common. */
-export abstract class Tenure implements Fence, AsyncDisposable {
-  /** The name of the lock or election. */
+/** What holds of locks, terms of elections and rounds of barriers have in common. */
+export abstract class Possession implements AsyncDisposable {
+  /** The name of the lock, election or barrier. */
   readonly name: string;
   /** The fencing token. Every later holder has a higher one. */
   readonly token: bigint;
@@ -47,6 +59,9 @@ export abstract class Tenure implements Fence, AsyncDisposable {
   #releasing = false;
   #released: Promise<Unreleased | undefined> | undefined;
   #block: Block | undefined;
+  #observed: Observed | undefined;
+  /** The error of its block. */
+  #failure: { error: unknown } | undefined;
 
   constructor(init: TenureInit) {
     const { lease, grant, line } = init;
@@ -59,11 +74,15 @@ export abstract class Tenure implements Fence, AsyncDisposable {
     onAbort(grant.lifetime, () => {
       if (lease.lines.get(line) === "held") lease.lines.delete(line);
       if (!this.#block?.entered && !this.#releasing) this.#releaseIfDelayed();
+      const { reason } = grant.lifetime;
+      if (reason instanceof LostError) this.#observeLoss(reason);
+      // The observer must not delay the signal.
+      if (this.#observed && !this.#block?.entered && !this.#releasing)
+        lease.rpc.log.defer(() => this.#observeEnd(reason));
     });
+    if (init.kind === "term") this.#observed = lease.rpc.telemetry?.start({ type: "conclave.term", name: this.name });
     if (lease.rpc.watchdog) this.#block = new Block(lease, grant, this);
   }
-
-  abstract get guard(): Fence["guard"];
 
   /** The address of the namespace that issued the token: `name@id`, or `default`. */
   get namespace(): string {
@@ -116,13 +135,20 @@ export abstract class Tenure implements Fence, AsyncDisposable {
     return dispose;
   }
 
-  /** @internal Runs the application's code, unless the grant has ended. The caller must then call `leave`. */
+  /** @internal Runs the application's code, unless the grant has ended. The caller must then call `exit`. */
   run<T>(code: () => T | PromiseLike<T>): Promise<Ending<T>> | undefined {
-    return this.held ? this.#enter().run(code) : undefined;
+    if (!this.held) return undefined;
+    const ending = this.#enter().run(code, this.#observed);
+    if (!this.#observed) return ending;
+    return ending.then((ended) => {
+      const stopped = this.#init.kind === "term" && ended.type === "threw" && causedBy(ended.error, this.signal);
+      if (ended.type !== "returned" && !stopped) this.#failure = ended;
+      return ended;
+    });
   }
 
   /** @internal Releases it after its block, and logs a failure. It returns the reason if the grant had ended early. */
-  async leave(): Promise<unknown> {
+  async exit(): Promise<unknown> {
     const unreleased = await this.#releaseOnce(this.#init.release);
     if (!unreleased || unreleased.early) return unreleased?.error;
     const { lease, grant } = this.#init;
@@ -145,7 +171,20 @@ export abstract class Tenure implements Fence, AsyncDisposable {
   #enter(): Block {
     this.#block ??= new Block(this.#init.lease, this.#init.grant, this);
     this.#block.entered = true;
+    const { lease, kind } = this.#init;
+    this.#observed ??= lease.rpc.telemetry?.start({ type: "conclave.block", name: this.name, kind });
     return this.#block;
+  }
+
+  #observeLoss(loss: LostError): void {
+    const { lease, kind } = this.#init;
+    lease.rpc.telemetry?.lost({ type: "conclave.block.lost", name: this.name, kind }, loss);
+  }
+
+  /** `early` is the reason if the grant had ended before its release. */
+  #observeEnd(early: unknown): void {
+    if (early instanceof LostError) this.#observed?.end("lost", early);
+    else this.#observed?.end(this.#failure ? "failed" : "ok", this.#failure?.error);
   }
 
   /** Only the first call has a result. It never rejects. */
@@ -158,7 +197,9 @@ export abstract class Tenure implements Fence, AsyncDisposable {
     this.#releasing = true;
     this.#block?.end();
     this.#released = this.held ? this.#release(release).finally(() => this.#leaveSeat()) : this.#releaseEnded();
-    return await this.#released;
+    const unreleased = await this.#released;
+    this.#observeEnd(unreleased?.early && unreleased.error);
+    return unreleased;
   }
 
   async #release(release: TenureInit["release"]): Promise<Unreleased | undefined> {
@@ -182,8 +223,11 @@ export abstract class Tenure implements Fence, AsyncDisposable {
     } catch (error) {
       lease.tainted = true;
       if (wasClosed(error)) return undefined; // closing the session releases it too
-      if (!isGone(error)) return { error, early: lease.displaced };
-      return { error: createError("LOST", `${what} was lost before its release`, { cause: error }), early: true };
+      if (!isGone(error))
+        return { error: error instanceof ConclaveError ? named(what, error) : error, early: lease.displaced };
+      const loss = createError("LOST", `${what} was lost before its release`, { cause: error });
+      this.#observeLoss(loss);
+      return { error: loss, early: true };
     }
   }
 
@@ -208,12 +252,17 @@ export abstract class Tenure implements Fence, AsyncDisposable {
   }
 }
 
+/** A hold of one lock, or a term. */
+export abstract class Tenure extends Possession implements Fence {
+  abstract get guard(): Fence["guard"];
+}
+
 /** Lets the successor of a broken grant start. Without this call, it does so after a TTL. */
 async function releaseLost({ lease, line, release }: TenureInit): Promise<void> {
   if (lease.alive) await release().catch((error) => lease.rpc.log.debug(`${line} has ended: ${messageOf(error)}`));
 }
 
-async function dispose(this: Tenure): Promise<void> {
-  const early = await this.leave();
+async function dispose(this: Possession): Promise<void> {
+  const early = await this.exit();
   if (early) throw this.afterReturn(early, undefined);
 }

@@ -6,15 +6,17 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { promisify } from "node:util";
+import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Conclave } from "./client.js";
 import type { ClientOptions } from "./config.js";
 import { createError, hasReason, messageOf } from "./errors.js";
 import { LeaseService } from "./gen/conclave/v1/lease_pb.js";
 import { MutexService } from "./gen/conclave/v1/mutex_pb.js";
 import { NamespaceService } from "./gen/conclave/v1/namespace_pb.js";
+import { sandboxes, testEndpoints } from "./isolation.js";
 import { Job } from "./job.js";
 import { Scope } from "./util/abort.js";
-import { checkMs } from "./util/arguments.js";
+import { checkMs, invalid } from "./util/arguments.js";
 import type { Data } from "./values.js";
 
 /** Runs `conclave server --dev` until it is closed, or this process ends. */
@@ -42,6 +44,7 @@ export class TestServer implements AsyncDisposable {
     });
     server.endpoint = (await server.#response()).replace(/^\S+ +/, "");
     server.console = (await server.#response()).replace(/^\S+ +/, "");
+    testEndpoints.add(server.endpoint);
     return server;
   }
 
@@ -68,6 +71,8 @@ export class TestServer implements AsyncDisposable {
 
   /** Stops the server, and deletes its data. */
   async close(): Promise<void> {
+    testEndpoints.delete(this.endpoint);
+    for (const sandbox of sandboxes) if (sandbox.CONCLAVE_ENDPOINTS === this.endpoint) sandboxes.delete(sandbox);
     if (this.#process.kill()) await once(this.#process, "exit");
   }
 
@@ -76,7 +81,10 @@ export class TestServer implements AsyncDisposable {
   }
 }
 
-/** A new namespace on a server, with a client. Use the server's `sandbox`. */
+/**
+ * A new namespace on a server, with a client. Use the server's `sandbox`. While it is open, it is the default of new
+ * clients, and all calls of this process to another cluster fail.
+ */
 export class Sandbox implements AsyncDisposable {
   readonly server: TestServer;
   readonly namespace: string;
@@ -96,6 +104,7 @@ export class Sandbox implements AsyncDisposable {
     this.environment.CONCLAVE_INSECURE_TRANSPORT = "true";
     this.#admin = this.connect();
     this.client = this.connect();
+    sandboxes.add(this.environment);
   }
 
   /** Returns another client, which is closed with the sandbox. */
@@ -145,6 +154,7 @@ export class Sandbox implements AsyncDisposable {
 
   /** Closes the clients, and deletes the namespace. */
   async close(): Promise<void> {
+    sandboxes.delete(this.environment);
     const [admin, ...others] = this.#clients.splice(0);
     await using last = admin;
     await Promise.all(others.map((client) => client.close()));
@@ -157,10 +167,10 @@ export class Sandbox implements AsyncDisposable {
 }
 
 export type TestJobOptions = Partial<
-  Pick<Job<unknown>, "id" | "queue" | "attempt" | "maxAttempts" | "group" | "lane" | "headers">
+  Pick<Job<unknown>, "id" | "queue" | "attempt" | "maxAttempts" | "group" | "lane" | "headers" | "enqueued">
 >;
 
-/** A job for calling a handler without a server. A server would reject it as a guard. */
+/** A job for calling a handler without a server. It cannot guard a write, or be acked in a transaction. */
 export class TestJob<T> extends Job<T> {
   /** What the handler has passed to `progress`. */
   readonly notes: string[];
@@ -169,10 +179,11 @@ export class TestJob<T> extends Job<T> {
 
   constructor(data: T, options: TestJobOptions = {}) {
     const { id = 1n, queue = "test", attempt = 1, maxAttempts = 10, group = "", lane = "", headers = {} } = options;
+    const enqueued = timestampFromDate(options.enqueued ?? new Date());
     const lifetime = new Scope();
     const notes: string[] = [];
     const claim = {
-      job: { jobId: id, receipt: 1n, attempt, maxAttempts, group, lane, headers },
+      job: { jobId: id, receipt: 1n, attempt, maxAttempts, group, lane, headers, enqueued },
       grant: { key: { name: queue } },
       lifetime,
       get held(): boolean {
@@ -185,6 +196,12 @@ export class TestJob<T> extends Job<T> {
     this.notes = notes;
     this.#lifetime = lifetime;
     this.#claim = claim;
+  }
+
+  override get guard(): Job<T>["guard"] {
+    throw invalid(
+      "a TestJob is unknown to the server, so it cannot guard a write or be acked in a transaction; enqueue a job in a sandbox, and run the handler with queue.work",
+    );
   }
 
   /** What the handler has passed to `setResult`. */

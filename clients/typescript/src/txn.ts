@@ -11,8 +11,9 @@ import {
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { Job, type JobClaim } from "./job.js";
 import { Entry, leaseOf, type SpanOptions, toGuards, toSpan, type WriteOptions } from "./keys.js";
-import { type JobHeaders, type NewJob, withHeaders } from "./new-job.js";
+import type { NewJob } from "./new-job.js";
 import { checkOptions } from "./options.js";
+import { sending, type WithHeaders } from "./produce.js";
 import { callOptions, type Rpc } from "./rpc/rpc.js";
 import type { Session } from "./session.js";
 import { type Fence, Tenure } from "./tenure.js";
@@ -98,7 +99,11 @@ const operationFields = {
   put: ["put", "value", "session"],
 };
 
-export async function txn(rpc: Rpc, transaction: Transaction): Promise<TransactionResult> {
+export function txn(rpc: Rpc, transaction: Transaction): Promise<TransactionResult> {
+  return sending(rpc, (withHeaders) => commit(rpc, transaction, withHeaders));
+}
+
+async function commit(rpc: Rpc, transaction: Transaction, withHeaders: WithHeaders): Promise<TransactionResult> {
   // A misspelled field would make the transaction unconditional.
   const unknown = Object.keys(transaction).find((field) => !fields.includes(field));
   if (unknown) throw invalid(`a transaction has no field "${unknown}"; it has ${fields.join(", ")}`);
@@ -110,7 +115,7 @@ export async function txn(rpc: Rpc, transaction: Transaction): Promise<Transacti
   const { release = [] } = transaction;
   const ends = release.map(toRelease);
   const branch = (operations: readonly Operation[] = []): MessageInitShape<typeof TxnOpSchema>[] => [
-    ...operations.map((operation) => toOperation(operation, rpc.jobHeaders)),
+    ...operations.map((operation) => toOperation(operation, withHeaders)),
     ...ends,
   ];
   const request = {
@@ -189,10 +194,10 @@ function toCompare(compare: Compare): MessageInitShape<typeof CompareSchema> {
   return { span: toSpan(compare.key, compare), target: targets[name], operator, ...operand };
 }
 
-function toOperation(operation: Operation, hook: JobHeaders | undefined): MessageInitShape<typeof TxnOpSchema> {
+function toOperation(operation: Operation, withHeaders: WithHeaders): MessageInitShape<typeof TxnOpSchema> {
   if ("get" in operation) return { op: { case: "range", value: { span: toSpan(operation.get, operation) } } };
   if ("delete" in operation) return { op: { case: "delete", value: { span: toSpan(operation.delete, operation) } } };
-  if ("enqueue" in operation) return { op: { case: "enqueue", value: withHeaders(operation.enqueue, hook) } };
+  if ("enqueue" in operation) return { op: { case: "enqueue", value: withHeaders(operation.enqueue) } };
   if (!("put" in operation)) throw invalid("an operation needs one of get, put, delete and enqueue");
   const key = checkName("the key", operation.put);
   return { op: { case: "put", value: { key, value: toValue(operation.value), leaseId: leaseOf(operation.session) } } };

@@ -1,15 +1,24 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { randomBytes } from "node:crypto";
 import { isGeneratorFunction } from "node:util/types";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
-import { type AckRequest, Claim, type Outcome, stopped } from "./claim.js";
+import { Acks } from "./acks.js";
+import { Ahead } from "./ahead.js";
+import { Claim, type Outcome, stopped } from "./claim.js";
 import type { Codec } from "./codecs.js";
-import { createError, framesOf, hasReason, isTransient, LostError, messageOf } from "./errors.js";
+import { createError, hasReason, isTransient, LostError, messageOf, released } from "./errors.js";
 import { KVService, type TxnResponse } from "./gen/conclave/v1/kv_pb.js";
-import { type ClaimedJob, type ClaimJobsRequestSchema, QueueService } from "./gen/conclave/v1/queue_pb.js";
+import {
+  type ClaimedJob,
+  type ClaimJobsRequestSchema,
+  type ClaimJobsResponse,
+  QueueService,
+} from "./gen/conclave/v1/queue_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
-import { Bury, Job, type JobHandler, Later } from "./job.js";
-import { acquire } from "./lease/acquire.js";
+import { outcomeOf, toJob } from "./handler.js";
+import { Job, type JobHandler } from "./job.js";
+import { type Acquired, acquire } from "./lease/acquire.js";
 import { type Block, stopWaitMs } from "./lease/block.js";
 import { Stamp } from "./lease/deadline.js";
 import { WaitScope } from "./lease/enclosing.js";
@@ -20,14 +29,13 @@ import { defaultTtlMs, type LeaseSettings } from "./lease/settings.js";
 import type { SessionOptions } from "./session.js";
 import { type Slot, Slots } from "./slots.js";
 import { Turns } from "./turns.js";
-import { causedBy, onAbort, pause, Scope, settles } from "./util/abort.js";
+import { onAbort, pause, Scope, type Signal, settles } from "./util/abort.js";
 import { checkCount, checkFunction, checkMs, checkSignal, invalid } from "./util/arguments.js";
+import { type InContext, inBackground } from "./util/background.js";
 import { Backoff } from "./util/backoff.js";
 
 const { method } = QueueService;
 const maxJobsPerCall = 1000;
-/** How many acks fit in a transaction beside a claim. */
-const maxAcksPerClaim = 127;
 /** A job that waits for its turn for this part of its time limit is returned. */
 const maxTurnPart = 0.1;
 const maxWaitMs = 240_000;
@@ -52,13 +60,6 @@ export interface WorkOptions extends SessionOptions {
   storeResult?: boolean;
 }
 
-/** The acks of handlers that have finished together. They share a request. */
-interface AckBatch {
-  lease: Lease;
-  done: { slot: Slot; ack: AckRequest }[];
-  acked: Promise<boolean>;
-}
-
 /** The loop behind `Queue.work`. */
 export class Worker<T> {
   readonly #leases: Leases;
@@ -68,9 +69,18 @@ export class Worker<T> {
   readonly #options: Required<Omit<WorkOptions, "signal" | keyof LeaseSettings>> & LeaseSettings;
   readonly #stop: Scope;
   readonly #slots: Slots;
-  readonly #turns = new Turns();
-  /** The batch that has not been sent yet. */
-  #batch: AckBatch | undefined;
+  readonly #turns = new Turns(() => this.#lease);
+  readonly #ahead: Ahead;
+  readonly #acks: Acks;
+  /** Handlers run in the context of the call that has started the worker. */
+  readonly #inCaller: InContext = AsyncLocalStorage.snapshot();
+  /** The reason of each finished job's signal. An error for each job would be a tenth of its cost. */
+  readonly #finished: unknown;
+  /** The slots that wait for their turn to take a job that was claimed ahead. */
+  #taking = 0;
+  /** The jobs that were claimed ahead and are being returned. */
+  #returning = 0;
+  #onChange: (() => void) | undefined;
   /** Settles when the most recent of the retries that are last attempts has its turn. */
   #lastAttempt: Promise<unknown> = Promise.resolve();
   #lease: Lease | undefined;
@@ -93,7 +103,15 @@ export class Worker<T> {
       storeResult: options.storeResult ?? false,
       ...leases.settings(options, Math.max(claimMs, defaultTtlMs)),
     };
-    this.#slots = new Slots(this.#options.concurrency);
+    const { concurrency } = this.#options;
+    this.#finished = released(`the job of queue "${queue}" is finished`);
+    this.#slots = new Slots(concurrency, () => this.#advance());
+    this.#ahead = new Ahead(concurrency, (claims, reason) => void this.#return(claims, reason));
+    this.#acks = new Acks(this.#turns, {
+      send: (done) => this.#sendAcks(done),
+      mayGather: (count) => this.#slots.free === 0 && count < this.#extra / 4,
+      onSent: () => this.#advance(),
+    });
     this.#stop = new Scope(checkSignal(options.signal), leases.rpc.closing);
   }
 
@@ -101,6 +119,16 @@ export class Worker<T> {
     using stop = this.#stop;
     using enclosing = new WaitScope();
     onAbort(enclosing, () => stop.aborted || this.#fail(enclosing.reason));
+    onAbort(stop, () => inBackground(() => this.#ahead.deny(stopped.reason)));
+    await inBackground(async () => {
+      await this.#claimUntilStopped();
+      await this.#shutDown(enclosing.reason instanceof LostError ? 0 : this.#options.graceMs);
+    });
+    if (this.#failure) throw this.#failure;
+  }
+
+  async #claimUntilStopped(): Promise<void> {
+    const stop = this.#stop;
     for (const backoff = new Backoff(); !stop.aborted; ) {
       try {
         await this.#step();
@@ -112,8 +140,6 @@ export class Worker<T> {
         await pause(backoff.next(), { signal: stop.signal });
       }
     }
-    await this.#shutDown(enclosing.reason instanceof LostError ? 0 : this.#options.graceMs);
-    if (this.#failure) throw this.#failure;
   }
 
   #fail(error: unknown): void {
@@ -121,17 +147,46 @@ export class Worker<T> {
     this.#stop.abort();
   }
 
+  /** The claims without a slot: those that are requested ahead, wait, or are finished and not yet sent. */
+  get #extra(): number {
+    return this.#ahead.requested + this.#ahead.size + this.#acks.unsent;
+  }
+
+  /** Gives free slots to waiting jobs. It follows each change that can free one. */
+  #advance(): void {
+    while (this.#slots.free > 0 && this.#ahead.size > this.#taking) {
+      const slot = this.#slots.occupy();
+      this.#taking++;
+      this.#turns.take(slot, () => this.#startAhead(slot));
+    }
+    this.#onChange?.();
+  }
+
+  /** Waits until a condition holds, the time is over or the signal aborts. It supports one caller at a time. */
+  async #until(condition: () => boolean, ms: number, signal?: Signal): Promise<void> {
+    if (condition()) return;
+    const met = new Promise<void>((resolve) => {
+      this.#onChange = () => condition() && resolve();
+    });
+    await settles(met, ms, { signal });
+    this.#onChange = undefined;
+  }
+
   /** Waits for a free slot, or claims jobs for the free slots. */
   async #step(): Promise<void> {
-    const { free } = this.#slots;
-    if (free <= 0) return this.#slots.awaitFree(1, Infinity, this.#stop);
-    if (!this.#lease?.alive) {
-      this.#lease = await this.#leases.open(this.#options, { signal: this.#stop.signal });
-    }
+    // Otherwise, jobs could arrive ahead while this request has all slots.
+    const mayWait = (): boolean => this.#slots.free > 0 && this.#extra === 0;
+    if (!mayWait()) return this.#until(mayWait, Infinity, this.#stop);
+    const max = Math.min(this.#slots.free, maxJobsPerCall);
+    this.#slots.reserved += max;
     try {
-      await this.#claim(this.#lease, Math.min(free, maxJobsPerCall));
+      if (!this.#lease?.alive) this.#lease = await this.#leases.open(this.#options, { signal: this.#stop.signal });
+      await this.#claim(this.#lease, max);
     } catch (error) {
       if (!hasReason(error, "WAIT_TIMEOUT")) throw error;
+    } finally {
+      this.#slots.reserved -= max;
+      this.#advance();
     }
   }
 
@@ -140,7 +195,7 @@ export class Worker<T> {
     const { claimMs } = this.#options;
     // A claim counts from its request, so a long wait would use up its time.
     const waitMs = Math.floor(Math.min(Math.max(claimMs / 3, 5000), claimMs / 2, maxWaitMs));
-    const { response, grants, sent, received } = await acquire(lease, {
+    const acquired = await acquire(lease, {
       method: method.claimJobs,
       request: { ...this.#request(lease, max), wait: durationFromMs(waitMs), allowEmpty: true },
       line: `queue "${queue}"`,
@@ -149,11 +204,7 @@ export class Worker<T> {
       keys: ({ jobs }) => this.#keys(jobs),
       giveBack: (key) => giveBack(lease, key),
     });
-    for (const [index, job] of response.jobs.entries()) {
-      const slot = { claim: new Claim(lease, grants[index] as Grant, job, claimMs, received), requested: sent };
-      this.#slots.busy.add(slot);
-      void this.#fill(lease, slot);
-    }
+    for (const claim of this.#claims(lease, acquired.response.jobs, acquired)) this.#start(claim);
   }
 
   #request(lease: Lease, max: number): Omit<MessageInitShape<typeof ClaimJobsRequestSchema>, "$typeName"> {
@@ -166,95 +217,116 @@ export class Worker<T> {
     return jobs.map(({ jobId, receipt }) => ({ kind: Lost_Kind.CLAIM, name: this.#queue, token: receipt, jobId }));
   }
 
-  /** Acks a job, and puts the next one into its slot. It resolves to false if the job still needs its ack. */
-  #ackAndClaim(lease: Lease, slot: Slot, ack: AckRequest): Promise<boolean> {
-    // The next handler may crash or outlast a time limit, and results may exceed the size of a request.
-    if (slot.claim.isLast || slot.claim.job.timeout || ack.result) return this.#sendAcks(lease, [{ slot, ack }]);
-    if (this.#batch?.lease !== lease || this.#batch.done.length === maxAcksPerClaim) {
-      const done: AckBatch["done"] = [];
-      this.#batch = { lease, done, acked: this.#turns.lull().then(() => this.#sendAcks(lease, done)) };
-    }
-    this.#batch.done.push({ slot, ack });
-    return this.#batch.acked;
+  #claims(lease: Lease, jobs: ClaimedJob[], { grants, sent, received }: Omit<Acquired<never>, "response">): Claim[] {
+    const origin = { lease, claimMs: this.#options.claimMs, sent, received, finished: this.#finished };
+    return jobs.map((job, index) => new Claim(origin, grants[index] as Grant, job));
   }
 
-  /** Acks the jobs of a batch, and claims as many. If one ack is rejected, none takes effect. */
-  async #sendAcks(lease: Lease, done: AckBatch["done"]): Promise<boolean> {
-    if (this.#batch?.done === done) this.#batch = undefined;
-    if (this.#stop.aborted) return false;
+  /** Acks jobs, and claims others for the free slots and ahead. It never rejects. */
+  async #sendAcks(done: Claim[]): Promise<void> {
+    const free = Math.max(0, Math.min(this.#slots.free, maxJobsPerCall));
+    this.#slots.reserved += free;
+    const acked = !this.#stop.aborted && (await this.#ackAndClaim(done, free));
+    if (acked) for (const claim of done) claim.acked();
+    else await Promise.all(done.map((claim) => claim.ackAlone()));
+    this.#slots.reserved -= free;
+  }
+
+  /** It resolves to false if the jobs still need their acks. If one ack is rejected, none takes effect. */
+  async #ackAndClaim(done: Claim[], free: number): Promise<boolean> {
+    const { lease } = done[0] as Claim;
+    const { denials } = this.#ahead;
+    const ahead = Math.min(this.#ahead.toAsk(done.length, this.#extra), maxJobsPerCall - free);
+    const claim = { op: { case: "claimJobs" as const, value: { ...this.#request(lease, free + ahead), ahead } } };
+    const success = done.map(({ ack }) => ({ op: { case: "ackJob" as const, value: ack } }));
     let acked = false;
-    const jobsOf = ({ responses }: TxnResponse): ClaimedJob[] => {
+    const claimedBy = ({ responses }: TxnResponse): ClaimJobsResponse | undefined => {
       acked = true;
-      const claim = responses[done.length];
-      return claim?.response.case === "claimJobs" ? claim.response.value.jobs : [];
+      const last = responses[done.length]?.response;
+      return last?.case === "claimJobs" ? last.value : undefined;
     };
+    this.#ahead.requested += ahead;
     try {
-      const { response, grants, sent, received } = await acquire(lease, {
+      const acquired = await acquire(lease, {
         method: KVService.method.txn,
-        request: {
-          success: [
-            ...done.map(({ ack }) => ({ op: { case: "ackJob" as const, value: ack } })),
-            { op: { case: "claimJobs", value: this.#request(lease, done.length) } },
-          ],
-        },
+        request: { success: free + ahead > 0 ? [...success, claim] : success },
         line: `queue "${this.#queue}" (ack ${++acks})`,
         signal: undefined,
         cancel: undefined,
-        keys: (response) => this.#keys(jobsOf(response)),
+        keys: (response) => this.#keys(claimedBy(response)?.jobs ?? []),
         giveBack: (key) => giveBack(lease, key),
       });
-      const jobs = jobsOf(response);
-      for (const [index, { slot }] of done.entries()) {
-        const job = jobs[index];
-        if (!job) break;
-        slot.claim = new Claim(lease, grants[index] as Grant, job, this.#options.claimMs, received);
-        slot.requested = sent;
-      }
+      const claimed = claimedBy(acquired.response);
+      if (!claimed) return true;
+      const claims = this.#claims(lease, claimed.jobs, acquired);
+      const allowed = claimed.allowsAhead && denials === this.#ahead.denials;
+      const tripMs = acquired.sent.ageMs - acquired.received.ageMs;
+      if (allowed || !claimed.allowsAhead) this.#ahead.responded(tripMs, allowed, claims.splice(free));
+      else void this.#return(claims.splice(free), "the worker no longer claims ahead");
+      for (const ordinary of claims) this.#start(ordinary);
     } catch (error) {
+      this.#ahead.deny("a request of the worker failed");
       // The ack alone, or the next claim, reports it.
       this.#leases.rpc.log.debug(`claiming a job of "${this.#queue}" with an ack failed: ${messageOf(error)}`);
+    } finally {
+      this.#ahead.requested -= ahead;
     }
     return acked;
   }
 
-  async #fill(lease: Lease, slot: Slot): Promise<void> {
-    for (let last: Claim | undefined; slot.claim !== last; ) {
-      last = slot.claim;
-      await this.#process(lease, slot);
+  /** Returns jobs that were claimed ahead. It never rejects. */
+  async #return(claims: Claim[], reason: string): Promise<void> {
+    this.#returning += claims.length;
+    await Promise.all(claims.map((claim) => claim.finish({ type: "returned", reason })));
+    this.#returning -= claims.length;
+    this.#advance();
+  }
+
+  #start(claim: Claim): void {
+    void this.#prepare(this.#slots.occupy(claim), claim);
+  }
+
+  /** Starts the first waiting job in a slot that has its turn. */
+  #startAhead(slot: Slot): void {
+    const claim = this.#ahead.take();
+    this.#taking--;
+    slot.claim = claim;
+    if (!claim) {
+      this.#slots.vacate(slot);
+    } else if (claim.stale) {
+      void this.#prepare(slot, claim);
+    } else {
+      claim.begin();
+      void this.#process(slot, claim);
+    }
+  }
+
+  /** Runs a job once its claim is confirmed and it has its turn, or returns it. It never rejects. */
+  async #prepare(slot: Slot, claim: Claim): Promise<void> {
+    const { log } = this.#leases.rpc;
+    try {
+      if (await this.#awaitTurn(slot, claim)) return void this.#process(slot, claim);
+      const reason = "another handler blocked the worker";
+      if (claim.held) log.warn(`returning ${claim.description}: ${reason}; lower the concurrency`);
+      await claim.finish({ type: "returned", reason, delayMs: 0 });
+    } catch (error) {
+      if (claim.held) {
+        log.warn(`returning ${claim.description}, whose claim was not confirmed: ${messageOf(error)}`);
+        await claim.finish({ type: "returned", reason: "the claim was not confirmed" });
+        await pause(1000, { signal: this.#stop.signal }); // the next claim may fail in the same way
+      }
     }
     this.#slots.vacate(slot);
   }
 
-  /** Runs a slot's job, and reports its outcome. It never rejects. */
-  async #process(lease: Lease, slot: Slot): Promise<void> {
-    const { claim } = slot;
-    let inTime: boolean;
-    try {
-      inTime = await this.#awaitTurn(lease, slot);
-    } catch (error) {
-      if (!claim.held) return;
-      this.#leases.rpc.log.warn(`returning ${claim.description}, whose claim was not confirmed: ${messageOf(error)}`);
-      await claim.finish({ type: "returned", reason: "the claim was not confirmed" });
-      return pause(1000, { signal: this.#stop.signal }); // the next claim may fail in the same way
-    }
-    if (!claim.held) return;
-    if (!inTime) {
-      const reason = "another handler blocked the worker";
-      this.#leases.rpc.log.warn(`returning ${claim.description}: ${reason}; lower the concurrency`);
-      return claim.finish({ type: "returned", reason, delayMs: 0 });
-    }
-    const outcome: Outcome = this.#stop.aborted ? stopped : await this.#handle(slot);
-    if (outcome.type === "done") outcome.ackAndClaim = (ack) => this.#ackAndClaim(lease, slot, ack);
-    await claim.finish(outcome);
-  }
-
   /** Begins a claim, and waits until its handler may start. It resolves to false if that took too long. */
-  #awaitTurn(lease: Lease, { claim, requested }: Slot): Promise<boolean> {
+  #awaitTurn(slot: Slot, claim: Claim): Promise<boolean> {
     const patienceMs = claim.limitMs * maxTurnPart;
     const start = async (): Promise<boolean> => {
-      await claim.begin(requested);
+      if (claim.stale) await claim.confirm();
+      claim.begin();
       const queued = new Stamp();
-      await this.#turns.take(lease);
+      await new Promise<void>((resolve) => this.#turns.take(slot, resolve));
       return queued.ageMs <= patienceMs;
     };
     if (claim.job.attempt === 1 || !claim.isLast) return start();
@@ -266,60 +338,36 @@ export class Worker<T> {
     return started;
   }
 
-  async #handle(slot: Slot): Promise<Outcome> {
-    const { claim } = slot;
-    const { log } = this.#leases.rpc;
-    let data: T;
-    try {
-      data = this.#codec.decode(claim.job.body) as T;
-    } catch (error) {
-      if (hasReason(error, "INVALID_ARGUMENT")) {
-        log.warn(`burying ${claim.description}: ${messageOf(error)}`);
-        return { type: "buried", reason: messageOf(error) };
-      }
-      log.warn(`burying ${claim.description}, which is not JSON; for other data, set the queue's format`);
-      return { type: "buried", reason: "the job's body is not valid JSON" };
+  /** Runs a job that has its turn, and reports its outcome. It never rejects. */
+  async #process(slot: Slot, claim: Claim): Promise<void> {
+    const job = claim.held && !this.#stop.aborted ? toJob<T>(claim, this.#codec) : stopped;
+    let outcome = job as Outcome;
+    if (job instanceof Job) {
+      const block = claim.enter(job);
+      const unsubscribe = onAbort(claim.lifetime, () => void this.#abandonUnlessStopped(slot, claim, block));
+      const ending = await this.#inCaller(() => block.run(() => this.#handler(job), claim.observed));
+      unsubscribe();
+      if (ending.type === "lazy") this.#fail(ending.error);
+      outcome = outcomeOf(job, claim, ending, this.#stop, this.#options.storeResult ? this.#codec : undefined);
     }
-    const block = claim.enter();
-    const unsubscribe = onAbort(claim.lifetime, () => void this.#abandonUnlessStopped(slot, block));
-    const job = new Job(claim, data);
-    const ending = await block.run(() => this.#handler(job));
-    unsubscribe();
-    if (ending.type === "lazy") this.#fail(ending.error);
-    // A handler that returns after its signal may have ended early.
-    if (ending.type === "lazy" || (claim.lifetime.aborted && claim.held)) return stopped;
-    if (ending.type !== "returned") return this.#outcomeOf(claim, ending.error);
-    const { value } = ending;
-    return value instanceof Later || value instanceof Bury ? this.#outcomeOf(claim, value) : this.#store(job, value);
+    const needsAck = outcome.type === "done" && claim.complete();
+    if (needsAck) this.#acks.add(claim);
+    else await claim.finish(outcome);
+    // This includes the wait for a turn, because synchronous handlers share one thread.
+    this.#ahead.handled(performance.now() - slot.since);
+    this.#slots.vacate(slot);
+    if (!needsAck) return;
+    // The next handler may crash or outlast a time limit, and results may exceed the size of a request.
+    if (claim.isLast || claim.job.timeout || claim.result !== undefined) return this.#acks.sendLast();
+    this.#acks.flush();
+    this.#turns.pass(slot);
   }
 
-  #store(job: Job<T>, value: unknown): Outcome {
-    try {
-      if (this.#options.storeResult && value !== undefined) job.setResult(this.#codec.encode(value));
-      return { type: "done" };
-    } catch (error) {
-      // A retry would fail in the same way.
-      return { type: "buried", reason: `the handler succeeded, but its result cannot be stored: ${messageOf(error)}` };
-    }
-  }
-
-  #outcomeOf(claim: Claim, error: unknown): Outcome {
-    const reason = messageOf(error);
-    if (error instanceof Later) return { type: "returned", reason, delayMs: error.delayMs };
-    const frames = framesOf(error);
-    const text = reason.slice(0, 1024) + frames;
-    const stack = frames && text;
-    if (error instanceof Bury) return { type: "buried", reason, stack };
-    if (causedBy(error, this.#stop.signal)) return stopped;
-    if (claim.held) this.#leases.rpc.log.warn(`${claim.description} failed in attempt ${claim.job.attempt}: ${text}`);
-    return { type: "failed", reason, stack };
-  }
-
-  async #abandonUnlessStopped(slot: Slot, block: Block): Promise<void> {
+  async #abandonUnlessStopped(slot: Slot, claim: Claim, block: Block): Promise<void> {
     if (await block.stops()) return;
-    slot.claim.abandon();
+    claim.abandon();
     this.#slots.abandon(slot, block);
-    this.#leases.rpc.log.warn(`abandoning the handler of ${slot.claim.description}, which ignores its signal`);
+    this.#leases.rpc.log.warn(`abandoning the handler of ${claim.description}, which ignores its signal`);
     if (!this.#slots.tooManyAbandoned || this.#stop.aborted) return;
     const message = `${this.#slots.abandoned} handlers of queue "${this.#queue}" ignore their signals; restart the process`;
     this.#fail(createError("HANDLERS_ABANDONED", message));
@@ -327,10 +375,10 @@ export class Worker<T> {
 
   async #shutDown(graceMs: number): Promise<void> {
     const { rpc } = this.#leases;
-    const { concurrency } = this.#options;
-    await this.#slots.awaitFree(concurrency, graceMs, rpc.closing);
-    for (const { claim } of this.#slots.busy) claim.interrupt();
-    const reported = this.#slots.awaitFree(concurrency, stopWaitMs + rpc.timeoutMs);
+    const idle = (): boolean => this.#slots.busy.size + this.#acks.open + this.#acks.unsent + this.#returning === 0;
+    await this.#until(idle, graceMs, rpc.closing);
+    for (const { claim } of this.#slots.busy) claim?.interrupt();
+    const reported = this.#until(idle, stopWaitMs + rpc.timeoutMs);
     const lease = this.#lease;
     if (!lease) return;
     // Revoking the lease first would cost the jobs an attempt, including those of a canceled request.

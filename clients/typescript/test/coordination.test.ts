@@ -145,7 +145,7 @@ test("a handler's result decides the job's outcome", async () => {
   const queue = c.queue<{ action: string }>("outcomes");
   const options = { retainMs: 60_000, maxAttempts: 2, backoff: { initialMs: 1, maxMs: 1 } };
   for (const action of ["succeed", "later", "bury", "fail"]) await queue.enqueue({ action }, options);
-  await c.queue("outcomes", { format: "text" }).enqueue("not JSON");
+  await c.queue("outcomes", { format: "text" }).enqueue("{not JSON");
   const attempts: Record<string, number[]> = { succeed: [], later: [], bury: [], fail: [] };
   const stop = new AbortController();
   const handle = async (job: Job<{ action: string }>) => {

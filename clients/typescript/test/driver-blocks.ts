@@ -40,6 +40,9 @@ export class DriverBlock {
     const code = waits ? (granted: Granted) => this.#waiting(client, granted) : this.#inForm(form);
     if (grant === "lock") await client.withLock(name, options, code);
     else if (grant === "term") await client.election(name).run(code, options);
+    else if (grant === "locks") await client.withLocks([name, `${name}-2`], options, code);
+    else if (grant === "partitions") await client.partitions(name, 1).run(code, options);
+    else if (grant === "barrier") await client.barrier(name, 1, { onLoss: "break" }).run(code, options);
     else if (grant === "job") {
       await client.queue(name, { format: "text" }).work(code, { ...options, concurrency, graceMs, claimMs: ttlMs });
     } else throw new Error(`unknown grant ${grant}`);

@@ -13,7 +13,10 @@ import {
   type Job,
   Later,
   LostAfterBlockError,
+  type Observer,
   type Session,
+  type View,
+  type ViewState,
 } from "../src/index.js";
 import { ApplicationError, type BlockRequest, DriverBlock } from "./driver-blocks.js";
 
@@ -43,6 +46,8 @@ interface Request extends BlockRequest {
   background?: boolean;
   direct?: boolean;
   read?: boolean;
+  parse?: boolean;
+  delay_ms?: number;
 }
 
 /** What later requests can refer to. */
@@ -54,6 +59,7 @@ interface State {
   within?: <T>(run: () => T) => T;
   release?: () => Promise<unknown>;
   block?: DriverBlock;
+  view?: View<ViewState>;
   /** The running jobs, each with a function that ends its handler. */
   jobs: Map<number, { job: Job<string>; finish(failure?: string): void }>;
 }
@@ -89,7 +95,13 @@ function logWarning(message: string): void {
 const releaseOnDisconnectMs = Number(process.env.DRIVER_RELEASE_ON_DISCONNECT_MS) || undefined;
 const exitOnLoss = Boolean(process.env.DRIVER_EXIT_ON_LOSS);
 const logger = { debug: log, warn: logWarning, error: logError };
-const client = new Conclave({ logger, jobHeaders, exitOnLoss, releaseOnDisconnectMs });
+const reporter: Observer = {
+  start: ({ type, name }) => ({
+    end: (outcome) => send({ id: 0, event: "observed", message: `${type} ${name || "-"} ${outcome}` }),
+  }),
+};
+const observer = process.env.DRIVER_OBSERVE ? reporter : undefined;
+const client = new Conclave({ logger, observer, jobHeaders, exitOnLoss, releaseOnDisconnectMs });
 const realTime = Date.now;
 const states = new Map<number | undefined, State>();
 
@@ -174,7 +186,7 @@ const operations: Record<string, Operation> = {
     return {};
   },
   async check({ of }) {
-    return { held: states.get(of)?.hold?.held };
+    return { held: states.get(of)?.hold?.held ?? states.get(of)?.view?.current };
   },
   async stall({ of, job = 0 }) {
     const state = states.get(of);
@@ -216,6 +228,7 @@ const operations: Record<string, Operation> = {
     await client.queue(name, { format: "text" }).work(
       (job) =>
         new Promise<Later | Bury | undefined>((resolve, reject) => {
+          if (job.data === "fast") return resolve(undefined);
           const lose = (): void => {
             emit("lost", { job: job.id, ...describe(job.signal.reason) });
             reject(job.signal.reason);
@@ -278,9 +291,27 @@ const operations: Record<string, Operation> = {
     if (!response.ok) throw new Error(`status ${response.status}`);
     return { value: await response.text() };
   },
-  async watch({ key, revision = 0, linger_ms }, { controller: { signal } }, emit) {
-    for await (const event of client.watch(key, { prefix: true, fromRevision: BigInt(revision), signal })) {
-      emit("change", { key: event.key, value: event.entry?.value, revision: event.revision });
+  async view({ key, parse: checks }, state, emit) {
+    const parse = (keys: ViewState): ViewState => {
+      if (checks && [...keys.values()].some(({ value }) => value === "bad")) throw new ApplicationError("a bad value");
+      return keys;
+    };
+    state.view = await client.view(key, { parse, signal: state.controller.signal });
+    for await (const keys of state.view) {
+      const value = [...keys.values()].map((entry) => `${entry.key}=${entry.value}`).join(",");
+      emit("state", { revision: keys.revision, value });
+    }
+    return {};
+  },
+  async watch({ key, revision = 0, linger_ms, delay_ms }, { controller: { signal } }, emit) {
+    const events = client.watch(key, { prefix: true, fromRevision: BigInt(revision), signal });
+    if (delay_ms) {
+      await events.ready;
+      emit("standing", {});
+      await sleep(delay_ms, undefined, { signal });
+    }
+    for await (const event of events) {
+      emit("change", { key: event.key, value: event.value, revision: event.revision });
       if (linger_ms) await sleep(linger_ms, undefined, { signal });
     }
     return {};

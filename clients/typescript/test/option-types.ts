@@ -3,19 +3,28 @@
 import type {
   AddOptions,
   ApiOptions,
+  BarrierOptions,
+  BreakOptions,
   CallOptions,
   CampaignOptions,
   CancelOptions,
   ClientLockOptions,
   ClientOptions,
   Conclave,
+  DeleteCountersOptions,
   DeleteOptions,
   EnqueueOptions,
+  EnterOptions,
   GetOptions,
+  HandOverOptions,
   InstanceUpdate,
   JobOptions,
+  KickOptions,
   LockOptions,
+  LocksOptions,
   OutboxJobOptions,
+  PartitionsOptions,
+  PartitionsRunOptions,
   PauseOptions,
   PickOptions,
   PolicyOptions,
@@ -31,6 +40,7 @@ import type {
   SqlOutboxOptions,
   TakeOptions,
   TlsOptions,
+  ViewOptions,
   WaitOptions,
   WatchOptions,
   WorkOptions,
@@ -50,6 +60,16 @@ interface Types {
   sessionTryLock: Omit<LockOptions, "timeoutMs">;
   campaign: CampaignOptions;
   run: RunOptions;
+  locks: LocksOptions;
+  break: BreakOptions;
+  handOver: HandOverOptions;
+  barrier: BarrierOptions;
+  enter: EnterOptions;
+  partitions: PartitionsOptions;
+  partitionsRun: PartitionsRunOptions;
+  view: ViewOptions<unknown>;
+  kick: KickOptions;
+  deleteCounters: DeleteCountersOptions;
   get: GetOptions;
   put: PutOptions;
   delete: DeleteOptions;

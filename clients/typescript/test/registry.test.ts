@@ -62,7 +62,7 @@ test("the balancer takes a Request, and sends its body again", async () => {
 
 test("an instance with the weight 0 never serves with another weight", async () => {
   await using c = node.connect();
-  await using _ = await c.register("idle", "a:0", { id: "other" });
+  await using _ = await c.register("idle", "a:2", { id: "other" });
   const seen: string[] = [];
   for await (const instances of c.watchInstances("idle")) {
     const own = instances.find(({ id }) => id === "own");

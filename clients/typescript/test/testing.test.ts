@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { LostError } from "../src/index.js";
+import { Conclave, LostError } from "../src/index.js";
 import { TestJob, TestServer } from "../src/testing.js";
-import { aborted, failure, quiet, until } from "./fixture.js";
+import { aborted, failure, freeUrls, quiet, until } from "./fixture.js";
 
 process.env.CONCLAVE_CACERT = "the developer's own.pem";
 
@@ -18,6 +18,17 @@ test("each sandbox is empty", async () => {
     assert.equal(await sandbox.client.get("k"), undefined);
     await sandbox.client.put("k", "v");
   }
+});
+
+test("no client reaches another cluster during a sandbox", async () => {
+  await using earlier = new Conclave({ endpoints: await freeUrls(1) }, {});
+  await using sandbox = await server.sandbox();
+  await assert.rejects(earlier.queue("q").enqueue(1), /using a sandbox.*sandbox\.client/);
+  await assert.rejects(earlier.watch("k").ready, /using a sandbox/);
+  await using later = new Conclave();
+  await later.put("k", "v");
+  assert.equal((await sandbox.client.get("k"))?.value, "v");
+  await assert.rejects(later.txn({ ack: new TestJob(1) }), /a TestJob is unknown to the server/);
 });
 
 test("losses on demand", async () => {

@@ -5,6 +5,7 @@ import {
   createError,
   hasReason,
   messageOf,
+  namedIfRejected,
   OutcomeUnknownError,
   UnavailableError,
 } from "../errors.js";
@@ -77,7 +78,7 @@ export async function acquire<I extends DescMessage, O extends DescMessage>(
       prepared[Symbol.dispose]();
       if (entered) lease.lines.delete(line);
     }
-    throw failure;
+    throw failure === error ? namedIfRejected(line.replace(/ \([^"]*\)$/, ""), error) : failure;
   }
 }
 

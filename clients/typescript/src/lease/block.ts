@@ -1,6 +1,7 @@
 import { messageOf } from "../errors.js";
 import { Lost_Kind } from "../gen/conclave/v1/types_pb.js";
 import type { Rpc } from "../rpc/rpc.js";
+import type { Observed } from "../telemetry.js";
 import { onAbort, settles } from "../util/abort.js";
 import { invalid } from "../util/arguments.js";
 import type { Alarm } from "../watchdog.js";
@@ -51,7 +52,8 @@ export class Block {
     this.grant = grant;
     this.owner = owner;
     this.#claimStopInMs = claimStopInMs;
-    this.#alarm = this.isJob ? undefined : lease.rpc.watchdog?.alarm(describeGrant(grant.key));
+    const exempt = this.isJob || grant.key.kind === Lost_Kind.BARRIER;
+    this.#alarm = exempt ? undefined : lease.rpc.watchdog?.alarm(describeGrant(grant.key));
     lease.blocks.add(this);
     this.setAlarm();
     this.#unsubscribe = onAbort(grant.lifetime, () => {
@@ -76,8 +78,9 @@ export class Block {
   }
 
   /** Runs the code, and ends the block when its result has settled. It never rejects. */
-  async run<T>(code: () => T | PromiseLike<T>): Promise<Ending<T>> {
+  async run<T>(own: () => T | PromiseLike<T>, observed?: Observed): Promise<Ending<T>> {
     this.entered = true;
+    const code = observed ? () => observed.run(own) : own;
     try {
       const value = await runInside(this, code);
       if (!isLazy(value)) return { type: "returned", value };

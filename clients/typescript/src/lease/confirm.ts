@@ -5,7 +5,7 @@ import type { Lost } from "../gen/conclave/v1/types_pb.js";
 import type { Limits, Rpc } from "../rpc/rpc.js";
 import { pause } from "../util/abort.js";
 import { slackMs } from "./deadline.js";
-import { type Grant, type Grants, lossError } from "./grants.js";
+import { type Grant, type Grants, logLoss, lossError } from "./grants.js";
 
 /** How many grants one request can check. */
 export const maxChecked = 1000;
@@ -49,7 +49,7 @@ export async function endLost(lease: Confirmable, losses: Lost[]): Promise<void>
       const loss = lossError(lost);
       grant.report(() => {
         grant.end(loss);
-        lease.rpc.log.warn(loss.message);
+        logLoss(lease.rpc.log, loss);
       });
     }),
   );

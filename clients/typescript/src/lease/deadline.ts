@@ -47,6 +47,11 @@ export class Deadline {
     this.#validMs = ttlMs - marginMs(ttlMs);
     this.#ttlMs = ttlMs;
     this.#onExpiry = onExpiry;
+  }
+
+  /** Starts the timer. Until then, only `poll` signals the expiry. */
+  start(): void {
+    if (this.#ended) return;
     running.add(this);
     this.#schedule();
   }

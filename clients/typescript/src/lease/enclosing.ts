@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createError, hasReason } from "../errors.js";
 import { onAbort, Scope, type Signal } from "../util/abort.js";
+import { inBackground } from "../util/background.js";
 import type { Grant } from "./grants.js";
 
 /** A hold, a term or a claim, as the code in its block sees it. */
@@ -27,6 +28,12 @@ function openBlocks(): Enclosing[] {
 /** Runs code, and the asynchronous work that it starts, as part of a block. */
 export function runInside<T>(block: Enclosing, code: () => T): T {
   return storage.run([...openBlocks(), block], code);
+}
+
+/** Like `inBackground`, for a loop whose waits still end with the caller's blocks. */
+export function inEnclosedBackground<T>(code: () => T): T {
+  const blocks = openBlocks();
+  return inBackground(() => (blocks.length > 0 ? storage.run(blocks, code) : code()));
 }
 
 /** Like `runInside`, for the rest of the calling function. */

@@ -1,5 +1,6 @@
-import { type ConclaveError, createError } from "../errors.js";
+import { type ConclaveError, createError, LostError } from "../errors.js";
 import { type Lost, Lost_Kind } from "../gen/conclave/v1/types_pb.js";
+import type { Log } from "../log.js";
 import { Scope } from "../util/abort.js";
 
 /** Identifies a hold, a term or a claim. */
@@ -20,16 +21,29 @@ function idOf({ kind, name, token, slot = 0, jobId = 0n }: GrantKey): string {
 
 export function describeGrant({ kind, name, jobId }: GrantKey): string {
   if (kind === Lost_Kind.CLAIM) return `job ${jobId} of queue "${name}"`;
+  if (kind === Lost_Kind.BARRIER) return `barrier "${name}"`;
+  if (kind === Lost_Kind.PARTITIONS) return `the share of partition group "${name}"`;
   return kind === Lost_Kind.ELECTION ? `the leadership of "${name}"` : `lock "${name}"`;
 }
+
+/** The losses of jobs at their time limit. */
+export const timedOut: WeakSet<object> = new WeakSet();
 
 /** Converts the server's report of a loss. */
 export function lossError(lost: Lost): ConclaveError {
   const by = lost.actor ? ` by ${lost.actor}` : "";
   const why = `${lost.cause || "the session no longer holds it"}${by}${lost.reason ? `: ${lost.reason}` : ""}`;
   if (lost.kind === Lost_Kind.UNSPECIFIED) return createError("SESSION_LOST", `the session was lost (${why})`);
+  if (lost.cause === "changed") return createError("PARTITIONS_CHANGED", `${describeGrant(lost)} has changed`);
   const broken = ["broken", "handed over", "canceled", "buried", "kicked"].includes(lost.cause);
-  return createError(broken ? "BROKEN" : "LOST", `${describeGrant(lost)} was lost (${why})`);
+  const loss = createError(broken ? "BROKEN" : "LOST", `${describeGrant(lost)} was lost (${why})`);
+  if (lost.cause === "timed out") timedOut.add(loss);
+  return loss;
+}
+
+/** A rebalance of partitions is routine. */
+export function logLoss(log: Log, loss: ConclaveError): void {
+  log[loss instanceof LostError ? "warn" : "debug"](loss.message);
 }
 
 /** Something that a session holds. */

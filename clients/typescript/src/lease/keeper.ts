@@ -3,6 +3,7 @@ import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
 import type { Endpoint } from "../rpc/endpoints.js";
 import { Failure, toFailure } from "../rpc/failure.js";
 import { onAbort, pause, Scope, type Signal, settles } from "../util/abort.js";
+import { inBackground } from "../util/background.js";
 import { Backoff } from "../util/backoff.js";
 import type { Block } from "./block.js";
 import { type Confirmable, confirm, endLost, maxChecked } from "./confirm.js";
@@ -49,7 +50,7 @@ export class Keeper {
 
   /** Renews the lease now. It resolves after a success, or when the session has ended. */
   renew(): Promise<void> {
-    this.#round ??= this.#run().finally(() => {
+    this.#round ??= inBackground(() => this.#run()).finally(() => {
       this.#round = undefined;
     });
     return this.#round;

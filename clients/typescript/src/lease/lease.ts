@@ -1,11 +1,12 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { type ConclaveError, createError, hasReason, messageOf } from "../errors.js";
+import { type ConclaveError, createError, hasReason, LostError, messageOf, named } from "../errors.js";
 import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
 import type { Limits, Rpc } from "../rpc/rpc.js";
 import { Scope, settles } from "../util/abort.js";
+import { inBackground } from "../util/background.js";
 import type { Block } from "./block.js";
 import { Deadline, type Stamp } from "./deadline.js";
-import { Grants } from "./grants.js";
+import { describeGrant, type Grant, Grants } from "./grants.js";
 import { Keeper } from "./keeper.js";
 import { watchLosses } from "./losses.js";
 import { Presence } from "./presence.js";
@@ -75,6 +76,7 @@ export class Lease {
       const message = `the session expired: no renewal was confirmed for ${Math.round(ageMs)} ms, with a TTL of ${this.ttlMs} ms; the cluster was unreachable or the event loop was blocked`;
       this.lose(this.#disconnect() ?? createError("SESSION_EXPIRED", message), { expires: true });
     });
+    this.deadline.start();
     this.keeper = new Keeper(this, granted.sent);
     this.presence = granted.releaseOnDisconnectMs ? new Presence(this, granted.releaseOnDisconnectMs) : undefined;
   }
@@ -99,7 +101,7 @@ export class Lease {
   watch(): void {
     if (this.#watching || this.presence?.supported) return;
     this.#watching = true;
-    void watchLosses(this);
+    void inBackground(() => watchLosses(this));
   }
 
   /** Makes a call that ends with the lease, and by default is retried until then. */
@@ -135,6 +137,7 @@ export class Lease {
     void this.presence?.linger();
     const problem = closed ? "it is closed, but was not revoked, because code still runs under it" : loss.message;
     this.rpc.log.warn(`session ${this.id}: ${problem}`);
+    if (!closed) this.rpc.telemetry?.lost({ type: "conclave.session.lost", name: "" }, loss);
   }
 
   /**
@@ -150,6 +153,13 @@ export class Lease {
       this.blocks.size === 0 ? this.disposed : undefined,
     );
     return this.#closed;
+  }
+
+  /** Ends a grant of a session that has ended. */
+  endWithSession(grant: Grant): void {
+    const { reason } = this.lifetime;
+    const own = reason instanceof LostError ? named(describeGrant(grant.key), reason) : reason;
+    grant.end(own, { expires: !this.displaced });
   }
 
   /** Resolves when the blocks that are open now have ended. */
@@ -187,6 +197,6 @@ export class Lease {
   #end(reason: unknown): void {
     if (this.lifetime.aborted) return;
     this.lifetime.abort(reason);
-    for (const grant of this.grants.list()) grant.end(reason, { expires: !this.displaced });
+    for (const grant of this.grants.list()) this.endWithSession(grant);
   }
 }

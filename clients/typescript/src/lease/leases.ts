@@ -6,6 +6,7 @@ import { Attempts } from "../rpc/attempts.js";
 import type { Limits, Rpc } from "../rpc/rpc.js";
 import { onAbort, pause, Scope, settles } from "../util/abort.js";
 import { checkMs } from "../util/arguments.js";
+import { inBackground } from "../util/background.js";
 import { Backoff } from "../util/backoff.js";
 import { stopWaitMs } from "./block.js";
 import { Stamp } from "./deadline.js";
@@ -41,6 +42,10 @@ export class Leases {
     this.#card = { identity, host: hostname(), pid: BigInt(process.pid) };
   }
 
+  get identity(): string {
+    return this.#card.identity;
+  }
+
   /** Validates the options of a session, and fills in the defaults. */
   settings(options: Partial<LeaseSettings>, defaultTtlMs?: number): LeaseSettings {
     return checkSettings(options.ttlMs ?? defaultTtlMs, options.releaseOnDisconnectMs ?? this.#releaseOnDisconnectMs);
@@ -60,7 +65,7 @@ export class Leases {
       const lease = await this.#grant(settings, sent, { signal, timeoutMs: left() });
       const fresh = sent.ageMs <= ttlMs / 10 || (await settles(lease.keeper.renew(), left(), { signal }));
       const { presence } = lease;
-      const ready = fresh && (!presence || (await presence.attach(left(), signal)));
+      const ready = fresh && (!presence || (await inBackground(() => presence.attach(left(), signal))));
       if (ready && lease.alive && !this.rpc.closing.aborted) return lease;
       void this.discard(lease);
       signal?.throwIfAborted();
@@ -118,14 +123,18 @@ export class Leases {
     const attempts = new Attempts("none");
     const granted = await this.rpc.call(LeaseService.method.grantLease, request, { ...options, attempts });
     if (!granted.ttl || granted.leaseId === 0n) throw createError("INTERNAL", "the response has no valid lease");
-    const lease = new Lease(this.rpc, {
-      id: granted.leaseId,
-      clusterId: granted.clusterId,
-      ttlMs: Math.min(ttlMs, durationMs(granted.ttl)),
-      releaseOnDisconnectMs,
-      card,
-      sent,
-    });
+    const grantedMs = durationMs(granted.ttl);
+    const lease = inBackground(
+      () =>
+        new Lease(this.rpc, {
+          id: granted.leaseId,
+          clusterId: granted.clusterId,
+          ttlMs: Math.min(ttlMs, grantedMs),
+          releaseOnDisconnectMs,
+          card,
+          sent,
+        }),
+    );
     this.#open.add(lease);
     onAbort(lease.validity, () => void lease.blocksEnded().then(() => this.#open.delete(lease)));
     return lease;

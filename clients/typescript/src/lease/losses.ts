@@ -5,7 +5,7 @@ import { follow } from "../rpc/stream.js";
 import { pause } from "../util/abort.js";
 import { Backoff } from "../util/backoff.js";
 import { confirm } from "./confirm.js";
-import { lossError } from "./grants.js";
+import { logLoss, lossError } from "./grants.js";
 import type { Keeper, Renewable } from "./keeper.js";
 
 /** What the loss stream needs of its lease. */
@@ -51,7 +51,7 @@ function report(lease: Watchable, lost: Lost): void {
   }
   const held = lease.grants.find(lost) !== undefined;
   lease.grants.lose(lost, loss);
-  if (held) lease.rpc.log.warn(loss.message);
+  if (held) logLoss(lease.rpc.log, loss);
 }
 
 /** Checks for the losses that happened while the stream was closed. */

@@ -1,6 +1,7 @@
 import { createError, hasReason, share, UnavailableError } from "../errors.js";
 import type { Limits, Rpc } from "../rpc/rpc.js";
 import { onAbort, Scope, settles } from "../util/abort.js";
+import { inBackground } from "../util/background.js";
 import { maxChecked } from "./confirm.js";
 import type { Lease } from "./lease.js";
 import type { LeaseSettings } from "./settings.js";
@@ -19,6 +20,8 @@ export interface Opener {
 export interface Use {
   /** The lock, election or instance. A session is one holder, so it uses a name for one caller at a time. */
   name: string;
+  /** Further names, for several locks at once. */
+  others?: string[];
   /** Requests for shared holds can use a name together. */
   shared?: boolean;
   /** The entry of `Lease.lines`, if it is not the name. */
@@ -89,14 +92,16 @@ class SharedSession {
   }
 
   /** Reports whether it has room for a use, and its renewals are on time. */
-  fits({ name, shared }: Use): boolean {
+  fits({ name, shared, others: more }: Use): boolean {
+    if (more?.some((each) => this.#names.has(each))) return false;
     const others = this.#names.get(name);
     if (this.users >= maxChecked || others === 0 || (others && !shared)) return false;
     const { lease } = this;
     return !lease || (!lease.tainted && lease.alive && lease.deadline.leftMs > lease.ttlMs / 2);
   }
 
-  add({ name, shared }: Use): void {
+  add({ name, shared, others = [] }: Use): void {
+    for (const each of others) this.#names.set(each, 0);
     this.#names.set(name, shared ? (this.#names.get(name) ?? 0) + 1 : 0);
     if (this.users++ > 0) return;
     clearTimeout(this.#idle);
@@ -104,7 +109,8 @@ class SharedSession {
   }
 
   /** It returns the session's revocation, if that follows. */
-  remove({ name }: Use): Promise<void> | undefined {
+  remove({ name, others: more = [] }: Use): Promise<void> | undefined {
+    for (const each of more) this.#names.delete(each);
     const others = (this.#names.get(name) ?? 0) - 1;
     if (others > 0) this.#names.set(name, others);
     else this.#names.delete(name);
@@ -112,7 +118,7 @@ class SharedSession {
     const { lease } = this;
     if (!lease?.alive || lease.tainted || lease.grants.size + lease.lines.size > 0) return this.#close();
     lease.deadline.keepAlive(false);
-    this.#idle = setTimeout(() => this.#close(), idleMs).unref();
+    this.#idle = inBackground(() => setTimeout(() => this.#close(), idleMs).unref());
     return undefined;
   }
 

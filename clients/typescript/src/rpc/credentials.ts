@@ -2,7 +2,9 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import type { Config, Logger } from "../config.js";
 import { createError, hasReason, share } from "../errors.js";
 import { AuthService } from "../gen/conclave/v1/auth_pb.js";
+import { checkIsolation } from "../isolation.js";
 import { pause, type Signal, settles } from "../util/abort.js";
+import { inBackground } from "../util/background.js";
 import { Backoff } from "../util/backoff.js";
 import type { Endpoint, Endpoints } from "./endpoints.js";
 import { Failure, toFailure } from "./failure.js";
@@ -66,6 +68,7 @@ export class Credentials {
     { signal, timeoutMs, once, onRejected }: AttemptOptions & { once?: boolean },
     send: (headers: Token["headers"], timeoutMs: number | undefined) => Promise<T>,
   ): Promise<T> {
+    checkIsolation(node.url);
     const deadline = performance.now() + timeoutMs;
     const left = (): number => Math.max(1, Math.ceil(deadline - performance.now()));
     for (const rejections = new Backoff(); ; ) {
@@ -140,7 +143,7 @@ export class Credentials {
   async #awaitLogin(node: Endpoint, signal: Signal, timeoutMs: number): Promise<Token> {
     let login = this.#pending.get(node);
     if (!login && !signal.aborted) {
-      login = this.#logIn(node).finally(() => this.#pending.delete(node));
+      login = inBackground(() => this.#logIn(node)).finally(() => this.#pending.delete(node));
       this.#pending.set(node, login);
     }
     if (login && (await settles(login, timeoutMs, { signal }))) return login;

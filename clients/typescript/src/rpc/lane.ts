@@ -1,5 +1,6 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import { onAbort } from "../util/abort.js";
+import { inBackground } from "../util/background.js";
 import { type Connections, NotUpgraded, type Traffic } from "./http.js";
 import { Pipeline } from "./pipeline.js";
 
@@ -40,7 +41,9 @@ export class Lane {
     this.#current?.retire();
     const [oldest] = this.#open;
     if (this.#open.size === maxPipelines) oldest?.close();
-    const pipeline = new Pipeline((signal, onSocket) => this.#connections.upgrade(token, signal, onSocket));
+    const pipeline = inBackground(
+      () => new Pipeline((signal, onSocket) => this.#connections.upgrade(token, signal, onSocket)),
+    );
     this.#open.add(pipeline);
     onAbort(pipeline.closed, () => {
       const { reason } = pipeline.closed;

@@ -4,6 +4,7 @@ import type { Config } from "../config.js";
 import { type ConclaveError, createError, hasReason } from "../errors.js";
 import { NamespaceService } from "../gen/conclave/v1/namespace_pb.js";
 import { Log } from "../log.js";
+import { Telemetry } from "../telemetry.js";
 import { pause, Scope, type Signal } from "../util/abort.js";
 import { checkMs, checkSignal } from "../util/arguments.js";
 import { Watchdog } from "../watchdog.js";
@@ -67,6 +68,8 @@ export class Rpc {
   /** It exists with `exitOnLoss`. */
   readonly watchdog: Watchdog | undefined;
   readonly jobHeaders: Config["jobHeaders"];
+  /** It exists with an observer. */
+  readonly telemetry: Telemetry | undefined;
   readonly timeoutMs: number;
   readonly attemptTimeoutMs: number;
   readonly #closing = new Scope();
@@ -88,6 +91,7 @@ export class Rpc {
     this.watchdog = config.exitOnLoss ? new Watchdog() : undefined;
     this.credentials = new Credentials(config.login, this.endpoints, this.log, this.#stopped);
     this.jobHeaders = config.jobHeaders;
+    this.telemetry = config.observer && new Telemetry(config.observer, this.log);
     this.timeoutMs = config.timeoutMs;
     this.attemptTimeoutMs = config.attemptTimeoutMs;
     this.#namespaceName = config.namespace;

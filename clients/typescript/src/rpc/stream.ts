@@ -99,6 +99,8 @@ export interface FollowOptions {
   idleMs?: number;
   /** The stream does not keep the process alive, and relies on other calls to detect a silent node. */
   background?: boolean;
+  /** Called whenever a stream has ended, before the next one is opened. */
+  onBreak?: () => void;
 }
 
 /** Yields the messages of a stream, and reopens it with a new `request()` whenever it breaks. */
@@ -106,7 +108,7 @@ export async function* follow<I extends DescMessage, O extends DescMessage>(
   rpc: Rpc,
   method: DescMethodServerStreaming<I, O>,
   request: () => MessageInitShape<I>,
-  { signal, idleMs = Infinity, background }: FollowOptions,
+  { signal, idleMs = Infinity, background, onBreak }: FollowOptions,
 ): AsyncGenerator<{ message: MessageShape<O>; first: boolean }, never> {
   const nodes = rpc.endpoints.all.length;
   const backoff = new Backoff();
@@ -137,6 +139,7 @@ export async function* follow<I extends DescMessage, O extends DescMessage>(
       failure = toFailure(stream.aborted ? stream.reason : thrown, node.url);
     } finally {
       stream.abort();
+      onBreak?.();
     }
 
     const lasted = performance.now() - opened > 1000 && !(stream.reason instanceof Failure);

@@ -1,9 +1,14 @@
 import { create, toJsonString } from "@bufbuild/protobuf";
 import { codecFor, type QueueFormat } from "../codecs.js";
+import { resolveLogger } from "../config.js";
 import { EnqueueRequestSchema } from "../gen/conclave/v1/queue_pb.js";
 import { checkJob } from "../job-limits.js";
-import { checkHook, type JobHeaders, type JobOptions, newJob, withHeaders } from "../new-job.js";
+import { Log } from "../log.js";
+import { checkHook, type JobHeaders, type JobOptions, type JobRequest, newJob } from "../new-job.js";
+import type { Observer } from "../observer.js";
 import { checkOptions, knownOptions } from "../options.js";
+import { type JobHooks, sending } from "../produce.js";
+import { checkObserver, Telemetry } from "../telemetry.js";
 import { checkName, invalid } from "../util/arguments.js";
 import { bytesOf } from "../values.js";
 import type { SqlDatabase, SqlOrm } from "./connection.js";
@@ -14,6 +19,8 @@ import { queryOf } from "./orms.js";
 export interface SqlOutboxOptions {
   /** As for the client. */
   jobHeaders?: JobHeaders;
+  /** As for the client. Its `conclave.job.send` ends with the insertion of the row. */
+  observer?: Observer;
 }
 
 export interface OutboxJobOptions extends JobOptions {
@@ -30,13 +37,15 @@ const maxBody = 1 << 20;
  */
 export class SqlOutbox {
   readonly #dialect: Dialect;
-  readonly #jobHeaders: JobHeaders | undefined;
+  readonly #hooks: JobHooks;
 
   /** The dialect is "postgres" for pg, and "mysql" for mysql2/promise and mariadb. */
   constructor(dialect: "postgres" | "mysql", options: SqlOutboxOptions = {}) {
     this.#dialect = dialectNamed(dialect);
     checkOptions("SqlOutbox", options, knownOptions.outbox);
-    this.#jobHeaders = checkHook(options.jobHeaders);
+    const observer = checkObserver(options.observer);
+    const telemetry = observer && new Telemetry(observer, new Log(resolveLogger(undefined)));
+    this.#hooks = { jobHeaders: checkHook(options.jobHeaders), telemetry };
   }
 
   /** Inserts a job in the open transaction of a connection, Drizzle or Prisma, unless the server would reject it. */
@@ -49,7 +58,11 @@ export class SqlOutbox {
     const query = queryOf(connection, this.#dialect);
     checkOptions("outbox.add", options, knownOptions.outboxJob);
     const job = newJob(checkName("the name of a queue", queue), codecFor(options.format), data, options);
-    const request = create(EnqueueRequestSchema, withHeaders(job, this.#jobHeaders));
+    await sending(this.#hooks, (withHeaders) => this.#insert(query, withHeaders(job)));
+  }
+
+  async #insert(query: ReturnType<typeof queryOf>, job: JobRequest): Promise<void> {
+    const request = create(EnqueueRequestSchema, job);
     checkJob(request);
     const body = bytesOf(request.body);
     if (body.length > maxBody) {
@@ -58,6 +71,6 @@ export class SqlOutbox {
       );
     }
     const rest = toJsonString(EnqueueRequestSchema, { ...request, queue: "", body: undefined });
-    await this.#dialect.addJob(query, [queue, body, rest].map(hex));
+    await this.#dialect.addJob(query, [request.queue, body, rest].map(hex));
   }
 }

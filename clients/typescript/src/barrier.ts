@@ -1,0 +1,133 @@
+import { afterStart, createError, hasReason, LostError } from "./errors.js";
+import { BarrierService, OnLoss } from "./gen/conclave/v1/barrier_pb.js";
+import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
+import { acquire, isGone } from "./lease/acquire.js";
+import { WaitScope } from "./lease/enclosing.js";
+import type { Grant } from "./lease/grants.js";
+import type { Leases } from "./lease/leases.js";
+import { inSharedSession, Wait } from "./lease/wait.js";
+import { concludeBlock } from "./lock.js";
+import { checkOptions, knownOptions } from "./options.js";
+import type { SessionOptions } from "./session.js";
+import { Possession, type TenureInit } from "./tenure.js";
+import { checkCount, checkFunction, checkMs, checkName, checkSignal, invalid } from "./util/arguments.js";
+
+const { method } = BarrierService;
+const policies = { wait: OnLoss.UNSPECIFIED, break: OnLoss.BREAK, shrink: OnLoss.SHRINK };
+
+export interface BarrierOptions {
+  /** What the others do if a party is lost: wait for a replacement, end the round, or continue. Default: `wait`. */
+  onLoss?: "wait" | "break" | "shrink";
+}
+
+export interface EnterOptions extends SessionOptions {
+  /** Ends the wait to enter and, in `run`, the wait for the others to leave. */
+  signal?: AbortSignal;
+  /** How long to wait for the others to enter before rejecting with a `BusyError`. Default: no limit. */
+  timeoutMs?: number;
+}
+
+/** A round of a barrier. Its `token` is the round's number. `release` gives it up, so this party counts as lost. */
+export class Round extends Possession {
+  readonly #init: TenureInit;
+  readonly #party: { done: boolean };
+
+  constructor(init: Omit<TenureInit, "release">) {
+    const { lease, grant } = init;
+    const { name, token: round } = grant.key;
+    const party = { done: false };
+    const release = (): Promise<unknown> =>
+      lease.call(method.leaveBarrier, { name, round, leaseId: lease.id, lost: !party.done });
+    super({ ...init, release });
+    this.#init = { ...init, release };
+    this.#party = party;
+  }
+
+  /** Leaves the round, and waits until all others have left. After the signal, this party still counts as done. */
+  async leave(options: { signal?: AbortSignal } = {}): Promise<void> {
+    checkOptions("round.leave", options, knownOptions.stream);
+    this.check();
+    if (this.#party.done) throw invalid(`this party is already leaving barrier "${this.name}"`);
+    const { lease, grant, line } = this.#init;
+    const request = { name: this.name, leaseId: lease.id };
+    using signal = new WaitScope(checkSignal(options.signal));
+    this.#party.done = true;
+    let left = false;
+    grant.acking++; // the end of the round is no loss
+    try {
+      await acquire(lease, {
+        method: method.leaveBarrier,
+        request: { ...request, round: this.token, waitForever: true },
+        line: `${line} (leaving)`,
+        signal,
+        cancel: () => lease.call(method.cancelBarrier, request),
+        keys: () => [],
+        giveBack: async () => {},
+      });
+      left = true;
+    } catch (error) {
+      if (!isGone(error) && !hasReason(error, "WAIT_CANCELED")) throw error;
+      grant.end(createError("BROKEN", `${line} was broken before all parties had left`, { cause: error }));
+      throw grant.lifetime.reason;
+    } finally {
+      grant.endAck(left);
+      await this.releaseUnless(Promise.resolve(left));
+    }
+  }
+}
+
+/** Lets a number of parties begin something together, and end it together. Each call is one party. */
+export class Barrier {
+  readonly name: string;
+  readonly #leases: Leases;
+  readonly #parties: number;
+  readonly #onLoss: OnLoss;
+
+  constructor(leases: Leases, name: string, parties: number, { onLoss = "wait" }: BarrierOptions) {
+    if (!Object.hasOwn(policies, onLoss)) throw invalid('onLoss must be "wait", "break" or "shrink"');
+    this.name = checkName("the name of a barrier", name);
+    this.#leases = leases;
+    this.#parties = checkCount("parties", parties);
+    this.#onLoss = policies[onLoss];
+  }
+
+  /**
+   * Waits for all parties, runs `callback`, and waits until all have left. If the callback throws, this party is
+   * lost. It rejects with a `LostError` if the round breaks after it has begun.
+   */
+  async run<T>(callback: (round: Round) => T | PromiseLike<T>, options: EnterOptions = {}): Promise<T> {
+    checkFunction("the callback", callback);
+    const round = await this.enter(options);
+    const ending = await round.run(() => callback(round));
+    if (ending?.type !== "returned" || !round.held) return concludeBlock(round, ending);
+    try {
+      await round.leave({ signal: options.signal });
+    } catch (error) {
+      throw error instanceof LostError ? round.afterReturn(error, ending.value) : afterStart(error);
+    }
+    return ending.value;
+  }
+
+  /** Waits until all parties have entered. The caller must `leave` the round, or give it up. */
+  async enter(options: EnterOptions = {}): Promise<Round> {
+    checkOptions("barrier.enter", options, knownOptions.enter);
+    checkMs("timeoutMs", options.timeoutMs ?? 1, 1);
+    const { name } = this;
+    const line = `barrier "${name}"`;
+    using wait = new Wait(line, options);
+    return await inSharedSession(this.#leases, options, { name: line }, wait, async (seat) => {
+      const { lease } = seat;
+      const party = { name, leaseId: lease.id };
+      const { grants } = await acquire(lease, {
+        method: method.enterBarrier,
+        request: { ...party, parties: this.#parties, onLoss: this.#onLoss, card: lease.card, ...wait.begin() },
+        line,
+        signal: wait.signal,
+        cancel: () => lease.call(method.cancelBarrier, party),
+        keys: ({ round }) => [{ kind: Lost_Kind.BARRIER, name, token: round }],
+        giveBack: ({ token }) => lease.call(method.leaveBarrier, { ...party, round: token, lost: true }),
+      });
+      return new Round({ lease, grant: grants[0] as Grant, line, seat, kind: "barrier" });
+    });
+  }
+}
