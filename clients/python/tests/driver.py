@@ -128,7 +128,7 @@ class Operation(Request):
         return {"token": self.hold.token}
 
     def do_check(self):
-        return {"held": self.earlier().hold.held}
+        return self.check()
 
     def do_stall(self):
         return stall(self.owner())
@@ -176,6 +176,8 @@ class Operation(Request):
 
     def do_work(self):
         def handle(job):
+            if job.body == b"fast":
+                return None
             outcome = self.handlers[job.id] = Future()
             self.emit_job(job)
             while not outcome.done():
@@ -222,9 +224,18 @@ class Operation(Request):
 
     def do_watch(self):
         start = self.fields.get("revision", 0)
-        for event in client.watch(self.key, prefix=True, start_revision=start, stop=self.stop):
+        watch = client.watch(self.key, prefix=True, start_revision=start, stop=self.stop)
+        if "delay_ms" in self.fields:
+            emit(self.id, {"event": "standing"})
+            time.sleep(self.fields["delay_ms"] / 1000)
+        for event in watch:
             self.emit_change(event)
             time.sleep(self.fields.get("linger_ms", 0) / 1000)
+
+    def do_view(self) -> None:
+        with client.view(self.key, self.parse, stop=self.stop) as self.view:
+            for state in self.view:
+                self.emit_state(state)
 
     def do_observe(self):
         for leader in client.election(self.name).observe(stop=self.stop):

@@ -114,7 +114,7 @@ class Operation(Request):
         return {"token": self.hold.token}
 
     async def do_check(self):
-        return {"held": self.earlier().hold.held}
+        return self.check()
 
     async def do_stall(self):
         return stall(self.owner())
@@ -143,6 +143,8 @@ class Operation(Request):
 
     async def do_work(self):
         async def handle(job):
+            if job.body == b"fast":
+                return None
             outcome = self.handlers[job.id] = asyncio.Future()
             self.emit_job(job)
             try:
@@ -192,9 +194,19 @@ class Operation(Request):
         return {"value": (await web.request(self.value, f"http://{host}{self.key}")).raise_for_status().text}
 
     async def do_watch(self):
-        async for event in client.watch(self.key, prefix=True, start_revision=self.fields.get("revision", 0)):
+        watch = client.watch(self.key, prefix=True, start_revision=self.fields.get("revision", 0))
+        if "delay_ms" in self.fields:
+            await watch.ready
+            emit(self.id, {"event": "standing"})
+            await asyncio.sleep(self.fields["delay_ms"] / 1000)
+        async for event in watch:
             self.emit_change(event)
             await asyncio.sleep(self.fields.get("linger_ms", 0) / 1000)
+
+    async def do_view(self) -> None:
+        async with client.view(self.key, self.parse) as self.view:
+            async for state in self.view:
+                self.emit_state(state)
 
     async def do_observe(self):
         async for leader in client.election(self.name).observe():

@@ -21,10 +21,12 @@ class Block(BlockRequest):
             client.queue(self.name).work(form, stop=terminated, **self.worker_options())
         elif self.grant == "term":
             client.election(self.name, ttl=self.ttl).run(form, stop=terminated)
+        elif self.grant == "partitions":
+            client.partitions(self.name, 1, ttl=self.ttl).run(form, stop=terminated)
         elif self.form in ("wrapped", "lazy"):
-            list(client.lock(self.name, ttl=self.ttl)(form)(None) or ())
+            list(self.lockable(client)(form)(None) or ())
         else:
-            with client.lock(self.name, ttl=self.ttl) as hold:
+            with self.lockable(client) as hold:
                 if future := form(hold):
                     future.result()
 

@@ -21,11 +21,13 @@ class Block(BlockRequest):
             await client.queue(self.name).work(form, **self.worker_options())
         elif self.grant == "term":
             await client.election(self.name, ttl=self.ttl).run(form)
+        elif self.grant == "partitions":
+            await client.partitions(self.name, 1, ttl=self.ttl).run(form)
         elif self.form in ("wrapped", "lazy"):
-            if generator := await client.lock(self.name, ttl=self.ttl)(form)(None):
+            if generator := await self.lockable(client)(form)(None):
                 await anext(generator)
         else:
-            async with client.lock(self.name, ttl=self.ttl) as hold:
+            async with self.lockable(client) as hold:
                 await form(hold)
 
     async def code(self, _):

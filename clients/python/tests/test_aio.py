@@ -16,7 +16,7 @@ def test_both_clients_have_the_same_methods(name):
     def methods(cls):
         members = inspect.getmembers(cls, inspect.isfunction)
         return {
-            method: [
+            method.replace("aclose", "close"): [
                 (p.name, p.default)
                 for p in inspect.signature(f).parameters.values()
                 if p.name not in ("stop", "on_thread_exit")

@@ -195,11 +195,13 @@ def test_progress_result_and_hook(client, background):
     assert seen == [str(n) for n in range(20)] and len(threads) == 1
 
 
-def test_guarded_enqueue(client):
+def test_guarded_enqueue(client, monkeypatch):
     queue = client.queue("q")
     with client.lock("m") as hold:
         assert queue.enqueue("a", dedup_id="d", guard=hold) == queue.enqueue("b", dedup_id="d", guard=hold)
-    stale = conclave.testing.Job(queue="q")  # the client believes that it is held
-    with pytest.raises(conclave.Lost):
+    monkeypatch.setattr("conclave._lease.Lease.listen", lambda _: None)
+    stale = client.lock("stale", ttl=600).acquire()  # the client believes that it is held
+    client.lock("stale").break_("test")
+    with pytest.raises(conclave.GuardFailed):
         queue.enqueue("c", guard=stale)
     assert queue.stats().ready == 1

@@ -72,7 +72,7 @@ def test_held_locks_and_registrations_need_no_threads(settings):
                 holds = await asyncio.gather(*(other.lock(f"a/{n}", ttl=60).acquire() for n in range(2000)))
                 with conclave.Client() as client:
                     holds += [client.lock(f"b/{n}", ttl=60).acquire() for n in range(100)]
-                    instances = [client.register("web", f"a:{n}", ttl=60) for n in range(100)]
+                    instances = [client.register("web", f"a:{n + 1}", ttl=60) for n in range(100)]
                     print(all(hold.held for hold in holds), threading.active_count() <= 30)
                     print(len(client.call(conclave.api.LIST_LEASES, {})["leases"]))
         asyncio.run(main())

@@ -1,11 +1,12 @@
 import asyncio
 from datetime import timedelta
+from functools import partial
 
 import pytest
 
 import conclave
 from conclave import testing
-from conftest import until
+from conftest import Node, until
 
 
 @pytest.mark.parametrize("_", range(2))
@@ -68,3 +69,19 @@ def test_job_without_a_server():
 def test_missing_binary():
     with pytest.raises(RuntimeError, match="CONCLAVE_TEST_BINARY"):
         testing.Server("./missing")
+
+
+def test_sandbox_keeps_other_clients_from_the_real_cluster(
+    node: Node, conclave_server: testing.Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("CONCLAVE_ENDPOINTS", node.url)
+    with conclave.Client() as implicit, conclave.Client(node.url) as explicit:
+        with testing.Sandbox(conclave_server):
+            for client in (implicit, explicit):
+                for call in (partial(client.put, "leak", ""), partial(client.watch, "k"), client.session):
+                    with pytest.raises(conclave.InvalidArgument, match="a test uses a sandbox"):
+                        call()
+        assert implicit.get("leak") is None
+        monkeypatch.delenv("CONCLAVE_ENDPOINTS")
+        with testing.Sandbox(conclave_server):
+            assert explicit.get("leak") is None  # a local server of the test's own

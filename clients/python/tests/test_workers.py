@@ -2,10 +2,14 @@
 
 import json
 import threading
+from typing import Any
+from unittest import mock
 
 import pytest
 
 import conclave
+from conclave._ahead import Ahead
+from conclave._threads import Threads
 
 
 def test_handler_threads_last_as_long_as_the_worker(client, monkeypatch):
@@ -73,3 +77,38 @@ def test_result_is_escaped_only_where_necessary(client, text):
     job = queue.enqueue("job")
     queue.work(lambda _: [text], store_result=True, until_idle=True)
     assert queue.wait(job, timeout=0).json() == [text]
+
+
+def test_keepers_start_no_handler_thread(client: conclave.Client, monkeypatch: pytest.MonkeyPatch) -> None:
+    def start(threads: Threads) -> object:
+        if threads._at_exit is not None:
+            starters.append(threading.current_thread())
+        return real(threads)
+
+    real, starters, together = Threads._start, [], threading.Barrier(20)
+    monkeypatch.setattr(Threads, "_start", start)
+    client.queue("q").enqueue_many(["x"] * 60)
+    client.queue("q").work(lambda _: together.wait(), concurrency=20, until_idle=True)
+    assert starters == [threading.current_thread()] * 20
+
+
+@pytest.mark.parametrize("concurrency", [1, 16])
+def test_fast_handlers_claim_ahead_and_a_stop_returns_the_rest(
+    client: conclave.Client, concurrency: int
+) -> None:
+    def handle(job: conclave.Job) -> None:
+        handled.append(job.id)
+        if len(handled) >= 300:
+            stop.set()
+
+    def add(ahead: Ahead, run: Any) -> None:
+        waited.append(run)
+        real(ahead, run)
+
+    queue, stop, handled, waited, real = client.queue("q"), conclave.Stop(), [], [], Ahead.add
+    added = [job.id for job in queue.enqueue_many(["x"] * 600)]
+    with mock.patch.object(Ahead, "add", add), mock.patch.object(Ahead, "wanted", 50):
+        queue.work(handle, concurrency=concurrency, stop=stop)
+    left = list(queue.jobs())
+    assert waited and {(job.state, job.attempt) for job in left} == {("ready", 0)}
+    assert sorted(handled + [job.id for job in left]) == added

@@ -10,6 +10,7 @@ import signal
 import sys
 import threading
 import time
+from typing import Any
 
 import conclave
 
@@ -36,6 +37,12 @@ class _LogEvents(logging.Handler):
         emit(0, {"event": event, "message": record.getMessage()})
 
 
+class _Observer(conclave.Observer):
+    def end(self, operation: conclave.Operation) -> None:
+        message = f"{operation.type} {operation.name or '-'} {operation.outcome}"
+        emit(0, {"event": "observed", "message": message})
+
+
 def settings():
     """Sets up the logger, and returns the arguments for the client."""
     grace = int(os.environ.get("DRIVER_RELEASE_ON_DISCONNECT_MS") or 0) / 1000
@@ -45,6 +52,7 @@ def settings():
         "job_headers": inject,
         "exit_on_loss": "DRIVER_EXIT_ON_LOSS" in os.environ,
         "release_on_disconnect": grace,
+        "observer": _Observer() if "DRIVER_OBSERVE" in os.environ else None,
     }
 
 
@@ -106,6 +114,14 @@ class BlockRequest:
         self.grant, self.form = request.fields["grant"], request.fields["form"]
         self.ttl, self.linger = (request.fields.get(field, 0) / 1000 for field in ("ttl_ms", "linger_ms"))
         self.finished, self.failure = threading.Event(), ""
+
+    def lockable(self, client: Any) -> Any:
+        """Returns either client's object for a grant that a `with` statement takes."""
+        if self.grant == "locks":
+            return client.locks(self.name, f"{self.name}-2", ttl=self.ttl)
+        if self.grant == "barrier":
+            return client.barrier(self.name, 1, on_loss="break", ttl=self.ttl)
+        return client.lock(self.name, ttl=self.ttl)
 
     def worker_options(self):
         return self.request.work_options() | {"claim_for": self.ttl}
@@ -191,6 +207,19 @@ class Request:
 
     def emit_change(self, event):
         emit(self.id, {"event": "change", "key": event.key, "value": event.text, "revision": event.revision})
+
+    def parse(self, state: conclave.State) -> conclave.State:
+        if self.fields.get("parse") and any(entry.text == "bad" for entry in state.values()):
+            raise ApplicationError("a value is bad")
+        return state
+
+    def emit_state(self, state: conclave.State) -> None:
+        value = ",".join(f"{key}={entry.text}" for key, entry in state.items())
+        emit(self.id, {"event": "state", "revision": state.revision, "value": value})
+
+    def check(self) -> dict[str, bool]:
+        of = self.earlier()
+        return {"held": of.view.current if of.op == "view" else of.hold.held}
 
     def emit_leader(self, leader):
         emit(self.id, {"event": "leader", "token": leader.token if leader else 0})

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from . import api, sql, txn
 from ._balancer import Balancer
+from ._barrier import Barrier, Round
 from ._client import Client
 from ._counter import Counter
 from ._discovery import Instance, Status
@@ -19,7 +20,11 @@ from ._follow import JobAttempt, JobEnd, JobInfo
 from ._job import Bury, Job, Later
 from ._kv import Event, KeyValue, Snapshot
 from ._lock import Hold, Lock
+from ._lock_info import LockInfo, LockUser
+from ._locks import Locks
+from ._observer import Observer, Operation
 from ._owned import Loss
+from ._partitions import Partitions
 from ._produce import Enqueued, PartlyEnqueued
 from ._queue import Queue
 from ._queue_stats import Lane, QueuePolicy, QueueStats
@@ -27,8 +32,11 @@ from ._rate import RateLimit
 from ._registration import Registration
 from ._schedule import Schedule, ScheduleInfo
 from ._session import Session
+from ._share import Share
 from ._signal import Stop
+from ._state import State
 from ._stream import Stream
+from ._view import View
 from .errors import (
     AlreadyExists,
     AlreadyHeld,
@@ -62,11 +70,12 @@ __version__ = "0.7.0.dev0"
 
 if TYPE_CHECKING:
     from . import aio as aio
+    from . import otel as otel
 else:
 
-    def __getattr__(name):  # synchronous programs need not import asyncio
-        if name == "aio":
-            return importlib.import_module(".aio", __name__)
+    def __getattr__(name):  # other programs need not import asyncio or OpenTelemetry
+        if name in ("aio", "otel"):
+            return importlib.import_module(f".{name}", __name__)
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
@@ -74,6 +83,7 @@ __all__ = [
     "AlreadyExists",
     "AlreadyHeld",
     "Balancer",
+    "Barrier",
     "Bury",
     "Canceled",
     "ClaimLost",
@@ -103,13 +113,19 @@ __all__ = [
     "Leader",
     "LimitExceeded",
     "Lock",
+    "LockInfo",
     "LockLost",
+    "LockUser",
+    "Locks",
     "Loss",
     "Lost",
     "LostAfterBlock",
     "NotFound",
     "NotUpgraded",
+    "Observer",
+    "Operation",
     "OutcomeUnknown",
+    "Partitions",
     "PartlyEnqueued",
     "PermissionDenied",
     "Queue",
@@ -118,17 +134,21 @@ __all__ = [
     "RateLimit",
     "RateLimited",
     "Registration",
+    "Round",
     "Schedule",
     "ScheduleInfo",
     "Session",
     "SessionLost",
+    "Share",
     "Snapshot",
+    "State",
     "Status",
     "Stop",
     "Stream",
     "Term",
     "Unauthenticated",
     "Unavailable",
+    "View",
     "WaitTimeout",
     "api",
     "sql",

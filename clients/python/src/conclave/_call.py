@@ -9,6 +9,7 @@ from . import api
 from ._clock import now
 from ._core import Core, renewing
 from ._ids import RequestIDs
+from ._isolation import check_isolation
 from ._log import log
 from ._method import Method, Req, Res, Unary
 from ._nodes import Node
@@ -17,12 +18,21 @@ from ._signal import Signal, raise_if_fired
 from ._steps import blocking
 from ._transport import Interrupted, NoResponse
 from ._values import encode
-from .errors import Error, Lost, NotFound, OutcomeUnknown, PermissionDenied, Unauthenticated
+from .errors import Error, Lost, NotFound, OutcomeUnknown, PermissionDenied, Unauthenticated, _name_subject
 
 _DENIED = (Unauthenticated, PermissionDenied)
 _ENDS = {
     method.name
-    for method in (api.RELEASE_MUTEX, api.RELEASE_LOCKS, api.RESIGN, api.ACK_JOB, api.NACK_JOB, api.BURY_JOB)
+    for method in (
+        api.RELEASE_MUTEX,
+        api.RELEASE_LOCKS,
+        api.RESIGN,
+        api.LEAVE_BARRIER,
+        api.LEAVE_GROUP,
+        api.ACK_JOB,
+        api.NACK_JOB,
+        api.BURY_JOB,
+    )
 }
 """The calls that give up a grant. No burst of other calls may delay them."""
 _RESEND_WAIT = 240.0
@@ -85,6 +95,7 @@ class Call(Generic[Req, Res]):
     async def send(self, deadline: float) -> Res:
         core, signals = self._core, self._core.signals()
         if not self._body:
+            check_isolation(core.config)
             if self._method.namespace and "namespace" not in self._message:
                 self._message["namespace"] = await _resolve(core, deadline)
             self._encode()
@@ -218,3 +229,11 @@ class Caller:
 
     async def __call__(self, method: Unary[Req, Res], request: Req) -> Res:
         return await call(self.core, method, request, self.deadline())
+
+    async def about(self, what: str, method: Unary[Req, Res], request: Req) -> Res:
+        """Makes a call whose rejection names its subject."""
+        try:
+            return await self(method, request)
+        except Error as error:
+            _name_subject(error, what)
+            raise

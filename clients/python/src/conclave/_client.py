@@ -4,12 +4,13 @@ import copy
 import math
 import os
 import ssl
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain
-from typing import Any, Self, cast
+from typing import Any, Self, cast, overload
 
 from . import _discovery, _kv, _stream, api, txn
 from ._balancer import Balancer
+from ._barrier import Barrier, OnLoss
 from ._call import Caller, call
 from ._config import FilePath, configure
 from ._core import Core
@@ -23,15 +24,19 @@ from ._kv import Event, Fence, Guards, KeyValue, Snapshot, key_value
 from ._lease import Lease
 from ._lifetime import DEFAULT_TTL, check_grace
 from ._lock import Lock
+from ._locks import Locks
 from ._method import ClientStream, Req, Res, ServerStream, Unary
+from ._observer import Observer, check_observer
+from ._partitions import Partitions
 from ._pool import Pool
 from ._queue import Queue
 from ._rate import RateLimit
 from ._registration import Registration
 from ._schedule import Schedule
 from ._session import Session
-from ._signal import Stop, signal_of
-from ._steps import block, blocking
+from ._signal import Signal, Stop, signal_of
+from ._state import State
+from ._steps import T, block, blocking
 from ._stream import Feed, Stream
 from ._tenure import Source
 from ._values import (
@@ -45,6 +50,7 @@ from ._values import (
     to_span,
     to_value,
 )
+from ._view import View
 from .errors import InvalidArgument
 from .txn import Compare, Op, Result
 
@@ -62,6 +68,8 @@ class Client:
 
     `job_headers(headers)` adds headers, such as a trace context, to each job that the client enqueues, also
     in a transaction. A job's own headers take precedence. It does not apply to schedules.
+
+    An `observer`, such as `conclave.otel.observer()`, sees lock waits, blocks, terms, jobs and losses.
 
     With `exit_on_loss`, the process exits with code 4 if code keeps running under a lost lock or term.
 
@@ -87,6 +95,7 @@ class Client:
         identity: str | None = None,
         exit_on_loss: bool = False,
         release_on_disconnect: Seconds | None = None,
+        observer: Observer | None = None,
     ) -> None:
         self._job_headers = check_hook(job_headers)
         files, grace = (cacert, cert, key), check_grace(release_on_disconnect)
@@ -102,7 +111,8 @@ class Client:
                 exit_on_loss,
                 grace,
                 id_token_file,
-            )
+            ),
+            check_observer(observer),
         )
         if exit_on_loss:
             load_timers()  # which warns if there are none
@@ -194,10 +204,27 @@ class Client:
 
     @blocking
     async def watch(
-        self, key: str, *, prefix: bool = False, start_revision: int = 0, stop: Stop | None = None
+        self, key: str, *, prefix: bool = _kv.NO_PREFIX, start_revision: int = 0, stop: Stop | None = None
     ) -> Stream[Event]:
         """Yields each change after this call, or from `start_revision`: once, in order, across failures."""
-        return await _kv.watch(self._caller, to_span(key, prefix), start_revision, signal_of(stop))
+        return await _kv.watch(self._caller, _kv.watch_span(key, prefix), start_revision, signal_of(stop))
+
+    @overload
+    def view(self, prefix: str, parse: None = None, *, stop: Stop | None = None) -> View[State]: ...
+    @overload
+    def view(self, prefix: str, parse: Callable[[State], T], *, stop: Stop | None = None) -> View[T]: ...
+    def view(
+        self, prefix: str, parse: Callable[[State], Any] | None = None, *, stop: Stop | None = None
+    ) -> View[Any]:
+        """Loads the keys with a prefix, and follows them. No state has only a part of a transaction.
+
+        `parse(state)` runs on a thread of the client, for each state. If it raises, the view keeps the last
+        state that it has accepted. If it rejects the first one, this call raises that error.
+        """
+        return block(self._view(prefix, parse, signal_of(stop)))
+
+    async def _view(self, prefix: str, parse: Callable[[State], T] | None, stop: Signal) -> View[T]:
+        return await View(self._caller, prefix, parse)._open(self._caller.deadline(), stop)
 
     @blocking
     async def session(
@@ -229,6 +256,49 @@ class Client:
         source = self._source(ttl, release_on_disconnect)
         return Lock(source, name, shared, slots, timeout, lock_delay, purpose, stop)
 
+    def locks(
+        self,
+        *names: str,
+        timeout: Seconds | None = None,
+        ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
+        lock_delay: Seconds = 0,
+        purpose: str = "",
+        stop: Stop | None = None,
+    ) -> Locks:
+        """Returns up to 16 mutexes that are acquired and released together. The options are as for `lock`."""
+        return Locks(self._source(ttl, release_on_disconnect), names, timeout, lock_delay, purpose, stop)
+
+    def barrier(
+        self,
+        name: str,
+        parties: int,
+        *,
+        on_loss: OnLoss = "wait",
+        timeout: Seconds | None = None,
+        ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
+        stop: Stop | None = None,
+    ) -> Barrier:
+        """Returns a barrier. `timeout` limits the wait to enter it, and the wait to leave it.
+
+        If a party is lost, the others "wait" for one with the same identity, the round is ended for all
+        ("break"), or they continue without it ("shrink").
+        """
+        return Barrier(self._source(ttl, release_on_disconnect), name, parties, on_loss, timeout, stop)
+
+    def partitions(
+        self,
+        name: str,
+        of: int,
+        *,
+        weight: int = 1,
+        ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
+    ) -> Partitions:
+        """Returns a group that divides the partitions 0 to `of` - 1 among its members, by `weight`."""
+        return Partitions(self._caller, self._core.lifetime(ttl, release_on_disconnect), name, of, weight)
+
     def election(
         self, name: str, *, ttl: Seconds = DEFAULT_TTL, release_on_disconnect: Seconds | None = None
     ) -> Election:
@@ -248,7 +318,7 @@ class Client:
 
     def counter(self, name: str) -> Counter:
         """Returns a counter."""
-        return Counter(self._caller, name)
+        return Counter(self._source(DEFAULT_TTL, 0), name)
 
     def rate_limit(self, name: str, rate: int, *, per: Seconds = 1, burst: int | None = None) -> RateLimit:
         """Returns a bucket that gains `rate` tokens every `per` seconds, up to `burst` (default: `rate`)."""

@@ -12,6 +12,8 @@ from .errors import InvalidArgument
 
 FilePath = str | os.PathLike[str]
 
+DEFAULT_ENDPOINT = "127.0.0.1:7400"
+
 
 @dataclass(frozen=True)
 class Endpoint:
@@ -57,6 +59,8 @@ class Config:
     identity: str
     exit_on_loss: bool
     release_on_disconnect: float
+    explicit: bool
+    """Whether the endpoints are an argument."""
 
 
 def _setting(value: FilePath | None, name: str) -> str:
@@ -84,8 +88,9 @@ def configure(
     if tls is None and _setting(None, "INSECURE_TRANSPORT").lower() in ("false", "f", "0"):
         tls = _fixed(ssl.create_default_context())
 
+    explicit = endpoints is not None
     if endpoints is None:
-        endpoints = _setting(None, "ENDPOINTS") or "127.0.0.1:7400"
+        endpoints = _setting(None, "ENDPOINTS") or DEFAULT_ENDPOINT
     texts = endpoints.split(",") if isinstance(endpoints, str) else endpoints
     parsed = list(dict.fromkeys(Endpoint.parse(text, "https" if tls else "http") for text in texts))
     if not parsed:
@@ -103,7 +108,7 @@ def configure(
         raise TypeError(f"exit_on_loss must be a bool, not {type(exit_on_loss).__name__}")
     namespace = _setting(namespace, "NAMESPACE") or "default"
     identity = identity or _program_name()
-    return Config(parsed, namespace, *login, tls, identity, exit_on_loss, release_on_disconnect)
+    return Config(parsed, namespace, *login, tls, identity, exit_on_loss, release_on_disconnect, explicit)
 
 
 def _credentials(user: str | None, password: str | None, file: FilePath | None) -> tuple[str, str, str]:

@@ -20,6 +20,7 @@ from ._link import Link
 from ._log import log
 from ._login import Login
 from ._nodes import Node, Nodes
+from ._observer import Observer, Telemetry
 from ._scheduler import Scheduler
 from ._signal import Signal, scope
 from ._steps import block, blocked_thread
@@ -56,8 +57,9 @@ class OpenLease(Protocol):
 
 
 class Core:
-    def __init__(self, config: Config) -> None:
+    def __init__(self, config: Config, observer: Observer | None = None) -> None:
         self.config = config
+        self._observer = observer
         self.addresses: dict[str, str] = {}
         """Maps the namespace to `name@id` once it is resolved."""
         self.closing = Signal()
@@ -87,6 +89,7 @@ class Core:
             "pid": os.getpid(),
         }
         self.threads = Threads()
+        self.telemetry = Telemetry(self._observer, self.threads)
         self.presence = Threads()
         """Runs the presence streams, which outlast `close` unless their session is revoked."""
         self.keepers = Scheduler(self.threads)
@@ -175,6 +178,7 @@ class Core:
 
     def _reset_in_child(self) -> None:
         inherited = self.leases
+        self.telemetry.observer = None  # the open operations are the parent's
         self._start()
         for lease in inherited.copy():
             lease.ended.fire(

@@ -1,17 +1,42 @@
 """Counters."""
 
+from typing import Any, cast
+
 from . import api
-from ._call import Caller
+from ._grants import Key
+from ._lease import Lease
+from ._signal import Stop, signal_of
 from ._steps import blocking
-from ._values import check_count, check_name, number
+from ._tenure import Ask, Source
+from ._values import Seconds, check_count, check_name, check_seconds, number
+from ._waits import wait_fields
+from .errors import Conflict, WaitTimeout
+
+
+class _Await(Ask[api.AwaitCounterRequest, api.AwaitCounterResponse]):
+    method = api.AWAIT_COUNTER
+
+    def __init__(self, lease: Lease, name: str, at_least: int) -> None:
+        super().__init__(lease, f"counter {name!r}", ("counter", name, at_least))
+        self._waiter = {"name": name, "leaseId": lease.id, "atLeast": at_least}
+
+    def request(self, wait: dict[str, Any]) -> api.AwaitCounterRequest:
+        return cast(api.AwaitCounterRequest, self._waiter | wait)
+
+    def keys(self, response: api.AwaitCounterResponse) -> list[Key]:
+        return []
+
+    async def cancel(self) -> None:
+        await self.call(api.CANCEL_AWAIT, self._waiter)
 
 
 class Counter:
     """An atomic 64-bit integer that starts at 0."""
 
-    def __init__(self, caller: Caller, name: str) -> None:
+    def __init__(self, source: Source, name: str) -> None:
         self.name = check_name("counter", name)
-        self._caller = caller
+        self._source = source
+        self._caller = source.caller
 
     @blocking
     async def get(self) -> int:
@@ -44,3 +69,40 @@ class Counter:
             api.TAKE_IDS, api.TakeIdsRequest(name=self.name, count=check_count("count", count))
         )
         return range(number(taken, "first"), number(taken, "last") + 1)
+
+    @blocking
+    async def wait(self, at_least: int, *, timeout: Seconds | None = None, stop: Stop | None = None) -> int:
+        """Waits until the value is `at_least` or more, and returns it. Raises WaitTimeout after `timeout`."""
+
+        async def send(ask: _Await, left: float | None) -> int:
+            fields, wait, deadline = wait_fields(left, self._caller.deadline())
+            try:
+                response, _ = await ask.run(ask.request(fields), wait, deadline)
+            except Conflict as error:  # the timeout was 0
+                raise WaitTimeout(str(error), info=error.info) from None
+            ask.line.leave()
+            ask.leave_seat(clean=True)
+            return number(response, "value")
+
+        seconds = None if timeout is None else check_seconds("timeout", timeout)
+        name = "counter", self.name, at_least
+        return await self._source.wait(
+            name, lambda lease: _Await(lease, self.name, at_least), send, seconds, signal_of(stop)
+        )
+
+    @blocking
+    async def delete(self, *, prefix: bool = False, force: bool = False) -> int:
+        """Deletes the counter, or all whose names start with its name. Returns their number.
+
+        A counter that has issued IDs would issue them again, so it is kept unless an administrator passes
+        `force`. Without `prefix`, that raises Conflict.
+        """
+        request, deleted = api.DeleteCountersRequest(name=self.name, prefix=prefix, force=force), 0
+        while True:
+            step = await self._caller.about(f"counter {self.name!r}", api.DELETE_COUNTERS, request)
+            if number(step, "kept") and not prefix:
+                raise Conflict(f"counter {self.name!r} has issued IDs; pass force=True", "WRONG_STATE")
+            deleted += number(step, "deleted")
+            if not step.get("next"):
+                return deleted
+            request["after"] = step["next"]

@@ -6,21 +6,21 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 from . import api
-from ._clock import Backoff, now
 from ._grants import Key
 from ._kv import Fence
 from ._lease import Lease
 from ._log import log
 from ._method import Unary
+from ._observer import UNOBSERVED
 from ._owned import mark_ran
+from ._repeat import SETBACKS, repeat
 from ._results import outcome, rejection
-from ._running import check_blocks, open_blocks
 from ._signal import Signal, Stop, signal_of
-from ._steps import block, blocking, pause
+from ._steps import block, blocking
 from ._stream import REOPEN_IDLE, Feed, Stream
 from ._tenure import Ask, Source, Tenure
 from ._values import Data, Payload, Seconds, check_name, check_seconds, from_value, number, to_value
-from .errors import Canceled, Error, LimitExceeded, Lost, Unavailable
+from .errors import Canceled, Error, Lost
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +45,23 @@ def _leader(leader: api.Leader | None) -> Leader | None:
 class Term(Tenure):
     """A period of leadership."""
 
+    def _observe(self) -> None:
+        super()._observe()
+        self._running.observe("conclave.term", self.name)
+        if self._observation is not UNOBSERVED:
+            self._grant.ended.subscribe(self._report_unless_in_block)
+
+    def _report_unless_in_block(self) -> None:
+        if not self._running.is_block:
+            self._report_end()
+
+    def _observe_block(self) -> None:
+        """The term's operation includes its block."""
+
+    def _note_outcome(self, raised: BaseException | None) -> None:
+        stopped = isinstance(raised, Canceled) and self.lost.is_set()
+        super()._note_outcome(None if stopped else raised)
+
     @blocking
     async def proclaim(self, value: Data) -> None:
         """Changes the value that observers see."""
@@ -63,6 +80,7 @@ _Lead = Callable[[Term], Awaitable[object]]
 
 class _Campaign(Ask[api.CampaignRequest, api.CampaignResponse]):
     method = api.CAMPAIGN
+    kind = "term"
 
     def __init__(self, lease: Lease, name: str, value: api.Value, priority: int) -> None:
         super().__init__(lease, f"the leadership of {name!r}", ("election", name))
@@ -100,7 +118,9 @@ class Election:
         A candidate with a higher `priority` is elected first, but does not displace the leader.
         """
         seconds = None if timeout is None else check_seconds("timeout", timeout)
-        return await self._campaign(to_value(value), priority, seconds, signal_of(stop))
+        term = await self._campaign(to_value(value), priority, seconds, signal_of(stop))
+        term._observation.start()
+        return term
 
     async def _campaign(self, value: api.Value, priority: int, timeout: float | None, stop: Signal) -> Term:
         return await self._source.acquire(
@@ -124,7 +144,8 @@ class Election:
             raise TypeError("lead is a coroutine function; use conclave.aio.Client")
 
         async def serve(term: Term) -> object:
-            return outcome(lead(term))
+            with term._observation:
+                return outcome(lead(term))
 
         block(self._lead(serve, value, priority, signal_of(stop)))
 
@@ -149,29 +170,14 @@ class Election:
             led[:] = [term]
             return await lead(term)
 
-        backoff = Backoff()
-        enclosing = [each for each in open_blocks() if not each.signal.fired]
-        while not stopped.fired:
-            began = now()
+        async def one_term() -> Error | None:
             try:
                 term = await self._campaign(value, priority, None, stopped)
-            except (Lost, Unavailable, LimitExceeded, Canceled) as error:
-                setback: Error | None = error
-            else:
-                setback = await _serve(term, serve, stopped)
-            if setback is None or stopped.fired:
-                return
-            check_blocks()
-            for each in enclosing:
-                if signal := each.error_for_waits(each.signal):
-                    raise signal
-            log.warning("campaigning again for %r: %s", self.name, setback)
-            if now() - began > 5:
-                backoff.failures = 0
-            try:
-                await pause(backoff.next(), (self._source.caller.core.closing, stopped))
-            except Canceled:
-                return
+            except SETBACKS as error:
+                return error
+            return await _serve(term, serve, stopped)
+
+        await repeat(self._source.caller.core, one_term, f"campaigning again for {self.name!r}", stopped)
 
     @blocking
     async def leader(self) -> Leader | None:
@@ -180,6 +186,17 @@ class Election:
             api.GET_ELECTION, api.GetElectionRequest(name=self.name, candidates=1)
         )
         return _leader(response.get("election", {}).get("leader"))
+
+    @blocking
+    async def hand_over(self, to: str = "", reason: str = "handover", *, now: bool = False) -> None:
+        """Ends the current term. The next leader is the candidate with the identity `to`, or the first one.
+
+        It starts once the former leader has resigned, or after its `ttl`. With `now`, it starts at once.
+        """
+        caller = self._source.caller
+        request = api.HandOverRequest(name=self.name, to=to, reason=reason, now=now)
+        request["actor"] = caller.core.config.identity
+        await caller.about(f"election {self.name!r}", api.HAND_OVER, request)
 
     @blocking
     async def observe(self, *, stop: Stop | None = None) -> Stream[Leader | None]:

@@ -1,21 +1,19 @@
 """The request that adds a job."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import TypedDict
 
 from . import api
 from ._job_limits import fit_headers
-from ._values import Data, Seconds, check_count, check_seconds, to_duration, to_value
+from ._observer import Telemetry
+from ._values import Body, Default, Seconds, check_count, check_seconds, to_body, to_duration, to_value
 
 JobHeaders = Callable[[dict[str, str]], object]
 """Adds headers, such as a trace context, to an empty dictionary. It sees the caller's context variables."""
 
 
-class _Default(int):
-    """A default that can be told from an equal argument."""
-
-
-DEFAULT_MAX_BACKOFF = _Default(60)
+DEFAULT_MAX_BACKOFF = Default(60)
 
 
 class JobOptions(TypedDict, total=False):
@@ -36,7 +34,7 @@ class JobOptions(TypedDict, total=False):
 
 def job_request(
     queue: str,
-    body: Data,
+    body: Body,
     *,
     delay: Seconds = 0,
     priority: int = 0,
@@ -56,7 +54,7 @@ def job_request(
         longest = max(first, longest)
     request: api.EnqueueRequest = {
         "queue": queue,
-        "body": to_value(body),
+        "body": to_value(to_body(body)),
         "delay": to_duration(delay, "delay"),
         "priority": priority,
         "group": group,
@@ -76,6 +74,25 @@ def check_hook(hook: JobHeaders | None) -> JobHeaders | None:
     if hook is not None and not callable(hook):
         raise TypeError(f"job_headers must be a function that fills a dict, not {type(hook).__name__}")
     return hook
+
+
+@contextmanager
+def observed_send(telemetry: Telemetry, requests: Sequence[api.EnqueueRequest]) -> Iterator[None]:
+    """Reports one operation for each queue, and adds its headers to the requests."""
+    queues = dict.fromkeys(request["queue"] for request in requests) if telemetry.observer else ()
+    sends = {queue: telemetry.observe("conclave.job.send", queue) for queue in queues}
+    try:
+        for send in sends.values():
+            send.start()
+        for request in requests if sends else ():
+            request["headers"] = fit_headers(request["headers"], sends[request["queue"]].headers)
+        yield
+    except BaseException as error:
+        for send in sends.values():
+            send.end("failed", error)
+        raise
+    for send in sends.values():
+        send.end("ok")
 
 
 def with_headers(request: api.EnqueueRequest, hook: JobHeaders | None) -> api.EnqueueRequest:

@@ -7,7 +7,17 @@ from typing import TYPE_CHECKING, Any, Literal, cast
 from . import api
 from ._call import Caller, call
 from ._clock import now
-from ._values import Payload, Seconds, from_value, number, to_duration, to_timeout
+from ._values import (
+    FORMAT_HEADER,
+    Payload,
+    Seconds,
+    from_timestamp,
+    from_value,
+    number,
+    parse_body,
+    to_duration,
+    to_timeout,
+)
 from .errors import InvalidArgument, NotFound, Unavailable, WaitTimeout
 
 _MAX_WAIT = 5.0
@@ -80,6 +90,11 @@ class JobInfo(_WithResult):
     """The `identity` of the client that has claimed it."""
     history: tuple[JobAttempt, ...] = ()
     """Its latest attempts, oldest first."""
+    _is_text: bool = field(default=False, repr=False)
+
+    def json(self) -> Any:
+        """Returns the body as `Job.json` does."""
+        return parse_body(self.body, self._is_text)
 
     def _payload(self) -> bytes:
         return self.body
@@ -113,13 +128,11 @@ def state_name(state: str) -> str:
     return state.removeprefix("JOB_STATE_").lower()
 
 
-def _time(text: str | None) -> datetime | None:
-    return datetime.fromisoformat(text) if text else None
-
-
 def _attempt(ended: api.JobAttempt) -> JobAttempt:
     worker = ended.get("worker", {}).get("identity", "")
-    return JobAttempt(ended.get("outcome", ""), ended.get("reason", ""), worker, _time(ended.get("ended")))
+    return JobAttempt(
+        ended.get("outcome", ""), ended.get("reason", ""), worker, from_timestamp(ended.get("ended"))
+    )
 
 
 def job_info(job: api.Job, result_loss: str | None = None) -> JobInfo:
@@ -136,13 +149,14 @@ def job_info(job: api.Job, result_loss: str | None = None) -> JobInfo:
         error=errors[-1] if errors and state != "done" else "",
         dedup_id=job.get("dedupId", ""),
         lane=job.get("lane", ""),
-        enqueued_at=_time(job.get("enqueued")),
-        started_at=_time((job.get("worker") or history[-1].get("worker", {})).get("since")),
-        ended_at=_time(history[-1].get("ended")) if state in ("done", "dead") else None,
+        enqueued_at=from_timestamp(job.get("enqueued")),
+        started_at=from_timestamp((job.get("worker") or history[-1].get("worker", {})).get("since")),
+        ended_at=from_timestamp(history[-1].get("ended")) if state in ("done", "dead") else None,
         result_loss=result_loss,
         priority=number(job, "priority"),
         worker=job.get("worker", {}).get("identity", ""),
         history=tuple(map(_attempt, job.get("history", []))),
+        _is_text=job.get("headers", {}).get(FORMAT_HEADER) == "text",
     )
 
 

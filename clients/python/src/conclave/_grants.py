@@ -11,9 +11,18 @@ from ._log import log
 from ._method import Unary
 from ._signal import Signal
 from ._values import number
-from .errors import ClaimLost, Error, LockLost, Lost, SessionLost
+from .errors import Canceled, ClaimLost, Closed, Error, LockLost, Lost, SessionLost
+
+CHANGED = "PARTITIONS_CHANGED"
+"""The reason for the end of a share. It is not a loss, because the member keeps its partitions."""
 
 _MAX_REMEMBERED = 1024
+_NOUNS = {
+    "KIND_ELECTION": "the leadership of",
+    "KIND_BARRIER": "the round of barrier",
+    "KIND_PARTITIONS": "the share of group",
+}
+_LOSSES = {"KIND_MUTEX": LockLost, "KIND_ELECTION": LockLost, "KIND_CLAIM": ClaimLost}
 
 
 class Key(NamedTuple):
@@ -37,18 +46,36 @@ class Key(NamedTuple):
             "slot": self.slot,
         }
 
+    def reference(self) -> api.HoldRef:
+        return {"name": self.name, "slot": self.slot, "token": self.token}
+
+    def guard(self) -> api.Guard:
+        if self.kind == "KIND_MUTEX":
+            return {"mutex": {"name": self.name, "token": self.token, "slot": self.slot}}
+        if self.kind == "KIND_ELECTION":
+            return {"election": {"name": self.name, "term": self.token}}
+        if self.kind == "KIND_CLAIM":
+            return {"claim": {"queue": self.name, "jobId": self.job, "receipt": self.token}}
+        advice = "; pass share.guard(partition)" if self.kind == "KIND_PARTITIONS" else ""
+        raise TypeError(f"{self} cannot guard a write{advice}")
+
     def __str__(self) -> str:
         if self.kind == "KIND_CLAIM":
             return f"job {self.job} of queue {self.name!r}"
-        return f"lock {self.name!r}" if self.kind == "KIND_MUTEX" else f"the leadership of {self.name!r}"
+        return f"{_NOUNS.get(self.kind, 'lock')} {self.name!r}"
 
     def loss(self, why: object, reason: str = "LOST") -> Lost:
-        return (ClaimLost if self.kind == "KIND_CLAIM" else LockLost)(f"{self} was lost: {why}", reason)
+        return _LOSSES.get(self.kind, Lost)(f"{self} was lost: {why}", reason)
+
+    def released(self) -> Closed:
+        return Closed(f"{self} was released", "RELEASED")
 
 
-def loss_of(lost: api.Lost) -> Lost:
+def loss_of(lost: api.Lost) -> Error:
     """Returns the error for a loss that the server has reported."""
     cause = lost.get("cause", "")
+    if cause == "changed":
+        return Canceled(f"{Key.of(lost)} has changed", CHANGED)
     why = {"": "the session no longer holds it", "session closed": "it was revoked"}.get(cause, cause)
     if actor := lost.get("actor"):
         why += f" by {actor}"
@@ -157,5 +184,5 @@ class Grants:
 
 
 def end_lost(grant: Grant, error: Error) -> None:
-    if grant.ended.fire(error):
+    if grant.ended.fire(error) and error.reason != CHANGED:
         log.warning("%s", error)

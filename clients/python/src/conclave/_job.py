@@ -5,6 +5,7 @@ import math
 import traceback
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
+from datetime import datetime
 from typing import Any, Protocol
 
 from . import api
@@ -21,6 +22,7 @@ from ._signal import Signal, interrupted_by
 from ._steps import block, blocking, until
 from ._threads import Threads
 from ._values import (
+    FORMAT_HEADER,
     Data,
     Payload,
     Seconds,
@@ -28,7 +30,9 @@ from ._values import (
     from_duration,
     from_value,
     number,
+    parse_body,
     to_duration,
+    to_json,
     to_value,
 )
 from ._waits import Wait
@@ -64,6 +68,14 @@ class _ResultTooLarge(InvalidArgument, Bury):
     """It buries the job unless the handler catches it, because a retry would fail in the same way."""
 
 
+class _NotJSON(json.JSONDecodeError, Bury):
+    """Likewise."""
+
+
+class _NotText(ValueError, Bury):
+    """Likewise."""
+
+
 async def _unreported(_: str) -> None:
     """Discards a note."""
 
@@ -81,6 +93,8 @@ class Job(Fenced, Payload):
         self.headers = dict(claimed.get("headers", {}))
         self.key = self.headers.pop("conclave-key", "") or str(self.id)
         """For an idempotent handler. It stays the same when an outbox or a schedule repeats the job."""
+        self._is_text = self.headers.pop(FORMAT_HEADER, "") == "text"
+        self._enqueued = claimed.get("enqueued", "")
         self.attempt = number(claimed, "attempt")
         """The number of this attempt, from 1."""
         self.max_attempts = number(claimed, "maxAttempts")
@@ -92,6 +106,23 @@ class Job(Fenced, Payload):
         self._settled = Signal()  # the outcome is reported or discarded
         self._ended: bool | None = None  # whether the outcome has ended the job; None unless it was accepted
         self._confirm: Callable[[bool], None] = lambda _: None  # for a run that leaves that to its handler
+
+    @property
+    def enqueued(self) -> datetime:
+        """When the job was enqueued, by the cluster's clock."""
+        return datetime.fromisoformat(self._enqueued)
+
+    def json(self) -> Any:
+        """Returns the body parsed as JSON, or other text as a string.
+
+        A malformed object or array raises a ValueError, which dead-letters the job unless it is caught.
+        """
+        try:
+            return parse_body(self.body, self._is_text)
+        except json.JSONDecodeError as error:
+            raise _NotJSON(f"the body is not valid JSON: {error.msg}", error.doc, error.pos) from None
+        except UnicodeDecodeError as error:
+            raise _NotText(f"the body is neither JSON nor text: {error}") from None
 
     @blocking
     async def progress(self, note: str) -> None:
@@ -111,10 +142,7 @@ class Job(Fenced, Payload):
             raise value
         if store_result and value is not None and not has_code_left(value):
             try:
-                if not isinstance(result := value, str | bytes):  # escape only what UTF-8 cannot encode
-                    text = json.dumps(value, allow_nan=False, ensure_ascii=False)
-                    result = text.encode(errors="backslashreplace").decode()
-                self.set_result(result)
+                self.set_result(value if isinstance(value, str | bytes) else to_json(value))
             except (TypeError, ValueError, InvalidArgument) as error:  # a retry would fail in the same way
                 raise Bury(f"the handler succeeded, but its result cannot be stored: {error}") from error
         return value
@@ -151,6 +179,12 @@ def _explanation(failure: BaseException) -> dict[str, str]:
         return {"reason": _truncate(str(failure.reason))}
     reason = (str(failure) or "buried by its handler") if isinstance(failure, Bury) else describe(failure)
     return {"reason": _truncate(reason), "stack": _stack(failure)}
+
+
+def _outcome(method: Unary[Any, Any], request: api.NackJobRequest) -> str:
+    if method is not api.NACK_JOB:
+        return "done" if method is api.ACK_JOB else "buried"
+    return "postponed" if "delay" in request else "returned" if "notFailed" in request else "failed"
 
 
 AckAndClaim = Callable[[api.AckJobRequest], Awaitable[bool]]
@@ -193,13 +227,34 @@ class Run:
         self._unrunnable: Exception | None = None
         self._settled = self._job._settled
         self._stop_reporting = lease.ended
+        self._sent = sent
+        self._outcome = ""  # what the server has recorded
+        self._rejection: Error | None = None
+        self.on_handled: Callable[[], None] = lambda: None
+        """Is called when the handler has ended in time, before its outcome is reported."""
         lease.core.delay_close(self._settled)  # revoking the session would cost the job an attempt
+
+    @property
+    def job(self) -> Job:
+        return self._job
+
+    def discard_if_lost(self) -> bool:
+        """Ends a run that has not started if its claim is gone, and reports whether it has done so."""
+        if lost := not self._grant.alive():
+            self._settled.fire()
+        return lost
+
+    async def give_back(self, reason: str) -> None:
+        """Ends a run that has not started."""
+        if not self.discard_if_lost():
+            await self._return(reason)
 
     async def supervise(self, worker: Owner, ack: AckAndClaim) -> None:
         """Runs the job. Returns when its slot is free: its handler has ended, or is abandoned."""
         grant, closing = self._grant, self._lease.core.closing
         stopped = worker.stopping.fired or closing.fired
-        if stopped or (self._doubtful and not await self._extend(worker.grace_over)) or not grant.alive():
+        doubtful = self._doubtful or now() - self._sent > self._claim_for / 3  # it may have waited
+        if stopped or (doubtful and not await self._extend(worker.grace_over)) or not grant.alive():
             await self._return("the worker could not start the job")
             return
         finished = worker.start(self)
@@ -214,6 +269,7 @@ class Run:
         if self._unrunnable is not None:
             worker.fail(self._unrunnable)
         if grant.alive() and finished.fired:
+            self.on_handled()
             if signaled or self._unrunnable is not None:  # even a success may be an early end
                 await self._return("the worker was stopped")
             else:
@@ -230,16 +286,35 @@ class Run:
         """Runs a handler in the calling thread."""
         self._lease.core.delay_close(self._settled, in_this_thread=True)  # the handler may close the client
         with self._handling():
-            if self._running.begin():
-                self._unrunnable = rejection(handler(self._job))
+            if self._begin():
+                with self._running.observation:
+                    self._unrunnable = rejection(handler(self._job))
         block(self._end_block())
 
     async def await_handler(self, handler: Callable[[Job], Awaitable[object]]) -> None:
         """Waits for a handler that runs elsewhere."""
         with self._handling():
-            if self._running.begin():
+            if self._begin():
                 self._unrunnable = rejection(await handler(self._job))
         await self._end_block()
+
+    def _begin(self) -> bool:
+        job, running = self._job, self._running
+        if (begun := running.begin()) and self._lease.core.telemetry.observer is not None:
+            running.observe("conclave.job", job.queue, job=job)
+            running.observe_loss("conclave.job.lost", job.queue, job=job)
+            self._settled.subscribe(self._report_end)
+        return begun
+
+    def _report_end(self) -> None:
+        grant, end = self._grant, self._running.observation.end
+        loss = self._rejection or grant.ended.error or self._job.lost.error
+        if grant.acked or self._outcome:
+            end("done" if grant.acked else self._outcome, self._failure)
+        elif str(loss).startswith(str(grant.key.loss("timed out"))):
+            end("timeout", loss)
+        else:
+            end("lost", loss)
 
     @contextmanager
     def _handling(self) -> Iterator[None]:
@@ -356,7 +431,9 @@ class Run:
                 with interrupted_by(self._stop_reporting):
                     dead = (await call(self._lease.core, method, request, math.inf)).get("dead", False)
             self._job._ended = dead or method is not api.NACK_JOB
+            self._outcome = _outcome(method, request)
         except Error as error:
+            self._rejection = error
             log.warning("cannot record the outcome of %s, so it may run again: %s", key, error)
         finally:
             self._settled.fire()

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Literal, Protocol
+from typing import Any, Literal, Protocol, cast
 
 from . import api
 from ._call import Call, Caller, call
@@ -13,8 +13,10 @@ from ._method import Req, Res, Unary
 from ._running import Running, cut_short
 from ._signal import Signal
 from ._stream import Feed, Stream
-from ._values import Payload, from_value, number, to_duration
+from ._values import Default, Payload, from_value, number, to_duration, to_span
 from .errors import Closed, Conflict, InvalidArgument, Lost, OutcomeUnknown
+
+NO_PREFIX = cast(bool, Default(False))
 
 _PROGRESS_EVERY = 5.0
 _MAX_KEY_BYTES = 4096
@@ -22,7 +24,7 @@ _MAX_KEY_BYTES = 4096
 
 
 class Guard(Protocol):
-    """A hold, a term or a job."""
+    """A hold, a term, a job or a partition."""
 
     def _guard(self) -> api.Guard: ...
 
@@ -84,10 +86,13 @@ class Fence:
 
     def add(self, each: Any) -> None:
         if not hasattr(each, "_guard"):
-            raise TypeError(f"a guard must be a hold, a term or a job, not {type(each).__name__}")
+            raise TypeError(
+                f"a guard must be a hold, a term, a job or a partition, not {type(each).__name__}"
+            )
         self.guards.append(each._guard())
-        if running := getattr(getattr(each, "_sync", each), "_running", None):  # a fake job has none
-            self._under.append(running)
+        owner = getattr(each, "_sync", each)
+        self.guards += [key.guard() for key in getattr(owner, "_keys", [])[1:]]
+        self._under.append(owner._running)
 
     async def call(self, caller: Caller, method: Unary[Req, Res], request: Req) -> Res:
         """Makes the write. The loss of a guard interrupts it."""
@@ -194,6 +199,14 @@ class _Position:
                 "delete" if event.get("type") == "TYPE_DELETE" else "put", kv.key, kv.value, self._partial
             )
         self._start = max(self._start, number(response, "revision") + 1)
+
+
+def watch_span(key: str, prefix: bool) -> api.Span:
+    if prefix is NO_PREFIX and isinstance(key, str) and key.endswith("/"):
+        raise InvalidArgument(
+            f"{key!r} looks like a prefix; pass prefix=True, or prefix=False for that one key"
+        )
+    return to_span(key, prefix)
 
 
 async def watch(caller: Caller, span: api.Span, start: int, stop: Signal) -> Stream[Event]:

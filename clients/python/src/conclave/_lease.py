@@ -51,6 +51,8 @@ class Lease(Expiring):
         self._listeners = itertools.count()
         self._listening = False
         self._unreleased: dict[Grant, bool] = {}  # what it held when it was closed
+        telemetry, ended = core.telemetry, self.ended
+        ended.subscribe(lambda: telemetry.report_loss(ended.error, "conclave.session.lost"))
 
     @property
     def cutoff(self) -> float:
@@ -205,7 +207,12 @@ class Lease(Expiring):
         explained = now() + min(0.1, slack(self.ttl))
         for grant in grants:
             if lost := losses.get(grant.key):
-                if self._listening and "reason" not in lost and now() < explained:
+                if (
+                    self._listening
+                    and "reason" not in lost
+                    and lost.get("cause") != "changed"
+                    and now() < explained
+                ):
                     await until(
                         (grant.ended,), explained - now()
                     )  # the stream has the reason for a recent break

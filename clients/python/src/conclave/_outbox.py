@@ -9,7 +9,7 @@ from ._job_limits import check_job
 from ._sql_adapters import adapt_orm
 from ._sql_dialects import complete
 from ._sql_statements import NO_TRANSACTION, Statements, numbered
-from ._values import Data, check_name
+from ._values import Body, Data, check_name, to_body
 from .errors import InvalidArgument
 
 _INSERT = "INSERT INTO conclave_outbox (queue, body, options) VALUES (%s, %s, %s)"
@@ -26,7 +26,7 @@ class Outbox:
     def __init__(self, *, job_headers: JobHeaders | None = None) -> None:
         self._job_headers = check_hook(job_headers)
 
-    def add(self, cursor: Any, queue: str, body: Data, **options: Unpack[JobOptions]) -> None:
+    def add(self, cursor: Any, queue: str, body: Body, **options: Unpack[JobOptions]) -> None:
         """Inserts a job in an open transaction. It takes the options of `Queue.enqueue`.
 
         `cursor` is a DB-API cursor, a session or connection of SQLAlchemy, or a connection of Django. This
@@ -34,18 +34,18 @@ class Outbox:
         """
         complete(_insert(cursor, job_row(queue, body, options, self._job_headers), asynchronous=False))
 
-    async def add_async(self, cursor: Any, queue: str, body: Data, **options: Unpack[JobOptions]) -> None:
+    async def add_async(self, cursor: Any, queue: str, body: Body, **options: Unpack[JobOptions]) -> None:
         """Is `add` for an asyncio cursor or session, or for a connection of asyncpg."""
         await _insert(cursor, job_row(queue, body, options, self._job_headers), asynchronous=True)
 
 
 def job_row(
-    queue: str, body: Data, options: JobOptions, hook: JobHeaders | None = None
+    queue: str, body: Body, options: JobOptions, hook: JobHeaders | None = None
 ) -> tuple[object, ...]:
     request = with_headers(job_request(check_name("queue", queue), "", **options), hook)
     check_job(request)
     del request["queue"], request["body"]
-    return queue, _to_bytes(body), json.dumps(request, separators=(",", ":"))
+    return queue, _to_bytes(to_body(body)), json.dumps(request, separators=(",", ":"))
 
 
 async def _insert(cursor: Any, row: tuple[object, ...], asynchronous: bool) -> None:
@@ -77,8 +77,6 @@ async def _insert(cursor: Any, row: tuple[object, ...], asynchronous: bool) -> N
 
 
 def _to_bytes(body: Data) -> bytes:
-    if not isinstance(body, str | bytes | bytearray | memoryview):
-        raise TypeError(f"a body must be str or bytes, not {type(body).__name__}; use str() or json.dumps()")
     data = body.encode() if isinstance(body, str) else bytes(body)
     if len(data) > _MAX_BODY:
         raise InvalidArgument(

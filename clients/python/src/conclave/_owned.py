@@ -10,6 +10,7 @@ from ._clock import MAX_SLEEP, now
 from ._core import Core
 from ._grants import Expiring, Grant
 from ._log import log
+from ._observer import UNOBSERVED, Observation
 from ._running import Running, open_blocks
 from ._signal import Signal, raise_if_fired
 from ._steps import block, until
@@ -78,6 +79,8 @@ class Fenced(Owned):
     def __init__(self, grant: Grant) -> None:
         super().__init__(grant)
         self._grant = grant
+        self._keys = [grant.key]
+        """A hold of several locks has further keys."""
 
     @property
     def token(self) -> int:
@@ -105,15 +108,7 @@ class Fenced(Owned):
     def _guard(self) -> api.Guard:
         if not self._grant.alive():
             raise_if_fired([self._grant.ended])
-        return self._unchecked_guard()
-
-    def _unchecked_guard(self) -> api.Guard:
-        key = self._grant.key
-        if key.kind == "KIND_MUTEX":
-            return {"mutex": {"name": key.name, "token": key.token, "slot": key.slot}}
-        if key.kind == "KIND_ELECTION":
-            return {"election": {"name": key.name, "term": key.token}}
-        return {"claim": {"queue": key.name, "jobId": key.job, "receipt": key.token}}
+        return self._grant.key.guard()
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__}: {self._grant.key}, token {self.token}, held={self.held}>"
@@ -128,7 +123,7 @@ def mark_ran(error: BaseException | None) -> None:
             mark_ran(each)
 
 
-def _after_block(error: Error) -> Error:
+def after_block(error: Error) -> Error:
     """Returns the error for the exit of a block that has returned normally."""
     mark_ran(error)
     if not isinstance(error, Lost) or isinstance(error, LostAfterBlock):
@@ -150,6 +145,13 @@ class Block:
     def _begin(self, gone: Callable[[], bool] | None) -> None:
         """Raises unless the block may start. `gone` reports that it has ended without an exit."""
 
+    @property
+    def _observation(self) -> Observation:
+        return UNOBSERVED
+
+    def _note_outcome(self, raised: BaseException | None) -> None:
+        """Is told how the code has ended, before `_leave`."""
+
     async def _leave(self) -> None:
         """Gives up what the block has held. Raises if that had ended before."""
         raise NotImplementedError
@@ -163,24 +165,27 @@ class Block:
             self._recover()  # a generator is collected on a thread that may guard a deadline
             return
         self._left = True
+        self._note_outcome(raised)
         mark_ran(raised)
         try:
             await self._leave()
         except Error as error:
             self._loss = error
             if raised is None:
-                raise _after_block(error) from None
+                raise after_block(error) from None
             if str(error) != str(raised):
                 raised.add_note(f"conclave: {error}")
 
     def __enter__(self) -> Self:
         self._begin(end_of_statement())
+        self._observation.enter()
         return self
 
     @observed
     def __exit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
+        self._observation.exit()
         block(self._exit(raised))
 
 
@@ -198,6 +203,10 @@ class Candidates(Block):
     def _recover(self) -> None:
         for each in self._blocks if self._last else ():
             each._recover()
+
+    def _note_outcome(self, raised: BaseException | None) -> None:
+        for each in self._blocks:
+            each._note_outcome(raised)
 
     async def _leave(self) -> None:
         errors = list[Error]()

@@ -4,7 +4,7 @@ Like Signal, all of this takes no lock, because a signal handler or the garbage 
 """
 
 import os
-from collections.abc import Hashable
+from collections.abc import Collection, Hashable
 
 from ._call import Caller
 from ._clock import now
@@ -50,8 +50,12 @@ class _Shared:
             self.lease.discard()
 
 
+def _names(name: Hashable) -> Collection[Hashable]:
+    return name if isinstance(name, frozenset) else (name,)
+
+
 class Seat:
-    """The sole use of a name in a session, which the server treats as one holder."""
+    """The sole use of a name (or a frozenset of them) in a session, which the server treats as one holder."""
 
     lease: Lease
 
@@ -59,12 +63,12 @@ class Seat:
         self.reused = session.opened.fired
         """Whether the session was open before, and so may have been revoked unnoticed."""
         self._session = session
-        self._name = name
+        self._names = _names(name)
 
     def take(self) -> bool:
         session = self._session
         session.seats.add(self)
-        if session.names.setdefault(self._name, self) is self and not session.retired:
+        if all(session.names.setdefault(name, self) is self for name in self._names) and not session.retired:
             return True
         self.leave(clean=True)
         return False
@@ -72,8 +76,9 @@ class Seat:
     def leave(self, clean: bool) -> None:
         """Unless the name is certainly neither held nor awaited, the session never uses it again."""
         session = self._session
-        if clean and session.names.get(self._name) is self:
-            session.names.pop(self._name, None)
+        for name in self._names if clean else ():
+            if session.names.get(name) is self:
+                session.names.pop(name, None)
         session.used_at = now()
         session.seats.discard(self)
         if session.retired or not clean:
@@ -126,7 +131,11 @@ class Pool:
 
     def _find(self, sessions: _Sessions, lifetime: Lifetime, name: Hashable) -> Seat | None:
         for session in list(sessions):
-            free = name not in session.names and session.lifetime == lifetime and session.admits()
+            free = (
+                session.names.keys().isdisjoint(_names(name))
+                and session.lifetime == lifetime
+                and session.admits()
+            )
             if free and (seat := Seat(session, name)).take():
                 return seat
         return None

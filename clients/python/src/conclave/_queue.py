@@ -1,25 +1,28 @@
 """Job queues."""
 
 import inspect
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext
-from typing import Unpack
+from datetime import timedelta
+from itertools import chain
+from typing import Literal, Unpack
 
 from . import api
 from ._call import Caller
-from ._enqueue import DEFAULT_MAX_BACKOFF, JobHeaders, JobOptions, job_request, with_headers
+from ._enqueue import DEFAULT_MAX_BACKOFF, JobHeaders, JobOptions, job_request, observed_send, with_headers
 from ._follow import JobEnd, JobInfo, job_info, selector, wait_for_job
 from ._job import Job
 from ._kv import Guards
 from ._lifetime import DEFAULT_TTL, MAX_TTL, MIN_TTL
 from ._produce import Enqueued, send, send_all
+from ._queue_bulk import JobPages, JobState, kick, purge_lane
 from ._queue_stats import Lane, QueueStats, queue_stats
 from ._results import outcome
 from ._running import enclosed
 from ._signal import Stop, signal_of
-from ._steps import blocking
+from ._steps import block, blocking
 from ._values import (
-    Data,
+    Body,
     Seconds,
     check_count,
     check_name,
@@ -42,7 +45,7 @@ class Queue:
     @blocking
     async def enqueue(
         self,
-        body: Data,
+        body: Body,
         *,
         delay: Seconds = 0,
         priority: int = 0,
@@ -57,7 +60,7 @@ class Queue:
         headers: Mapping[str, str] | None = None,
         guard: Guards = None,
     ) -> int:
-        """Adds a job, and returns its ID.
+        """Adds a job, and returns its ID. A `body` that is not a str or bytes is stored as JSON.
 
         Jobs of one `group` run one at a time. While a job with the same `dedup_id` is unfinished, its ID
         is returned instead. `backoff` is the delay after the first failure, and doubles after each.
@@ -80,12 +83,14 @@ class Queue:
             retain=retain,
             headers=headers,
         )
-        return (await send(self._caller, [with_headers(request, self._job_headers)], guard))[0].id
+        requests = [with_headers(request, self._job_headers)]
+        with observed_send(self._caller.core.telemetry, requests):
+            return (await send(self._caller, requests, guard))[0].id
 
     @blocking
     async def enqueue_many(
         self,
-        jobs: Iterable[Data | tuple[Data, JobOptions]],
+        jobs: Iterable[Body | tuple[Body, JobOptions]],
         *,
         guard: Guards = None,
         **options: Unpack[JobOptions],
@@ -100,10 +105,10 @@ class Queue:
         if options.get("dedup_id"):
             raise InvalidArgument('each job needs its own dedup_id; pass (body, {"dedup_id": ...}) pairs')
         pairs = (job if isinstance(job, tuple) else (job, JobOptions()) for job in jobs)
-        requests = (job_request(self.name, body, **(options | own)) for body, own in pairs)
-        return await send_all(
-            self._caller, [with_headers(each, self._job_headers) for each in requests], guard
-        )
+        plain = (job_request(self.name, body, **(options | own)) for body, own in pairs)
+        requests = [with_headers(each, self._job_headers) for each in plain]
+        with observed_send(self._caller.core.telemetry, requests):
+            return await send_all(self._caller, requests, guard)
 
     @blocking
     async def get(self, id: int | None = None, *, dedup_id: str = "") -> JobInfo | None:
@@ -145,6 +150,22 @@ class Queue:
                 raise
             return False
         return True
+
+    def jobs(self, state: JobState | None = None) -> Iterator[JobInfo]:
+        """Yields all jobs in a state, or in one state after another. It reads a page at a time."""
+        pages = JobPages(self._caller, self.name, state)
+        return chain.from_iterable(iter(lambda: block(pages.next()), None))
+
+    @blocking
+    async def kick(
+        self, ids: Iterable[int] | None = None, *, state: Literal["dead", "delayed", "claimed"] | None = None
+    ) -> int:
+        """Makes jobs ready, and returns how many. A dead job gets all its attempts back.
+
+        Without `ids`, it retries all jobs in the `state`, by default the dead ones. With `ids`, it skips
+        those that are not in the `state`, by default dead or delayed. A claimed job is taken from its worker.
+        """
+        return await kick(self._caller, self.name, ids, state)
 
     @blocking
     async def stats(self) -> QueueStats:
@@ -223,6 +244,21 @@ class Queue:
             more = page.get("more", False)
         return lanes
 
+    @blocking
+    async def pause_lane(self, lane: str) -> None:
+        """Stops the claims of one lane until `resume_lane`."""
+        await self._caller(api.PAUSE_LANE, api.PauseLaneRequest(queue=self.name, lane=lane))
+
+    @blocking
+    async def resume_lane(self, lane: str) -> None:
+        """Ends the pause of a lane."""
+        await self._caller(api.RESUME_LANE, api.ResumeLaneRequest(queue=self.name, lane=lane))
+
+    @blocking
+    async def purge_lane(self, lane: str, reason: str = "") -> int:
+        """Removes the unclaimed jobs of a lane, and returns how many."""
+        return await purge_lane(self._caller, self.name, lane, reason)
+
     def work(
         self,
         handler: Callable[[Job], object],
@@ -271,7 +307,9 @@ class Queue:
                 return job._returned(value, store_result)
 
         settings = concurrency, claim_for, grace, ttl, release_on_disconnect, until_idle
-        self._worker(handle, *settings, on_thread_exit).run(signal_of(stop))
+        worker = self._worker(handle, *settings, on_thread_exit)
+        worker.claims_ahead, worker.provide = True, worker.threads.provide
+        worker.run(signal_of(stop))
 
     def _worker(
         self,
@@ -285,7 +323,8 @@ class Queue:
         on_thread_exit: Callable[[], object] | None = None,
     ) -> Worker:
         claim_for = check_seconds("claim_for", claim_for, MIN_TTL)
-        ttl = min(max(claim_for, DEFAULT_TTL), MAX_TTL) if ttl is DEFAULT_TTL else ttl  # not an equal one
+        if ttl is DEFAULT_TTL:  # not an equal one
+            ttl = timedelta(seconds=min(max(claim_for, DEFAULT_TTL), MAX_TTL))
         return Worker(
             self._caller,
             self.name,

@@ -299,8 +299,9 @@ class Registration(Block):
                         if self._standby is not seat:
                             log.info("waiting for another process to give up %s", self._name)
                     elif not (ended.fired or closing.fired):
-                        log.warning("cannot keep %s registered; retrying: %s", self._name, error)
                         rejected = isinstance(error, InvalidArgument | Unauthenticated)
+                        report = log.error if rejected else log.warning
+                        report("cannot keep %s registered; retrying: %s", self._name, error)
                         await until((ended, closing), _REJECTED_PAUSE if rejected else backoff.next())
         finally:
             ended.fire(closing.error or Lost(f"{self._name} can no longer be kept registered"))

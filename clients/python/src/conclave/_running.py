@@ -17,6 +17,7 @@ from ._core import Core
 from ._exit import ExitTimer, exit_process
 from ._grants import Grant
 from ._log import log
+from ._observer import UNOBSERVED, ObservedJob
 from ._signal import Signal
 from ._steps import interruptible, until
 from ._work import Work
@@ -169,6 +170,7 @@ class Running:
         self.is_block = False
         self.thread: int | None = None
         self.work = Work()
+        self.observation = UNOBSERVED
         self.patience = PATIENCE
         self._slack = slack(min(supervisor.ttl, claim_for))
         self.safe_until = math.inf
@@ -208,6 +210,16 @@ class Running:
         for closed in (supervisor.closed, supervisor.core.closing):
             self.stopped.subscribe(closed.subscribe(self._on_close))
         self.set_timer()
+
+    def observe(self, type: str, name: str, kind: str = "", job: ObservedJob | None = None) -> None:
+        """Begins the time of the code's operation."""
+        self.observation = self._supervisor.core.telemetry.observe(type, name, kind, job)
+
+    def observe_loss(self, type: str, name: str, kind: str = "", job: ObservedJob | None = None) -> None:
+        """Reports the loss of the grant when it is signaled, also if the code never ends."""
+        telemetry, ended = self._supervisor.core.telemetry, self.grant.ended
+        if telemetry.observer is not None:
+            ended.subscribe(lambda: telemetry.report_loss(ended.error, type, name, kind, job))
 
     def begin(
         self, gone: Callable[[], bool] | None = None, recover: Callable[[], None] | None = None

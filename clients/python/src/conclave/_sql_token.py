@@ -5,6 +5,8 @@ import re
 import weakref
 from collections.abc import Iterable
 
+from ._election import Term
+from ._lock import Hold
 from ._signal import Signal
 from ._sql_dialects import Connection
 from ._sql_statements import Row
@@ -33,8 +35,8 @@ class Token:
 
     def __init__(self, hold: object, idle: float | None) -> None:
         tenure = getattr(hold, "_sync", hold)
-        if not isinstance(tenure, Tenure):
-            raise InvalidArgument(f"only an exclusive hold or a term can be fenced, not {hold!r}")
+        if not isinstance(tenure, Hold | Term) or len(tenure._keys) > 1:
+            raise InvalidArgument(f"only an exclusive hold of one lock or a term can be fenced, not {hold!r}")
         if not tenure._exclusive:
             raise InvalidArgument(
                 f"the hold of {tenure.name!r} is shared; only an exclusive hold or a term can be fenced"

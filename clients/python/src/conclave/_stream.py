@@ -8,6 +8,7 @@ from typing import Any, Generic, Self, TypeVar, cast
 from ._call import with_namespace
 from ._clock import now
 from ._core import Core
+from ._isolation import check_isolation
 from ._link import Responses
 from ._log import log
 from ._method import ClientStream, Method, Req, Res, ServerStream
@@ -42,6 +43,7 @@ class Feed(Generic[Req, Res]):
         idle: float = math.inf,
         resumes: bool = True,
         optional: bool = False,
+        on_break: Callable[[], object] = lambda: None,
     ) -> None:
         self.core = core
         self.is_first = False
@@ -51,6 +53,7 @@ class Feed(Generic[Req, Res]):
         self._idle = idle
         self._resumes = resumes
         self._optional = optional
+        self._on_break = on_break
         self._reader: Responses | None = None
         self._started = False
         self._rank = 0.0  # over plain HTTP, the end of its last turn
@@ -71,6 +74,7 @@ class Feed(Generic[Req, Res]):
                     raise no_response(f"{self._node.url}: the stream ended")
             except Error as error:
                 self.close()
+                self._on_break()
                 raise_if_fired(signals)
                 await self._recover(error, retry, signals)
             except BaseException:
@@ -102,6 +106,7 @@ class Feed(Generic[Req, Res]):
             moves = (self._left,) if self._resumes else ()
             return await self._reader.read((*signals, *moves), now() + self._idle)
 
+        check_isolation(self.core.config)
         request = await with_namespace(self.core, self._method, self._request(), retry.deadline)
         self._node, self._left = self.core.nodes.current
         deadline = retry.attempt_deadline() if self._idle < math.inf else retry.deadline
@@ -189,6 +194,7 @@ class Stream(Generic[T]):
 
 async def upload(core: Core, method: ClientStream[Req, Res], requests: Iterable[Req], deadline: float) -> Res:
     """Sends a client stream. It has no request ID, so it is retried only after an attempt without effect."""
+    check_isolation(core.config)
     messages: list[object] = list(requests)
     if messages:
         messages[0] = await with_namespace(core, method, cast(Req, messages[0]), deadline)

@@ -1,8 +1,8 @@
-"""The acquisition and release that locks and elections share."""
+"""The acquisition and release that locks, elections and barriers share."""
 
 import itertools
 import math
-from collections.abc import Callable, Hashable
+from collections.abc import Awaitable, Callable, Hashable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -16,6 +16,7 @@ from ._lease import Lease
 from ._lifetime import Lifetime
 from ._log import log
 from ._method import Req, Res, Unary
+from ._observer import UNOBSERVED, Observation
 from ._owned import Block, Fenced
 from ._pool import Pool, Seat
 from ._retry import ATTEMPT_TIMEOUT
@@ -27,6 +28,8 @@ from ._work import is_orderly
 from .errors import Closed, ClosedAfterBlock, Deadlock, Error, Lost, OutcomeUnknown, SessionLost, WaitTimeout
 
 T = TypeVar("T", bound="Tenure")
+A = TypeVar("A", bound="Ask[Any, Any]")
+R = TypeVar("R")
 
 _MIN_OPEN = 3.0
 """The minimum time for opening a session, which may include a TLS handshake and a login."""
@@ -36,6 +39,8 @@ _NOT_HELD = ("STALE_TOKEN", "NOT_HELD", "NO_LEADER")
 class Ask(Wait[Req, Res]):
     """A request for a single grant."""
 
+    kind = ""
+    """For the observer."""
     exclusive = True
     seat: Seat | None = None
     """Its place in a shared session."""
@@ -45,6 +50,10 @@ class Ask(Wait[Req, Res]):
 
     def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
         raise NotImplementedError
+
+    def all_keys(self, key: Key) -> list[Key]:
+        """Returns the keys that a grant stands for."""
+        return [key]
 
     async def give_back(self, key: Key) -> None:
         await self.call(*self.release_call(key))
@@ -73,8 +82,7 @@ class Ask(Wait[Req, Res]):
             await self.release(*self.release_call(key), math.inf)
 
 
-def _released(key: Key) -> Closed:
-    return Closed(f"{key} was released", "RELEASED")
+_released = Key.released
 
 
 @dataclass(frozen=True)
@@ -92,7 +100,25 @@ class Source:
         ask: Callable[[Lease], Ask[Any, Any]],
         timeout: float | None,
         stop: Signal,
+        observation: Observation = UNOBSERVED,
     ) -> T:
+        try:
+            observation.start()
+            return await self.wait(name, ask, partial(self._ask, tenure), timeout, stop, observation)
+        except BaseException as error:
+            observation.fail_wait(error)
+            raise
+
+    async def wait(
+        self,
+        name: Hashable,
+        ask: Callable[[Lease], A],
+        send: Callable[[A, float | None], Awaitable[R]],
+        timeout: float | None,
+        stop: Signal,
+        observation: Observation = UNOBSERVED,
+    ) -> R:
+        """Calls `send` with a request in a session that does not use the name, and with the time left."""
         began, opener = now(), self.caller
         if timeout:
             opener = Caller(opener.core, min(opener.timeout, max(timeout, _MIN_OPEN)))
@@ -108,7 +134,9 @@ class Source:
             try:
                 asked, left = ask(lease), timeout and max(timeout - (now() - began), 0.001)
                 asked.seat = seat
-                return await enclosed(partial(interruptible, partial(self._ask, tenure, asked, left), stop))
+                result = await enclosed(partial(interruptible, partial(send, asked, left), stop))
+                observation.end("granted")  # here, where an interruption still undoes the grant
+                return result
             except BaseException as error:
                 if asked is not None:
                     asked.drop()
@@ -133,19 +161,36 @@ class Source:
 
 
 class Tenure(Fenced, Block):
-    """A hold or a term."""
+    """A hold, a term or a round."""
 
     def __init__(self, source: Source, ask: Ask[Any, Any], grant: Grant) -> None:
         super().__init__(grant)
         self._source = source
         self._core = ask.lease.core
         self._ask = ask
+        self._keys = ask.all_keys(grant.key)
         self._releases = itertools.count()
         self._overdue = False  # whether it has ended after hold-until
         self._returns = itertools.count()
         self._running = Running(ask.lease.supervisor, grant, self.lost._signal)
         grant.release = ask.release_call(grant.key)
         grant.ended.subscribe(self._free_line)
+        self._raised: BaseException | None = None
+        self._observe()
+
+    def _observe(self) -> None:
+        self._running.observe_loss("conclave.block.lost", self._label, self._ask.kind)
+
+    def _observe_block(self) -> None:
+        self._running.observe("conclave.block", self._label, self._ask.kind)
+
+    @property
+    def _label(self) -> str:
+        return ",".join(key.name for key in self._keys)
+
+    @property
+    def _observation(self) -> Observation:
+        return self._running.observation
 
     def _free_line(self) -> None:
         if not self._ask.line.leaving:  # otherwise the release does it
@@ -183,6 +228,7 @@ class Tenure(Fenced, Block):
 
     def _begin(self, gone: Callable[[], bool] | None) -> None:
         try:
+            self._observe_block()
             if not self._running.begin(gone, self._recover):
                 raise self._grant.ended.error or _released(self._grant.key)
         except BaseException:
@@ -193,8 +239,30 @@ class Tenure(Fenced, Block):
         self._work_left(is_orderly(raised))
         await super()._exit(raised)
 
+    def _note_outcome(self, raised: BaseException | None) -> None:
+        self._raised = self._raised or raised
+
     async def _leave(self) -> None:
-        """Ends the block. Its work is done, so only a loss is raised, not the failure of the release."""
+        failure: BaseException | None = None
+        try:
+            await self._end_block()
+        except BaseException as error:
+            failure = error
+            raise
+        finally:
+            self._report_end(failure)
+            del failure  # its traceback has this frame
+
+    def _report_end(self, failure: BaseException | None = None) -> None:
+        """`failure` is that of the exit."""
+        raised, self._raised = self._raised, None
+        if self._observation is not UNOBSERVED:
+            self._observation.end_block(
+                failure if isinstance(failure, Lost) else self._grant.ended.error, raised
+            )
+
+    async def _end_block(self) -> None:
+        """Its work is done, so only a loss is raised, not the failure of the release."""
         if self._outlasts_its_code():
             if not self._grant.alive() and (loss := self._grant.ended.error) and loss.reason != "RELEASED":
                 raise loss
@@ -306,4 +374,5 @@ class Tenure(Fenced, Block):
         self._left = self._ask.line.leaving = True
         self._running.stop()
         self._grant.ended.fire(_released(self._grant.key))
+        self._report_end()
         self._core.tasks.spawn(release())

@@ -4,6 +4,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from contextvars import Context
 from queue import Empty, SimpleQueue
 
@@ -41,6 +42,12 @@ class Threads:
         else:
             (self._take_idle() or self._start()).put((task, done, os.getpid()))
         return done
+
+    def provide(self, count: int) -> None:
+        """Starts threads until there are that many, so that `spawn` does not wait for a start."""
+        with suppress(RuntimeError):  # no thread can start, which `spawn` reports
+            while len(self._threads) < count:
+                self._idle[self._start()] = True
 
     def is_current(self) -> bool:
         """Reports whether the caller runs on one of these threads."""

@@ -4,17 +4,28 @@ import base64
 import json
 import math
 from collections.abc import Mapping
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any, NoReturn
 
 from . import api
 from .errors import InvalidArgument
 
 Data = str | bytes
-"""A value, job body or election value. Strings are stored as UTF-8."""
+"""A value, result or election value. Strings are stored as UTF-8."""
+
+Body = Data | dict[str, Any] | list[Any] | float
+"""The body of a job. Strings and bytes are stored unchanged, and other values as JSON."""
 
 Seconds = float | timedelta
 """A duration."""
+
+
+FORMAT_HEADER = "conclave-format"
+"""Is "text" for a string that a reader would otherwise take for JSON."""
+
+
+class Default(int):
+    """A default that can be told from an equal argument."""
 
 
 def _reject(argument: object) -> NoReturn:
@@ -37,6 +48,35 @@ def to_value(data: Data) -> api.Value:
     if isinstance(data, bytes | bytearray | memoryview):
         return {"bytes": base64.b64encode(data).decode()}
     raise TypeError(f"a value must be str or bytes, not {type(data).__name__}; use str() or json.dumps()")
+
+
+def to_json(value: object) -> str:
+    """Escapes only what UTF-8 cannot encode."""
+    return json.dumps(value, allow_nan=False, ensure_ascii=False).encode(errors="backslashreplace").decode()
+
+
+def to_body(body: Body) -> Data:
+    if isinstance(body, str | bytes | bytearray | memoryview):
+        return body
+    if not isinstance(body, dict | list | int | float):
+        raise TypeError(f"a body must be a str, bytes, dict, list, number or bool, not {type(body).__name__}")
+    return to_json(body)
+
+
+def parse_body(body: bytes, is_text: bool) -> Any:
+    """Returns JSON parsed, and other text as it is. Malformed objects and arrays raise ValueError."""
+    if is_text or body.strip() in (b"NaN", b"Infinity", b"-Infinity"):
+        return body.decode()
+    try:
+        return json.loads(body)
+    except json.JSONDecodeError:
+        if body.startswith((b"{", b"[")):
+            raise
+        return body.decode()
+
+
+def from_timestamp(text: str | None) -> datetime | None:
+    return datetime.fromisoformat(text) if text else None
 
 
 def from_value(value: api.Value | None) -> bytes:

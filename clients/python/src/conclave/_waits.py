@@ -16,7 +16,16 @@ from ._method import Req, Res, Unary
 from ._signal import interrupted_by
 from ._steps import until
 from ._values import to_duration
-from .errors import Error, InvalidArgument, Lost, NotFound, OutcomeUnknown, Unavailable, WaitTimeout
+from .errors import (
+    Error,
+    InvalidArgument,
+    Lost,
+    NotFound,
+    OutcomeUnknown,
+    Unavailable,
+    WaitTimeout,
+    _name_subject,
+)
 
 _MAX_SERVER_WAIT = 600.0
 _RESPONSE_TIME = 2.0
@@ -48,6 +57,9 @@ class Wait(Generic[Req, Res]):
         """Releases a grant that the application has not received."""
         raise NotImplementedError
 
+    def check_release(self, response: Any) -> None:
+        """Raises Lost if the response to a release reports a loss."""
+
     async def call(self, method: Unary[Any, Any], request: dict[str, Any]) -> None:
         """Makes a call that is retried for as long as the session lives or lingers."""
         await self.lease.persist(partial(call, self.lease.core, method, request))
@@ -75,6 +87,7 @@ class Wait(Generic[Req, Res]):
         except BaseException as error:
             if isinstance(error, Error):
                 lease.end_if_gone(error)
+                _name_subject(error, self.what)
             remains = lease.alive() or lease.lingers()
             if pending is not None and (pending.in_doubt or pending.succeeded) and remains:
                 self.line.leaving = True
@@ -135,7 +148,7 @@ class Wait(Generic[Req, Res]):
 
         try:
             with interrupted_by(lease.ended):
-                await pending.send(deadline)
+                self.check_release(await pending.send(deadline))
         except Lost:
             pending.close()
             self.line.leave()

@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any
 
 from . import api
-from ._acks import Acks
+from ._ahead import MAX_CLAIMS
 from ._call import Caller
 from ._clock import Backoff, now
 from ._grants import Grant, Key
@@ -18,6 +18,7 @@ from ._log import log
 from ._method import Req, Res
 from ._running import enclosed
 from ._signal import Signal, interrupted_by, raise_if_fired
+from ._slots import Claimed, Slots
 from ._steps import block, pause, until
 from ._threads import Threads
 from ._values import number, to_duration
@@ -25,7 +26,6 @@ from ._waits import Wait
 from ._work import Work
 from .errors import Canceled, Error, HandlersAbandoned, LimitExceeded, Lost, Unavailable, WaitTimeout
 
-_MAX_BATCH = 1000
 _PROCESS: str = os.urandom(6).hex()
 """Distinguishes this process from containers that have the same host name and PID."""
 _MAX_WAIT = 200.0
@@ -65,11 +65,12 @@ class _Claim(_JobWait[api.ClaimJobsRequest, api.ClaimJobsResponse]):
 
 class _AckAndClaim(_JobWait[api.TxnRequest, api.TxnResponse]):
     method = api.TXN
-    acked = False
+    acked = allows_ahead = False
 
     def jobs(self, response: api.TxnResponse) -> list[api.ClaimedJob]:
-        self.acked = True
-        return response["responses"][-1]["claimJobs"].get("jobs", [])
+        claimed = response["responses"][-1].get("claimJobs", {})
+        self.acked, self.allows_ahead = True, claimed.get("allowsAhead", False)
+        return claimed.get("jobs", [])
 
 
 class Worker:
@@ -89,7 +90,7 @@ class Worker:
         self._caller = caller
         self._queue = queue
         self.handler = handler
-        self._concurrency = concurrency
+        self.concurrency = concurrency
         self._claim_for = claim_for
         self._grace = grace
         self._lifetime = lifetime
@@ -100,9 +101,12 @@ class Worker:
             partial(run._handle, self.handler)
         )
         """Starts a job's handler, and returns its end."""
+        self.provide: Callable[[int], None] = lambda _: None
+        """Makes sure of a number of threads, because the keepers' thread must not wait for one to start."""
+        self.claims_ahead = False
         self.run_type = Run
         self._lease: Lease | None = None
-        self._running: list[Signal] = []  # the ends of the runs, including those of lost sessions
+        self._running: list[Signal] = []  # the slots in use, including those of lost sessions
         self.stopping = Signal()
         self.grace_over = Signal()
         self._abandoned: set[Signal] = set()  # the ends of the handlers
@@ -145,7 +149,7 @@ class Worker:
         """Counts a handler that no longer has a slot, until it has finished."""
         self._abandoned.add(finished)
         finished.subscribe(lambda: self._abandoned.discard(finished))
-        if len(self._abandoned) > max(self._concurrency, _MIN_ABANDONED):
+        if len(self._abandoned) > max(self.concurrency, _MIN_ABANDONED):
             self.fail_abandoned()
         self.on_abandon(finished, work)
 
@@ -165,7 +169,7 @@ class Worker:
             try:
                 if self._lease is None or not self._lease.alive():
                     self._lease = await Lease.open(self._caller, self._lifetime)
-                    self._acks = Acks(self._lease.core.keepers, partial(self._ack_and_claim, self._lease))
+                    self._slots = Slots(self, self._lease, partial(self._ack_and_claim, self._lease))
                     self._lease.claims_jobs = True
                 if not await self._claim(self._lease, free) and self._until_idle:
                     if not self._running:
@@ -181,7 +185,7 @@ class Worker:
         while True:
             raise_if_fired(signals)
             self._running = [run for run in self._running if not run.fired]
-            if (free := self._concurrency - len(self._running)) <= 0:
+            if (free := self.concurrency - len(self._running)) <= 0:
                 await until((*self._running, *signals))
             elif (ready := self.ready).fired:
                 return free
@@ -204,16 +208,18 @@ class Worker:
             raise
         finally:
             settled.fire()
+        self._running = [slot for slot in self._running if not slot.fired]
         for run in runs:
             self._started = True
-            self._running.append(lease.core.keepers.spawn(self._fill_slot(lease, self._acks, run)))
+            self.provide(len(self._running) + len(self._abandoned) + 1)
+            self._running.append(self._slots.fill(run))
         return bool(runs)
 
     def _request(self, lease: Lease, jobs: int) -> api.ClaimJobsRequest:
         return {
             "queue": self._queue,
             "leaseId": lease.id,
-            "max": min(jobs, _MAX_BATCH),
+            "max": min(jobs, MAX_CLAIMS),
             "claimFor": to_duration(self._claim_for),
             "card": {**lease.core.card, "labels": {"process": _PROCESS}},
             "confirms": True,
@@ -224,31 +230,27 @@ class Worker:
         granted = zip(grants, claim.jobs(response), strict=True)
         return [self.run_type(claim, grant, job, self._claim_for) for grant, job in granted]
 
-    async def _fill_slot(self, lease: Lease, acks: Acks[Run], first: Run) -> None:
-        """Runs a job, and then each one that an ack claims."""
-        runs = [first]
+    def may_claim(self) -> bool:
+        return not (self.stopping.fired or self._caller.core.closing.fired) and self.ready.fired
 
-        async def ack(request: api.AckJobRequest) -> bool:
-            return self._may_claim(lease) and await acks.send(request, runs)
-
-        while runs:
-            await runs.pop().supervise(self, ack)
-
-    def _may_claim(self, lease: Lease) -> bool:
-        return not (self.stopping.fired or lease.core.closing.fired) and self.ready.fired
-
-    async def _ack_and_claim(self, lease: Lease, acks: list[api.AckJobRequest]) -> list[Run] | None:
-        """Returns a job for each slot that the acks free, if there is one, or None if it has acked none."""
-        if not self._may_claim(lease):
+    async def _ack_and_claim(
+        self, lease: Lease, acks: list[api.AckJobRequest], free: int, ahead: int
+    ) -> Claimed | None:
+        if not self.may_claim():
             return None
         both = _AckAndClaim(lease, self._queue, object())  # no cancellation can hit it
         ops: list[api.TxnOp] = [{"ackJob": ack} for ack in acks]
-        ops.append({"claimJobs": self._request(lease, len(acks))})
+        if free or ahead:
+            ops.append({"claimJobs": (claim := self._request(lease, free + ahead))})
+            if ahead:  # an older node rejects the field
+                claim["ahead"] = ahead
         try:
-            return self._runs(both, *await both.run({"success": ops}, 0, math.inf))
+            return Claimed(
+                self._runs(both, *await both.run({"success": ops}, 0, math.inf)), both.allows_ahead
+            )
         except Error as error:  # each ack alone, or the next claim, reports it
             log.debug("cannot claim jobs of queue %r with an ack: %s", self._queue, error)
-        return [] if both.acked else None
+        return Claimed([], False) if both.acked else None
 
     async def _shut_down(self) -> None:
         self.stopping.fire()

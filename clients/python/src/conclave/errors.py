@@ -71,7 +71,7 @@ class RateLimited(Error):
 
 
 class WaitTimeout(Error, TimeoutError):
-    """The lock or leadership was not granted within the timeout."""
+    """The wait for a lock, a term, a barrier, a counter or a job has timed out."""
 
     reason = "WAIT_TIMEOUT"
 
@@ -188,6 +188,14 @@ _REASONS: dict[type[Error], str] = {
     PermissionDenied: "PERMISSION_DENIED NOT_OWNER",
 }
 _CLASSES = {reason: cls for cls, reasons in _REASONS.items() for reason in reasons.split()}
+
+
+def _name_subject(error: Error, what: str) -> None:
+    """Makes a server's error name what the request was about, and its holder."""
+    if error.info and not str(error).startswith(what):
+        holder = error.info.get("holder", {}).get("identity", "")
+        held = f"; held by {holder}" if holder and f"by {holder}" not in str(error) else ""
+        error.args = (f"{what}: {error}{held}",)
 
 
 def _class_for(reason: str) -> type[Error]:

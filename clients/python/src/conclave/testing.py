@@ -10,14 +10,15 @@ import sys
 import uuid
 from collections.abc import Mapping
 from contextlib import ExitStack, suppress
+from datetime import UTC, datetime
 from typing import Self
 
-from . import _job, aio, api
+from . import _isolation, _job, aio, api
 from ._client import Client
 from ._config import FilePath
 from ._grants import Expiring, Grant, Key
-from ._values import Data, Seconds, check_seconds, to_value
-from .errors import SessionLost
+from ._values import Body, Data, Seconds, check_seconds, to_body, to_value
+from .errors import InvalidArgument, SessionLost
 
 __all__ = ["AsyncJob", "Job", "Sandbox", "Server"]
 
@@ -42,6 +43,7 @@ class Server:
         except BaseException:
             self.close()
             raise
+        _isolation.test_servers.add(self.endpoint)
 
     def _response(self) -> str:
         if not (line := self._process.stdout and self._process.stdout.readline()):
@@ -67,7 +69,7 @@ class Server:
 
 
 class Sandbox:
-    """A new namespace on a server, with a client."""
+    """A new namespace on a server, with a client. While it is open, calls to a real cluster fail."""
 
     def __init__(self, server: Server) -> None:
         self.server = server
@@ -79,6 +81,8 @@ class Sandbox:
         }
         self.environment["CONCLAVE_INSECURE_TRANSPORT"] = "true"
         with ExitStack() as self._cleanups:
+            _isolation.sandboxes[self] = _isolation.real_listeners()
+            self._cleanups.callback(_isolation.sandboxes.pop, self)
             self._admin = self.connect()
             self._admin.call(api.CREATE_NAMESPACE, api.CreateNamespaceRequest(name=self.namespace))
             self._cleanups.callback(
@@ -158,11 +162,11 @@ class Sandbox:
 
 
 class Job(_job.Job):
-    """A job for calling a handler without a server. A server would reject it as a guard."""
+    """A job for calling a handler without a server. It cannot be a guard, or be acked."""
 
     def __init__(
         self,
-        body: Data = "",
+        body: Body = "",
         *,
         queue: str = "test",
         id: int = 1,
@@ -172,14 +176,25 @@ class Job(_job.Job):
         lane: str = "",
         headers: Mapping[str, str] | None = None,
     ) -> None:
-        claimed: api.ClaimedJob = {"body": to_value(body), "attempt": attempt, "maxAttempts": max_attempts}
+        claimed: api.ClaimedJob = {
+            "body": to_value(to_body(body)),
+            "attempt": attempt,
+            "maxAttempts": max_attempts,
+        }
         claimed |= {"group": group, "lane": lane, "headers": dict(headers or {})}
+        claimed["enqueued"] = datetime.now(UTC).isoformat()
         self.notes: list[str] = []
         """What the handler has passed to `progress`."""
         super().__init__(Grant(Key("KIND_CLAIM", queue, 1, id), Expiring()), claimed, self._note)
 
     async def _note(self, note: str) -> None:
         self.notes.append(note)
+
+    def _guard(self) -> api.Guard:
+        raise InvalidArgument(
+            "a conclave.testing.Job has no claim, so it cannot be a guard, or be acked in a transaction; "
+            "enqueue the job in a sandbox, and run the handler with `work(handler, until_idle=True)`"
+        )
 
     @property
     def result(self) -> Data | None:

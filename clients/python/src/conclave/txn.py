@@ -11,12 +11,14 @@ from typing import Any, Generic, TypeVar, Unpack
 
 from . import api
 from ._call import Caller
-from ._enqueue import JobHeaders, JobOptions, job_request, with_headers
+from ._election import Term
+from ._enqueue import JobHeaders, JobOptions, job_request, observed_send, with_headers
 from ._job import Job
 from ._kv import Fence, Guards, KeyValue, key_value
+from ._lock import Hold
 from ._signal import uninterrupted
 from ._tenure import Tenure
-from ._values import Data, number, to_span, to_value
+from ._values import Body, Data, number, to_span, to_value
 from .errors import Error, GuardFailed, ReleaseGuardFailed
 
 __all__ = ["Ack", "Compare", "Delete", "Enqueue", "Get", "Key", "Op", "Put", "Release", "Result"]
@@ -35,12 +37,12 @@ class Compare:
 
 
 class _Attribute(Generic[T]):
-    def __init__(self, key: str, target: api.CompareTarget) -> None:
-        self._key = key
+    def __init__(self, span: api.Span, target: api.CompareTarget) -> None:
+        self._span = span
         self._target = target
 
     def _compare(self, operator: api.CompareOperator, operand: Any) -> Compare:
-        message: api.Compare = {"span": {"key": self._key}, "target": self._target, "operator": operator}
+        message: api.Compare = {"span": self._span, "target": self._target, "operator": operator}
         if self._target == "COMPARE_TARGET_VALUE":
             message["value"] = to_value(operand)
         else:
@@ -61,13 +63,18 @@ class _Attribute(Generic[T]):
 
 
 class Key:
-    """The attributes of a key, for ==, !=, < and >. A missing key has no value; its numbers are 0."""
+    """The attributes of a key, for ==, !=, < and >. A missing key has no value; its numbers are 0.
 
-    def __init__(self, key: str) -> None:
-        self.value = _Attribute[Data](key, "COMPARE_TARGET_VALUE")
-        self.version = _Attribute[int](key, "COMPARE_TARGET_VERSION")
-        self.create_revision = _Attribute[int](key, "COMPARE_TARGET_CREATE_REVISION")
-        self.mod_revision = _Attribute[int](key, "COMPARE_TARGET_MOD_REVISION")
+    With `prefix` or `end`, a condition must hold for all keys with that prefix, or in [key, end). So
+    `Key("batch/", prefix=True).version == 0` means that there are none.
+    """
+
+    def __init__(self, key: str, *, prefix: bool = False, end: str | None = None) -> None:
+        span = to_span(key, prefix, end)
+        self.value = _Attribute[Data](span, "COMPARE_TARGET_VALUE")
+        self.version = _Attribute[int](span, "COMPARE_TARGET_VERSION")
+        self.create_revision = _Attribute[int](span, "COMPARE_TARGET_CREATE_REVISION")
+        self.mod_revision = _Attribute[int](span, "COMPARE_TARGET_MOD_REVISION")
 
 
 class Op:
@@ -100,7 +107,7 @@ class Delete(Op):
 class Enqueue(Op):
     """Adds a job to a queue. Its result is the job's ID. The options are those of `Queue.enqueue`."""
 
-    def __init__(self, queue: str, body: Data, **options: Unpack[JobOptions]) -> None:
+    def __init__(self, queue: str, body: Body, **options: Unpack[JobOptions]) -> None:
         self._message = {"enqueue": job_request(queue, body, **options)}
 
 
@@ -131,14 +138,13 @@ class Release(Op):
 
     def __init__(self, held: Any) -> None:
         tenure = getattr(held, "_sync", held)
-        if not isinstance(tenure, Tenure):
+        if not isinstance(tenure, Hold | Term):
             raise TypeError(f"Release needs a hold or a term, not {type(held).__name__}")
-        key, self._held, self._guard = tenure._grant.key, held, tenure._unchecked_guard()
+        key, self._held, self._guards = tenure._grant.key, held, [each.guard() for each in tenure._keys]
         if key.kind == "KIND_ELECTION":
             self._message = {"resign": {"name": key.name, "term": key.token}}
         else:
-            hold: api.HoldRef = {"name": key.name, "slot": key.slot, "token": key.token}
-            self._message = {"releaseLocks": {"holds": [hold]}}
+            self._message = {"releaseLocks": {"holds": [each.reference() for each in tenure._keys]}}
 
 
 @dataclass(frozen=True)
@@ -163,7 +169,7 @@ def _messages(items: Iterable[Any], kind: type, argument: str) -> list[Any]:
 
 def _ops(items: Iterable[Op], argument: str, hook: JobHeaders | None) -> list[api.TxnOp]:
     ops: list[api.TxnOp] = _messages(items, Op, argument)
-    return [{"enqueue": with_headers(op["enqueue"], hook)} if "enqueue" in op else op for op in ops]
+    return [{"enqueue": with_headers(op["enqueue"].copy(), hook)} if "enqueue" in op else op for op in ops]
 
 
 async def _commit(
@@ -191,7 +197,9 @@ async def _commit(
         try:
             for op in acks:
                 op._job._grant.acking = True
-            result = _result(await fence.call(caller, api.TXN, request))
+            jobs = [op["enqueue"] for op in (*request["success"], *request["failure"]) if "enqueue" in op]
+            with observed_send(caller.core.telemetry, jobs):
+                result = _result(await fence.call(caller, api.TXN, request))
             applied = then if result else otherwise
             return result
         finally:
@@ -201,8 +209,7 @@ async def _commit(
     if not (releases := [op for op in (*then, *otherwise) if isinstance(op, Release)]):
         return await send()
     for op in releases:
-        if op._guard not in request["guards"]:
-            request["guards"].append(op._guard)
+        request["guards"] += [guard for guard in op._guards if guard not in request["guards"]]
     released = list[Tenure]()
 
     async def release(tenure: Tenure) -> None:

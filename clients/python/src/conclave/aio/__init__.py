@@ -9,25 +9,33 @@ cancels the block, leader or handler that relies on it, and canceling a wait und
 
 from ._bridge import Opening, Stream
 from ._client import Client
-from ._holds import Election, Hold, Lock, Registration, Session, Term
+from ._groups import Barrier, Partitions, Round, Share
+from ._holds import Election, Hold, Lock, Locks, Registration, Session, Term
 from ._owned import Loss
 from ._recipes import Balancer, Counter, Job, Queue, RateLimit, Schedule
+from ._view import View
 
 __all__ = [
     "Balancer",
+    "Barrier",
     "Client",
     "Counter",
     "Election",
     "Hold",
     "Job",
     "Lock",
+    "Locks",
     "Loss",
     "Opening",
+    "Partitions",
     "Queue",
     "RateLimit",
     "Registration",
+    "Round",
     "Schedule",
     "Session",
+    "Share",
     "Stream",
     "Term",
+    "View",
 ]

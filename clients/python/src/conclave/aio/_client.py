@@ -3,23 +3,29 @@
 import copy
 import ssl
 import threading
-from collections.abc import AsyncIterator, Iterable, Mapping
-from typing import Self
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
+from functools import partial
+from typing import Any, Self, overload
 
 from .. import _client, _registration, _session
+from .._barrier import OnLoss
 from .._config import FilePath
 from .._discovery import Instance, Status
 from .._enqueue import JobHeaders
 from .._health import Check
-from .._kv import Event, KeyValue
+from .._kv import NO_PREFIX, Event, KeyValue, watch, watch_span
 from .._lifetime import DEFAULT_TTL
 from .._method import ClientStream, Req, Res, ServerStream, Unary
+from .._observer import Observer
 from .._signal import Signal
-from .._steps import steps_of
+from .._state import State
+from .._steps import T, steps_of
 from .._values import Seconds
 from ._bridge import Bridge, Opening, Stream, bridged, fired, on_loop, run
-from ._holds import Election, Lock, Registration, Session
+from ._groups import Barrier, Partitions
+from ._holds import Election, Lock, Locks, Registration, Session
 from ._recipes import Balancer, Counter, Queue, RateLimit, Schedule
+from ._view import View, close_view
 
 
 class Client(Bridge[_client.Client]):
@@ -45,6 +51,7 @@ class Client(Bridge[_client.Client]):
         identity: str | None = None,
         exit_on_loss: bool = False,
         release_on_disconnect: Seconds | None = None,
+        observer: Observer | None = None,
     ) -> None:
         sync = _client.Client(
             endpoints,
@@ -61,6 +68,7 @@ class Client(Bridge[_client.Client]):
             identity=identity,
             exit_on_loss=exit_on_loss,
             release_on_disconnect=release_on_disconnect,
+            observer=observer,
         )
         super().__init__(sync._core, sync)
 
@@ -108,12 +116,27 @@ class Client(Bridge[_client.Client]):
             for found in page.entries:
                 yield found
 
-    def watch(self, key: str, *, prefix: bool = False, start_revision: int = 0) -> Stream[Event]:
-        """Yields each change from now, or from `start_revision`: once, in order, across failures."""
-        watch = steps_of(_client.Client.watch)
-        return Stream(
-            self._core, lambda: watch(self._sync, key, prefix=prefix, start_revision=start_revision)
-        )
+    def watch(self, key: str, *, prefix: bool = NO_PREFIX, start_revision: int = 0) -> Stream[Event]:
+        """Yields each change from `start_revision`, or else from now: once, in order, across failures.
+
+        The watch opens in the background. After `async with` or `await watch.ready`, it misses no change.
+        """
+        start = partial(watch, self._sync._caller, watch_span(key, prefix), start_revision, Signal())
+        return Stream(self._core, start, eager=not start_revision)
+
+    @overload
+    def view(self, prefix: str, parse: None = None) -> Opening[View[State]]: ...
+    @overload
+    def view(self, prefix: str, parse: Callable[[State], T]) -> Opening[View[T]]: ...
+    def view(self, prefix: str, parse: Callable[[State], Any] | None = None) -> Opening[View[Any]]:
+        """Loads the keys with a prefix, and follows them. `parse` runs on a thread of the client."""
+
+        async def start() -> View[Any]:
+            return View(
+                self._core, await run(self._core, self._sync._view(prefix, parse, Signal()), close_view)
+            )
+
+        return Opening(start)
 
     def session(
         self, ttl: Seconds = DEFAULT_TTL, *, release_on_disconnect: Seconds | None = None
@@ -153,6 +176,62 @@ class Client(Bridge[_client.Client]):
             purpose=purpose,
         )
         return Lock(self._core, lock)
+
+    def locks(
+        self,
+        *names: str,
+        timeout: Seconds | None = None,
+        ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
+        lock_delay: Seconds = 0,
+        purpose: str = "",
+    ) -> Locks:
+        """Returns up to 16 mutexes that are acquired and released together."""
+        locks = self._sync.locks(
+            *names,
+            timeout=timeout,
+            ttl=ttl,
+            release_on_disconnect=release_on_disconnect,
+            lock_delay=lock_delay,
+            purpose=purpose,
+        )
+        return Locks(self._core, locks)
+
+    def barrier(
+        self,
+        name: str,
+        parties: int,
+        *,
+        on_loss: OnLoss = "wait",
+        timeout: Seconds | None = None,
+        ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
+    ) -> Barrier:
+        """Returns a barrier. `timeout` limits the wait to enter it, and the wait to leave it."""
+        barrier = self._sync.barrier(
+            name,
+            parties,
+            on_loss=on_loss,
+            timeout=timeout,
+            ttl=ttl,
+            release_on_disconnect=release_on_disconnect,
+        )
+        return Barrier(self._core, barrier)
+
+    def partitions(
+        self,
+        name: str,
+        of: int,
+        *,
+        weight: int = 1,
+        ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
+    ) -> Partitions:
+        """Returns a group that divides the partitions 0 to `of` - 1 among its members, by `weight`."""
+        group = self._sync.partitions(
+            name, of, weight=weight, ttl=ttl, release_on_disconnect=release_on_disconnect
+        )
+        return Partitions(self._core, group)
 
     def election(
         self, name: str, *, ttl: Seconds = DEFAULT_TTL, release_on_disconnect: Seconds | None = None

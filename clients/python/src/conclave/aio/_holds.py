@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable, Coroutine
 from functools import wraps
 from inspect import isasyncgenfunction, isgeneratorfunction
 from types import TracebackType
-from typing import Any, cast
+from typing import Any, Generic, TypeVar, cast
 
-from .. import _election, _lock, _registration, _session
+from .. import _election, _lock, _locks, _registration, _session
 from .._blocks import Blocks, end_of_statement, observed
 from .._core import Core
 from .._discovery import Instance
@@ -17,12 +17,13 @@ from .._results import finished, is_lazy
 from .._steps import steps_of
 from .._values import Data, Seconds
 from ..errors import Lost
-from ._bridge import Bridge, Opening, P, Stream, T, bridged, run
+from ._bridge import Bridge, Opening, P, S, Stream, T, bridged, run
 from ._cancel import Canceler
 from ._owned import Block, Fenced, Loss, Owned
 from ._tasks import Tasks, complete
 
-_acquire = steps_of(_lock.Lock.acquire)
+B = TypeVar("B", bound=Block)
+L = TypeVar("L", bound=_lock.Reusable[_lock.Hold])
 
 
 class Hold(Fenced[_lock.Hold], Block):
@@ -50,23 +51,18 @@ class Hold(Fenced[_lock.Hold], Block):
         await run(self._core, self._sync._give_up(), cancels=False)
 
 
-class Lock(Bridge[_lock.Lock]):
-    """A distributed lock. A loss cancels the `async with` block, which then raises LockLost.
+class Reusable(Bridge[S], Generic[S, B]):
+    """A context manager and a decorator that acquires a grant for each block. Tasks may share it."""
 
-    Tasks may share it, as threads may share a conclave.Lock.
-    """
-
-    def __init__(self, core: Core, sync: _lock.Lock) -> None:
+    def __init__(self, core: Core, sync: S) -> None:
         super().__init__(core, sync)
-        self.name = sync.name
-        self._blocks = Blocks[Hold]()
+        self._blocks = Blocks[B]()
 
-    async def acquire(self) -> Hold:
-        """Waits for the lock in FIFO order. The caller must release the hold, and watch `hold.lost`."""
-        return Hold(self._core, await run(self._core, _acquire(self._sync), _lock.Hold._give_up))
+    async def _acquire(self) -> B:
+        raise NotImplementedError
 
     def __call__(self, function: Callable[P, Awaitable[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
-        """As a decorator, it holds the lock during each call, until the function's result is awaited.
+        """As a decorator, it holds the grant during each call, until the function's result is awaited.
 
         The call raises TypeError for a result whose code would run later: a generator or a `contextmanager`.
         """
@@ -75,15 +71,15 @@ class Lock(Bridge[_lock.Lock]):
 
         @wraps(function)
         async def locked(*args: P.args, **kwargs: P.kwargs) -> T:
-            async with await self.acquire():
+            async with await self._acquire():
                 result = await complete(function(*args, **kwargs))
                 return cast(T, finished(result) if is_lazy(result) else result)
 
         return locked
 
-    async def __aenter__(self) -> Hold:
+    async def __aenter__(self) -> B:
         statement = end_of_statement() is not None
-        hold = await (await self.acquire()).__aenter__()
+        hold = await (await self._acquire()).__aenter__()
         self._blocks.enter(hold, statement)
         return hold
 
@@ -92,6 +88,36 @@ class Lock(Bridge[_lock.Lock]):
         self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
     ) -> None:
         await Block._exit_one_of(*self._blocks.exit(), raised)
+
+
+class _Lockable(Reusable[L, Hold]):
+    async def acquire(self) -> Hold:
+        """Waits in FIFO order. The caller must release the hold, and watch `hold.lost`."""
+        return Hold(self._core, await run(self._core, self._sync._acquire(), _lock.Hold._give_up))
+
+    _acquire = acquire
+
+
+class Lock(_Lockable[_lock.Lock]):
+    """A distributed lock. A loss cancels the `async with` block, which then raises LockLost.
+
+    Tasks may share it, as threads may share a conclave.Lock.
+    """
+
+    info = bridged(_lock.Lock.info)
+    break_ = bridged(_lock.Lock.break_)
+
+    def __init__(self, core: Core, sync: _lock.Lock) -> None:
+        super().__init__(core, sync)
+        self.name = sync.name
+
+
+class Locks(_Lockable[_locks.Locks]):
+    """Mutexes that are acquired atomically. The loss of any of them cancels the `async with` block."""
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        return self._sync.names
 
 
 class Term(Fenced[_election.Term], Block):
@@ -120,6 +146,7 @@ class Election(Bridge[_election.Election]):
     """Elects one leader among the candidates, in FIFO order."""
 
     leader = bridged(_election.Election.leader)
+    hand_over = bridged(_election.Election.hand_over)
 
     def campaign(
         self, value: Data = "", *, timeout: Seconds | None = None, priority: int = 0

@@ -99,6 +99,7 @@ class Block:
         if self._running is not None:
             Recorder.install(loop)
             task.add_done_callback(self._warn_of_orphan)
+            self._running.observation.enter()
         return self
 
     def _pace(self, canceler: Canceler) -> None:
@@ -149,6 +150,8 @@ class Block:
         for each in (block._sync for block in blocks if last):
             if isinstance(each, _owned.Fenced) and not each._work_left(is_orderly(raised)):
                 each._running.stop()
+        for block in reversed(blocks) if last else ():
+            block._sync._observation.exit()
         leave([block._running for block in blocks if last])
         await run(core, ending._exit(loss or raised), cancels=False)
         if loss is not None:

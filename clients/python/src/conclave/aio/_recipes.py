@@ -1,13 +1,17 @@
 """Queues, schedules, counters, rate limits and balancers."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from contextlib import AbstractAsyncContextManager, nullcontext
+from datetime import datetime
 from functools import partial
+from typing import Any
 
 from .. import _balancer, _counter, _job, _lifetime, _queue, _rate, _schedule
 from .._core import Core
 from .._discovery import Instance
+from .._follow import JobInfo
+from .._queue_bulk import JobPages, JobState
 from .._steps import steps_of
 from .._values import Data, Payload, Seconds
 from ._bridge import Bridge, bridged, run
@@ -29,8 +33,18 @@ class Job(Fenced[_job.Job], Payload):
         self.attempt = sync.attempt
         """The number of this attempt, from 1."""
         self.max_attempts = sync.max_attempts
+        self.priority = sync.priority
         self.group = sync.group
         self.lane = sync.lane
+
+    @property
+    def enqueued(self) -> datetime:
+        """When the job was enqueued, by the cluster's clock."""
+        return self._sync.enqueued
+
+    def json(self) -> Any:
+        """Returns the body parsed as JSON, or other text as a string. See conclave.Job.json."""
+        return self._sync.json()
 
     async def progress(self, note: str) -> None:
         """Stores a note, which the console and `Queue.get` show. It is cut to 1,024 printable bytes."""
@@ -57,6 +71,17 @@ class Queue(Bridge[_queue.Queue]):
     pause = bridged(_queue.Queue.pause)
     resume = bridged(_queue.Queue.resume)
     lanes = bridged(_queue.Queue.lanes)
+    pause_lane = bridged(_queue.Queue.pause_lane)
+    resume_lane = bridged(_queue.Queue.resume_lane)
+    purge_lane = bridged(_queue.Queue.purge_lane)
+    kick = bridged(_queue.Queue.kick)
+
+    async def jobs(self, state: JobState | None = None) -> AsyncIterator[JobInfo]:
+        """Yields all jobs in a state, or in one state after another. It reads a page at a time."""
+        pages = JobPages(self._sync._caller, self._sync.name, state)
+        while (page := await run(self._core, pages.next())) is not None:
+            for job in page:
+                yield job
 
     async def work(
         self,
@@ -99,6 +124,7 @@ class Queue(Bridge[_queue.Queue]):
         tasks = Tasks(self._core)
         settings = concurrency, claim_for, grace, ttl, release_on_disconnect, until_idle
         worker = self._sync._worker(handle, *settings)
+        worker.claims_ahead = True
         worker.start = lambda run: self._core.keepers.spawn(run.await_handler(handle))
         worker.on_abandon = partial(watch_executor, asyncio.get_running_loop(), worker)
         tasks.hurry.subscribe(worker.grace_over.fire)
@@ -123,6 +149,8 @@ class Counter(Bridge[_counter.Counter]):
     add = bridged(_counter.Counter.add)
     set = bridged(_counter.Counter.set)
     take_ids = bridged(_counter.Counter.take_ids)
+    wait = bridged(_counter.Counter.wait)
+    delete = bridged(_counter.Counter.delete)
 
 
 class RateLimit(Bridge[_rate.RateLimit]):

@@ -141,7 +141,8 @@ class Tasks:
             running.enter()
             raised = None
             try:
-                return await final_outcome(code())
+                with running.observation:
+                    return await final_outcome(code())
             except BaseException as error:
                 raised = error
                 raise

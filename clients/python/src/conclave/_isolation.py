@@ -1,0 +1,41 @@
+"""Keeps the clients of a process away from real clusters while a test has a sandbox."""
+
+import os
+from contextlib import suppress
+
+from ._config import DEFAULT_ENDPOINT, Config, Endpoint
+from .errors import InvalidArgument
+
+_LOOPBACK = ("127.0.0.1", "::1", "localhost")
+
+test_servers: set[str] = set()
+"""The URLs of the servers of conclave.testing."""
+sandboxes: dict[object, set[tuple[int, str]]] = {}
+"""The open sandboxes, each with the result of `real_listeners`."""
+
+
+def real_listeners() -> set[tuple[int, str]]:
+    """Returns the ports and socket paths of the default cluster, and of that in the environment."""
+    found = set()
+    for text in [DEFAULT_ENDPOINT, *os.environ.get("CONCLAVE_ENDPOINTS", "").split(",")]:
+        with suppress(InvalidArgument):
+            endpoint = Endpoint.parse(text, "http")
+            found.add((endpoint.port, endpoint.socket_path))
+    return found
+
+
+def check_isolation(config: Config) -> None:
+    """Allows the test servers, and other local endpoints that a test names itself, such as a proxy."""
+    if not sandboxes:
+        return
+    real = {listener for listeners in sandboxes.copy().values() for listener in listeners}
+    for endpoint in config.endpoints:
+        own = config.explicit and endpoint.host in _LOOPBACK
+        if endpoint.url not in test_servers and not (
+            own and (endpoint.port, endpoint.socket_path) not in real
+        ):
+            raise InvalidArgument(
+                f"a test uses a sandbox, so this client may not call {endpoint.url}; create it during the "
+                "test, or replace it with the sandbox's client, as in "
+                'monkeypatch.setattr(app, "client", conclave_sandbox.client)'
+            )

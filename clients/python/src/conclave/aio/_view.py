@@ -1,0 +1,56 @@
+"""A live view of a prefix."""
+
+from collections.abc import AsyncIterator
+from contextlib import closing
+from typing import Any, Generic, Self
+
+from .. import _view
+from .._state import State
+from ._bridge import Bridge, T, run
+
+
+class View(Bridge[_view.View[T]], Generic[T]):
+    """The keys of a prefix, which the client follows until `aclose`. See conclave.View."""
+
+    @property
+    def state(self) -> State:
+        """The last state that the parser has accepted."""
+        return self._sync.state
+
+    @property
+    def value(self) -> T:
+        """The parser's result for `state`, or without a parser `state` itself."""
+        return self._sync.value
+
+    @property
+    def error(self) -> Exception | None:
+        """Why the view cannot be read, or why the parser has rejected the newest state."""
+        return self._sync.error
+
+    @property
+    def current(self) -> bool:
+        """False during an outage, while the newest state is rejected, and after `aclose`."""
+        return self._sync.current
+
+    async def __aiter__(self) -> AsyncIterator[T]:
+        with closing(_view.Cursor(self._sync)) as cursor:
+            while version := await run(self._core, cursor.next()):
+                yield version.value
+
+    async def aclose(self) -> None:
+        """Stops following, and ends the iterators."""
+        self._sync.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self._sync.close()
+
+    async def _exit_one_of(self, blocks: list[Any], last: bool, raised: BaseException | None) -> None:
+        for view in blocks if last else ():
+            await view.aclose()
+
+
+async def close_view(view: _view.View[Any]) -> None:
+    view.close()
