@@ -13,9 +13,10 @@
 
   <properties>
     <wire.directory>${project.build.directory}/generated-sources/wire</wire.directory>
+    <opentelemetry.version>1.49.0</opentelemetry.version>
   </properties>
 
-  <!-- Both are shaded, and the published POM has neither. -->
+  <!-- The first two are shaded, and an application gets none of them. -->
   <dependencies>
     <dependency>
       <groupId>org.apache.httpcomponents.core5</groupId>
@@ -26,6 +27,26 @@
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-core</artifactId>
       <version>2.22.4</version>
+    </dependency>
+    <!-- Only the package otel needs it. -->
+    <dependency>
+      <groupId>io.opentelemetry</groupId>
+      <artifactId>opentelemetry-api</artifactId>
+      <version>${opentelemetry.version}</version>
+      <scope>provided</scope>
+    </dependency>
+    <!-- For one annotation, which makes Kotlin prefer the overloads with Code. -->
+    <dependency>
+      <groupId>org.jetbrains.kotlin</groupId>
+      <artifactId>kotlin-stdlib</artifactId>
+      <version>2.2.21</version>
+      <scope>provided</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.opentelemetry</groupId>
+      <artifactId>opentelemetry-sdk-testing</artifactId>
+      <version>${opentelemetry.version}</version>
+      <scope>test</scope>
     </dependency>
   </dependencies>
 
@@ -128,7 +149,7 @@
               <goal>copy-dependencies</goal>
             </goals>
             <configuration>
-              <includeArtifactIds>httpcore5,jackson-core,jspecify</includeArtifactIds>
+              <includeArtifactIds>httpcore5,jackson-core,jspecify,kotlin-stdlib,opentelemetry-api,opentelemetry-context</includeArtifactIds>
               <stripVersion>true</stripVersion>
               <overWriteReleases>true</overWriteReleases>
               <outputDirectory>${project.build.directory}/lib</outputDirectory>

@@ -42,6 +42,8 @@ public final class WireGenerator {
             BROKEN An administrator has ended a grant.
             RELEASED The application has released the grant.
             STOPPED The worker or the election loop is stopping.
+            PARTITIONS_CHANGED The group is rebalanced. The member keeps its partitions until its code has ended.
+            OUTSIDE_SANDBOX A test uses a sandbox, and the client is for another cluster.
             INTERRUPTED The calling thread was interrupted. Its flag is set.
             HANDLERS_ABANDONED Too many handlers ignore their signals.
             RESULT_DROPPED A job's result was not stored.

@@ -64,9 +64,6 @@ func (c *client) lacks(name string) bool {
 	return slices.ContainsFunc(c.missing, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// hasBalancer reports whether the driver knows the operation "request".
-func (c *client) hasBalancer() bool { return !c.isJava() }
-
 // isSlow reports whether TestProduction has no time for a case.
 func (c *client) isSlow(name string) bool {
 	if c.quick != nil {

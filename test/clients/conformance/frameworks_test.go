@@ -85,9 +85,6 @@ func (s site) load(addresses []string) (end func()) {
 	s.t.Cleanup(func() { cancel(); callers.Wait() })
 	failures := make([]error, 2*len(clients))
 	for i, client := range clients {
-		if !client.hasBalancer() {
-			continue
-		}
 		d := startDriver(s.t, client.driver(s.t), s.environment())
 		for j, direct := range []bool{false, true} {
 			r, served := &rig{t: s.t, ctx: s.ctx, driver: d}, map[string]bool{}

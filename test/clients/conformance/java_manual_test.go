@@ -27,7 +27,11 @@ func buildJavaSnippets(t *testing.T, all []snippet) installation {
 	if _, err := os.Stat(jar); err != nil && os.Getenv("CI") == "" {
 		t.Skipf("run make test/clients/conformance: %v", err)
 	}
-	i, compile := javaInstallation(t.TempDir(), jar+":."), []string{"javac", "-cp", jar}
+	path := jar
+	for _, name := range []string{"opentelemetry-api.jar", "opentelemetry-context.jar"} { // for the example of the observer
+		path += ":" + filepath.Join(filepath.Dir(jar), "lib", name)
+	}
+	i, compile := javaInstallation(t.TempDir(), path+":."), []string{"javac", "-cp", path}
 	for _, s := range all {
 		i.write(t, s.name+".java", manual.JavaProgram(s.name, "", javaNames+s.text))
 		compile = append(compile, s.name+".java")

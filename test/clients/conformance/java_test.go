@@ -23,18 +23,18 @@ func javaRun(java string, flags ...string) []string {
 		[]string{"-cp", javaJar + ":target/lib/jackson-core.jar:target/test-classes", "io.github.conclavehq.conclave.driver.Driver"})
 }
 
-// javaClient has no balancer, and Maven must have built it.
-var javaClient = &client{missing: []string{"Ahead/", "View/", "WatchStands", "Observer/", "Block/partitions/", "Block/locks/", "Block/barrier/"}, name: "java", dir: javaModule, run: javaRun("java"), extra: append([]string{"Shared/Fallback", "Shared/FewConnections"}, ownSessions...), artifact: javaJar, quick: quickJava, shares: true}
+// javaClient needs the jar that Maven builds.
+var javaClient = &client{name: "java", dir: javaModule, run: javaRun("java"), extra: append([]string{"Shared/Fallback", "Shared/FewConnections"}, ownSessions...), artifact: javaJar, quick: quickJava, shares: true}
 
 // interruptingJava is the same with interruptOnLoss.
-var interruptingJava = &client{name: "java-interrupts", dir: javaModule, run: javaRun("java", "-Ddriver.interrupts=true"), missing: javaClient.missing, artifact: javaJar}
+var interruptingJava = &client{name: "java-interrupts", dir: javaModule, run: javaRun("java", "-Ddriver.interrupts=true"), artifact: javaJar}
 
 // quickJava has the cases that run for every commit, because each JVM costs seconds of CPU time.
 var quickJava = []string{
-	"AckClaimsTheNextJob", "BreakIsPushed", "CancelInTransit", "CommitReleases", "CutOff", "Deadlock", "Discovery", "Enclosed/late/lock",
+	"AckClaimsTheNextJob", "Ahead/Stopped", "BreakIsPushed", "CancelInTransit", "CommitReleases", "CutOff", "Deadlock", "Discovery", "Enclosed/late/lock",
 	"ExitOnLoss/lock/never", "Guard", "IDToken/BadFileAndUnavailableIssuer", "LossIsFoundAfterTheBlock", "LostResponse", "NextNode",
 	"Presence/BothCut/lock", "Presence/Killed/lock", "RegistrationTakesOverItsInstance", "ReplacedCertificates",
-	"SessionHasItsOwnClientID", "ShutdownCostsNoAttempt", "WatchResumes",
+	"SessionHasItsOwnClientID", "ShutdownCostsNoAttempt", "View/Compacted", "WatchResumes",
 }
 
 func (c *client) isJava() bool { return c.dir == javaModule }
@@ -50,7 +50,7 @@ func javaVariants(t *testing.T) []*client {
 		return []*client{interruptingJava}
 	}
 	virtual := func(name string, flags ...string) *client {
-		return &client{name: name, dir: javaModule, run: javaRun(newest, append(flags, "-Ddriver.virtual=true")...), missing: javaClient.missing, artifact: javaJar}
+		return &client{name: name, dir: javaModule, run: javaRun(newest, append(flags, "-Ddriver.virtual=true")...), artifact: javaJar}
 	}
 	return []*client{interruptingJava, virtual("java-virtual"), virtual("java-virtual-interrupts", "-Ddriver.interrupts=true")}
 }

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
@@ -60,7 +59,7 @@ func runCases(t *testing.T, c *cluster, selected func(of *client, name string) b
 			start := client.driver(t)
 			for _, name := range slices.Sorted(maps.Keys(cases)) {
 				if client != wrapper && (wrapperCases[name] != nil || slices.Contains(optionalCases, name) && !slices.Contains(client.extra, name)) ||
-					strings.HasPrefix(name, "Balancer") && !client.hasBalancer() || isSharing(name) && !client.shares || client.lacks(name) || !selected(client, name) {
+					isSharing(name) && !client.shares || client.lacks(name) || !selected(client, name) {
 					continue
 				}
 				t.Run(name, func(t *testing.T) {

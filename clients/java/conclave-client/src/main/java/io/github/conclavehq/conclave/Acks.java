@@ -1,70 +1,225 @@
 package io.github.conclavehq.conclave;
 
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Deque;
+import java.util.Iterator;
 import java.util.List;
+import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Predicate;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 
-/** Combines the acks of the handlers that end while an earlier request is in flight. The first of them sends all. */
+/**
+ * Acks a worker's jobs in batches, and gives its slots the jobs that are claimed with them. A slot whose handler has
+ * ended takes a job that was claimed ahead, or else is idle until the next request claims one for it.
+ */
 final class Acks {
     private static final int MAX_ACKS = 100;
     /** An ack with a longer result is sent alone, so that no batch exceeds the size of a request. */
     private static final int MAX_RESULT_LENGTH = 1024;
-    /** How long a batch waits for the earlier one. Its claims are no longer extended. */
+    /** How long an ack waits for an earlier request. Its claim is no longer extended. */
     private static final double MAX_WAIT_MS = 10;
+    /** How many threads return the jobs that have waited. */
+    private static final int MAX_RETURNING = 64;
 
-    private final Predicate<List<Slots.Slot>> send;
-    private @Nullable Batch gathering;
-    private CompletableFuture<Boolean> last = CompletableFuture.completedFuture(true);
+    private final Worker worker;
+    private final Slots slots;
+    private final Threads threads;
+    private final Ahead ahead;
+    private final Deque<Claim> finished = new ArrayDeque<>();
+    private final Deque<Slots.Slot> idle = new ArrayDeque<>();
+    /** The claims ahead, the transactions and the threads that return jobs that are in progress. */
+    private int requested, inFlight, returning;
+    /** Whether a thread is about to take a batch, and whether the finished jobs have waited long enough. */
+    private boolean starting, due;
 
-    private record Batch(
-            Lease lease, List<Slots.Slot> slots, CompletableFuture<?> earlier, CompletableFuture<Boolean> acked) {}
+    private @Nullable Future<?> ackTimer, aheadTimer;
 
-    /** {@code send} acks the jobs of slots that have the same session, and reports whether it has. */
-    Acks(Predicate<List<Slots.Slot>> send) {
-        this.send = send;
+    /** The result of a transaction. If it has failed, its acks may still have succeeded. */
+    record Reply(boolean acked, List<Claim> jobs, boolean allowsAhead) {}
+
+    private record Batch(List<Claim> done, List<Slots.Slot> reserved, int ahead) {}
+
+    Acks(Worker worker, Slots slots, int concurrency) {
+        this.worker = worker;
+        this.slots = slots;
+        threads = worker.rpc.threads;
+        ahead = new Ahead(concurrency);
     }
 
-    /** Acks the job of a slot. It returns false if the job still needs its ack. */
-    boolean ack(Slots.Slot slot) {
-        if (length(slot.claim.result) > MAX_RESULT_LENGTH) {
-            return send.test(List.of(slot));
+    synchronized void recordHandler(double ms) {
+        ahead.recordHandler(ms);
+    }
+
+    /** Takes over a job that needs its ack, and reports whether the slot has another. If not, it takes that over too. */
+    synchronized boolean next(Slots.Slot slot, @Nullable Claim done) {
+        if (done != null) {
+            finished.add(done);
         }
-        Lease lease = slot.claim.holding.lease;
-        Batch batch;
-        boolean first;
+        boolean filled = fill(slot);
+        if (!filled) {
+            idle.add(slot);
+        }
+        advance();
+        return filled;
+    }
+
+    private boolean fill(Slots.Slot slot) {
+        returnUnwanted();
+        Claim waiting = ahead.take();
+        if (waiting != null) {
+            slot.claim = waiting;
+        }
+        return waiting != null;
+    }
+
+    /** Counts the claims that have no slot. */
+    private int extra() {
+        return requested + ahead.size() + finished.size();
+    }
+
+    /** Starts whatever is due. Each change of state ends with it. */
+    synchronized void advance() {
+        returnUnwanted();
+        if (ahead.size() > 0 && aheadTimer == null) {
+            aheadTimer = threads.after(ahead.leftMs(), this::aheadTimerFired);
+        }
+        if (!finished.isEmpty() && !starting) {
+            boolean urgent = ahead.wanted() > 0 && (!idle.isEmpty() || finished.size() >= extra() / 4);
+            if (inFlight == 0 || due || urgent || finished.size() >= MAX_ACKS) {
+                threads.run(this::send);
+                starting = true;
+                inFlight++;
+            } else if (ackTimer == null) {
+                ackTimer = threads.after(MAX_WAIT_MS, this::ackTimerFired);
+            }
+        }
+        while (extra() == 0 && !idle.isEmpty()) { // or else jobs could arrive ahead with no slot to run them
+            slots.vacate(idle.remove());
+        }
+        notifyAll();
+    }
+
+    private synchronized void aheadTimerFired() {
+        aheadTimer = null;
+        advance();
+    }
+
+    private synchronized void ackTimerFired() {
+        ackTimer = null;
+        due = !finished.isEmpty();
+        advance();
+    }
+
+    private void returnUnwanted() {
+        if (ahead.size() > 0 && (worker.stop.aborted() || !ahead.allowed || ahead.turnedSlow())) {
+            Queue<Claim> unwanted = new ConcurrentLinkedQueue<>();
+            for (Claim claim = ahead.take(); claim != null; claim = ahead.take()) {
+                unwanted.add(claim);
+            }
+            for (int i = Math.min(unwanted.size(), MAX_RETURNING); i > 0; i--) {
+                threads.run(() -> giveBack(unwanted));
+                returning++;
+            }
+        }
+    }
+
+    private void giveBack(Queue<Claim> unwanted) {
+        for (Claim claim = unwanted.poll(); claim != null; claim = unwanted.poll()) {
+            if (claim.end()) {
+                claim.report(Claim.giveBack(claim.holding.key).reason("no handler became free"));
+            }
+        }
         synchronized (this) {
-            first = gathering == null
-                    || gathering.lease() != lease
-                    || gathering.slots().size() == MAX_ACKS;
-            if (first) {
-                gathering = new Batch(lease, new ArrayList<>(), last, new CompletableFuture<>());
-                last = gathering.acked();
-            }
-            batch = gathering;
-            batch.slots().add(slot);
+            returning--;
+            notifyAll();
         }
-        if (first) {
-            send(batch);
-        }
-        Threads.join(batch.acked(), Time.FOREVER);
-        return batch.acked().join();
     }
 
-    private void send(Batch batch) {
-        try {
-            Threads.join(batch.earlier(), MAX_WAIT_MS);
+    private synchronized Batch takeBatch() {
+        List<Claim> done = new ArrayList<>(List.of(finished.remove()));
+        while (!finished.isEmpty() && done.size() < MAX_ACKS && fitTogether(done.get(0), finished.element())) {
+            done.add(finished.remove());
+        }
+        int room = worker.stop.aborted() ? 0 : Worker.MAX_JOBS_PER_CALL;
+        List<Slots.Slot> reserved = new ArrayList<>();
+        while (!idle.isEmpty() && reserved.size() < room) {
+            reserved.add(idle.remove());
+        }
+        int more = Math.max(0, Math.min(ahead.wanted() - extra(), Math.min(2 * done.size(), room - reserved.size())));
+        requested += more;
+        starting = false;
+        due &= !finished.isEmpty();
+        advance();
+        return new Batch(done, reserved, more);
+    }
+
+    private static boolean fitTogether(Claim first, Claim other) {
+        return first.holding.lease == other.holding.lease && isShort(first.result) && isShort(other.result);
+    }
+
+    private static boolean isShort(Wire.@Nullable Value result) {
+        return result == null
+                || (result.text != null ? result.text.length() : result.bytes.length) <= MAX_RESULT_LENGTH;
+    }
+
+    private void send() {
+        Batch batch = takeBatch();
+        double began = Time.ms();
+        Reply reply = worker.ackAndClaim(batch.done(), batch.reserved().size(), batch.ahead());
+        if (!reply.acked()) { // one rejected ack fails all of them
             synchronized (this) {
-                gathering = gathering == batch ? null : gathering;
+                ahead.allowed = false;
+                advance();
             }
-            batch.acked().complete(send.test(batch.slots()));
-        } finally {
-            batch.acked().complete(false);
+            List<CompletableFuture<Boolean>> acks = batch.done().stream()
+                    .map(claim -> threads.supply(() -> claim.report(claim.ack(), ClientObserver.Outcome.DONE, null)))
+                    .toList();
+            Threads.join(Threads.all(acks), Time.FOREVER);
+        }
+        distribute(batch, reply, Time.ms() - began).forEach(worker::start);
+        batch.done().forEach(claim -> claim.observed.end(ClientObserver.Outcome.DONE, null));
+        synchronized (this) {
+            inFlight--;
+            due = !finished.isEmpty();
+            advance();
         }
     }
 
-    private static int length(Wire.@Nullable Value result) {
-        return result == null ? 0 : result.text != null ? result.text.length() : result.bytes.length;
+    /** Returns the slots that now have a job. */
+    private synchronized List<Slots.Slot> distribute(Batch batch, Reply reply, double tripMs) {
+        if (reply.acked()) {
+            ahead.recordTrip(tripMs);
+            ahead.allowed = batch.reserved().size() + batch.ahead() == 0 ? ahead.allowed : reply.allowsAhead();
+        }
+        requested -= batch.ahead();
+        List<Slots.Slot> filled = new ArrayList<>();
+        Iterator<Claim> jobs = reply.jobs().iterator();
+        for (Slots.Slot slot : batch.reserved()) {
+            if (jobs.hasNext()) {
+                slot.claim = jobs.next();
+                filled.add(slot);
+            } else {
+                idle.add(slot);
+            }
+        }
+        jobs.forEachRemaining(ahead::add);
+        while (!idle.isEmpty() && fill(idle.element())) {
+            filled.add(idle.remove());
+        }
+        advance();
+        return filled;
+    }
+
+    /** Waits until no ack is outstanding, and all waiting jobs have been returned. */
+    synchronized void awaitSettled(double deadline) {
+        Threads.uninterruptibly(() -> {
+            while (inFlight + returning + finished.size() > 0 && Time.ms() < deadline) {
+                wait((long) Math.max(1, deadline - Time.ms()));
+            }
+            return true;
+        });
     }
 }

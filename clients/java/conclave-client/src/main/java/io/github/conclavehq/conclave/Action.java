@@ -5,7 +5,8 @@ package io.github.conclavehq.conclave;
  * returns a future.
  */
 @FunctionalInterface
-public interface Action<G extends Grant, E extends Throwable> {
+public interface Action<G extends Grant, E extends Throwable> extends Code.WithoutResult<G> {
     /** Runs the code. */
+    @Override
     void run(G grant) throws E;
 }

@@ -64,8 +64,9 @@ public final class Candidacy extends Loop {
         ConclaveException loss;
         boolean signaled;
         try {
-            ending = Ending.run(term, lead);
+            ending = Ending.run(term, term.observed.around(lead));
             signaled = isSignal(ending.failure(), holding);
+            term.failure = signaled ? null : ending.failure();
             if (ending.failure() != null) { // its tasks would keep the term
                 holding.signal.abort(Errors.of(Reason.STOPPED, this + " has failed"));
             }
@@ -89,7 +90,7 @@ public final class Candidacy extends Loop {
     }
 
     /** Reports whether an exception is the result of the signal, or of an interrupt that came with it. */
-    private static boolean isSignal(@Nullable Throwable error, Holding holding) {
+    static boolean isSignal(@Nullable Throwable error, Holding holding) {
         ConclaveException signal = holding.signal.aborted() ? holding.signal.reason() : Errors.RELEASED;
         Throwable cause = error;
         for (int depth = 0; cause != null && depth < 16; depth++, cause = cause.getCause()) {

@@ -3,6 +3,7 @@ package io.github.conclavehq.conclave;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.time.Duration;
+import java.util.Map;
 import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 
@@ -16,6 +17,8 @@ final class Claim {
     final Holding holding;
     final Wire.ClaimedJob job;
     volatile Wire.@Nullable Value result;
+    /** The operation that begins with its handler. */
+    volatile Observed observed = Observed.NONE;
 
     private final Lease lease;
     private final long claimMs;
@@ -166,12 +169,38 @@ final class Claim {
         return open;
     }
 
-    /** Sends the outcome. If that fails, the claim is no longer extended, and expires. */
-    void report(Request<?> outcome) {
+    /** Tells the observer that the handler starts. */
+    Observed observe(Job started) {
+        Observed.reportLoss(lease.rpc, holding.lifetime, ClientObserver.Type.JOB_LOST, started.name(), "", started);
+        observed = Observed.start(lease.rpc, ClientObserver.Type.JOB, started.name(), "", started, Map.of());
+        return observed;
+    }
+
+    /** Returns the outcome of a job whose claim has ended before its handler. */
+    ClientObserver.Outcome outcomeAfterItsEnd() {
+        if (holding.acked()) {
+            return ClientObserver.Outcome.DONE;
+        }
+        return holding.key.timedOut(holding.lifetime.reason())
+                ? ClientObserver.Outcome.TIMEOUT
+                : ClientObserver.Outcome.LOST;
+    }
+
+    /** Returns a job that has not started. */
+    void report(Request<?> request) {
+        report(request, ClientObserver.Outcome.RETURNED, null);
+    }
+
+    /** Sends the outcome, and reports whether it was recorded. If not, the claim is no longer extended, and expires. */
+    boolean report(Request<?> request, ClientObserver.Outcome outcome, @Nullable Throwable error) {
         try {
-            send(outcome);
+            send(request);
+            observed.end(outcome, error);
+            return true;
         } catch (ConclaveException e) {
             notRecorded(e);
+            observed.end(ClientObserver.Outcome.LOST, e);
+            return false;
         }
     }
 
@@ -185,7 +214,7 @@ final class Claim {
         String reason =
                 Values.clip(error instanceof Bury ? Errors.describe(error) : error.toString(), MAX_REASON_BYTES);
         if (error instanceof Postpone postpone) {
-            report(giveBack(holding.key).reason(reason).delay(postpone.delay));
+            report(giveBack(holding.key).reason(reason).delay(postpone.delay), ClientObserver.Outcome.POSTPONED, null);
             return;
         }
         String outcome = error instanceof Bury ? " is dead-lettered: " : " failed in attempt " + job.attempt + ": ";
@@ -201,7 +230,9 @@ final class Claim {
                                 .receipt(job.receipt)
                                 .reason(reason)
                                 .stack(stack)
-                        : giveBack(holding.key).notFailed(false).reason(reason).stack(stack));
+                        : giveBack(holding.key).notFailed(false).reason(reason).stack(stack),
+                error instanceof Bury ? ClientObserver.Outcome.BURIED : ClientObserver.Outcome.FAILED,
+                error);
     }
 
     private void send(Request<?> outcome) {

@@ -21,6 +21,7 @@ public final class ClientBuilder {
     private @Nullable Supplier<SSLContext> tls;
     private @Nullable String identity;
     private System.@Nullable Logger logger;
+    private @Nullable ClientObserver observer;
     private long timeoutMs = 15_000;
     private long ttlMs = 10_000;
     private long graceMs;
@@ -122,9 +123,15 @@ public final class ClientBuilder {
         return this;
     }
 
-    /** Adds headers, such as a trace context, to each job. It runs on the caller's thread, and not for schedules. */
+    /** Adds headers, such as a tenant, to each job. It runs on the caller's thread, and not for schedules. */
     public ClientBuilder jobHeaders(Supplier<Map<String, String>> source) {
         jobHeaders = Objects.requireNonNull(source);
+        return this;
+    }
+
+    /** Sets the observer of waits, blocks, terms, jobs and losses, such as {@code OpenTelemetryObserver.create()}. */
+    public ClientBuilder observer(ClientObserver target) {
+        observer = Objects.requireNonNull(target);
         return this;
     }
 
@@ -134,7 +141,11 @@ public final class ClientBuilder {
         return this;
     }
 
-    /** Validates the settings, and returns a client. It connects when it is first used. */
+    /**
+     * Validates the settings, and returns a client. It connects when it is first used.
+     *
+     * @throws IllegalArgumentException if a setting or a variable is invalid, or a TLS file cannot be loaded
+     */
     public Conclave build() {
         Log log = new Log(logger != null ? logger : System.getLogger(Conclave.class.getPackageName()));
         Supplier<SSLContext> source = tls(log);
@@ -150,7 +161,8 @@ public final class ClientBuilder {
                 graceMs,
                 exitOnLoss,
                 interruptOnLoss,
-                jobHeaders);
+                jobHeaders,
+                observer);
         if (exitOnLoss) {
             Exit.prepare(log);
         }

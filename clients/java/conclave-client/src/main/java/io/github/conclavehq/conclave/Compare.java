@@ -14,9 +14,9 @@ public final class Compare {
         LESS
     }
 
-    private Compare(String key, Wire.CompareTarget target, Is relation, long number, Wire.@Nullable Value value) {
+    private Compare(Span span, Wire.CompareTarget target, Is relation, long number, Wire.@Nullable Value value) {
         wire = new Wire.Compare()
-                .span(Span.key(key).wire)
+                .span(span.wire)
                 .target(target)
                 .operator(Wire.CompareOperator.valueOf(relation.name()))
                 .number(number)
@@ -33,18 +33,23 @@ public final class Compare {
         return version(key, Is.EQUAL, 0);
     }
 
+    /** Is true if no key of a span exists. */
+    public static Compare empty(Span span) {
+        return new Compare(span, Wire.CompareTarget.VERSION, Is.EQUAL, 0, null);
+    }
+
     /** Compares the value. */
     public static Compare value(String key, Is relation, String value) {
-        return new Compare(key, Wire.CompareTarget.VALUE, relation, 0, Values.of(value));
+        return new Compare(Span.key(key), Wire.CompareTarget.VALUE, relation, 0, Values.of(value));
     }
 
     /** Compares the number of writes since the key was created. */
     public static Compare version(String key, Is relation, long version) {
-        return new Compare(key, Wire.CompareTarget.VERSION, relation, version, null);
+        return new Compare(Span.key(key), Wire.CompareTarget.VERSION, relation, version, null);
     }
 
     /** Compares the revision of the last write. */
     public static Compare modRevision(String key, Is relation, long revision) {
-        return new Compare(key, Wire.CompareTarget.MOD_REVISION, relation, revision, null);
+        return new Compare(Span.key(key), Wire.CompareTarget.MOD_REVISION, relation, revision, null);
     }
 }

@@ -1,10 +1,15 @@
 package io.github.conclavehq.conclave;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReadWriteLock;
+import java.util.stream.Stream;
+import kotlin.internal.LowPriorityInOverloadResolution;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -16,18 +21,30 @@ import org.jspecify.annotations.Nullable;
  * }
  * }</pre>
  *
- * <p>Calls are retried on all nodes, and a write takes effect once. They fail with a {@link ConclaveException}.
+ * <p>Calls are retried on all nodes, and a write takes effect once. The calls of all classes can throw these
+ * subclasses of {@link ConclaveException}, which itself stands for the server's other rejections:
+ *
+ * <ul>
+ *   <li>{@link UnavailableException} if no node has served the request in time, and it had no effect
+ *   <li>{@link OutcomeUnknownException} if a write may or may not have taken effect
+ *   <li>{@link AuthException} if the credentials are wrong, or a permission is missing
+ * </ul>
+ *
+ * <p>An invalid argument causes an {@link IllegalArgumentException}.
  */
+@SuppressWarnings("overloads") // a Task is a Code, so Java prefers it
 public final class Conclave implements AutoCloseable {
     private final Locks locks;
     private final Leases leases;
     private final Caller caller;
+    private final Map<String, Balancer> balancers;
 
     Conclave(Rpc rpc) {
-        this(new Locks(new Leases(rpc)), rpc.config.timeoutMs());
+        this(new Locks(new Leases(rpc)), new ConcurrentHashMap<>(), rpc.config.timeoutMs());
     }
 
-    private Conclave(Locks locks, double timeoutMs) {
+    private Conclave(Locks locks, Map<String, Balancer> balancers, double timeoutMs) {
+        this.balancers = balancers;
         this.locks = locks;
         leases = locks.leases;
         caller = new Caller(leases.rpc, timeoutMs);
@@ -43,9 +60,9 @@ public final class Conclave implements AutoCloseable {
         return new ClientBuilder();
     }
 
-    /** Returns a view whose calls are retried for another time. Closing it closes this client. */
+    /** Returns a client whose calls are retried for another time. Closing it closes this client. */
     public Conclave withTimeout(Duration timeout) {
-        return new Conclave(locks, Args.millis("the timeout", timeout, 1, Args.YEAR_MS));
+        return new Conclave(locks, balancers, Args.millis("the timeout", timeout, 1, Args.YEAR_MS));
     }
 
     /** Reads a key. */
@@ -59,12 +76,20 @@ public final class Conclave implements AutoCloseable {
         return Listing.read(caller, span);
     }
 
-    /** Writes a key, and returns the revision. */
+    /**
+     * Writes a key, and returns the revision.
+     *
+     * @throws LostException if a guard has failed
+     */
     public long put(String key, String value, Guard... guards) {
         return put(key, Values.of(value), guards);
     }
 
-    /** Writes a key, and returns the revision. */
+    /**
+     * Writes a key, and returns the revision.
+     *
+     * @throws LostException if a guard has failed
+     */
     public long put(String key, byte[] value, Guard... guards) {
         return put(key, Values.of(value), guards);
     }
@@ -77,12 +102,20 @@ public final class Conclave implements AutoCloseable {
                 .revision;
     }
 
-    /** Deletes a key, and reports whether it existed. */
+    /**
+     * Deletes a key, and reports whether it existed.
+     *
+     * @throws LostException if a guard has failed
+     */
     public boolean delete(String key, Guard... guards) {
         return delete(Span.key(key), guards) > 0;
     }
 
-    /** Deletes the keys of a span, and returns their number. */
+    /**
+     * Deletes the keys of a span, and returns their number.
+     *
+     * @throws LostException if a guard has failed
+     */
     public long delete(Span span, Guard... guards) {
         return caller.call(new Wire.DeleteRequest().span(span.wire).guards(Guard.toWire(guards))).deleted;
     }
@@ -92,7 +125,11 @@ public final class Conclave implements AutoCloseable {
         return new Txn(caller);
     }
 
-    /** Delivers each change that is made after this call has returned, once and in order. */
+    /**
+     * Delivers each change that is made after this call has returned, once and in order.
+     *
+     * @throws UnavailableException if no node has opened the watch in time
+     */
     public Watch<WatchEvent> watch(Span span) {
         return watch(span, 0);
     }
@@ -100,6 +137,25 @@ public final class Conclave implements AutoCloseable {
     /** Delivers the changes from a revision on. It fails with {@link Reason#COMPACTED} if they are gone. */
     public Watch<WatchEvent> watch(Span span, long fromRevision) {
         return KeyWatch.open(caller, span, fromRevision);
+    }
+
+    /**
+     * Loads the keys with a prefix, and follows them until the result is closed.
+     *
+     * @throws UnavailableException if they could not be loaded in time
+     */
+    public View<KeyState> view(String prefix) {
+        return view(prefix, state -> state);
+    }
+
+    /**
+     * Like {@link #view(String)}, with a parser. The view keeps its last value while that rejects the newest state.
+     *
+     * @throws RuntimeException that of the parser if it rejects the first state; a checked one is the cause of a
+     *     {@link ConclaveException}
+     */
+    public <T> View<T> view(String prefix, View.Parser<T> parser) {
+        return new View<>(caller, prefix, parser);
     }
 
     /** Creates a lease that nobody renews, for keys that expire after 100 ms to 24 h, and returns its ID. */
@@ -118,14 +174,47 @@ public final class Conclave implements AutoCloseable {
                 leases.open(leases.settings(Lease.Settings.ttl(ttl)), caller.rpc().closing, caller.timeoutMs()));
     }
 
-    /** Runs code under an exclusive lock, as {@link Mutex#call} does. */
+    /**
+     * Runs code under an exclusive lock, as {@link Mutex#call(Task)} does.
+     *
+     * @throws LostException if the lock was lost before its release
+     * @throws BusyException if the wait would be a deadlock
+     */
+    @LowPriorityInOverloadResolution
     public <T extends @Nullable Object, E extends Throwable> T withLock(String name, Task<Hold, T, E> code) throws E {
+        return mutex(name).call(code);
+    }
+
+    /** Is {@link #withLock(String, Task)} for Kotlin. */
+    public <T extends @Nullable Object> T withLock(String name, Code<Hold, T> code) throws Throwable {
         return mutex(name).call(code);
     }
 
     /** Returns an exclusive lock. */
     public Mutex mutex(String name) {
-        return new Mutex(locks, name);
+        return new Mutex(locks, caller, List.of(Args.name("the name of a lock", name)));
+    }
+
+    /** Returns up to 16 locks that are taken together, or not at all. The loss of one is the loss of the whole hold. */
+    public Mutex locks(String... names) {
+        Args.count("the number of locks", names.length, 16);
+        return new Mutex(
+                locks,
+                caller,
+                Stream.of(names)
+                        .map(name -> Args.name("the name of a lock", name))
+                        .distinct()
+                        .toList());
+    }
+
+    /** Returns a barrier for a number of parties, which must be the same for all of them. */
+    public Barrier barrier(String name, int parties) {
+        return new Barrier(leases, name, parties, Barrier.OnLoss.WAIT, 0, Time.FOREVER);
+    }
+
+    /** Returns a group that divides up to 4096 partitions among its members, which must all name the same number. */
+    public Partitions partitions(String name, int of) {
+        return new Partitions(leases, name, of, 1, 0);
     }
 
     /** Returns a lock that a number of holders can have at a time. */
@@ -153,9 +242,9 @@ public final class Conclave implements AutoCloseable {
         return new JobQueue(leases, caller, name);
     }
 
-    /** Returns the headers that {@link ClientBuilder#jobHeaders} gives a job of the calling thread. */
+    /** Returns the headers that the observer and {@link ClientBuilder#jobHeaders} give a job of the calling thread. */
     public Map<String, String> jobHeaders() {
-        return Map.copyOf(caller.rpc().config.jobHeaders().get());
+        return Sends.during(caller.rpc(), sends -> Map.copyOf(sends.headers("")));
     }
 
     /** Returns a schedule. */
@@ -168,9 +257,30 @@ public final class Conclave implements AutoCloseable {
         return new Registry(leases, caller);
     }
 
+    /** Returns the balancer of a service, which is always the same. */
+    public Balancer balancer(String service) {
+        return balancers.computeIfAbsent(
+                Args.name("the name of a service", service), absent -> new Balancer(registry(), caller.rpc(), service));
+    }
+
     /** Returns a counter. */
     public Counter counter(String name) {
-        return new Counter(caller, name);
+        return new Counter(leases, caller, name);
+    }
+
+    /** Deletes the counters with a prefix, except those that have issued IDs, and returns their number. */
+    public long deleteCounters(String prefix) {
+        long deleted = 0;
+        String after = "";
+        do {
+            Wire.DeleteCountersResponse step = caller.call(new Wire.DeleteCountersRequest()
+                    .name(Objects.requireNonNull(prefix))
+                    .prefix(true)
+                    .after(after));
+            deleted += step.deleted;
+            after = step.next;
+        } while (!after.isEmpty());
+        return deleted;
     }
 
     /** Returns a rate limit with a number of tokens in each period, unless an administrator has set its rate. */

@@ -48,6 +48,16 @@ public class ConclaveException extends RuntimeException {
         return withMessage(getMessage());
     }
 
+    /** Returns a copy that names its lock, election or queue, and the holder if the server has named one. */
+    ConclaveException about(Object subject) {
+        String message = getMessage().contains(subject.toString()) ? getMessage() : subject + ": " + getMessage();
+        String holder = info == null || info.holder == null ? "" : info.holder.identity;
+        return withMessage(
+                holder.isEmpty() || message.endsWith("; held by " + holder)
+                        ? message
+                        : message + "; held by " + holder);
+    }
+
     ConclaveException withMessage(String message) {
         ConclaveException copy = Errors.of(reason, message, getCause());
         copy.info = info;

@@ -26,7 +26,8 @@ record Config(
         long graceMs,
         boolean exitOnLoss,
         boolean interruptOnLoss,
-        Supplier<Map<String, String>> jobHeaders) {
+        Supplier<Map<String, String>> jobHeaders,
+        @Nullable ClientObserver observer) {
 
     private static final Pattern AUTHORITY = Pattern.compile("([\\w.-]+|\\[.+])(?::(\\d{1,5})?)?");
 

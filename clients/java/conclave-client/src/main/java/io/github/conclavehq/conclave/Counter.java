@@ -1,11 +1,17 @@
 package io.github.conclavehq.conclave;
 
+import java.time.Duration;
+import java.util.List;
+import java.util.function.Supplier;
+
 /** A number that all clients share. Every name is a counter that is 0. */
 public final class Counter {
+    private final Leases leases;
     private final Caller caller;
     private final String name;
 
-    Counter(Caller caller, String name) {
+    Counter(Leases leases, Caller caller, String name) {
+        this.leases = leases;
         this.caller = caller;
         this.name = Args.name("the name of a counter", name);
     }
@@ -54,5 +60,47 @@ public final class Counter {
     public long takeIds(int count) {
         return caller.call(new Wire.TakeIdsRequest().name(name).count(Args.count("the count", count, 1_000_000_000)))
                 .first;
+    }
+
+    /** Waits until the value is at least a number, and returns the value that ended the wait. */
+    public long await(long atLeast) {
+        return await(atLeast, Time.FOREVER);
+    }
+
+    /**
+     * Like {@link #await(long)}, with a time limit.
+     *
+     * @throws BusyException if the value has not been reached in time
+     */
+    public long await(long atLeast, Duration timeout) {
+        return await(atLeast, Args.timeout(timeout));
+    }
+
+    private long await(long atLeast, double timeoutMs) {
+        List<String> subject = List.of("counter \"" + name + "\" at " + atLeast);
+        try (Wait wait = new Wait(leases, subject, timeoutMs, leases.rpc.closing)) {
+            return wait.await(null, lease -> plan(lease, wait, atLeast)).value;
+        }
+    }
+
+    private Acquisition.Plan<Wire.AwaitCounterResponse> plan(Lease lease, Wait wait, long atLeast) {
+        Supplier<Request<?>> cancel =
+                () -> new Wire.CancelAwaitRequest().name(name).leaseId(lease.id).atLeast(atLeast);
+        return new Acquisition.Plan<>(
+                new Wire.AwaitCounterRequest()
+                        .name(name)
+                        .atLeast(atLeast)
+                        .leaseId(lease.id)
+                        .card(lease.card)
+                        .waitField(wait.duration())
+                        .waitForever(wait.forever()),
+                wait.blocks() ? cancel : null,
+                reached -> List.of(),
+                key -> cancel.get());
+    }
+
+    /** Deletes the counter, unless it has issued IDs, and reports whether it has done so. */
+    public boolean delete() {
+        return caller.call(new Wire.DeleteCountersRequest().name(name)).deleted > 0;
     }
 }

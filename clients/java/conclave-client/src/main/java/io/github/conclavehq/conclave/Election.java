@@ -63,7 +63,12 @@ public final class Election {
         return start(term -> term.sleep(Duration.ofSeconds(Long.MAX_VALUE)));
     }
 
-    /** Waits to become the leader. The caller must close the term. */
+    /**
+     * Waits to become the leader. The caller must close the term.
+     *
+     * @throws LostException if the session was lost during the wait
+     * @throws UnavailableException if no session could be opened
+     */
     public Term campaign() {
         return campaign(Time.FOREVER, leases.rpc.closing);
     }
@@ -74,7 +79,7 @@ public final class Election {
     }
 
     Term campaign(double timeoutMs, Signal end) {
-        try (Wait wait = new Wait(leases, "the leadership of \"" + name + "\"", timeoutMs, end)) {
+        try (Wait wait = new Wait(leases, List.of("the leadership of \"" + name + "\""), timeoutMs, end)) {
             return new Term(wait.acquire(null, ttlMs, false, lease -> plan(lease, wait)));
         }
     }
@@ -101,6 +106,26 @@ public final class Election {
         Wire.Election election =
                 caller.call(new Wire.GetElectionRequest().name(name).candidates(1)).election;
         return Leader.of(election == null ? null : election.leader);
+    }
+
+    /**
+     * Ends the current term, whose leader is told the reason. The next term begins once that has stopped, or after its
+     * TTL. This needs the permission to administer the election.
+     *
+     * @throws ConclaveException with {@link Reason#NO_LEADER} if nobody leads
+     */
+    public void handOver(String reason) {
+        handOver("", reason);
+    }
+
+    /**
+     * Like {@link #handOver(String)}, but the candidate with an identity leads next.
+     *
+     * @throws ConclaveException also if there is no such candidate
+     */
+    public void handOver(String to, String reason) {
+        Wire.HandOverRequest request = new Wire.HandOverRequest().name(name).to(Objects.requireNonNull(to));
+        caller.call(this, request.reason(Args.name("the reason", reason)).actor(leases.rpc.config.identity()));
     }
 
     /** Reports whether a candidate waits for the next term. */

@@ -10,6 +10,7 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Flow;
 import java.util.concurrent.Future;
+import java.util.function.Function;
 import java.util.stream.BaseStream;
 import org.jspecify.annotations.Nullable;
 
@@ -35,6 +36,32 @@ record Ending<T extends @Nullable Object>(
         } catch (Throwable e) {
             return new Ending<>(null, e, false, null);
         }
+    }
+
+    /**
+     * Runs code as a block that the observer sees, and reports its outcome. {@code leave} is told whether it has failed
+     * or not started, gives up the grant, and returns its loss.
+     */
+    static <G extends Grant, T extends @Nullable Object, E extends Throwable> T observe(
+            G grant, String kind, Task<G, T, E> code, Function<Boolean, @Nullable ConclaveException> leave) throws E {
+        Observed observed = Observed.start(grant.holding.lease.rpc, ClientObserver.Type.BLOCK, grant.name(), kind);
+        Ending<T> ending = null;
+        Throwable failure = null;
+        ConclaveException loss = null;
+        try {
+            try {
+                ending = run(grant, observed.around(code));
+                failure = ending.failure();
+            } finally {
+                loss = leave.apply(ending == null || failure != null);
+            }
+        } catch (RuntimeException | Error e) {
+            failure = e;
+            throw e;
+        } finally {
+            observed.endBlock(loss, failure);
+        }
+        return ending.<E>report(loss);
     }
 
     static <G extends Grant, E extends Throwable> Task<G, @Nullable Void, E> taskOf(Action<G, E> action) {

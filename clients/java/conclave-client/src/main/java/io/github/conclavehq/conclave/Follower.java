@@ -16,6 +16,7 @@ final class Follower<O> implements AutoCloseable {
     private int misconfigured;
     private boolean first;
     private boolean resumed;
+    private Runnable broken = () -> {};
 
     /**
      * The stream is reopened after {@code idleMs} without a message. If that is forever, it relies on other calls to
@@ -27,6 +28,11 @@ final class Follower<O> implements AutoCloseable {
         this.signal = signal;
         this.idleMs = idleMs;
         stay = rpc.endpoints.current();
+    }
+
+    /** Sets what runs whenever the stream ends. */
+    void onBreak(Runnable listener) {
+        broken = listener;
     }
 
     /** Reports whether the last message was the first of its connection. */
@@ -63,6 +69,7 @@ final class Follower<O> implements AutoCloseable {
         Request<O> request = requests.get();
         request.namespace = rpc.namespace(signal, Time.FOREVER);
         stay = rpc.endpoints.current();
+        rpc.checkSandbox(stay.node());
         openedAt = Time.ms();
         request.traffic = Traffic.WAIT;
         request.resumed = resumed;
@@ -97,6 +104,7 @@ final class Follower<O> implements AutoCloseable {
 
     @Override
     public void close() {
+        broken.run();
         if (stream != null) {
             stream.close();
             stream = null;

@@ -1,7 +1,6 @@
 package io.github.conclavehq.conclave;
 
 import java.time.Duration;
-import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
@@ -9,11 +8,11 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A hold, a term or the claim of a job. The client <em>signals</em> its code when it is lost, when its session is
+ * A hold, a term, a round, a share of partitions or the claim of a job. The client <em>signals</em> its code when it is lost, when its session is
  * closed, and when its worker or election loop stops. That code must then end soon: call {@link #check} between its
  * steps, and wait with {@link #sleep}. A grant is safe for concurrent use.
  */
-public abstract sealed class Grant permits Tenure, Job {
+public abstract sealed class Grant permits Tenure, Job, Round, Share {
     final Holding holding;
     /** The last exception of its executor's tasks. */
     volatile @Nullable Throwable taskFailure;
@@ -22,7 +21,7 @@ public abstract sealed class Grant permits Tenure, Job {
         this.holding = holding;
     }
 
-    /** Returns the name of the lock, the election or the queue. */
+    /** Returns the name of the lock, election, barrier, group or queue. Of several locks, it is the first. */
     public final String name() {
         return holding.key.name();
     }
@@ -42,9 +41,14 @@ public abstract sealed class Grant permits Tenure, Job {
         return Duration.ofMillis(holding.lease.settings.ttlMs());
     }
 
-    /** Returns a guard for writes to Conclave. */
+    /**
+     * Returns a guard for writes to Conclave.
+     *
+     * @throws IllegalStateException for a round, and for a share, which has {@link Share#guard(int)}
+     */
     public final Guard guard() {
-        return new Guard(holding.key);
+        return new Guard(
+                holding.withParts().stream().map(part -> part.key.toGuard()).toList());
     }
 
     /** Reads the clock, and reports whether the grant is still held. That can be true after a signal to stop. */
@@ -82,11 +86,15 @@ public abstract sealed class Grant permits Tenure, Job {
         });
     }
 
-    /** Checks the grant with a linearizable read. It returns only if the grant was current after the call began. */
+    /**
+     * Checks the grant with a linearizable read. It returns only if the grant was current after the call began.
+     *
+     * @throws LostException if it was lost
+     */
     public final void verify() {
         holding.checkHeld();
         try {
-            holding.lease.grants.confirm(List.of(holding), holding.lifetime, holding.lease.rpc.config.timeoutMs());
+            holding.lease.grants.confirm(holding.withParts(), holding.lifetime, holding.lease.rpc.config.timeoutMs());
         } finally {
             holding.checkHeld();
         }

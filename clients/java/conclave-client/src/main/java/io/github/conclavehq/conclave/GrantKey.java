@@ -22,6 +22,9 @@ record GrantKey(Wire.LostKind kind, String name, long token, int slot, long jobI
         if (lost.kind == Wire.LostKind.UNSPECIFIED) {
             return Errors.of(Reason.SESSION_LOST, "the session was lost (" + why + ")");
         }
+        if (lost.cause.equals("changed")) {
+            return Errors.of(Reason.PARTITIONS_CHANGED, of(lost) + " has changed");
+        }
         return Errors.of(
                 BY_ADMINISTRATOR.contains(lost.cause) ? Reason.BROKEN : Reason.LOST,
                 of(lost) + " was lost (" + why + ")");
@@ -29,6 +32,11 @@ record GrantKey(Wire.LostKind kind, String name, long token, int slot, long jobI
 
     ConclaveException loss(String why) {
         return Errors.of(Reason.LOST, this + " was lost (" + why + ")");
+    }
+
+    /** Reports whether a loss is that of a job at its time limit. */
+    boolean timedOut(ConclaveException loss) {
+        return loss.getMessage().startsWith(this + " was lost (timed out");
     }
 
     boolean isClaim() {
@@ -50,6 +58,8 @@ record GrantKey(Wire.LostKind kind, String name, long token, int slot, long jobI
                         .claim(new Wire.ClaimGuard().queue(name).jobId(jobId).receipt(token));
             case ELECTION ->
                 new Wire.Guard().election(new Wire.ElectionGuard().name(name).term(token));
+            case BARRIER, PARTITIONS ->
+                throw new IllegalStateException(this + " has no guard of its own; only a single partition has one");
             default ->
                 new Wire.Guard()
                         .mutex(new Wire.MutexGuard().name(name).token(token).slot(slot));
@@ -61,6 +71,8 @@ record GrantKey(Wire.LostKind kind, String name, long token, int slot, long jobI
         return switch (kind) {
             case CLAIM -> "job " + jobId + " of queue \"" + name + "\"";
             case ELECTION -> "the leadership of \"" + name + "\"";
+            case BARRIER -> "barrier \"" + name + "\"";
+            case PARTITIONS -> "the share of group \"" + name + "\"";
             default -> "lock \"" + name + "\"";
         };
     }

@@ -112,7 +112,7 @@ final class Grants {
     private void report(GrantKey key, ConclaveException loss) {
         Holding holding;
         synchronized (this) {
-            holding = open.get(key);
+            holding = key.kind() == Wire.LostKind.PARTITIONS ? shareUpTo(key) : open.get(key);
             if (holding == null) {
                 early.put(key, loss);
                 if (early.size() > MAX_EARLY_LOSSES) {
@@ -122,7 +122,17 @@ final class Grants {
             }
         }
         holding.displace(loss);
-        lease.rpc.log.warn(loss.getMessage());
+        lease.rpc.log.retry(loss instanceof LostException, loss.getMessage());
+    }
+
+    /** A break that follows a rebalance has a later token than the share whose code still runs. */
+    private @Nullable Holding shareUpTo(GrantKey lost) {
+        return open.values().stream()
+                .filter(each -> each.key.kind() == lost.kind()
+                        && each.key.name().equals(lost.name())
+                        && each.key.token() <= lost.token())
+                .findFirst()
+                .orElse(null);
     }
 
     /** Checks in the background for the losses that happened while no stream was open. */

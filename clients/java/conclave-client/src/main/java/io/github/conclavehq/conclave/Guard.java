@@ -5,13 +5,13 @@ import java.util.List;
 
 /** Makes a write fail with {@link Reason#GUARD_FAILED} unless a grant is current. */
 public final class Guard {
-    private final GrantKey key;
+    private final List<Wire.Guard> wire;
 
-    Guard(GrantKey key) {
-        this.key = key;
+    Guard(List<Wire.Guard> wire) {
+        this.wire = wire;
     }
 
     static List<Wire.Guard> toWire(Guard... guards) {
-        return Arrays.stream(guards).map(guard -> guard.key.toGuard()).toList();
+        return Arrays.stream(guards).flatMap(guard -> guard.wire.stream()).toList();
     }
 }

@@ -1,13 +1,15 @@
 package io.github.conclavehq.conclave;
 
+import kotlin.internal.LowPriorityInOverloadResolution;
 import org.jspecify.annotations.Nullable;
 
-/** The hold of a mutex, a share of it, or a slot of a semaphore. */
+/** The hold of one or several mutexes, a share of one, or a slot of a semaphore. */
+@SuppressWarnings("overloads") // a Task is a Code, so Java prefers it
 public final class Hold extends Tenure {
     private final boolean exclusive;
 
-    Hold(Wait.Won won, boolean exclusive) {
-        super(won);
+    Hold(Wait.Won won, boolean exclusive, String kind) {
+        super(won, kind);
         this.exclusive = exclusive;
     }
 
@@ -30,8 +32,18 @@ public final class Hold extends Tenure {
         return holding.key.slot();
     }
 
-    /** Runs code as a block of this hold, which is not released afterwards. It fails like {@link Mutex#call}. */
+    /**
+     * Runs code as a block of this hold, which is not released afterwards. It fails like {@link Mutex#call(Task)}.
+     *
+     * @throws LostException if the hold is lost before the code has ended
+     */
+    @LowPriorityInOverloadResolution
     public <T extends @Nullable Object, E extends Throwable> T call(Task<Hold, T, E> code) throws E {
-        return Ending.run(this, code).<E>report(holding.loss());
+        return Ending.<Hold, T, E>observe(this, kind, code, failed -> holding.loss());
+    }
+
+    /** Is {@link #call(Task)} for Kotlin. */
+    public <T extends @Nullable Object> T call(Code<Hold, T> code) throws Throwable {
+        return call((Task<Hold, T, Throwable>) code::call);
     }
 }

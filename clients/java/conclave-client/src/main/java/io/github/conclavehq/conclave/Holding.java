@@ -1,5 +1,7 @@
 package io.github.conclavehq.conclave;
 
+import java.util.List;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** The state of something that a session holds. */
@@ -7,13 +9,17 @@ final class Holding {
     final Lease lease;
     final GrantKey key;
     /** The request that gives it back. */
-    final Request<?> release;
+    volatile Request<?> release;
     /** Aborts when the grant ends for the application. */
     final Signal lifetime = new Signal();
     /** The signal to its blocks. It aborts earlier if their worker or election loop stops. */
     final Signal signal = new Signal(lifetime);
 
     final Blocks blocks;
+    /** The other holds of a request for several locks. This one stands for all of them. */
+    volatile List<Holding> parts = List.of();
+
+    volatile boolean isPart;
     /** Set for a job. */
     volatile @Nullable Claim claim;
     /** The worker or the election loop that runs its blocks. */
@@ -37,6 +43,31 @@ final class Holding {
             lease.grants.remove(this);
             blocks.reschedule();
         });
+    }
+
+    /** Makes other holds end with this one, and this one with the loss of any. */
+    void adopt(List<Holding> others) {
+        parts = others;
+        release = new Wire.ReleaseLocksRequest().holds(holdRefs());
+        for (Holding part : others) {
+            part.isPart = true;
+            part.lifetime.listen(reason -> {
+                if (part.displaced != null) {
+                    displace(reason);
+                }
+            });
+            lifetime.listen(reason -> part.end(Errors.RELEASED));
+        }
+    }
+
+    List<Holding> withParts() {
+        return parts.isEmpty()
+                ? List.of(this)
+                : Stream.concat(Stream.of(this), parts.stream()).toList();
+    }
+
+    List<Wire.HoldRef> holdRefs() {
+        return withParts().stream().map(part -> part.key.toHoldRef()).toList();
     }
 
     /** Reads the clock, and reports whether the grant is still held. */
@@ -72,8 +103,12 @@ final class Holding {
         lifetime.abort(reason);
     }
 
-    /** Ends a grant that may already have a successor. */
+    /** Ends a grant that may already have a successor. A rebalance only signals, because it waits for the code. */
     void displace(ConclaveException loss) {
+        if (loss.is(Reason.PARTITIONS_CHANGED)) {
+            signal.abort(loss);
+            return;
+        }
         if (displaced == null) {
             displaced = Time.now();
         }
@@ -102,7 +137,7 @@ final class Holding {
             }
         }
         displace(loss);
-        lease.rpc.log.warn(loss.getMessage());
+        lease.rpc.log.retry(loss instanceof LostException, loss.getMessage());
     }
 
     synchronized void beginAck() {

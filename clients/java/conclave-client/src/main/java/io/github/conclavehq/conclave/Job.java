@@ -1,12 +1,16 @@
 package io.github.conclavehq.conclave;
 
 import java.nio.charset.StandardCharsets;
+import java.time.Instant;
 import java.util.HashMap;
 import java.util.Map;
 
 /** A job that a worker has claimed. Its token is the claim's receipt, and its name is that of the queue. */
 public final class Job extends Grant {
     private static final String KEY_HEADER = "conclave-key";
+    /** TypeScript marks a string that looks like JSON with it. */
+    private static final String FORMAT_HEADER = "conclave-format";
+
     private static final int MAX_RESULT_BYTES = 64 << 10;
 
     final Claim claim;
@@ -47,9 +51,19 @@ public final class Job extends Grant {
 
     /** Returns its headers. */
     public Map<String, String> headers() {
-        Map<String, String> headers = new HashMap<>(claim.job.headers);
+        return visible(claim.job.headers);
+    }
+
+    static Map<String, String> visible(Map<String, String> all) {
+        Map<String, String> headers = new HashMap<>(all);
         headers.remove(KEY_HEADER); // a handler may pass them to other jobs
+        headers.remove(FORMAT_HEADER);
         return Map.copyOf(headers);
+    }
+
+    /** Returns when it was enqueued, by the cluster's clock. */
+    public Instant enqueued() {
+        return claim.job.enqueued;
     }
 
     /** Returns the number of this attempt, from 1. */
@@ -62,7 +76,11 @@ public final class Job extends Grant {
         return claim.job.maxAttempts;
     }
 
-    /** Records what the handler is doing, for people. A long note is shortened. */
+    /**
+     * Records what the handler is doing, for people. A long note is shortened.
+     *
+     * @throws LostException if the job was lost
+     */
     public void progress(String note) {
         holding.checkHeld();
         claim.extend(holding.lifetime, holding.lease.rpc.config.timeoutMs(), Values.clip(note, Claim.MAX_REASON_BYTES));

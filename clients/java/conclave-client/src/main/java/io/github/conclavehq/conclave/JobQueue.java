@@ -2,13 +2,17 @@ package io.github.conclavehq.conclave;
 
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.function.Consumer;
 
 /** A queue of jobs, each of which one worker at a time claims. */
 public final class JobQueue {
     private static final int MAX_OPERATIONS = 128;
+    private static final int PAGE = 1000;
     private static final int MAX_BATCH_BYTES = 1 << 20;
     /** The limit of one request that waits for a job. Only a missing response reveals a silent node. */
     private static final double MAX_WAIT_MS = 5000;
@@ -25,14 +29,23 @@ public final class JobQueue {
         this.name = Args.name("the name of a queue", name);
     }
 
-    /** Adds a job with the default options. */
+    /**
+     * Adds a job with the default options.
+     *
+     * @throws LostException if a guard has failed
+     */
     public Enqueued enqueue(String body, Guard... guards) {
         return enqueue(NewJob.of(body), guards);
     }
 
-    /** Adds a job, and creates the queue if necessary. */
+    /**
+     * Adds a job, and creates the queue if necessary.
+     *
+     * @throws LostException if a guard has failed
+     * @throws OutcomeUnknownException if the job may or may not have been added
+     */
     public Enqueued enqueue(NewJob job, Guard... guards) {
-        return send(List.of(job.toWire(name, leases.rpc.config.jobHeaders().get())), guards)
+        return Sends.during(leases.rpc, sends -> send(List.of(job.toWire(name, sends.headers(name))), guards))
                 .get(0);
     }
 
@@ -42,7 +55,10 @@ public final class JobQueue {
      * @throws OutcomeUnknownException also if a commit fails after an earlier one has succeeded
      */
     public List<Enqueued> enqueueAll(List<NewJob> jobs, Guard... guards) {
-        Map<String, String> headers = leases.rpc.config.jobHeaders().get();
+        return Sends.during(leases.rpc, sends -> sendInBatches(jobs, sends.headers(name), guards));
+    }
+
+    private List<Enqueued> sendInBatches(List<NewJob> jobs, Map<String, String> headers, Guard... guards) {
         List<Enqueued> added = new ArrayList<>();
         List<Wire.EnqueueRequest> batch = new ArrayList<>();
         int bytes = 0;
@@ -88,12 +104,163 @@ public final class JobQueue {
         return new WorkerBuilder(leases, name);
     }
 
-    /** Removes a job in any state. Its handler is signaled. */
+    /**
+     * Removes a job in any state. Its handler is signaled.
+     *
+     * @throws ConclaveException with {@link Reason#JOB_NOT_FOUND} if there is no such job
+     */
     public void cancel(long id, String reason) {
         caller.call(new Wire.CancelJobRequest().queue(name).jobId(id).reason(Objects.requireNonNull(reason)));
     }
 
-    /** Counts the jobs in each state. */
+    /** Returns a job, unless it has been removed. */
+    public Optional<JobInfo> get(long id) {
+        try {
+            return Optional.of(
+                    new JobInfo(caller.call(new Wire.GetJobRequest().queue(name).jobId(id)).job));
+        } catch (ConclaveException e) {
+            if (e.is(Reason.JOB_NOT_FOUND, Reason.QUEUE_NOT_FOUND)) {
+                return Optional.empty();
+            }
+            throw e;
+        }
+    }
+
+    /** Returns all jobs in a state. An iterator reads one page at a time, and throws the errors of those calls. */
+    public Iterable<JobInfo> jobs(JobInfo.State state) {
+        Objects.requireNonNull(state);
+        return () -> new JobPages(caller, name, state);
+    }
+
+    /**
+     * Makes all dead, delayed or claimed jobs ready, and returns their number. A dead job gets its attempts back, and a
+     * claimed one is taken from its worker. If a step fails, the earlier ones have taken effect.
+     */
+    public long kick(JobInfo.State state) {
+        if (state == JobInfo.State.CLAIMED) {
+            List<Long> ids = new ArrayList<>();
+            jobs(state).forEach(job -> ids.add(job.id()));
+            return kick(ids, state);
+        }
+        long kicked = 0;
+        Wire.JobCursor cursor = null;
+        do {
+            Wire.KickSelectedJobsResponse step = caller.call(
+                    this,
+                    new Wire.KickSelectedJobsRequest()
+                            .queue(name)
+                            .state(state.toWire())
+                            .cursor(cursor));
+            kicked += step.kicked;
+            cursor = step.cursor;
+        } while (cursor != null);
+        return kicked;
+    }
+
+    /** Makes those of some jobs ready that are dead or delayed, and returns their number. */
+    public long kick(Collection<Long> ids) {
+        return kick(ids, Wire.JobState.UNSPECIFIED);
+    }
+
+    /** Makes those of some jobs ready that are in a state, which may also be claimed, and returns their number. */
+    public long kick(Collection<Long> ids, JobInfo.State state) {
+        return kick(ids, state.toWire());
+    }
+
+    private long kick(Collection<Long> ids, Wire.JobState state) {
+        List<Long> all = ids.stream().sorted().distinct().toList();
+        long kicked = 0;
+        for (int start = 0; start < all.size(); start += PAGE) {
+            List<Long> part = all.subList(start, Math.min(start + PAGE, all.size()));
+            kicked += caller.call(
+                            this,
+                            new Wire.KickSelectedJobsRequest()
+                                    .queue(name)
+                                    .jobIds(part)
+                                    .onlyState(state))
+                    .kicked;
+        }
+        return kicked;
+    }
+
+    /** Changes the queue's limits, as with {@code policy -> policy.maxRunning(4)}, and creates it if necessary. */
+    public void set(Consumer<PolicyChange> change) {
+        PolicyChange policy = new PolicyChange(name);
+        change.accept(policy);
+        caller.call(this, policy.wire);
+    }
+
+    /** Returns the queue's limits, and its pause. */
+    public QueueFlow flow() {
+        return QueueFlow.of(caller.call(this, new Wire.GetQueueRequest().queue(name)).stats);
+    }
+
+    /** Stops all claims until {@link #resume}. Running jobs continue. */
+    public void pause(String reason) {
+        caller.call(this, new Wire.PauseQueueRequest().queue(name).reason(Objects.requireNonNull(reason)));
+    }
+
+    /** Stops all claims for a time. */
+    public void pause(String reason, Duration time) {
+        Args.millis("the time of a pause", time, 1, Args.YEAR_MS);
+        caller.call(
+                this,
+                new Wire.PauseQueueRequest()
+                        .queue(name)
+                        .reason(Objects.requireNonNull(reason))
+                        .duration(time));
+    }
+
+    /** Ends a pause, and reports whether there was one. */
+    public boolean resume() {
+        return caller.call(this, new Wire.ResumeQueueRequest().queue(name)).wasPaused;
+    }
+
+    /** Returns the lanes that are paused, or have a ready or claimed job. */
+    public List<LaneStats> lanes() {
+        List<LaneStats> all = new ArrayList<>();
+        for (Wire.ListLanesRequest request =
+                        new Wire.ListLanesRequest().queue(name).limit(PAGE);
+                ; ) {
+            Wire.ListLanesResponse page = caller.call(this, request);
+            page.lanes.forEach(lane -> all.add(new LaneStats(lane.lane, lane.ready, lane.claimed, lane.paused)));
+            if (!page.more) {
+                return List.copyOf(all);
+            }
+            request.after = all.get(all.size() - 1).name();
+        }
+    }
+
+    /** Stops the claims of a lane until {@link #resumeLane}. */
+    public void pauseLane(String lane) {
+        caller.call(this, new Wire.PauseLaneRequest().queue(name).lane(Args.name("the lane", lane)));
+    }
+
+    /** Ends the pause of a lane, and reports whether there was one. */
+    public boolean resumeLane(String lane) {
+        return caller.call(this, new Wire.ResumeLaneRequest().queue(name).lane(Args.name("the lane", lane))).wasPaused;
+    }
+
+    /** Removes the unclaimed jobs of a lane, and returns their number. If a step fails, earlier ones have taken effect. */
+    public long purgeLane(String lane, String reason) {
+        long removed = 0;
+        Wire.JobCursor cursor = null;
+        do {
+            Wire.PurgeLaneRequest request =
+                    new Wire.PurgeLaneRequest().queue(name).lane(Args.name("the lane", lane));
+            Wire.PurgeLaneResponse step = caller.call(
+                    this, request.reason(Objects.requireNonNull(reason)).cursor(cursor));
+            removed += step.removed;
+            cursor = step.cursor;
+        } while (cursor != null);
+        return removed;
+    }
+
+    /**
+     * Counts the jobs in each state.
+     *
+     * @throws ConclaveException with {@link Reason#QUEUE_NOT_FOUND} if there is no such queue
+     */
     public QueueStats stats() {
         Wire.QueueStats stats = caller.call(new Wire.GetQueueRequest().queue(name)).stats;
         return new QueueStats(
@@ -109,7 +276,11 @@ public final class JobQueue {
         return await(new Wire.WaitJobRequest().queue(name).jobId(id), Args.timeout(timeout));
     }
 
-    /** Waits for the end of the unfinished job with a deduplication ID or, without one, of the last that had it. */
+    /**
+     * Waits for the end of the unfinished job with a deduplication ID or, without one, of the last that had it.
+     *
+     * @throws BusyException if it has not ended in time
+     */
     public JobEnd await(String dedupId, Duration timeout) {
         return await(
                 new Wire.WaitJobRequest().queue(name).dedupId(Args.name("the deduplication ID", dedupId)),
@@ -148,5 +319,10 @@ public final class JobQueue {
                 }
             }
         }
+    }
+
+    @Override
+    public String toString() {
+        return "queue \"" + name + "\"";
     }
 }

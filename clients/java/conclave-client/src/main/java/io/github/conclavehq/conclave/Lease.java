@@ -80,6 +80,7 @@ final class Lease {
             keeper.stop();
             grants.list().forEach(this::endWithSession);
         });
+        Observed.reportLoss(rpc, lifetime, ClientObserver.Type.SESSION_LOST, "", "", null);
         deadline.schedule();
         keeper.schedule(sent);
     }
@@ -107,10 +108,13 @@ final class Lease {
     }
 
     void endWithSession(Holding holding) {
+        ConclaveException reason = holding.lifetime.aborted()
+                ? lifetime.reason()
+                : lifetime.reason().about(holding.key);
         if (displaced) {
-            holding.displace(lifetime.reason());
+            holding.displace(reason);
         } else {
-            holding.end(lifetime.reason());
+            holding.end(reason);
         }
     }
 
@@ -205,7 +209,10 @@ final class Lease {
 
     /** Releases a hold or a term of a closed session while other blocks delay the revocation. */
     private void releaseEarly(Holding holding) {
-        if (holding.key.isClaim() || running.isEmpty() || holding.lifetime.reason() == Errors.RELEASED) {
+        if (holding.key.isClaim()
+                || holding.isPart
+                || running.isEmpty()
+                || holding.lifetime.reason() == Errors.RELEASED) {
             return;
         }
         rpc.threads.run(() -> {

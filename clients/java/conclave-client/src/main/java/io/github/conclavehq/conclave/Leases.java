@@ -128,11 +128,11 @@ final class Leases {
     }
 
     /** Takes a seat in the first shared session in which the name is unused and whose renewals are on time. */
-    Place share(Lease.Settings settings, String name, boolean sharedHold, Signal signal, double timeoutMs) {
+    Place share(Lease.Settings settings, List<String> names, boolean sharedHold, Signal signal, double timeoutMs) {
         double deadline = Time.ms() + timeoutMs;
         while (true) {
             signal.check();
-            Place place = find(settings, name, sharedHold);
+            Place place = find(settings, names, sharedHold);
             if (place != null) {
                 return place;
             }
@@ -140,8 +140,10 @@ final class Leases {
             CompletableFuture<@Nullable Void> other = opening.putIfAbsent(settings, turn);
             if (other == null) {
                 try {
-                    place = find(settings, name, sharedHold);
-                    return place != null ? place : openShared(settings, name, sharedHold, signal, deadline - Time.ms());
+                    place = find(settings, names, sharedHold);
+                    return place != null
+                            ? place
+                            : openShared(settings, names, sharedHold, signal, deadline - Time.ms());
                 } finally {
                     opening.remove(settings);
                     turn.complete(null);
@@ -154,10 +156,10 @@ final class Leases {
         }
     }
 
-    private @Nullable Place find(Lease.Settings settings, String name, boolean sharedHold) {
+    private @Nullable Place find(Lease.Settings settings, List<String> names, boolean sharedHold) {
         for (Lease lease : shared) {
             if (lease.settings.equals(settings) && lease.alive() && lease.deadline.leftMs() > settings.ttlMs() / 2.0) {
-                Seats.Seat seat = lease.seats.tryTake(name, sharedHold);
+                Seats.Seat seat = lease.seats.tryTake(names, sharedHold);
                 if (seat != null) {
                     return new Place(lease, seat, true);
                 }
@@ -167,9 +169,9 @@ final class Leases {
     }
 
     private Place openShared(
-            Lease.Settings settings, String name, boolean sharedHold, Signal signal, double timeoutMs) {
+            Lease.Settings settings, List<String> names, boolean sharedHold, Signal signal, double timeoutMs) {
         Lease lease = open(settings, signal, timeoutMs);
-        Seats.Seat seat = Objects.requireNonNull(lease.seats.tryTake(name, sharedHold));
+        Seats.Seat seat = Objects.requireNonNull(lease.seats.tryTake(names, sharedHold));
         shared.add(lease);
         sweepLater();
         return new Place(lease, seat, false);

@@ -26,7 +26,7 @@ public record Listing(List<KeyValue> entries, long revision) {
                 throw Errors.of(
                         Reason.INVALID_ARGUMENT, "cannot list beyond a key that is not UTF-8; select fewer keys");
             }
-            String end = endOf(span.wire.key);
+            String end = span.wire.end != null ? span.wire.end : endOf(span.wire.key);
             rest = new Wire.Span().key(last.key + "\0").end(end).fromKey(end == null ? Boolean.TRUE : null);
         }
     }

@@ -68,8 +68,8 @@ final class Locks {
         return Stream.concat(Block.grants().stream(), owned().stream().map(own -> own.hold))
                 .filter(grant -> grant instanceof Hold && grant.holding.lease.rpc == leases.rpc && grant.isHeld())
                 .distinct()
+                .flatMap(grant -> grant.holding.holdRefs().stream())
                 .limit(MAX_KEEPS)
-                .map(grant -> grant.holding.key.toHoldRef())
                 .toList();
     }
 

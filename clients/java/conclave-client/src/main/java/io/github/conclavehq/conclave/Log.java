@@ -55,6 +55,18 @@ final class Log {
         add(System.Logger.Level.ERROR, message, cause, CAPACITY);
     }
 
+    /** Calls the observer in the order of the records, unless the backlog is full. */
+    void offer(Runnable call) {
+        if (writer.getQueue().size() < CAPACITY * 3 / 4) {
+            queue(call);
+        }
+    }
+
+    /** Like {@link #offer}, for the end of an operation, which must not be dropped. */
+    void queue(Runnable call) {
+        writer.execute(call);
+    }
+
     /** Waits briefly for the records so far, because the process may be about to exit. */
     void flush() {
         Threads.join(CompletableFuture.runAsync(() -> {}, writer), 250);

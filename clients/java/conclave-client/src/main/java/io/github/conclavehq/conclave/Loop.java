@@ -9,7 +9,7 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Work that the client continues in the background, also across outages, until it is stopped or fails. */
-public abstract sealed class Loop implements AutoCloseable permits Candidacy, Worker, Registration {
+public abstract sealed class Loop implements AutoCloseable permits Candidacy, Membership, Worker, Registration {
     final Leases leases;
     final Rpc rpc;
     /** Aborts when the application stops the loop or closes the client. */
@@ -29,9 +29,9 @@ public abstract sealed class Loop implements AutoCloseable permits Candidacy, Wo
     /** Runs the loop, and returns why it has failed, or null. */
     abstract @Nullable Throwable run();
 
-    /** Runs the loop on a thread of its own, which keeps the JVM alive. */
+    /** Runs the loop on a thread of its own, which keeps the JVM alive and inherits no context. */
     final void launch() {
-        Thread thread = new Thread(this::runToEnd, "conclave " + name);
+        Thread thread = new Thread(null, this::runToEnd, "conclave " + name, 0, false);
         thread.setDaemon(false);
         leases.loops.add(this);
         thread.start();

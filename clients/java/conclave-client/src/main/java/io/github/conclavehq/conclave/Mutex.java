@@ -8,16 +8,20 @@ import java.util.concurrent.locks.Lock;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.stream.IntStream;
+import kotlin.internal.LowPriorityInOverloadResolution;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A lock, the readers' side of it, or a semaphore. It is an immutable description that any number of threads can use,
+ * A lock, several locks, the readers' side of those, or a semaphore. It is an immutable description that any number of threads can use,
  * and its options return a changed copy. Waiters are served in order. An interrupt ends a wait with
  * {@link Reason#INTERRUPTED}.
  */
+@SuppressWarnings("overloads") // a Task is a Code, so Java prefers it
 public final class Mutex {
     private final Locks locks;
-    private final String name;
+    private final Caller caller;
+    private final List<String> names;
     private boolean shared;
     private int slots;
     private long ttlMs;
@@ -25,13 +29,14 @@ public final class Mutex {
     private @Nullable Duration lockDelay;
     private @Nullable Session session;
 
-    Mutex(Locks locks, String name) {
+    Mutex(Locks locks, Caller caller, List<String> names) {
         this.locks = locks;
-        this.name = Args.name("the name of a lock", name);
+        this.caller = caller;
+        this.names = names;
     }
 
     private Mutex with(Consumer<Mutex> change) {
-        Mutex copy = new Mutex(locks, name);
+        Mutex copy = new Mutex(locks, caller, names);
         copy.shared = shared;
         copy.slots = slots;
         copy.ttlMs = ttlMs;
@@ -77,31 +82,47 @@ public final class Mutex {
      * only logged. {@link ConclaveException#ran} tells whether an error of the client has come after the code's start.
      *
      * @throws LostException if the lock was lost before its release
+     * @throws BusyException if the lock was not granted in time, or the wait would be a deadlock
+     * @throws UnavailableException if no session could be opened
      */
+    @LowPriorityInOverloadResolution
     public <T extends @Nullable Object, E extends Throwable> T call(Task<Hold, T, E> code) throws E {
         Objects.requireNonNull(code);
         Locks.Owned owned = own(timeoutMs);
-        Ending<T> ending;
-        ConclaveException loss;
-        try {
-            ending = Ending.run(owned.hold, code);
-        } finally {
-            loss = disown(owned);
-        }
-        return ending.<E>report(loss);
+        return Ending.<Hold, T, E>observe(owned.hold, kind(), code, failed -> disown(owned));
     }
 
-    /** Like {@link #call}, for code without a result. */
+    /** Is {@link #call(Task)} for Kotlin. */
+    public <T extends @Nullable Object> T call(Code<Hold, T> code) throws Throwable {
+        return call((Task<Hold, T, Throwable>) code::call);
+    }
+
+    /** Like {@link #call(Task)}, for code without a result. */
+    @LowPriorityInOverloadResolution
     public <E extends Throwable> void run(Action<Hold, E> code) throws E {
         call(Ending.taskOf(code));
     }
 
-    /** Takes the lock. The hold belongs to no thread and is not reentrant, and the caller must close it. */
+    /** Is {@link #run(Action)} for Kotlin. */
+    public void run(Code.WithoutResult<Hold> code) throws Throwable {
+        run((Action<Hold, Throwable>) code::run);
+    }
+
+    /**
+     * Takes the lock. The hold belongs to no thread and is not reentrant, and the caller must close it.
+     *
+     * @throws BusyException if the lock was not granted in time, or the wait would be a deadlock
+     * @throws UnavailableException if no session could be opened
+     */
     public Hold acquire() {
         return acquire(timeoutMs);
     }
 
-    /** Like {@link #acquire}, but does not wait, and returns nothing if the lock is not free. */
+    /**
+     * Like {@link #acquire}, but does not wait, and returns nothing if the lock is not free.
+     *
+     * @throws UnavailableException if no session could be opened
+     */
     public Optional<Hold> tryAcquire() {
         return unlessBusy(() -> acquire(0));
     }
@@ -112,6 +133,43 @@ public final class Mutex {
      */
     public Lock asLock() {
         return new ThreadLock(this);
+    }
+
+    /**
+     * Returns the holders and the first 100 waiters.
+     *
+     * @throws IllegalStateException for several locks
+     */
+    public LockInfo info() {
+        return LockInfo.of(caller.call(new Wire.GetMutexRequest().name(onlyName())).mutex);
+    }
+
+    /**
+     * Takes the lock from its holders, who are told the reason. The next one gets it once they have stopped, or after
+     * their TTL. This needs the permission to administer the lock.
+     *
+     * @throws LostException with {@link Reason#NOT_HELD} if the lock is free
+     * @throws IllegalStateException for several locks
+     */
+    public void breakHold(String reason) {
+        Wire.BreakMutexRequest request =
+                new Wire.BreakMutexRequest().name(onlyName()).reason(Args.name("the reason", reason));
+        caller.call(this, request.actor(caller.rpc().config.identity()));
+    }
+
+    private String onlyName() {
+        if (names.size() > 1) {
+            throw new IllegalStateException("inspect or break " + this + " one at a time");
+        }
+        return names.get(0);
+    }
+
+    private String kind() {
+        return names.size() > 1 ? "locks" : slots > 0 ? "semaphore" : "lock";
+    }
+
+    private List<String> subjects() {
+        return names.stream().map(name -> "lock \"" + name + "\"").toList();
     }
 
     static <T> Optional<T> unlessBusy(Supplier<T> request) {
@@ -148,7 +206,7 @@ public final class Mutex {
         List<Locks.Owned> all = locks.owned();
         for (int i = all.size() - 1; i >= 0; i--) {
             Hold hold = all.get(i).hold;
-            if (hold.name().equals(name)
+            if (hold.names().containsAll(names)
                     && hold.isExclusive() != shared
                     && condition.test(all.get(i))
                     && (session == null || session.lease == hold.holding.lease)) {
@@ -165,31 +223,59 @@ public final class Mutex {
     }
 
     private Hold acquire(double waitMs) {
+        Observed observed = Observed.start(locks.leases.rpc, ClientObserver.Type.LOCK_WAIT, names.get(0), kind());
+        try {
+            Hold hold = new Hold(request(waitMs), !shared, kind());
+            if (names.size() > 1 && !hold.isHeld()) {
+                hold.leave();
+                hold.check();
+            }
+            observed.end(ClientObserver.Outcome.GRANTED, null);
+            return hold;
+        } catch (RuntimeException | Error e) {
+            observed.end(e instanceof ConclaveException own ? outcomeOf(own) : ClientObserver.Outcome.FAILED, e);
+            throw e;
+        }
+    }
+
+    private static ClientObserver.Outcome outcomeOf(ConclaveException error) {
+        if (error instanceof BusyException && !error.is(Reason.DEADLOCK)) {
+            return ClientObserver.Outcome.TIMEOUT;
+        }
+        return error.is(Reason.INTERRUPTED, Reason.WAIT_CANCELED, Reason.CLOSED, Reason.SESSION_CLOSED, Reason.STOPPED)
+                ? ClientObserver.Outcome.CANCELED
+                : ClientObserver.Outcome.FAILED;
+    }
+
+    private Wait.Won request(double waitMs) {
         List<Wire.HoldRef> keeps = locks.keeps();
-        try (Wait wait = new Wait(locks.leases, "lock \"" + name + "\"", waitMs, locks.leases.rpc.closing)) {
+        try (Wait wait = new Wait(locks.leases, subjects(), waitMs, locks.leases.rpc.closing)) {
             // The server must see a nested request, to detect a deadlock.
             if (shared || session != null || !wait.blocks() || !keeps.isEmpty()) {
-                return new Hold(send(wait, keeps), !shared);
+                return send(wait, keeps);
             }
-            locks.admit(name, wait);
+            String line = String.join("\0", names);
+            locks.admit(line, wait);
             Wait.Won won;
             try {
                 won = send(wait, keeps);
             } catch (RuntimeException | Error e) {
-                locks.leave(name);
+                locks.leave(line);
                 throw e;
             }
-            won.seat().freed.thenRun(() -> locks.leave(name));
-            return new Hold(won, true);
+            won.seat().freed.thenRun(() -> locks.leave(line));
+            return won;
         }
     }
 
     private Wait.Won send(Wait wait, List<Wire.HoldRef> keeps) {
+        boolean whole = !shared && names.size() == 1;
         return wait.acquire(
-                session, ttlMs, shared, lease -> shared ? share(lease, wait, keeps) : whole(lease, wait, keeps));
+                session, ttlMs, shared, lease -> whole ? whole(lease, wait, keeps) : parts(lease, wait, keeps));
     }
 
     private Acquisition.Plan<?> whole(Lease lease, Wait wait, List<Wire.HoldRef> keeps) {
+        String name = names.get(0);
         return new Acquisition.Plan<>(
                 new Wire.AcquireMutexRequest()
                         .name(name)
@@ -204,10 +290,12 @@ public final class Mutex {
                 key -> new Wire.ReleaseMutexRequest().name(name).token(key.token()));
     }
 
-    private Acquisition.Plan<?> share(Lease lease, Wait wait, List<Wire.HoldRef> keeps) {
+    private Acquisition.Plan<?> parts(Lease lease, Wait wait, List<Wire.HoldRef> keeps) {
         long ask = lease.asks.incrementAndGet();
-        List<Wire.LockPart> parts =
-                List.of(new Wire.LockPart().name(name).units(1).room(slots));
+        List<Wire.LockPart> parts = names.stream()
+                .map(name ->
+                        new Wire.LockPart().name(name).units(shared ? 1 : 0).room(slots))
+                .toList();
         return new Acquisition.Plan<>(
                 new Wire.AcquireLocksRequest()
                         .parts(parts)
@@ -220,16 +308,19 @@ public final class Mutex {
                         .keeps(keeps),
                 wait.blocks()
                         ? () -> new Wire.CancelLocksRequest()
-                                .names(List.of(name))
+                                .names(names)
                                 .ask(ask)
                                 .leaseId(lease.id)
                         : null,
-                won -> List.of(GrantKey.hold(name, won.token, won.slots.isEmpty() ? 0 : won.slots.get(0))),
+                won -> IntStream.range(0, names.size())
+                        .mapToObj(
+                                i -> GrantKey.hold(names.get(i), won.token, won.slots.isEmpty() ? 0 : won.slots.get(i)))
+                        .toList(),
                 key -> new Wire.ReleaseLocksRequest().holds(List.of(key.toHoldRef())));
     }
 
     @Override
     public String toString() {
-        return "lock \"" + name + "\"";
+        return String.join(" and ", subjects());
     }
 }

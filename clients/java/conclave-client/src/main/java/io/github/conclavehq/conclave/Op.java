@@ -1,22 +1,21 @@
 package io.github.conclavehq.conclave;
 
-import java.util.List;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** One operation of a transaction. */
 public final class Op {
-    final Function<Rpc, Wire.TxnOp> wire;
+    final Function<Sends, Wire.TxnOp> wire;
     /** The grant that it releases or acks. */
     final @Nullable Grant ends;
 
-    private Op(Function<Rpc, Wire.TxnOp> wire, @Nullable Grant ends) {
+    private Op(Function<Sends, Wire.TxnOp> wire, @Nullable Grant ends) {
         this.wire = wire;
         this.ends = ends;
     }
 
     private static Op of(Wire.TxnOp op) {
-        return new Op(rpc -> op, null);
+        return new Op(sends -> op, null);
     }
 
     private static Op put(String key, Wire.Value value, long leaseId) {
@@ -55,10 +54,7 @@ public final class Op {
     /** Adds a job. */
     public static Op enqueue(String queue, NewJob job) {
         Args.name("the name of a queue", queue);
-        return new Op(
-                rpc -> new Wire.TxnOp()
-                        .enqueue(job.toWire(queue, rpc.config.jobHeaders().get())),
-                null);
+        return new Op(sends -> new Wire.TxnOp().enqueue(job.toWire(queue, sends.headers(queue))), null);
     }
 
     /**
@@ -69,13 +65,12 @@ public final class Op {
         Wire.TxnOp op = tenure instanceof Term
                 ? new Wire.TxnOp()
                         .resign(new Wire.ResignRequest().name(tenure.name()).term(tenure.token()))
-                : new Wire.TxnOp()
-                        .releaseLocks(new Wire.ReleaseLocksRequest().holds(List.of(tenure.holding.key.toHoldRef())));
-        return new Op(rpc -> op, tenure);
+                : new Wire.TxnOp().releaseLocks(new Wire.ReleaseLocksRequest().holds(tenure.holding.holdRefs()));
+        return new Op(sends -> op, tenure);
     }
 
     /** Finishes a job with its result so far. If that takes effect, the outcome of its handler no longer matters. */
     public static Op ack(Job job) {
-        return new Op(rpc -> new Wire.TxnOp().ackJob(job.claim.ack()), job);
+        return new Op(sends -> new Wire.TxnOp().ackJob(job.claim.ack()), job);
     }
 }

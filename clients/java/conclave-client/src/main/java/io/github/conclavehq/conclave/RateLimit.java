@@ -31,7 +31,11 @@ public final class RateLimit {
         return new RateLimit(caller, name, copy.burst(Args.count("the burst", tokens, MAX_TOKENS)));
     }
 
-    /** Takes tokens, and returns when the caller may proceed. An interrupt ends the wait, and returns the tokens. */
+    /**
+     * Takes tokens, and returns when the caller may proceed. An interrupt ends the wait, and returns the tokens.
+     *
+     * @throws BusyException if the wait would be longer than a day
+     */
     public void take(int tokens) {
         take(tokens, Args.DAY_MS);
     }

@@ -227,7 +227,7 @@ public final class Registration extends Loop {
         }
         double deadline = Time.ms() + timeoutMs;
         while (true) {
-            Leases.Place place = leases.share(settings, toString(), false, stop, deadline - Time.ms());
+            Leases.Place place = leases.share(settings, List.of(toString()), false, stop, deadline - Time.ms());
             try {
                 register(new InstancePlace(place, instance), deadline - Time.ms());
                 return;

@@ -76,7 +76,11 @@ public final class RegistrationBuilder {
         return this;
     }
 
-    /** Registers the instance, and keeps it registered until the result is closed. */
+    /**
+     * Registers the instance, and keeps it registered until the result is closed.
+     *
+     * @throws ConclaveException with {@link Reason#INSTANCE_EXISTS} if the ID is taken
+     */
     public Registration register() {
         return start(false);
     }

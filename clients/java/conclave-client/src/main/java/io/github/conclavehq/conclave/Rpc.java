@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave;
 
+import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicReference;
@@ -55,10 +56,25 @@ final class Rpc {
         return Objects.requireNonNull(address.get());
     }
 
+    /** While a test uses a sandbox, conclave-junit lists the servers and the namespaces of tests in this property. */
+    void checkSandbox(Endpoint node) {
+        String allowed = System.getProperty("conclave.junit.sandboxes");
+        if (allowed != null
+                && Collections.disjoint(
+                        List.of(allowed.split(" ")),
+                        List.of(node.url, config.namespace().replaceFirst("@.*", "")))) {
+            throw Errors.of(
+                    Reason.OUTSIDE_SANDBOX,
+                    "a test uses a sandbox, so this client must not call " + node.url
+                            + "; pass the code sandbox.client(), or build its client with sandbox.builder()");
+        }
+    }
+
     /** Sends a request to one node. */
     <O> O attempt(
             Endpoint node, Request<O> request, Signal signal, double timeoutMs, Runnable rejected, Runnable sending)
             throws Failure {
+        checkSandbox(node);
         Credentials.Attempt<Endpoint.Reply<O>> send = (token, ms) -> {
             if (request instanceof Wire.GrantLeaseRequest) {
                 node.renewals.pipeline(token); // so that the first renewal needs no descriptor and no handshake

@@ -5,6 +5,7 @@ import java.time.ZoneId;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 
 /** Makes the server enqueue a job at certain times. It is immutable, and its options return a changed copy. */
 public final class Schedule {
@@ -61,6 +62,24 @@ public final class Schedule {
                 .missed(missed == Missed.ONE ? Wire.Missed.UNSPECIFIED : Wire.Missed.valueOf(missed.name()));
         return List.copyOf(
                 caller.call(new Wire.CreateScheduleRequest().schedule(schedule).replace(true)).next);
+    }
+
+    /**
+     * Returns the stored schedule.
+     *
+     * @throws ConclaveException with {@link Reason#SCHEDULE_NOT_FOUND} if there is none
+     */
+    public ScheduleInfo get() {
+        Wire.Schedule found = caller.call(new Wire.GetScheduleRequest().name(name)).schedule;
+        return new ScheduleInfo(
+                found.cron,
+                found.timeZone.isEmpty() ? "UTC" : found.timeZone,
+                found.job.queue,
+                List.copyOf(found.next),
+                Optional.ofNullable(found.last),
+                found.lastJobId,
+                found.paused,
+                found.problem);
     }
 
     /** Makes a job now, and returns its ID. */

@@ -21,13 +21,15 @@ final class Seats {
     final class Seat implements AutoCloseable {
         final CompletableFuture<@Nullable Void> freed = new CompletableFuture<>();
         final String name;
+        private final List<String> names;
         private final boolean shared;
         volatile boolean granted;
         /** Set while its release or cancellation is in progress. */
         volatile boolean leaving;
 
-        private Seat(String name, boolean shared) {
-            this.name = name;
+        private Seat(List<String> names, boolean shared) {
+            this.names = names;
+            name = String.join(" and ", names);
             this.shared = shared;
         }
 
@@ -39,48 +41,56 @@ final class Seats {
     }
 
     /** Takes a seat in a session that many callers share, unless the name is in use or the session is full. */
-    synchronized @Nullable Seat tryTake(String name, boolean shared) {
-        return retired || count >= Grants.MAX_CHECKED || conflict(name, shared) != null ? null : add(name, shared);
+    synchronized @Nullable Seat tryTake(List<String> names, boolean shared) {
+        return retired || count >= Grants.MAX_CHECKED || conflict(names, shared) != null ? null : add(names, shared);
     }
 
     /** Takes a seat, after any cleanup of an earlier request. */
-    Seat take(String name, boolean shared, Signal signal) {
+    Seat take(List<String> names, boolean shared, Signal signal) {
         while (true) {
             signal.check();
             Seat other;
             synchronized (this) {
-                other = conflict(name, shared);
+                other = conflict(names, shared);
                 if (other == null) {
-                    return add(name, shared);
+                    return add(names, shared);
                 }
             }
             if (!other.leaving) {
-                String message = "this session already uses " + name + "; give each thread its own, or none";
+                String message = "this session already uses " + other.name + "; give each thread its own, or none";
                 throw Errors.of(other.granted ? Reason.ALREADY_HELD : Reason.ALREADY_WAITING, message);
             }
             signal.await(other.freed, Time.FOREVER);
         }
     }
 
-    private @Nullable Seat conflict(String name, boolean shared) {
-        List<Seat> seats = taken.get(name);
-        return seats == null || (shared && seats.get(0).shared) ? null : seats.get(0);
+    private @Nullable Seat conflict(List<String> names, boolean shared) {
+        for (String name : names) {
+            List<Seat> seats = taken.get(name);
+            if (seats != null && !(shared && seats.get(0).shared)) {
+                return seats.get(0);
+            }
+        }
+        return null;
     }
 
-    private Seat add(String name, boolean shared) {
-        Seat seat = new Seat(name, shared);
-        taken.computeIfAbsent(name, absent -> new ArrayList<>(1)).add(seat);
-        count++;
+    private Seat add(List<String> names, boolean shared) {
+        Seat seat = new Seat(names, shared);
+        names.forEach(name ->
+                taken.computeIfAbsent(name, absent -> new ArrayList<>(1)).add(seat));
+        count += names.size();
         return seat;
     }
 
     private synchronized void free(Seat seat) {
-        List<Seat> seats = taken.get(seat.name);
-        if (seats != null && seats.remove(seat)) {
-            count--;
-            idleSince = Time.ms();
-            if (seats.isEmpty()) {
-                taken.remove(seat.name);
+        for (String name : seat.names) {
+            List<Seat> seats = taken.get(name);
+            if (seats != null && seats.remove(seat)) {
+                count--;
+                idleSince = Time.ms();
+                if (seats.isEmpty()) {
+                    taken.remove(name);
+                }
             }
         }
     }

@@ -19,4 +19,9 @@ public final class Span {
     public static Span prefix(String prefix) {
         return new Span(new Wire.Span().key(Objects.requireNonNull(prefix)).prefix(true));
     }
+
+    /** Selects the keys from one on, and before another, in the order of their bytes. */
+    public static Span range(String from, String end) {
+        return new Span(new Wire.Span().key(Args.name("the first key", from)).end(Args.name("the end", end)));
+    }
 }

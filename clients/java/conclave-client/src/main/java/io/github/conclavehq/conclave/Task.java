@@ -7,7 +7,8 @@ import org.jspecify.annotations.Nullable;
  * has completed. A {@code Stream} or a {@code Publisher} is rejected, because its code would run later.
  */
 @FunctionalInterface
-public interface Task<G extends Grant, T extends @Nullable Object, E extends Throwable> {
+public interface Task<G extends Grant, T extends @Nullable Object, E extends Throwable> extends Code<G, T> {
     /** Runs the code. */
+    @Override
     T call(G grant) throws E;
 }

@@ -1,18 +1,23 @@
 package io.github.conclavehq.conclave;
 
+import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /** A hold or a term, which lasts until it is released or lost. */
 public abstract sealed class Tenure extends Grant implements AutoCloseable permits Hold, Term {
+    /** What the observer is told about it. */
+    final String kind;
+
     private final Seats.Seat seat;
     private final AtomicBoolean finished = new AtomicBoolean();
     /** The reason of {@link #invalidate}. The server may still have such a grant. */
     private final AtomicReference<@Nullable ConclaveException> invalidated = new AtomicReference<>();
 
-    Tenure(Wait.Won won) {
+    Tenure(Wait.Won won, String kind) {
         super(won.holding());
+        this.kind = kind;
         seat = won.seat();
         holding.blocks.count(holding.lease.rpc.config.exitOnLoss());
         holding.lifetime.listen(reason -> {
@@ -20,6 +25,12 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
                 seat.close();
             }
         });
+        Observed.reportLoss(holding.lease.rpc, holding.lifetime, ClientObserver.Type.BLOCK_LOST, name(), kind, null);
+    }
+
+    /** Returns the names of all its locks, or that of its election. */
+    public final List<String> names() {
+        return holding.withParts().stream().map(part -> part.key.name()).toList();
     }
 
     /** Reports whether nobody else has the same token, as other readers and the other slots of a semaphore may. */
@@ -39,15 +50,25 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
      * it throws after the client's timeout, and the release continues in the background.
      *
      * @throws LostException if the grant had been lost
+     * @throws UnavailableException if the release continues in the background; likewise {@link OutcomeUnknownException}
      */
     public final void release() {
-        ConclaveException loss = finish();
+        ConclaveException loss;
+        try {
+            loss = finish();
+        } catch (ConclaveException e) {
+            throw e.about(this);
+        }
         if (loss != null) {
             throw new LostException(loss.reason(), loss.getMessage(), null);
         }
     }
 
-    /** Like {@link #release}, but first waits for the grant's blocks, unless the calling thread is in one. */
+    /**
+     * Like {@link #release}, but first waits for the grant's blocks, unless the calling thread is in one.
+     *
+     * @throws LostException if the grant had been lost
+     */
     @Override
     public final void close() {
         if (!finished.get() && !Block.grants().contains(this)) {
@@ -96,7 +117,9 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     }
 
     final boolean needsRelease() {
-        return holding.lifetime.reason() == Errors.RELEASED || holding.lifetime.reason() == invalidated.get();
+        return holding.lifetime.reason() == Errors.RELEASED
+                || holding.lifetime.reason() == invalidated.get()
+                || (!holding.parts.isEmpty() && holding.lease.alive()); // the server still has its other locks
     }
 
     /** Records that a transaction has released the grant. */
@@ -112,8 +135,11 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     private @Nullable ConclaveException sendRelease() {
         Call<?> call = new Call<>(holding.lease.rpc, holding.release).until(holding.lease.validity);
         try {
-            call.sendUninterruptibly();
+            Object response = call.sendUninterruptibly();
             settle(call, null);
+            if (response instanceof Wire.ReleaseLocksResponse released && !released.lost.isEmpty()) {
+                return GrantKey.hold(released.lost.get(0).name, token(), 0).loss("it had ended before its release");
+            }
             return null;
         } catch (ConclaveException e) {
             if ((Errors.isOutage(e) || e.is(Reason.INTERRUPTED)) && holding.lease.valid()) {

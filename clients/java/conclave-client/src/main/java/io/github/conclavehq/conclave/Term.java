@@ -1,11 +1,25 @@
 package io.github.conclavehq.conclave;
 
+import kotlin.internal.LowPriorityInOverloadResolution;
 import org.jspecify.annotations.Nullable;
 
 /** The leadership of an election. Releasing it resigns. */
+@SuppressWarnings("overloads") // a Task is a Code, so Java prefers it
 public final class Term extends Tenure {
+    final Observed observed;
+    /** The exception with which the code of its election loop has ended. */
+    volatile @Nullable Throwable failure;
+
     Term(Wait.Won won) {
-        super(won);
+        super(won, "term");
+        observed = Observed.start(holding.lease.rpc, ClientObserver.Type.TERM, name(), "");
+        holding.lifetime.listen(reason -> {
+            if (reason instanceof LostException) {
+                observed.endLater(ClientObserver.Outcome.LOST, reason);
+            } else {
+                observed.endLater(failure == null ? ClientObserver.Outcome.OK : ClientObserver.Outcome.FAILED, failure);
+            }
+        });
     }
 
     /**
@@ -22,12 +36,26 @@ public final class Term extends Tenure {
         return true;
     }
 
-    /** Runs code as a block of this term, which continues afterwards. It fails like {@link Mutex#call}. */
+    /**
+     * Runs code as a block of this term, which continues afterwards. It fails like {@link Mutex#call(Task)}.
+     *
+     * @throws LostException if the term is lost before the code has ended
+     */
+    @LowPriorityInOverloadResolution
     public <T extends @Nullable Object, E extends Throwable> T call(Task<Term, T, E> code) throws E {
         return Ending.run(this, code).<E>report(holding.loss());
     }
 
-    /** Changes the value that observers see. */
+    /** Is {@link #call(Task)} for Kotlin. */
+    public <T extends @Nullable Object> T call(Code<Term, T> code) throws Throwable {
+        return call((Task<Term, T, Throwable>) code::call);
+    }
+
+    /**
+     * Changes the value that observers see.
+     *
+     * @throws LostException if the term was lost
+     */
     public void proclaim(String value) {
         holding.checkHeld();
         Wire.ProclaimRequest request =

@@ -41,8 +41,17 @@ public final class Txn {
         return this;
     }
 
-    /** Sends the transaction. */
+    /**
+     * Sends the transaction.
+     *
+     * @throws LostException if a guard has failed, or a grant that it releases or acks has ended
+     * @throws OutcomeUnknownException if it may or may not have been committed
+     */
     public TxnResult commit() {
+        return Sends.during(caller.rpc(), this::commit);
+    }
+
+    private TxnResult commit(Sends sends) {
         Rpc rpc = caller.rpc();
         List<Grant> ending = Stream.concat(success.stream(), failure.stream())
                 .map(op -> op.ends)
@@ -57,8 +66,8 @@ public final class Txn {
         Wire.TxnRequest request = new Wire.TxnRequest()
                 .guards(Guard.toWire(Stream.concat(guards.stream(), fences).toArray(Guard[]::new)))
                 .compares(compares.stream().map(compare -> compare.wire).toList())
-                .success(success.stream().map(op -> op.wire.apply(rpc)).toList())
-                .failure(failure.stream().map(op -> op.wire.apply(rpc)).toList());
+                .success(success.stream().map(op -> op.wire.apply(sends)).toList())
+                .failure(failure.stream().map(op -> op.wire.apply(sends)).toList());
         List<Grant> begun = new ArrayList<>();
         List<Op> ran = List.of();
         try {

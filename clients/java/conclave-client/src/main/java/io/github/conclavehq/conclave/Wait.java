@@ -1,10 +1,12 @@
 package io.github.conclavehq.conclave;
 
 import java.time.Duration;
+import java.util.List;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** One request for a lock or a term, with its time limit. */
+/** One request for a lock, a term, a round or a count, with its time limit. */
 final class Wait implements AutoCloseable {
     /** The longest timeout that the server accepts. */
     private static final double MAX_SERVER_WAIT_MS = 600_000;
@@ -15,6 +17,7 @@ final class Wait implements AutoCloseable {
 
     final Signal signal;
     private final Leases leases;
+    private final List<String> subjects;
     private final String what;
     private final double timeoutMs;
     private final double deadline;
@@ -22,10 +25,11 @@ final class Wait implements AutoCloseable {
     /** A grant that is held, and its seat. */
     record Won(Holding holding, Seats.Seat seat) {}
 
-    /** The wait also ends with the signal to a block in which it runs. */
-    Wait(Leases leases, String what, double timeoutMs, Signal end) {
+    /** The subjects name its seat and its errors. It also ends with the signal to a block in which it runs. */
+    Wait(Leases leases, List<String> subjects, double timeoutMs, Signal end) {
         this.leases = leases;
-        this.what = what;
+        this.subjects = subjects;
+        what = String.join(" and ", subjects);
         this.timeoutMs = timeoutMs;
         deadline = Time.ms() + timeoutMs;
         signal = Block.within(end);
@@ -51,16 +55,40 @@ final class Wait implements AutoCloseable {
     }
 
     ConclaveException timedOut() {
-        return Errors.of(Reason.WAIT_TIMEOUT, what + " was not granted within " + (long) timeoutMs + " ms");
+        return Errors.of(Reason.WAIT_TIMEOUT, what + ": the wait timed out after " + (long) timeoutMs + " ms");
     }
 
-    /** Sends the request in the application's session, or else in a shared one. */
+    /** Sends a request for grants in the application's session, or else in a shared one. */
     Won acquire(@Nullable Session session, long ttlMs, boolean shared, Function<Lease, Acquisition.Plan<?>> plan) {
+        return inSession(session, ttlMs, shared, (lease, seat) -> acquire(lease, seat, plan));
+    }
+
+    /** Sends a request that grants nothing, and returns its response. */
+    <O> O await(@Nullable Session session, Function<Lease, Acquisition.Plan<O>> plan) {
+        return inSession(session, 0, false, (lease, seat) -> {
+            O response = new Acquisition<>(lease, seat, plan.apply(lease))
+                    .run(signal)
+                    .response();
+            seat.close();
+            return response;
+        });
+    }
+
+    private <T> T inSession(
+            @Nullable Session session, long ttlMs, boolean shared, BiFunction<Lease, Seats.Seat, T> send) {
+        try {
+            return send(session, ttlMs, shared, send);
+        } catch (ConclaveException e) {
+            throw e.about(what);
+        }
+    }
+
+    private <T> T send(@Nullable Session session, long ttlMs, boolean shared, BiFunction<Lease, Seats.Seat, T> send) {
         if (session != null) {
             Lease lease = session.lease;
             startTimer();
             try (Signal scope = new Signal(signal, lease.lifetime)) {
-                return acquire(lease, lease.seats.take(what, shared, scope), plan);
+                return send.apply(lease, lease.seats.take(subjects, shared, scope));
             }
         }
         Lease.Settings settings = leases.settings(ttlMs);
@@ -68,10 +96,10 @@ final class Wait implements AutoCloseable {
         while (true) {
             double openMs =
                     Math.min(leases.rpc.config.timeoutMs(), blocks() ? Math.max(leftMs(), MIN_OPEN_MS) : Time.FOREVER);
-            Leases.Place place = leases.share(settings, what, shared, signal, openMs);
+            Leases.Place place = leases.share(settings, subjects, shared, signal, openMs);
             try {
                 startTimer();
-                return acquire(place.lease(), place.seat(), plan);
+                return send.apply(place.lease(), place.seat());
             } catch (ConclaveException e) {
                 if (!place.hadEnded(e) || signal.aborted() || Time.ms() - began > Rpc.ATTEMPT_TIMEOUT_MS) {
                     throw e;
@@ -86,16 +114,12 @@ final class Wait implements AutoCloseable {
     }
 
     private Won acquire(Lease lease, Seats.Seat seat, Function<Lease, Acquisition.Plan<?>> plan) {
-        Holding holding;
-        try {
-            holding = new Acquisition<>(lease, seat, plan.apply(lease))
-                    .run(signal)
-                    .holdings()
-                    .get(0);
-        } catch (BusyException e) {
-            throw e.getMessage().contains(what) ? e : e.withMessage(what + " was not granted: " + e.getMessage());
-        }
-        if (!holding.held()) {
+        List<Holding> all =
+                new Acquisition<>(lease, seat, plan.apply(lease)).run(signal).holdings();
+        Holding holding = all.get(0);
+        if (all.size() > 1) { // their hold releases the others if one is already lost
+            holding.adopt(all.subList(1, all.size()));
+        } else if (!holding.held()) {
             holding.releaseLost();
             seat.close();
             holding.lifetime.check();

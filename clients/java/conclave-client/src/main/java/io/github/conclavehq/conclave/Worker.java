@@ -11,6 +11,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -19,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  * the other claims expire. Closing the client skips the grace period.
  */
 public final class Worker extends Loop {
-    private static final int MAX_JOBS_PER_CALL = 1000;
+    static final int MAX_JOBS_PER_CALL = 1000;
     private static final double MAX_WAIT_MS = 240_000;
     /** Distinguishes this process from containers that have the same host name and PID. */
     private static final String PROCESS = UUID.randomUUID().toString().substring(24);
@@ -27,7 +28,7 @@ public final class Worker extends Loop {
     private final WorkerBuilder.Settings settings;
     private final Task<Job, ?, ?> handler;
     private final Slots slots;
-    private final Acks acks = new Acks(this::ackAndClaim);
+    private final Acks acks;
     private final ExecutorService handlers;
     private final AtomicReference<@Nullable Throwable> failure = new AtomicReference<>();
     private @Nullable Lease session;
@@ -37,12 +38,14 @@ public final class Worker extends Loop {
         this.settings = settings;
         this.handler = handler;
         slots = new Slots(settings.concurrency());
+        acks = new Acks(this, slots, settings.concurrency());
         handlers = Threads.pool(settings.threads());
     }
 
     @Override
     @Nullable
     Throwable run() {
+        stop.listen(reason -> acks.advance());
         for (Backoff backoff = new Backoff(); !stop.aborted(); ) {
             try {
                 slots.awaitFree(1, Time.FOREVER, stop);
@@ -85,7 +88,7 @@ public final class Worker extends Loop {
         Lease lease = session();
         double waitMs =
                 Math.min(Math.max(settings.claimMs() / 3.0, 5000), Math.min(settings.claimMs() / 2.0, MAX_WAIT_MS));
-        Seats.Seat seat = lease.seats.take("queue \"" + settings.queue() + "\"", false, stop);
+        Seats.Seat seat = lease.seats.take(List.of("queue \"" + settings.queue() + "\""), false, stop);
         Acquisition.Plan<Wire.ClaimJobsResponse> plan = new Acquisition.Plan<>(
                 request(lease, Math.min(slots.free(), MAX_JOBS_PER_CALL))
                         .waitField(Time.duration(waitMs))
@@ -95,10 +98,7 @@ public final class Worker extends Loop {
                 Claim::giveBack);
         Acquisition.Result<Wire.ClaimJobsResponse> result = new Acquisition<>(lease, seat, plan).run(stop);
         seat.close();
-        for (int i = 0; i < result.holdings().size(); i++) {
-            start(slots.fill(
-                    new Claim(result.holdings().get(i), result.response().jobs.get(i), settings.claimMs(), result)));
-        }
+        claims(result, result.response().jobs).forEach(claim -> start(slots.fill(claim)));
     }
 
     private Wire.ClaimJobsRequest request(Lease lease, int max) {
@@ -121,7 +121,7 @@ public final class Worker extends Loop {
                 .toList();
     }
 
-    private void start(Slots.Slot slot) {
+    void start(Slots.Slot slot) {
         try {
             handlers.execute(() -> serve(slot));
         } catch (RuntimeException | Error e) { // there is no thread
@@ -130,41 +130,55 @@ public final class Worker extends Loop {
         }
     }
 
-    /** Runs the slot's job, and those that are claimed together with an ack. */
+    /** Runs the slot's job, and then those that wait for a handler. */
     private void serve(Slots.Slot slot) {
         try {
-            for (Claim last = null; slot.claim != last; ) {
-                last = slot.claim;
-                process(slot, last);
-            }
+            boolean more;
+            do {
+                more = process(slot, slot.claim);
+            } while (more);
         } catch (RuntimeException | Error e) {
             slot.claim.end();
+            slot.claim.observed.end(ClientObserver.Outcome.LOST, e);
             fail(e);
-        } finally {
             slots.vacate(slot);
         }
     }
 
-    private void process(Slots.Slot slot, Claim claim) {
+    /** Runs a job, and reports whether its slot has another. */
+    private boolean process(Slots.Slot slot, Claim claim) {
         Holding holding = claim.holding;
         Job job = new Job(claim);
+        AtomicBoolean decided = new AtomicBoolean(); // by the first of the handler's end and its abandonment
         Ending<?> ending;
+        double began;
         try {
             claim.begin();
             stop.check();
             holding.loop = this;
-            holding.signal.listen(reason -> abandonUnlessStopped(slot, holding));
-            ending = Ending.run(job, handler);
+            holding.signal.listen(reason -> abandonUnlessStopped(slot, claim, decided));
+            began = Time.ms();
+            ending = Ending.run(job, same -> claim.observe(job).around(handler).call(job));
         } catch (ConclaveException e) {
             if (claim.end()) {
                 rpc.log.retry(!stop.aborted(), "returning " + job + ", which has not started: " + e.getMessage());
                 claim.report(Claim.giveBack(holding.key));
                 stop.pause(1000); // the next claim may fail in the same way
             }
-            return;
+            return acks.next(slot, null);
         }
         holding.blocks.drain();
+        boolean abandoned = decided.getAndSet(true);
+        acks.recordHandler(Time.ms() - began);
         Thread.interrupted(); // the handler may have left the flag set
+        boolean needsAck = conclude(job, ending);
+        return !abandoned && acks.next(slot, needsAck ? claim : null);
+    }
+
+    /** Reports the outcome of a handler, unless that is an ack that can be sent with others. */
+    private boolean conclude(Job job, Ending<?> ending) {
+        Claim claim = job.claim;
+        Holding holding = claim.holding;
         boolean signaled = holding.signal.aborted() || rpc.closing.aborted();
         Throwable error = ending.failure() != null ? ending.failure() : job.taskFailure;
         error = error != null ? error : interpret(job, ending.result());
@@ -175,13 +189,17 @@ public final class Worker extends Loop {
             if (error == null && !holding.acked()) {
                 claim.notRecorded(holding.lifetime.reason());
             }
+            claim.observed.end(claim.outcomeAfterItsEnd(), holding.acked() ? null : holding.lifetime.reason());
         } else if (signaled || ending.lazy()) { // a handler that returns after its signal may have ended early
-            claim.report(Claim.giveBack(holding.key));
+            claim.report(Claim.giveBack(holding.key), ClientObserver.Outcome.RETURNED, error);
         } else if (error != null) {
             claim.fail(error);
-        } else if (stop.aborted() || !acks.ack(slot)) {
-            claim.report(claim.ack());
+        } else if (stop.aborted()) {
+            claim.report(claim.ack(), ClientObserver.Outcome.DONE, null);
+        } else {
+            return true;
         }
+        return false;
     }
 
     /** Applies the value of a handler, and returns the exception that it stands for. */
@@ -198,44 +216,56 @@ public final class Worker extends Loop {
         }
     }
 
-    /** Acks the jobs of slots, and puts the next ones there. If one ack is rejected, none takes effect. */
-    private boolean ackAndClaim(List<Slots.Slot> done) {
-        Lease lease = done.get(0).claim.holding.lease;
+    /** Acks jobs, and claims the next ones for some slots and ahead. If one ack is rejected, none takes effect. */
+    Acks.Reply ackAndClaim(List<Claim> done, int free, int ahead) {
+        Lease lease = done.get(0).holding.lease;
         AtomicBoolean acked = new AtomicBoolean();
-        Function<Wire.TxnResponse, List<Wire.ClaimedJob>> jobs = response -> {
+        Function<Wire.TxnResponse, Wire.ClaimJobsResponse> claimed = response -> {
             acked.set(true);
-            return response.responses.get(done.size()).claimJobs.jobs;
+            return free + ahead == 0 ? new Wire.ClaimJobsResponse() : response.responses.get(done.size()).claimJobs;
         };
         List<Wire.TxnOp> ops = new ArrayList<>();
-        done.forEach(slot -> ops.add(new Wire.TxnOp().ackJob(slot.claim.ack())));
-        ops.add(new Wire.TxnOp().claimJobs(request(lease, done.size())));
-        Wire.TxnRequest request = new Wire.TxnRequest().success(ops);
+        done.forEach(claim -> ops.add(new Wire.TxnOp().ackJob(claim.ack())));
+        if (free + ahead > 0) {
+            ops.add(new Wire.TxnOp().claimJobs(request(lease, free + ahead).ahead(ahead)));
+        }
+        Acquisition.Plan<Wire.TxnResponse> plan = new Acquisition.Plan<>(
+                new Wire.TxnRequest().success(ops),
+                null,
+                response -> keys(claimed.apply(response).jobs),
+                Claim::giveBack);
         try {
-            Seats.Seat seat = lease.seats.take("an ack", true, rpc.closing);
-            Acquisition.Plan<Wire.TxnResponse> plan =
-                    new Acquisition.Plan<>(request, null, jobs.andThen(this::keys), Claim::giveBack);
+            Seats.Seat seat = lease.seats.take(List.of("an ack"), true, rpc.closing);
             Acquisition.Result<Wire.TxnResponse> result = new Acquisition<>(lease, seat, plan).run(rpc.closing);
             seat.close();
-            List<Wire.ClaimedJob> next = jobs.apply(result.response());
-            for (int i = 0; i < next.size(); i++) {
-                done.get(i).claim = new Claim(result.holdings().get(i), next.get(i), settings.claimMs(), result);
-            }
+            Wire.ClaimJobsResponse response = claimed.apply(result.response());
+            return new Acks.Reply(true, claims(result, response.jobs), response.allowsAhead);
         } catch (ConclaveException e) { // the ack alone, or the next claim, reports it
             rpc.log.debug(this + " could not claim a job together with an ack: " + e.getMessage());
+        } catch (RuntimeException | Error e) {
+            fail(e);
         }
-        return acked.get();
+        return new Acks.Reply(acked.get(), List.of(), false);
     }
 
-    private void abandonUnlessStopped(Slots.Slot slot, Holding holding) {
+    private List<Claim> claims(Acquisition.Result<?> result, List<Wire.ClaimedJob> jobs) {
+        return IntStream.range(0, jobs.size())
+                .mapToObj(i -> new Claim(result.holdings().get(i), jobs.get(i), settings.claimMs(), result))
+                .toList();
+    }
+
+    private void abandonUnlessStopped(Slots.Slot slot, Claim claim, AtomicBoolean decided) {
+        Holding holding = claim.holding;
         if (holding.signal.reason() == Errors.RELEASED) {
             return;
         }
         rpc.threads.after(Blocks.STOP_WAIT_MS, () -> {
             CompletableFuture<?> idle = holding.blocks.idle();
-            if (idle.isDone()) {
+            if (idle.isDone() || decided.getAndSet(true)) {
                 return;
             }
             holding.end(holding.signal.reason());
+            claim.observed.endLater(claim.outcomeAfterItsEnd(), holding.signal.reason());
             rpc.log.warn("abandoning the handler of " + holding.key + ", which ignores its signal");
             if (slots.countAbandoned(1) && !stop.aborted()) {
                 fail(Errors.of(
@@ -252,6 +282,7 @@ public final class Worker extends Loop {
         // Revoking the lease first would cost the jobs an attempt, including those of a canceled request.
         double deadline = Time.ms() + Blocks.STOP_WAIT_MS + rpc.config.timeoutMs();
         slots.awaitFree(settings.concurrency(), deadline - Time.ms(), new Signal());
+        acks.awaitSettled(deadline);
         handlers.shutdown();
         if (session != null) {
             Threads.join(session.seats.freed(), deadline - Time.ms());

@@ -48,7 +48,7 @@ class StressTest extends ClientTestBase {
         for (int i = 0; i < SESSIONS; i++) {
             String name = "anchor" + i;
             List<Seats.Seat> taken = anchors.stream()
-                    .map(anchor -> anchor.holding.lease.seats.tryTake("lock \"" + name + "\"", false))
+                    .map(anchor -> anchor.holding.lease.seats.tryTake(List.of("lock \"" + name + "\""), false))
                     .toList();
             anchors.add(client.mutex(name).ttl(TTL).acquire());
             taken.forEach(Seats.Seat::close);

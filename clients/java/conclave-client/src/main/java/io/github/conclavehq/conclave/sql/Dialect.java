@@ -63,10 +63,11 @@ abstract class Dialect {
 
     /** Begins a transaction in which the rows have the holders' tokens. Autocommit must be off. */
     final void begin(List<Stamp> stamps, boolean closesIdle) throws Exception {
-        for (Stamp stamp : stamps) {
-            if (!ADVANCED.containsKey(stamp.holder())) {
-                record(stamp, stamp.row());
-            }
+        // A hold of several locks has several stamps.
+        for (Stamp stamp : stamps.stream()
+                .filter(each -> !ADVANCED.containsKey(each.holder()))
+                .toList()) {
+            record(stamp, stamp.row());
         }
         long idleMs =
                 closesIdle ? stamps.stream().mapToLong(Stamp::idleMs).min().orElseThrow() : 0;

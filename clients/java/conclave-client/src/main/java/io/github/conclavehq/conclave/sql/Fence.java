@@ -96,7 +96,8 @@ public final class Fence {
                     + "; to ignore shared holds, use Fence.create().only(Tenure::isExclusive)");
         }
         return holders.stream()
-                .map(holder -> Stamp.of(holder, idle != null ? idle : holder.ttl()))
+                .flatMap(holder ->
+                        holder.names().stream().map(name -> Stamp.of(holder, name, idle != null ? idle : holder.ttl())))
                 .toList();
     }
 

@@ -15,19 +15,19 @@ import java.util.function.Predicate;
 import java.util.regex.Pattern;
 
 /** A hold or term, with the row of conclave_fence that it expects. */
-record Stamp(Tenure holder, long id, Row row, long idleMs) {
+record Stamp(Tenure holder, String name, long id, Row row, long idleMs) {
     private static final Predicate<String> SANDBOX =
             Pattern.compile("test-[0-9a-f-]{32,36}@\\d+").asMatchPredicate();
     private static final Row MISSING = new Row("", 0);
 
     record Row(String origin, long token) {}
 
-    static Stamp of(Tenure holder, Duration idle) {
-        String key = (holder instanceof Term ? "election" : "mutex") + "\0" + holder.name();
+    static Stamp of(Tenure holder, String name, Duration idle) {
+        String key = (holder instanceof Term ? "election" : "mutex") + "\0" + name;
         try {
             byte[] sum = MessageDigest.getInstance("SHA-256").digest(key.getBytes(StandardCharsets.UTF_8));
             Row row = new Row(holder.namespace(), holder.token());
-            return new Stamp(holder, ByteBuffer.wrap(sum).getLong(), row, idle.toMillis());
+            return new Stamp(holder, name, ByteBuffer.wrap(sum).getLong(), row, idle.toMillis());
         } catch (NoSuchAlgorithmException e) {
             throw new IllegalStateException("every JVM has SHA-256", e);
         }
@@ -45,7 +45,7 @@ record Stamp(Tenure holder, long id, Row row, long idleMs) {
 
     /** Formats a statement with the ID, the token, the name and the origin, and the idle timeout. Texts are in hex. */
     String sql(String template) {
-        return template.formatted(id, row.token, hex(holder.name().replace('\0', '\uFFFD')), hex(row.origin), idleMs);
+        return template.formatted(id, row.token, hex(name.replace('\0', '\uFFFD')), hex(row.origin), idleMs);
     }
 
     private static String hex(String text) {

@@ -1,7 +1,10 @@
 package io.github.conclavehq.conclave.driver;
 
+import io.github.conclavehq.conclave.Balancer;
+import io.github.conclavehq.conclave.Barrier;
 import io.github.conclavehq.conclave.Bury;
 import io.github.conclavehq.conclave.ClientBuilder;
+import io.github.conclavehq.conclave.ClientObserver;
 import io.github.conclavehq.conclave.Compare;
 import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.ConclaveException;
@@ -14,23 +17,31 @@ import io.github.conclavehq.conclave.Hold;
 import io.github.conclavehq.conclave.Instance;
 import io.github.conclavehq.conclave.Job;
 import io.github.conclavehq.conclave.JobEnd;
+import io.github.conclavehq.conclave.KeyState;
+import io.github.conclavehq.conclave.KeyValue;
 import io.github.conclavehq.conclave.Leader;
 import io.github.conclavehq.conclave.Loop;
 import io.github.conclavehq.conclave.LostException;
 import io.github.conclavehq.conclave.Mutex;
 import io.github.conclavehq.conclave.NewJob;
 import io.github.conclavehq.conclave.Op;
+import io.github.conclavehq.conclave.Partitions;
 import io.github.conclavehq.conclave.Postpone;
 import io.github.conclavehq.conclave.Reason;
 import io.github.conclavehq.conclave.RegistrationBuilder;
 import io.github.conclavehq.conclave.Session;
 import io.github.conclavehq.conclave.Span;
 import io.github.conclavehq.conclave.Term;
+import io.github.conclavehq.conclave.View;
 import io.github.conclavehq.conclave.Watch;
+import io.github.conclavehq.conclave.WatchEvent;
 import io.github.conclavehq.conclave.WorkerBuilder;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -43,6 +54,8 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** The driver of test/clients/conformance, whose README describes the requests. It uses only the public API. */
@@ -69,6 +82,9 @@ public final class Driver {
         if (grace != null) {
             builder.releaseOnDisconnect(Duration.ofMillis(Long.parseLong(grace)));
         }
+        if (System.getenv("DRIVER_OBSERVE") != null) {
+            builder.observer(Driver::observe);
+        }
         client = builder.build();
         onSigterm(() -> terminated.complete(null));
     }
@@ -82,6 +98,12 @@ public final class Driver {
             driver.pool.execute(() -> driver.serve(op));
         }
         System.exit(0);
+    }
+
+    private static ClientObserver.Observation observe(ClientObserver.Operation operation) {
+        String name = operation.name().isEmpty() ? "-" : operation.name();
+        return (outcome, error) ->
+                Operation.write(0, "observed", "message", operation.type() + " " + name + " " + outcome);
     }
 
     private static ThreadFactory virtualThreads() throws ReflectiveOperationException {
@@ -134,7 +156,12 @@ public final class Driver {
                 op.subject.complete(hold);
                 op.respond("token", hold.token());
             }
-            case "check" -> op.respond("held", passes(hold(op, "of")));
+            case "check" ->
+                op.respond(
+                        "held",
+                        earlier(op, "of").subject.join() instanceof View<?> view
+                                ? view.isCurrent()
+                                : passes(hold(op, "of")));
             case "stall" -> stall(op);
             case "skip" -> op.respond("held", hold(op, "of").remaining().compareTo(op.time("skip_ms")) > 0);
             case "commit" ->
@@ -158,18 +185,9 @@ public final class Driver {
                         .commit();
             case "follow" -> follow(op);
             case "register" -> register(op);
-            case "watch" ->
-                forward(
-                        op,
-                        client.watch(Span.prefix(op.text("key")), op.number("revision")),
-                        change -> op.emit(
-                                "change",
-                                "key",
-                                change.key(),
-                                "value",
-                                change.entry().map(entry -> entry.text()).orElse(""),
-                                "revision",
-                                change.revision()));
+            case "request" -> request(op);
+            case "watch" -> watch(op);
+            case "view" -> view(op);
             case "observe" ->
                 forward(
                         op,
@@ -239,10 +257,67 @@ public final class Driver {
         }
     }
 
+    private void watch(Operation op) throws InterruptedException {
+        Watch<WatchEvent> watch = client.watch(Span.prefix(op.text("key")), op.number("revision"));
+        if (op.has("delay_ms")) {
+            op.emit("standing");
+            Thread.sleep(op.number("delay_ms"));
+        }
+        forward(
+                op,
+                watch,
+                change -> op.emit(
+                        "change",
+                        "key",
+                        change.key(),
+                        "value",
+                        change.entry().map(KeyValue::text).orElse(""),
+                        "revision",
+                        change.revision()));
+    }
+
+    private void view(Operation op) {
+        View<KeyState> view = client.view(op.text("key"), state -> {
+            if (op.flag("parse")
+                    && state.values().stream().anyMatch(entry -> entry.text().equals("bad"))) {
+                throw new Declined("a value is bad");
+            }
+            return state;
+        });
+        op.subject.complete(view);
+        op.canceled.thenRun(view::close);
+        for (KeyState state : view) {
+            Stream<String> pairs = state.values().stream().map(entry -> entry.key() + "=" + entry.text());
+            op.emit("state", "revision", state.revision(), "value", pairs.collect(Collectors.joining(",")));
+        }
+    }
+
+    private void request(Operation op) throws Exception {
+        Balancer balancer = client.balancer(op.text("name"));
+        String host = op.flag("direct") ? balancer.pick().address() : "service";
+        HttpRequest request = HttpRequest.newBuilder(URI.create("http://" + host + op.text("key")))
+                .method(op.text("value"), HttpRequest.BodyPublishers.noBody())
+                .build();
+        HttpResponse<String> response = op.flag("direct")
+                ? Direct.HTTP.send(request, HttpResponse.BodyHandlers.ofString())
+                : balancer.send(request, HttpResponse.BodyHandlers.ofString());
+        if (response.statusCode() != 200) {
+            throw new Declined("status " + response.statusCode());
+        }
+        op.respond("value", response.body());
+    }
+
+    /** It is loaded only when it is needed, because that takes long. */
+    private static final class Direct {
+        static final HttpClient HTTP =
+                HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
+    }
+
     private Mutex mutex(Operation op) {
         Mutex mutex = op.has("slots")
                 ? client.semaphore(op.text("name"), (int) op.number("slots"))
                 : client.mutex(op.text("name"));
+        mutex = op.text("grant").equals("locks") ? client.locks(op.text("name"), op.text("name") + "-2") : mutex;
         mutex = op.flag("shared") ? mutex.shared() : mutex;
         mutex = op.option(op.option(mutex, "ttl_ms", Mutex::ttl), "timeout_ms", Mutex::timeout);
         Operation outermost = op;
@@ -359,6 +434,9 @@ public final class Driver {
     }
 
     private static @Nullable Object handle(Operation op, Job job) {
+        if (job.text().equals("fast")) {
+            return null;
+        }
         Operation.Waiting waiting = new Operation.Waiting(job, new CompletableFuture<>());
         op.jobs.put(job.id(), waiting);
         op.emit(
@@ -425,12 +503,22 @@ public final class Driver {
     private void block(Operation op) throws Exception {
         BlockCode code = new BlockCode(client, op, pool, interrupts);
         switch (op.text("grant")) {
-            case "lock" -> {
+            case "lock", "locks", "barrier" -> {
                 terminated.thenRunAsync(client::close, pool); // as a shutdown hook does
-                if (mutex(op).call(code::call) instanceof CompletableFuture<?> result) {
+                Barrier barrier = op.option(client.barrier(op.text("name"), 1), "ttl_ms", Barrier::ttl)
+                        .onLoss(Barrier.OnLoss.BREAK);
+                Object value = op.text("grant").equals("barrier")
+                        ? barrier.call(code::call)
+                        : mutex(op).call(code::call);
+                if (value instanceof CompletableFuture<?> result) {
                     result.join();
                 }
             }
+            case "partitions" ->
+                until(
+                        terminated,
+                        op.option(client.partitions(op.text("name"), 1), "ttl_ms", Partitions::ttl)
+                                .startCalling(code::call));
             case "term" -> until(terminated, election(op).startCalling(code::call));
             case "job" -> until(terminated, worker(op, "ttl_ms").startCalling(code::call));
             default -> throw new IllegalArgumentException("unknown grant " + op.text("grant"));

@@ -15,7 +15,10 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
-/** A new namespace on a {@link TestServer}, with clients. */
+/**
+ * A new namespace on a {@link TestServer}, with clients. While a test uses it, this JVM's calls to any other cluster fail
+ * with {@link Reason#OUTSIDE_SANDBOX}.
+ */
 public final class Sandbox implements AutoCloseable {
     private final TestServer server;
     /** The SQL fence recognizes a sandbox by this form. */
@@ -29,6 +32,7 @@ public final class Sandbox implements AutoCloseable {
         admin = builder().build();
         admin.call("NamespaceService/CreateNamespace", "{\"name\":" + quote(namespace) + "}");
         connect();
+        Confinement.sandboxOpened(namespace);
     }
 
     /** Returns the variables with which another process uses the namespace. */
@@ -110,6 +114,8 @@ public final class Sandbox implements AutoCloseable {
         try (admin) {
             clients.forEach(Conclave::close);
             admin.call("NamespaceService/DeleteNamespace", "{\"name\":" + quote(namespace) + "}");
+        } finally {
+            Confinement.sandboxClosed(namespace);
         }
     }
 

@@ -30,6 +30,7 @@ public final class TestServer implements AutoCloseable {
         commands = new PrintWriter(process.outputWriter(), true);
         endpoint = response().replaceFirst("endpoint: +", "");
         response(); // the URL of the console
+        Confinement.serverStarted(endpoint);
     }
 
     /** Starts the binary in CONCLAVE_TEST_BINARY, or else {@code conclave} from PATH. */

@@ -17,6 +17,7 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.RepeatedTest;
@@ -105,5 +106,25 @@ class SandboxTest {
         assertThrows(IllegalStateException.class, () -> new TestServer("false"));
         Exception url = assertThrows(IOException.class, () -> sandbox.drainOutbox("sqlite:test"));
         assertTrue(url.getMessage().contains("postgres://"), url.getMessage());
+    }
+
+    @Test
+    void otherClustersAreOutOfReach(Sandbox sandbox) throws IOException {
+        try (var real = new java.net.ServerSocket(0, 1, java.net.InetAddress.getByName("127.0.0.1"));
+                Conclave module = Conclave.builder()
+                        .environment(Map.of("CONCLAVE_ENDPOINTS", "127.0.0.1:" + real.getLocalPort()))
+                        .build()) {
+            assertEquals(
+                    Reason.OUTSIDE_SANDBOX,
+                    assertThrows(ConclaveException.class, () -> module.put("k", "v"))
+                            .reason());
+            assertEquals(
+                    Reason.OUTSIDE_SANDBOX,
+                    assertThrows(ConclaveException.class, () -> module.view("k"))
+                            .reason());
+            real.setSoTimeout(1);
+            assertThrows(java.net.SocketTimeoutException.class, real::accept);
+        }
+        sandbox.client().put("k", "v");
     }
 }

@@ -1,7 +1,6 @@
 package io.github.conclavehq.conclave.spring;
 
 import io.github.conclavehq.conclave.Conclave;
-import io.github.conclavehq.conclave.Grant;
 import java.lang.annotation.Annotation;
 import java.lang.reflect.Method;
 import java.util.Objects;
@@ -41,8 +40,8 @@ record Blocks(Conclave client, AnnotatedMethods methods, Fencing fencing, OpenBl
 
     /** Runs the method. The calling thread must be in a block of the grant. */
     @Nullable
-    Object run(MethodInvocation call, Grant grant, String template) throws Throwable {
-        return observations.block(template, grant, () -> LazyResults.check(call.proceed(), describe(call)));
+    static Object run(MethodInvocation call) throws Throwable {
+        return LazyResults.check(call.proceed(), describe(call));
     }
 
     static String describe(MethodInvocation call) {

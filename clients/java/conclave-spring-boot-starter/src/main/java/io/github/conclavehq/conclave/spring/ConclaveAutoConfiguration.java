@@ -47,7 +47,7 @@ public final class ConclaveAutoConfiguration {
             Environment environment,
             ObjectProvider<SslBundles> bundles,
             Observations observations) {
-        ClientBuilder builder = properties.builder().jobHeaders(observations::jobHeaders);
+        ClientBuilder builder = properties.builder().observer(observations);
         String application = environment.getProperty("spring.application.name", "");
         if (!application.isEmpty()) {
             builder.identity(application);

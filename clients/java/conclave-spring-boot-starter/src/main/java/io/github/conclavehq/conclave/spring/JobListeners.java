@@ -28,7 +28,6 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
     private final ApplicationContext context;
     private final AnnotatedMethods methods;
     private final JobBodies bodies;
-    private final Observations observations;
     private final ConclaveProperties.ListenerSettings defaults;
     private final Declarations declarations;
 
@@ -37,14 +36,12 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
             ApplicationContext context,
             AnnotatedMethods methods,
             JobBodies bodies,
-            Observations observations,
             ConclaveProperties properties) {
         super(context);
         this.client = client;
         this.context = context;
         this.methods = methods;
         this.bodies = bodies;
-        this.observations = observations;
         defaults = properties.listeners();
         declarations = new Declarations(client, this::isStarted);
     }
@@ -113,7 +110,7 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
         Object bean = context.getBean(found.bean());
         Method method = AopUtils.selectInvocableMethod(found.method(), bean.getClass());
         ReflectionUtils.makeAccessible(method);
-        Task<Job, ?, Throwable> handler = job -> observations.job(job, () -> {
+        Task<Job, ?, Throwable> handler = job -> {
             Object[] arguments = Arrays.stream(found.method().getGenericParameterTypes())
                     .map(type -> type == Job.class
                             ? job
@@ -122,7 +119,7 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
             Object value =
                     Attempt.run(job, settings, () -> AopUtils.invokeJoinpointUsingReflection(bean, method, arguments));
             return result(LazyResults.check(value, found));
-        });
+        };
         WorkerBuilder worker =
                 client.queue(queue).worker().concurrency(settings.concurrency()).grace(settings.grace());
         if (Runtime.version().feature() >= 21

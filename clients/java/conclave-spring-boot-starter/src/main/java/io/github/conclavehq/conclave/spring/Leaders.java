@@ -210,7 +210,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
         }
         blocks.fencing().set(term, election.fenced);
         try {
-            return term.call(same -> blocks.run(call, term, election.name));
+            return blocks.observations().inTerm(term, () -> term.call(same -> Blocks.run(call)));
         } catch (ConclaveException e) {
             if (e.ran()) {
                 throw e;

@@ -6,7 +6,6 @@ import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.Consumer;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
@@ -54,20 +53,15 @@ final class Locks implements MethodInterceptor, SmartInitializingSingleton {
                 .anyMatch(grant -> grant instanceof Hold hold
                         && hold.isExclusive()
                         && hold.isHeld()
-                        && hold.name().equals(name));
-        return blocks.enter(invocation, reentrant, call -> {
-            Consumer<Boolean> granted = blocks.observations().lockWait(settings.template);
-            try {
-                return blocks.client().mutex(name).timeout(settings.timeout).call(hold -> {
-                    granted.accept(true);
+                        && hold.names().contains(name));
+        Observations.Call locked =
+                () -> blocks.client().mutex(name).timeout(settings.timeout).call(hold -> {
                     if (settings.fenced || !reentrant) {
                         blocks.fencing().set(hold, settings.fenced);
                     }
-                    return blocks.run(call, hold, settings.template);
+                    return Blocks.run(invocation);
                 });
-            } finally {
-                granted.accept(false);
-            }
-        });
+        return blocks.enter(
+                invocation, reentrant, same -> blocks.observations().naming(name, settings.template, locked));
     }
 }

@@ -1,96 +1,120 @@
 package io.github.conclavehq.conclave.spring;
 
-import io.github.conclavehq.conclave.ConclaveException;
-import io.github.conclavehq.conclave.Grant;
-import io.github.conclavehq.conclave.Job;
+import io.github.conclavehq.conclave.ClientObserver;
 import io.github.conclavehq.conclave.LostException;
-import io.micrometer.observation.Observation;
+import io.github.conclavehq.conclave.Term;
 import io.micrometer.observation.ObservationRegistry;
 import io.micrometer.observation.transport.Kind;
 import io.micrometer.observation.transport.ReceiverContext;
 import io.micrometer.observation.transport.SenderContext;
-import java.util.HashMap;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
-import java.util.function.Consumer;
+import java.util.Optional;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.util.function.SingletonSupplier;
 
-/** Reports waits, blocks and jobs to Micrometer, which makes timers, counters and spans of them. */
-final class Observations {
-    private static final Observation.Event LOST = Observation.Event.of("lost");
+/** Reports the client's operations to Micrometer, which makes timers, counters and spans of them. */
+final class Observations implements ClientObserver {
+    private static final io.micrometer.observation.Observation.Event LOST =
+            io.micrometer.observation.Observation.Event.of("lost");
 
     private final Supplier<ObservationRegistry> registry;
+    /** The lock that an annotated method of this thread takes. Its template is a name of low cardinality. */
+    private final ThreadLocal<@Nullable Named> annotated = new ThreadLocal<>();
+
+    private record Named(String name, String template) {}
+
+    /** A call of a method with its lock or term. */
+    interface Call {
+        @Nullable
+        Object run() throws Throwable;
+    }
 
     Observations(ObjectProvider<ObservationRegistry> bean) {
         registry = SingletonSupplier.of(() -> bean.getIfUnique(() -> ObservationRegistry.NOOP));
     }
 
-    /** Times the wait for a lock. The first call of the result says whether it was granted, and later ones do nothing. */
-    Consumer<Boolean> lockWait(String template) {
-        Observation wait = Observation.createNotStarted("conclave.lock.wait", registry.get())
-                .lowCardinalityKeyValue("name", template)
-                .start();
-        CompletableFuture<Boolean> end = new CompletableFuture<>();
-        end.thenAccept(granted ->
-                wait.lowCardinalityKeyValue("granted", granted.toString()).stop());
-        return end::complete;
-    }
-
+    /** Makes a call in which the operations of a lock are named after a template. */
     @Nullable
-    Object block(String template, Grant grant, Observation.CheckedCallable<@Nullable Object, Throwable> code)
-            throws Throwable {
-        return observe(
-                Observation.createNotStarted("conclave.block", registry.get()).lowCardinalityKeyValue("name", template),
-                grant,
-                code);
-    }
-
-    /** Continues the trace in the job's headers. */
-    @Nullable
-    Object job(Job job, Observation.CheckedCallable<@Nullable Object, Throwable> code) throws Throwable {
-        ReceiverContext<Map<String, String>> context = new ReceiverContext<>(Map::get, Kind.CONSUMER);
-        context.setCarrier(job.headers());
-        return observe(
-                Observation.createNotStarted("conclave.job", () -> context, registry.get())
-                        .lowCardinalityKeyValue("queue", job.name()),
-                job,
-                code);
-    }
-
-    private static @Nullable Object observe(
-            Observation observation, Grant grant, Observation.CheckedCallable<@Nullable Object, Throwable> code)
-            throws Throwable {
-        Observation.CheckedCallable<@Nullable Object, Throwable> counting = () -> {
-            try {
-                return code.call();
-            } finally {
-                if (isLost(grant)) {
-                    observation.event(LOST);
-                }
-            }
-        };
-        return observation.observeChecked(counting);
-    }
-
-    private static boolean isLost(Grant grant) {
+    Object naming(String name, String template, Call call) throws Throwable {
+        Named outer = annotated.get();
+        annotated.set(new Named(name, template));
         try {
-            grant.check();
-            return false;
-        } catch (ConclaveException e) {
-            return e instanceof LostException;
+            return call.run();
+        } finally {
+            annotated.set(outer);
         }
     }
 
-    /** Returns the headers that pass the calling thread's trace to a job. */
-    Map<String, String> jobHeaders() {
-        Map<String, String> headers = new HashMap<>();
-        SenderContext<Map<String, String>> context =
-                new SenderContext<>((carrier, name, value) -> headers.put(name, value), Kind.PRODUCER);
-        context.setCarrier(headers);
-        Observation.start("conclave.job.send", () -> context, registry.get()).stop();
-        return headers;
+    /** Reports a call within a term as a block, because the client only reports the whole term. */
+    @Nullable
+    Object inTerm(Term term, Call call) throws Throwable {
+        Observation block = start(new Operation(Type.BLOCK, term.name(), "term", Optional.empty(), Map.of()));
+        Throwable failure = null;
+        try (AutoCloseable scope = block.enter()) {
+            return call.run();
+        } catch (Throwable e) {
+            failure = e;
+            throw e;
+        } finally {
+            boolean lost = failure instanceof LostException && !term.isHeld();
+            block.end(lost ? Outcome.LOST : failure != null ? Outcome.FAILED : Outcome.OK, failure);
+        }
+    }
+
+    /** A loss is an event of its block or job, so the instants are not needed. */
+    @Override
+    public Observation start(Operation operation) {
+        if (operation.type().isInstant() || registry.get().isNoop()) {
+            return (outcome, error) -> {};
+        }
+        var started = io.micrometer.observation.Observation.createNotStarted(
+                operation.type().toString(), () -> contextOf(operation), registry.get());
+        switch (operation.type()) {
+            case JOB, JOB_SEND -> started.lowCardinalityKeyValue("queue", operation.name());
+            default -> started.lowCardinalityKeyValue("name", nameOf(operation));
+        }
+        started.start();
+        return new Observation() {
+            @Override
+            public AutoCloseable enter() {
+                return started.openScope();
+            }
+
+            @Override
+            public void end(Outcome outcome, @Nullable Throwable error) {
+                if (operation.type() == Type.LOCK_WAIT) {
+                    started.lowCardinalityKeyValue("granted", String.valueOf(outcome == Outcome.GRANTED));
+                } else if (outcome == Outcome.LOST || outcome == Outcome.TIMEOUT) {
+                    started.event(LOST);
+                }
+                Optional.ofNullable(error).ifPresent(started::error);
+                started.lowCardinalityKeyValue("outcome", outcome.toString()).stop();
+            }
+        };
+    }
+
+    private String nameOf(Operation operation) {
+        if (operation.type() == Type.TERM || operation.kind().equals("term")) {
+            return operation.name();
+        }
+        Named named = annotated.get();
+        return named != null && named.name().equals(operation.name()) ? named.template() : "other";
+    }
+
+    /** A job's headers pass on the trace. */
+    private static io.micrometer.observation.Observation.Context contextOf(Operation operation) {
+        if (operation.type() == Type.JOB_SEND) {
+            SenderContext<Map<String, String>> sender = new SenderContext<>(Map::put, Kind.PRODUCER);
+            sender.setCarrier(operation.headers());
+            return sender;
+        }
+        if (operation.job().isPresent()) {
+            ReceiverContext<Map<String, String>> receiver = new ReceiverContext<>(Map::get, Kind.CONSUMER);
+            receiver.setCarrier(operation.job().get().headers());
+            return receiver;
+        }
+        return new io.micrometer.observation.Observation.Context();
     }
 }

@@ -48,7 +48,7 @@ final class Sandboxes implements ContextCustomizerFactory {
         private static Conclave connect(ConfigurableApplicationContext context) {
             ClientBuilder builder = context.getBean(Sandbox.class).builder();
             context.getBeanProvider(ConclaveProperties.class).ifAvailable(properties -> properties.configure(builder));
-            context.getBeanProvider(Observations.class).ifAvailable(bean -> builder.jobHeaders(bean::jobHeaders));
+            context.getBeanProvider(Observations.class).ifAvailable(builder::observer);
             return builder.build();
         }
     }

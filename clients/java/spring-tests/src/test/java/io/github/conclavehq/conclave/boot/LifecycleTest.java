@@ -429,6 +429,13 @@ final class LifecycleTest {
                             .timer()
                             .count());
             assertEquals(
+                    1,
+                    meters.get("conclave.block").tag("outcome", "lost").timer().count());
+            eventually(() -> meters.find("conclave.job")
+                            .tags("queue", "echo", "outcome", "done")
+                            .timer()
+                    != null);
+            assertEquals(
                     1, meters.get("conclave.job").tag("queue", "echo").timer().count());
         }
     }

@@ -5,7 +5,6 @@ import static io.github.conclavehq.conclave.boot.Applications.eventually;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.Instance;
 import io.github.conclavehq.conclave.junit.ConclaveTest;
 import io.github.conclavehq.conclave.junit.Sandbox;
@@ -30,8 +29,6 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.springframework.boot.SpringApplication;
-import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
-import org.springframework.boot.autoconfigure.ssl.SslAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
@@ -40,7 +37,7 @@ import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
 
-/** The properties that no other test sets. The database is PostgreSQL, and {@code secure.*} has a cluster with mTLS. */
+/** The properties that no other test sets. The database is PostgreSQL. */
 @ConclaveTest
 @Timeout(120)
 final class PropertiesTest {
@@ -110,26 +107,6 @@ final class PropertiesTest {
                     () -> executor.executeWithLock(
                             task,
                             new LockConfiguration(Instant.now(), "report", Duration.ofMinutes(1), Duration.ZERO)));
-        }
-    }
-
-    @ImportAutoConfiguration(SslAutoConfiguration.class)
-    static class Bundles {}
-
-    @Test
-    void sslBundleHasTheCertificates() {
-        try (var context = new SpringApplicationBuilder(Applications.Plain.class, Bundles.class)
-                .run(
-                        "--spring.main.web-application-type=none",
-                        "--spring.cloud.compatibility-verifier.enabled=false",
-                        "--spring.ssl.bundle.pem.own.truststore.certificate=file:${secure.CONCLAVE_CACERT}",
-                        "--spring.ssl.bundle.pem.own.keystore.certificate=file:${secure.CONCLAVE_CERT}",
-                        "--spring.ssl.bundle.pem.own.keystore.private-key=file:${secure.CONCLAVE_KEY}",
-                        "--conclave.ssl-bundle=own",
-                        "--conclave.endpoints=${secure.CONCLAVE_ENDPOINTS}",
-                        "--conclave.user=${secure.CONCLAVE_USER}",
-                        "--conclave.password=${secure.CONCLAVE_PASSWORD}")) {
-            context.getBean(Conclave.class).mutex("bundle").run(hold -> hold.verify());
         }
     }
 

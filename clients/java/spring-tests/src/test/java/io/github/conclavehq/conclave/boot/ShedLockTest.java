@@ -146,10 +146,10 @@ final class ShedLockTest {
     }
 
     @Test
-    void outageIsNoSkip() throws IOException {
+    void outageIsNoSkip(Sandbox sandbox) throws IOException {
         try (var unused = new java.net.Socket()) {
             unused.bind(new java.net.InetSocketAddress("127.0.0.1", 0));
-            try (Conclave client = Conclave.builder()
+            try (Conclave client = sandbox.builder()
                     .endpoints("127.0.0.1:" + unused.getLocalPort())
                     .timeout(Duration.ofMillis(200))
                     .build()) {

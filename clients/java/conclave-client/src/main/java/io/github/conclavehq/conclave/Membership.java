@@ -1,0 +1,168 @@
+package io.github.conclavehq.conclave;
+
+import java.util.List;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The loop of a member of a partition group. Stopping it signals the code, waits for that, and leaves the group. It
+ * keeps the JVM alive until then.
+ */
+public final class Membership extends Loop {
+    /** How long a member waits for the rest of its quota, because each change starts its code again. */
+    private static final double PATIENCE_MS = 1000;
+    /** How long a membership must last to reset the backoff. */
+    private static final double STEADY_MS = 5000;
+
+    private final Partitions group;
+    private final Lease.Settings settings;
+    private final Task<Share, ?, ?> work;
+    private double patienceMs = PATIENCE_MS;
+    private boolean ran;
+    private @Nullable Throwable failure;
+
+    Membership(Leases leases, Partitions group, Lease.Settings settings, Task<Share, ?, ?> work) {
+        super(leases, "the membership of " + group);
+        this.group = group;
+        this.settings = settings;
+        this.work = work;
+    }
+
+    @Override
+    @Nullable
+    Throwable run() {
+        for (Backoff backoff = new Backoff(); !stop.aborted(); stop.pause(backoff.next(0))) {
+            double began = Time.ms();
+            try {
+                takePart();
+                break;
+            } catch (ConclaveException e) {
+                if (stop.aborted()) {
+                    break;
+                }
+                if (!Errors.isTransient(e) || e.is(Reason.BROKEN)) {
+                    ConclaveException named = e.about(group);
+                    if (ran) {
+                        named.leftBlock();
+                    }
+                    return named;
+                }
+                rpc.log.warn("joining " + group + " again, because " + e.getMessage());
+            }
+            if (Time.ms() - began > STEADY_MS) {
+                backoff.reset();
+            }
+        }
+        return failure;
+    }
+
+    /** Each membership has a session of its own, whose end leaves the group whatever has become of the requests. */
+    private void takePart() {
+        Lease lease = leases.open(settings, stop, rpc.config.timeoutMs());
+        try {
+            Wire.JoinGroupRequest join =
+                    new Wire.JoinGroupRequest().name(group.name).of(group.of).weight(group.weight);
+            lease.call(join.leaseId(lease.id).card(lease.card), stop, Time.FOREVER);
+            lease.grants.watch();
+            while (serve(lease, read(lease))) {
+                stop.check();
+            }
+        } finally {
+            Threads.join(lease.close(), Time.FOREVER);
+        }
+    }
+
+    /** Yields the surplus, while no code runs, and returns what remains. */
+    private Wire.GroupMember read(Lease lease) {
+        while (true) {
+            Wire.Group found =
+                    lease.call(new Wire.GetGroupRequest().name(group.name).leaseId(lease.id), stop, Time.FOREVER).group;
+            if (found == null || found.members.isEmpty()) {
+                lease.call(new Wire.GetLeaseRequest().leaseId(lease.id), stop, Time.FOREVER); // it may have expired
+                throw Errors.of(Reason.BROKEN, "an administrator has removed this member");
+            }
+            Wire.GroupMember member = found.members.get(0);
+            if (member.surplus.isEmpty()) {
+                return member;
+            }
+            lease.call(
+                    new Wire.YieldPartitionsRequest()
+                            .name(group.name)
+                            .leaseId(lease.id)
+                            .partitions(member.surplus),
+                    stop,
+                    Time.FOREVER);
+        }
+    }
+
+    /** Keeps one share, and reports whether it has changed. It throws its loss. */
+    private boolean serve(Lease lease, Wire.GroupMember member) {
+        Holding holding = lease.grants.add(
+                new GrantKey(Wire.LostKind.PARTITIONS, group.name, member.revision, 0, 0),
+                new Wire.LeaveGroupRequest().name(group.name).leaseId(lease.id));
+        Consumer<ConclaveException> signal = holding.signal::abort;
+        holding.loop = this;
+        stop.listen(signal);
+        try {
+            lease.grants.confirm(List.of(holding), stop, Time.FOREVER); // the loss stream may have opened too late
+            Share share = new Share(holding, member.partitions);
+            if (awaitQuota(share, member.quota) && !runCode(share)) {
+                return false;
+            }
+            holding.checkHeld();
+            return true;
+        } finally {
+            stop.remove(signal);
+            holding.end(Errors.RELEASED);
+        }
+    }
+
+    /** Reports whether the code should run. Otherwise, the share has been signaled. */
+    private boolean awaitQuota(Share share, long quota) {
+        int count = share.partitions().size();
+        if (count == 0) {
+            share.holding.signal.pause(Time.FOREVER);
+        } else if (count < quota) {
+            double began = Time.ms();
+            share.holding.signal.pause(patienceMs);
+            patienceMs -= Time.ms() - began;
+        }
+        return share.holding.held() && !share.holding.signal.aborted();
+    }
+
+    /** Reports whether the loop continues, because the code has ended after a rebalance or a loss. */
+    private boolean runCode(Share share) {
+        Holding holding = share.holding;
+        patienceMs = PATIENCE_MS;
+        Observed.reportLoss(rpc, holding.lifetime, ClientObserver.Type.BLOCK_LOST, group.name, "partitions", null);
+        Observed observed = Observed.start(rpc, ClientObserver.Type.BLOCK, group.name, "partitions");
+        Ending<?> ending;
+        try {
+            ending = Ending.run(share, observed.around(work));
+            ran = true;
+        } catch (ConclaveException e) { // the signal has come before its start
+            ending = new Ending<>(null, e, false, null);
+        }
+        boolean bySignal = Candidacy.isSignal(ending.failure(), holding);
+        if (ending.failure() != null) { // its tasks would keep the partitions
+            holding.signal.abort(Errors.of(Reason.STOPPED, this + " has failed"));
+        }
+        holding.blocks.drain();
+        Thread.interrupted(); // the code may have left the flag set
+        Throwable error = bySignal ? null : ending.failure();
+        ConclaveException loss = holding.loss() instanceof LostException lost ? lost : null;
+        observed.endBlock(loss, error);
+        boolean changed = holding.signal.aborted() && holding.signal.reason().is(Reason.PARTITIONS_CHANGED);
+        if ((loss != null || changed) && !ending.lazy() && !(error instanceof Error)) {
+            if (error != null) {
+                rpc.log.warn("the code under " + share + " has failed after its signal", error);
+            }
+            return true;
+        }
+        if (error instanceof ConclaveException own) {
+            own.leftBlock();
+        }
+        failure = error;
+        return false;
+    }
+}

@@ -1,0 +1,91 @@
+package io.github.conclavehq.conclave;
+
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** A party's place in a round of a barrier. Its token is the number of the round. */
+public final class Round extends Grant implements AutoCloseable {
+    private final Barrier barrier;
+    /** Gives up the place. It is no {@link Tenure} itself, because it excludes nobody. */
+    private final Tenure place;
+
+    Round(Barrier barrier, Wait.Won won) {
+        super(won.holding());
+        this.barrier = barrier;
+        place = new Hold(won, false, "barrier");
+    }
+
+    /**
+     * Leaves the round, and waits until all others have left. If that wait fails, this party has still left. Further
+     * calls do nothing.
+     *
+     * @throws LostException if the round was broken, or the session was lost
+     * @throws BusyException if the others have not left in time
+     */
+    public void leave() {
+        if (!Block.grants().contains(this)) {
+            holding.blocks.drain();
+        }
+        if (!holding.held()) {
+            place.release();
+        } else if (place.end()) {
+            awaitOthers();
+        }
+    }
+
+    private void awaitOthers() {
+        Lease lease = holding.lease;
+        holding.release = barrier.leave(lease, token());
+        String subject = "leaving " + barrier;
+        try (Wait wait = barrier.newWait(subject)) {
+            Acquisition.Plan<Wire.LeaveBarrierResponse> plan = new Acquisition.Plan<>(
+                    barrier.leave(lease, token()).waitField(wait.duration()).waitForever(wait.forever()),
+                    () -> barrier.cancel(lease),
+                    left -> List.of(),
+                    key -> holding.release);
+            wait.await(new Session(lease), same -> plan);
+            place.releasedByTxn();
+        } catch (ConclaveException e) {
+            // The request may not have arrived. Its cancellation must end before this session can enter again.
+            lease.rpc.threads.run(() -> {
+                try {
+                    lease.seats.take(List.of(subject), false, new Signal()).close();
+                } finally {
+                    place.releaseInBackground();
+                }
+            });
+            throw e.is(Reason.NOT_HELD, Reason.WAIT_CANCELED) ? holding.key.loss("the round was broken") : e;
+        }
+    }
+
+    /** Ends the block of {@link Barrier#call}, and returns its loss. */
+    @Nullable
+    ConclaveException finish(boolean failed) {
+        holding.blocks.drain();
+        if (failed || !holding.held()) {
+            return place.leave();
+        }
+        try {
+            leave();
+            return null;
+        } catch (LostException e) {
+            return e;
+        } catch (ConclaveException e) {
+            e.leftBlock();
+            throw e;
+        }
+    }
+
+    /**
+     * Gives up, unless the party has left. It then counts as lost.
+     *
+     * @throws LostException if the round was broken, or the session was lost
+     */
+    @Override
+    public void close() {
+        if (!Block.grants().contains(this)) {
+            holding.blocks.drain();
+        }
+        place.release();
+    }
+}
