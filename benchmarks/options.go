@@ -72,7 +72,7 @@ func parse(args []string) (options, error) {
 	f.StringVar(&o.out, "out", ".", "directory of RESULTS.md, which only a full run with the default settings writes; empty: none")
 	f.StringVar(&o.profiles, "profiles", "", "a directory for CPU profiles of Conclave's nodes; the workloads must stop no node")
 	f.BoolVar(&o.keep, "keep", false, "leave the servers' data and logs behind")
-	f.StringVar(&o.programs.etcd, "etcd", "", "an etcd program to use instead of building one; -backup uses etcdctl and etcdutl beside it")
+	f.StringVar(&o.programs.etcd, "etcd", "", "an etcd program to use instead of building one; some workloads need etcdctl and etcdutl beside it")
 	f.StringVar(&o.programs.conclave, "conclave", "", "a conclave program to use instead of building one")
 	f.StringVar(&o.programs.baseline, "baseline", "", "another conclave program, such as a release, to compare with instead of the peers")
 	if err := f.Parse(args); err != nil {

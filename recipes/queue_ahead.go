@@ -3,7 +3,7 @@ package recipes
 import storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 
 // A worker whose handlers are faster than a commit claims jobs ahead, for which it has no free handler yet.
-// Those claims are unconfirmed, so their jobs keep their attempts if the worker dies (guarantee Q26).
+// Those claims are unconfirmed, so their jobs keep their attempts if the worker dies (guarantee Q27).
 
 // maxAheadBytes limits the bodies that one claim grants ahead.
 const maxAheadBytes = 256 << 10

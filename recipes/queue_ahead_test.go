@@ -9,7 +9,7 @@ import (
 	"github.com/conclavehq/conclave/recipes"
 )
 
-// Guarantee Q26. The third job, or the queue, has a property that may forbid claiming ahead.
+// Guarantee Q27. The third job, or the queue, has a property that may forbid claiming ahead.
 func TestClaimAhead(t *testing.T) {
 	for name, c := range map[string]struct {
 		third, queue string
@@ -48,7 +48,7 @@ func TestClaimAhead(t *testing.T) {
 	}
 }
 
-// Guarantee Q26.
+// Guarantee Q27.
 func TestCrashCostsNoAttemptAhead(t *testing.T) {
 	s := newTally(t)
 	for range 3 {

@@ -21,7 +21,7 @@ const (
 )
 
 // Option configures a Client. Options: FromEnv, WithDialTimeout, WithExitOnLoss, WithFixedEndpoints, WithHTTPClient,
-// WaitForAnswer, WithJobHeaders, WithLogger, WithLoginOf, WithNamespace, WithReleaseOnDisconnect, WithRequestTimeout, WithTLS,
+// WaitForAnswer, WithJobHeaders, WithLogger, WithLoginOf, WithNamespace, WithObserver, WithReleaseOnDisconnect, WithRequestTimeout, WithTLS,
 // WithTLSFiles, WithUser, WithIDTokenFile and WithoutPipeline.
 type Option interface {
 	apply(*config)

@@ -67,7 +67,7 @@ func checkResumed(t *testing.T, c *Client) {
 	t.Helper()
 	var told []string
 	var failed error
-	for event, err := range c.Watch(t.Context(), "", WithPrefix()) {
+	for event, err := range c.watchIn(t.Context(), new(historyID), "", WithPrefix()) {
 		if failed = err; err == nil {
 			told = append(told, event.KV.Key)
 		}

@@ -82,13 +82,20 @@ func Start(ctx context.Context, s System, program, dir string, layout Layout) (*
 // System returns the name of its system.
 func (c *Cluster) System() string { return c.system.Name() }
 
-// ProgramSize returns the size of the server's binary.
-func (c *Cluster) ProgramSize() (int64, error) {
-	info, err := os.Stat(c.program)
-	if err != nil {
-		return 0, err
+// ProgramSize returns the size of the server's binary. For etcd, that includes the two tools whose work Conclave's also does.
+func (c *Cluster) ProgramSize() (size int64, _ error) {
+	programs := []string{c.program}
+	if c.System() == (Etcd{}).Name() {
+		programs = append(programs, filepath.Join(filepath.Dir(c.program), "etcdctl"), filepath.Join(filepath.Dir(c.program), "etcdutl"))
 	}
-	return info.Size(), nil
+	for _, program := range programs {
+		info, err := os.Stat(program)
+		if err != nil {
+			return 0, err
+		}
+		size += info.Size()
+	}
+	return size, nil
 }
 
 // Dial makes a client that knows all nodes.

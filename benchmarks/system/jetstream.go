@@ -100,6 +100,8 @@ type jetStreamQueue struct {
 	js       jetstream.JetStream
 	stream   jetstream.Stream
 	consumer jetstream.Consumer
+	// plainAcks is set if nothing waits for the confirmation of an ack.
+	plainAcks bool
 }
 
 // openJetStream connects to the leader of the stream.
@@ -151,7 +153,7 @@ func (q jetStreamQueue) Enqueue(ctx context.Context, body string) error {
 	return err
 }
 
-// Work uses the client's default prefetch, and waits for the confirmation of each ack.
+// Work uses the client's default prefetch.
 func (q jetStreamQueue) Work(ctx context.Context, handlers int, handle func(string)) error {
 	working, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -173,7 +175,7 @@ func (q jetStreamQueue) Work(ctx context.Context, handlers int, handle func(stri
 				select {
 				case m := <-messages:
 					handle(string(m.Data()))
-					if err := m.DoubleAck(working); err != nil {
+					if err := q.ack(working, m); err != nil {
 						fail(err)
 					}
 				case <-working.Done():
@@ -185,6 +187,13 @@ func (q jetStreamQueue) Work(ctx context.Context, handlers int, handle func(stri
 		return nil
 	}
 	return context.Cause(working)
+}
+
+func (q jetStreamQueue) ack(ctx context.Context, m jetstream.Msg) error {
+	if q.plainAcks {
+		return m.Ack()
+	}
+	return m.DoubleAck(ctx)
 }
 
 func (q jetStreamQueue) Unfinished(ctx context.Context) (int64, error) {

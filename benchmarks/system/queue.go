@@ -36,6 +36,16 @@ func (c *Cluster) OpenQueue(ctx context.Context) (JobQueue, error) {
 	return nil, fmt.Errorf("%s has no job queue for Go", c.System())
 }
 
+// OpenQueueWithPlainAcks is OpenQueue, but JetStream's handlers do not wait for their acks.
+func (c *Cluster) OpenQueueWithPlainAcks(ctx context.Context) (JobQueue, error) {
+	q, err := c.OpenQueue(ctx)
+	if js, ok := q.(jetStreamQueue); ok {
+		js.plainAcks = true
+		return js, err
+	}
+	return q, err
+}
+
 type conclaveQueue struct{ *conclave.Client }
 
 func (q conclaveQueue) Enqueue(ctx context.Context, body string) error {

@@ -16,7 +16,7 @@ func idle(nodes int) Workload {
 		Figures: []Figure{extra("idle_mib", "memory", "MiB"), extra("idle_cpu_percent", "CPU", "%")},
 	}
 	if nodes == 1 {
-		w.Figures = append(w.Figures, extra("program_mb", "stripped binary", "MB"))
+		w.Figures = append(w.Figures, extra("program_mb", "stripped binary; for etcd, with etcdctl and etcdutl", "MB"))
 	} else {
 		w.Name, w.Title = fmt.Sprint("idle-", nodes), fmt.Sprint(nodes, " idle nodes")
 	}

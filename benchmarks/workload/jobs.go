@@ -58,13 +58,20 @@ func besideJetStream(rtt time.Duration, few, some, many int) []Workload {
 			Peer: "jetstream", RoundTrip: rtt, RemoteClients: true, Figures: []Figure{figure}, Run: withQueue((*system.Cluster).OpenQueue, run),
 		}
 	}
-	return []Workload{
+	plain := row("plain-ack-256", "Backlog, 256 handlers, JetStream's acks unconfirmed", jobsPerSecond, nil)
+	plain.Run = withQueue((*system.Cluster).OpenQueueWithPlainAcks, drainBacklog(many, 256))
+	all := []Workload{
 		row("enqueue", "Enqueue, 128 producers", Rate, enqueue(128)),
 		row("backlog-1", "Backlog, 1 handler", jobsPerSecond, drainBacklog(few, 1)),
 		row("backlog-16", "Backlog, 16 handlers", jobsPerSecond, drainBacklog(some, 16)),
 		row("backlog-256", "Backlog, 256 handlers", jobsPerSecond, drainBacklog(many, 256)),
+		plain,
 		row("wake", "From enqueue to handler", P50, wake(10*time.Millisecond+8*rtt)),
 	}
+	if rtt == 0 { // these do not fit in the cache
+		all = append(all, row("deep-256", "Backlog of 150,000 jobs, 256 handlers", jobsPerSecond, drainBacklog(150_000, 256)))
+	}
+	return all
 }
 
 // queueRun is a workload on an empty queue.

@@ -41,10 +41,13 @@ func Page() []Section {
 				"waits for the TTL too. Conclave and etcd have three nodes with TLS and authentication. ZooKeeper and PostgreSQL (an advisory lock) have one, with neither."),
 		section("Service registration", "curator-removal dns-10000",
 			"A process with 30 instances is killed, and a watcher times their removal. Each has its own session with a TTL of 10 s, and without `release_on_disconnect`."),
-		section("Job queues", `jetstream-0ms-enqueue jetstream-0ms-backlog-1 jetstream-0ms-backlog-16 jetstream-0ms-backlog-256 jetstream-0ms-wake
-			jetstream-10ms-enqueue jetstream-10ms-backlog-1 jetstream-10ms-backlog-16 jetstream-10ms-backlog-256 jetstream-10ms-wake
+		section("Job queues", `jetstream-0ms-enqueue jetstream-0ms-backlog-1 jetstream-0ms-backlog-16 jetstream-0ms-backlog-256
+			jetstream-0ms-deep-256 jetstream-0ms-plain-ack-256 jetstream-0ms-wake
+			jetstream-10ms-enqueue jetstream-10ms-backlog-1 jetstream-10ms-backlog-16 jetstream-10ms-backlog-256 jetstream-10ms-plain-ack-256 jetstream-10ms-wake
 			bullmq-backlog-16 bullmq-limit pg-boss-limit river-backlog-256 django-wake django-backlog`,
 			"Conclave and JetStream have three nodes; **BullMQ, pg-boss, River and django-tasks-db are not replicated**. The 10 ms in a name are the round trip between all nodes and the client.\n"+
+				"JetStream's handlers wait for the confirmation of each ack (`DoubleAck`), except in the rows with its plain `Ack`, which nothing confirms. Conclave's\n"+
+				"handlers do not wait, and its worker learns the outcome of each ack.\n"+
 				"Handlers do nothing, except under the limit, which allows 400 jobs a second. django-tasks-db polls every 50 ms."),
 		section("Outbox", "river-outbox-flow river-outbox-wake river-outbox-cpu",
 			"Producers add jobs in PostgreSQL transactions. Only the latency is measured with the outbox's optional trigger."),

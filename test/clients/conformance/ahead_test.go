@@ -102,7 +102,7 @@ func (o *operation) neverStarts(id conclave.JobID) {
 	}
 }
 
-// aheadCases are about claiming ahead (guarantee Q26).
+// aheadCases are about claiming ahead (guarantee Q27).
 var aheadCases = map[string]func(*rig){
 	"Ahead/FastHandlers": func(r *rig) {
 		r.backlog(500, "fast")
