@@ -94,11 +94,16 @@ func listGrants(r Reader, leaseID int64, from []byte) (grants []*queryv1.Grant, 
 	end, seen := keys.After(prefix), 0
 	r.Scan(append(prefix, from...), end, func(key, _ []byte) bool {
 		entry := key[len(prefix):]
-		if seen++; seen > grantsPage {
+		entries := itemized(r, entry)
+		if seen += len(entries); seen > grantsPage {
 			next = entry
 			return false
 		}
-		if kind := ownedKind(entry[0]); kind.known() && ownedKinds[kind].grant != 0 {
+		for _, entry := range entries {
+			kind := ownedKind(entry[0])
+			if !kind.known() || ownedKinds[kind].grant == 0 {
+				continue
+			}
 			p := readPossession(entry)
 			g := &queryv1.Grant{Thing: ownedKinds[kind].grant, Name: p.name, Token: p.ticket, JobId: p.job, Slot: p.slot}
 			g.Token = heldToken(r, leaseID, g)

@@ -185,6 +185,7 @@ var timerRows = map[string]string{
 	"timerQueueWait":    "claim-jobs queue=idle lease=2 wait=1s",
 	"timerQueueWake":    "pause-queue queue=idle for=1s; enqueue queue=idle",
 	"timerClaim":        "claim-jobs queue=x lease=1",
+	"timerClaimSet":     "enqueue queue=two; enqueue queue=two; claim-jobs queue=two lease=1 max=2",
 	"timerJobReady":     "enqueue queue=idle delay=1s",
 	"timerJobForget":    withClaim + "ack-job queue=x job=1 receipt=$rev result=r",
 	"timerTicketForget": "cancel-acquire name=x lease=110",

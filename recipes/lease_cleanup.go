@@ -33,7 +33,7 @@ var cleanupOrder = [...]ownedKind{
 	ownedMutex, ownedTerm, ownedMember, ownedInstance,
 	ownedMutexWait, ownedAsk, ownedShare,
 	ownedCandidacy, ownedWait, ownedParty,
-	ownedQueueWait, ownedClaim,
+	ownedQueueWait, ownedClaim, ownedClaimSet,
 	ownedBrokenMutex, ownedBrokenShare, ownedBrokenTerm,
 }
 

@@ -34,8 +34,12 @@ func ListPossessions(r Reader, q *queryv1.ListPossessions) (*queryv1.ListPossess
 		if kind := ownedKind(key[len(prefix)]); !kind.known() || ownedKinds[kind].broken {
 			return true
 		}
-		p := readPossession(key[len(prefix):])
-		return add(p.thing(), p.name, func() *queryv1.Possession { return p.info(r, leaseID) })
+		for _, entry := range itemized(r, key[len(prefix):]) {
+			if p := readPossession(entry); !add(p.thing(), p.name, func() *queryv1.Possession { return p.info(r, leaseID) }) {
+				return false
+			}
+		}
+		return true
 	})
 	scanAttached(r, leaseID, func(key []byte) bool {
 		return add(logv1.Thing_THING_KEY, string(key), func() *queryv1.Possession { return &queryv1.Possession{Thing: logv1.Thing_THING_KEY, Name: key} })

@@ -25,6 +25,7 @@ const (
 	ownedBrokenMutex ownedKind = 10
 	ownedBrokenShare ownedKind = 11
 	ownedBrokenTerm  ownedKind = 12
+	ownedClaimSet    ownedKind = 13
 	ownedWait        ownedKind = 28
 	ownedParty       ownedKind = 29
 	ownedMember      ownedKind = 30
@@ -44,6 +45,7 @@ var ownedKinds = [...]struct {
 	ownedMutex:     {called: "mutex/%[1]s", lose: loseMutex, grant: logv1.Thing_THING_MUTEX},
 	ownedTerm:      {called: "election/%[1]s", lose: loseTerm, grant: logv1.Thing_THING_ELECTION},
 	ownedClaim:     {column: jobColumn, called: "queue/%[1]s/job/%[2]d", lose: loseClaim, grant: logv1.Thing_THING_QUEUE},
+	ownedClaimSet:  {column: claimSetColumns, called: "jobs of queue/%[1]s", lose: loseClaimSet, grant: logv1.Thing_THING_QUEUE},
 	ownedMutexWait: {column: ticketColumn, called: "waits for mutex/%[1]s", drop: dropMutexWaiter},
 	ownedCandidacy: {column: ticketColumn, called: "waits for election/%[1]s", drop: dropCandidate},
 	ownedQueueWait: {column: ticketColumn, called: "waits for queue/%[1]s", drop: dropQueueWaiter},
@@ -69,6 +71,7 @@ const (
 	idColumn
 	askColumn   // the number of a request, and a ticket or a slot
 	placeColumn // the ticket, and the kind of the place
+	claimSetColumns
 )
 
 // A possession is an entry of the list of what a session owns.
@@ -81,6 +84,8 @@ type possession struct {
 	ask    uint64
 	slot   uint32
 	place  placeKind
+	// columns are those of a claim set.
+	columns []byte
 }
 
 // sessionEnd describes how a session ended.
@@ -160,6 +165,8 @@ func readPossession(entry []byte) possession {
 			p.ticket, _, err = keys.ReadI64(rest)
 		case jobColumn:
 			p.job, _, err = keys.ReadU64(rest)
+		case claimSetColumns:
+			p.columns = entry[1:]
 		case idColumn:
 			p.id, _, err = keys.ReadName(rest)
 		case askColumn:
@@ -195,14 +202,17 @@ func describePossession(entry []byte) string {
 }
 
 // ownedBy returns the list of what a lease owns, at most limit entries if limit is
-// above 0.
+// above 0. It has an entry for each job of a claim set.
 func ownedBy(r Reader, leaseID int64, limit int) [][]byte {
 	prefix := keys.I64(keys.Prefix(r.Namespace(), keys.LeaseOwns), leaseID)
 	var owned [][]byte
 	r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
-		owned = append(owned, key[len(prefix):])
+		owned = append(owned, itemized(r, key[len(prefix):])...)
 		return limit <= 0 || len(owned) < limit
 	})
+	if limit > 0 {
+		return owned[:min(len(owned), limit)]
+	}
 	return owned
 }
 

@@ -42,6 +42,8 @@ type openQueue struct {
 	unblocked bool
 	// postponed counts the suspects that the command has delayed.
 	postponed int
+	// several is set while a claim that may get more than one job is served.
+	several bool
 }
 
 // open reads a queue's record. An unused queue is empty.

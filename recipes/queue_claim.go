@@ -30,6 +30,7 @@ func ClaimJobs(tx Tx, cmd *logv1.ClaimJobs) (*logv1.ClaimJobsResult, *logv1.Refu
 	var jobs []*job
 	if q.canClaim() {
 		ahead := min(max(cmd.GetAhead(), 0), worker.Max)
+		q.several = worker.Max > 1 && q.rec.Ready > 1
 		worker.Max -= ahead
 		if jobs = q.claim(worker, false, nil); result.AllowsAhead && len(jobs) == int(worker.Max) {
 			jobs = q.claimAhead(jobs, worker, ahead)
@@ -162,10 +163,15 @@ func ExtendClaim(tx Tx, cmd *logv1.ExtendClaim) (*logv1.ExtendClaimResult, *logv
 
 // claimUntil moves the end of a job's claim, and saves the job.
 func (j *job) claimUntil(tx Tx, queue string, due Clock) {
-	columns := jobColumns(queue, j.id)
-	clearTimer(tx, Clock(j.rec.DueMs), timerClaim, columns)
-	j.rec.DueMs = int64(due)
-	setTimer(tx, due, timerClaim, columns)
+	if j.leaveClaimSet(tx, queue) {
+		j.rec.DueMs = int64(due)
+		j.indexClaim(tx, queue, false)
+	} else {
+		columns := jobColumns(queue, j.id)
+		clearTimer(tx, Clock(j.rec.DueMs), timerClaim, columns)
+		j.rec.DueMs = int64(due)
+		setTimer(tx, due, timerClaim, columns)
+	}
 	save(tx, jobKey(tx, queue, j.id), &j.rec)
 }
 

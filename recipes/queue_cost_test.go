@@ -105,7 +105,8 @@ func TestClaimCostsTheSameAtAnyDepth(t *testing.T) {
 	}{{"alone", false, false}, {"in groups", true, false}, {"in groups in any order", true, true}} {
 		t.Run(jobs.name, func(t *testing.T) {
 			claimTen, ackTen := claimCosts(t, 10, 0, jobs.grouped, jobs.anyOrder)
-			claimMany, ackMany := claimCosts(t, 100_000, 1000, jobs.grouped, jobs.anyOrder)
+			// After that many, the five jobs are in one claim set, as the first five are.
+			claimMany, ackMany := claimCosts(t, 100_000, 1025, jobs.grouped, jobs.anyOrder)
 			if diff := cmp.Diff(claimTen, claimMany); diff != "" {
 				t.Errorf("a claim costs more in a long queue (-10 jobs +100,000 jobs):\n%s", diff)
 			}

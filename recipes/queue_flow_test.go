@@ -76,6 +76,7 @@ func (w *flowWorld) command() *logv1.Command {
 		}}
 	case n < 45:
 		c.Body = &logv1.Command_ClaimJobs{ClaimJobs: &logv1.ClaimJobs{
+			Confirms: w.rng.IntN(2) == 0, Ahead: w.rng.Int32N(3),
 			Queue: worldQueue, LeaseId: w.leases[w.rng.IntN(4)], Max: 1 + w.rng.Int32N(3)*w.rng.Int32N(2), ClaimMs: simClaimMS, WaitMs: 600 * w.rng.Int64N(2),
 		}}
 	case n < 60:

@@ -50,8 +50,7 @@ func (q *openQueue) setState(j *job, state logv1.JobState, due Clock) {
 	case logv1.JobState_JOB_STATE_DELAYED:
 		q.tx.Set(timerKey(q.tx, due, timerJobReady, jobColumns(q.name, j.id)), q.growth(j))
 	case logv1.JobState_JOB_STATE_CLAIMED:
-		setTimer(q.tx, due, timerClaim, jobColumns(q.name, j.id))
-		own(q.tx, j.rec.LeaseId, ownedClaim, jobColumns(q.name, j.id))
+		j.indexClaim(q.tx, q.name, q.several && since(q.tx, format17))
 	case logv1.JobState_JOB_STATE_DONE:
 		setColdTimer(q.tx, due, timerJobForget, jobColumns(q.name, j.id))
 		if since(q.tx, format16) && !since(q.tx, format17) {
@@ -73,7 +72,7 @@ func (q *openQueue) setState(j *job, state logv1.JobState, due Clock) {
 	if j.rec.AnyOrder && hasTurn(state) {
 		q.tx.Set(groupTurnKey(q.tx, q.name, j.rec.Group), keys.U64(nil, j.id))
 	}
-	if state != logv1.JobState_JOB_STATE_READY {
+	if state != logv1.JobState_JOB_STATE_READY && state != logv1.JobState_JOB_STATE_CLAIMED {
 		q.tx.Set(stateKey(q.tx, q.name, state, j.id), []byte{})
 	}
 	if q.rec.Claimed > 0 && q.rec.Ready+q.rec.Blocked == 0 { // no job has waited until now
@@ -95,8 +94,7 @@ func (q *openQueue) clearState(j *job) {
 	case logv1.JobState_JOB_STATE_DELAYED:
 		clearTimer(q.tx, due, timerJobReady, jobColumns(q.name, j.id))
 	case logv1.JobState_JOB_STATE_CLAIMED:
-		clearTimer(q.tx, due, timerClaim, jobColumns(q.name, j.id))
-		disown(q.tx, j.rec.LeaseId, ownedClaim, jobColumns(q.name, j.id))
+		j.unindexClaim(q.tx, q.name)
 		if q.isolated(j) {
 			q.tx.Delete(j.suspectKey(q.tx))
 		}
@@ -122,7 +120,7 @@ func (q *openQueue) clearState(j *job) {
 	if j.rec.AnyOrder && hasTurn(state) {
 		q.tx.Delete(groupTurnKey(q.tx, q.name, j.rec.Group))
 	}
-	if state != logv1.JobState_JOB_STATE_READY {
+	if state != logv1.JobState_JOB_STATE_READY && state != logv1.JobState_JOB_STATE_CLAIMED {
 		q.tx.Delete(stateKey(q.tx, q.name, state, j.id))
 	}
 	q.countInLane(j, -1)

@@ -186,7 +186,7 @@ func countWorkers(r Reader, queues []*queryv1.QueueStats) {
 	prefix := keys.Prefix(r.Namespace(), keys.LeaseOwns)
 	r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
 		leaseID, entry, _ := keys.ReadI64(key[len(prefix):])
-		if kind := ownedKind(entry[0]); kind == ownedClaim || kind == ownedQueueWait {
+		if kind := ownedKind(entry[0]); kind == ownedClaim || kind == ownedClaimSet || kind == ownedQueueWait {
 			if c := busy[readPossession(entry).name]; c != nil && c.last != leaseID {
 				c.Workers, c.last = c.Workers+1, leaseID
 			}

@@ -1,6 +1,8 @@
 package recipes
 
 import (
+	"math"
+	"slices"
 	"strings"
 
 	"github.com/conclavehq/conclave/internal/format/keys"
@@ -89,13 +91,25 @@ func (q *openQueue) kick(j *job) {
 // disk and may have to skip many jobs that have left the state, so only queries and
 // administrators use it, not claims.
 func jobsInState(r Reader, queue string, state logv1.JobState, afterID uint64, limit int) []uint64 {
-	var ids []uint64
-	prefix := statePrefix(r, queue, state)
-	r.Scan(keys.After(keys.U64(statePrefix(r, queue, state), afterID)), keys.After(prefix), func(key, _ []byte) bool {
+	if afterID == math.MaxUint64 {
+		return nil
+	}
+	return jobsBetween(r, queue, state, afterID+1, math.MaxUint64, limit)
+}
+
+// jobsBetween is jobsInState for the IDs in [from, to).
+func jobsBetween(r Reader, queue string, state logv1.JobState, from, to uint64, limit int) (ids []uint64) {
+	prefix := slices.Clip(statePrefix(r, queue, state))
+	r.Scan(keys.U64(prefix, from), keys.U64(prefix, to), func(key, _ []byte) bool {
 		ids = append(ids, columnU64(key[len(prefix):]))
 		return len(ids) < limit
 	})
-	return ids
+	if state != logv1.JobState_JOB_STATE_CLAIMED {
+		return ids
+	}
+	ids = append(ids, jobsInClaimSets(r, queue, from, to, limit)...)
+	slices.Sort(ids)
+	return ids[:min(len(ids), max(limit, 1))]
 }
 
 // stateName returns the name of a state for use in a sentence.

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/conclavehq/conclave/internal/format/keys"
 	"github.com/conclavehq/conclave/internal/text/match"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -79,14 +78,9 @@ func completedJobs(r Reader, queue string, before uint64, limit int) (ids []uint
 // newestJobs returns the highest IDs below one in a state other than ready, in descending order. A
 // scan only runs forward, so this scans ever lower ranges, and adapts their size to the IDs in them.
 func newestJobs(r Reader, queue string, state logv1.JobState, below uint64, limit int) (ids []uint64) {
-	prefix := slices.Clip(statePrefix(r, queue, state))
 	for size := uint64(limit); below > 0 && len(ids) < limit; {
 		from := below - min(size, below)
-		var found []uint64
-		r.Scan(keys.U64(prefix, from), keys.U64(prefix, below), func(key, _ []byte) bool {
-			found = append(found, columnU64(key[len(prefix):]))
-			return len(found) <= 2*limit
-		})
+		found := jobsBetween(r, queue, state, from, below, 2*limit+1)
 		if len(found) > 2*limit {
 			size = min(size, below) / 2
 			continue

@@ -55,6 +55,7 @@ func (q *openQueue) serve() (more bool) {
 			Token:   int64(q.tx.NextRevision()),
 			Queue:   q.name,
 		}
+		q.several = next.waiter.GetMax() > 1 && q.rec.Ready > 1
 		for _, j := range q.claim(next.waiter, true, j) {
 			granted.JobIds = append(granted.JobIds, j.id)
 			jobs, bytes = jobs+1, bytes+j.rec.BodyBytes

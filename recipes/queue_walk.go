@@ -80,16 +80,19 @@ func (w *walk) pass(state logv1.JobState, visit func(*job)) bool {
 // as many.
 func (w *walk) ahead(state logv1.JobState) []position {
 	tx, queue := w.q.tx, w.q.name
-	var prefix []byte
-	switch state {
-	case logv1.JobState_JOB_STATE_READY:
+	if state == logv1.JobState_JOB_STATE_READY {
 		return w.readyAhead()
-	case allStates:
-		prefix = keys.Name(keys.Prefix(tx.Namespace(), keys.Job), queue)
-	default:
-		prefix = statePrefix(tx, queue, state)
 	}
 	var found []position
+	if state != allStates {
+		for _, id := range jobsInState(tx, queue, state, w.cursor.AfterJobId, w.jobs+1) {
+			if id <= w.cursor.LastJobId {
+				found = append(found, position{id: id})
+			}
+		}
+		return found
+	}
+	prefix := keys.Name(keys.Prefix(tx.Namespace(), keys.Job), queue)
 	from := keys.After(keys.U64(prefix[:len(prefix):len(prefix)], w.cursor.AfterJobId))
 	tx.Scan(from, keys.After(prefix), func(key, _ []byte) bool {
 		id := columnU64(key[len(prefix):])

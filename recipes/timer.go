@@ -26,6 +26,7 @@ const (
 	timerShareDelay   timerKind = 12 // name, slot u32: the lock-delay ends
 	timerQueueWake    timerKind = 13 // queue name: a pause ends, or waiting workers can be served
 	timerNextTerm     timerKind = 14 // name: a handover stops waiting for the former leader
+	timerClaimSet     timerKind = 15 // the columns of a claimSet: its claims end
 	timerBrokenMember timerKind = 35 // name, lease i64: a break stops waiting for the member
 	timerCleanup      timerKind = 31 // lease i64: a session that has ended still owns something
 	timerPlace        timerKind = 33 // name, ticket i64
@@ -180,6 +181,8 @@ func fire(tx Tx, timer dueTimer) {
 	case timerClaim:
 		queue, job := timerJob(columns)
 		expireClaim(tx, queue, job, timer.due)
+	case timerClaimSet:
+		expireClaimSet(tx, columns, timer.due)
 	case timerJobReady:
 		queue, job := timerJob(columns)
 		endJobDelay(tx, queue, job, timer.due)

@@ -30,6 +30,8 @@ func ownedWork(r Reader, leaseID int64) (work int) {
 // possessionWork returns the work of releasing an entry of a session's list.
 func possessionWork(r Reader, entry []byte) int {
 	switch ownedKind(entry[0]) {
+	case ownedClaimSet:
+		return len(itemized(r, entry))
 	case ownedMember:
 		g := loadGroup(r, readPossession(entry).name) // the last member deletes the partitions
 		return 1 + int(int64(g.GetOf())/max(g.GetMembers(), 1))/recordsPerUnit
@@ -83,6 +85,9 @@ func fireCounted(tx Tx, timer dueTimer) int {
 		claimed := open(tx, timerName(columns)).rec.Claimed
 		fire(tx, timer)
 		return max(work, int(open(tx, timerName(columns)).rec.Claimed-claimed))
+	case timerClaimSet:
+		_, ids := claimSetJobs(tx, columns)
+		work = len(ids)
 	case timerCleanup:
 		work = max(work, ownedWork(tx, columnI64(columns)))
 	case timerSettle:

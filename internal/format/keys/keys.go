@@ -77,6 +77,7 @@ const (
 	JobCompletion Table = 0x57 // queue, inverted completion u64
 	JobDone       Table = 0x58 // done i64, queue, job u64
 	JobLostResult Table = 0x59 // queue, slot u64
+	JobClaimSet   Table = 0x5A // queue, block u64, receipt i64, lease i64, due i64
 
 	Counter Table = 0x80 // name
 

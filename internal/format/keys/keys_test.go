@@ -88,6 +88,7 @@ func TestKeysMatchTheGoldenFile(t *testing.T) {
 		{"DeletedName", keys.Name(at(keys.DeletedName), "n")},
 		{"NamespaceCount", keys.U64(at(keys.NamespaceCount), 2)},
 		{"ColdTimer", keys.Name(keys.U8(keys.I64(at(keys.ColdTimer), 1000), 9), name)},
+		{"JobClaimSet", keys.I64(keys.I64(keys.I64(keys.U64(named(keys.JobClaimSet), 3), 9), 5), 30_000)},
 		{"JobSuspect", append(keys.I64(keys.I64(at(keys.JobSuspect), 0), 5), "h"...)},
 		{"JobDone", keys.U64(keys.Name(keys.I64(at(keys.JobDone), 1000), name), 3)},
 		{"JobLostResult", keys.U64(named(keys.JobLostResult), 3)},

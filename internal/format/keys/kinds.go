@@ -31,7 +31,7 @@ func (k Kind) String() string { return kindNames[k] }
 
 var tableKinds = [256]Kind{
 	JobReady: KindJobs, JobGroup: KindJobs, JobGroupHead: KindJobs, JobGroupTurn: KindJobs, JobGroupNext: KindJobs,
-	Lane: KindJobs, LaneOrder: KindJobs, LaneJob: KindJobs, LanedReady: KindJobs, JobSuspect: KindJobs,
+	Lane: KindJobs, LaneOrder: KindJobs, LaneJob: KindJobs, LanedReady: KindJobs, JobSuspect: KindJobs, JobClaimSet: KindJobs,
 	Lease: KindSessions, LeaseDeadline: KindSessions, DerivedTimer: KindSessions, QueueWaiter: KindSessions, Place: KindSessions,
 	LeaseKeys: KindLeasedKeys,
 	Mutex:     KindLocks, MutexWaiter: KindLocks, MutexShare: KindLocks, MutexKept: KindLocks,
@@ -48,13 +48,13 @@ var tableKinds = [256]Kind{
 var (
 	timerKinds = [256]Kind{
 		0x01: KindLocks, 0x02: KindLocks, 0x03: KindElections, 0x04: KindJobs, 0x05: KindJobs, 0x06: KindSessions,
-		0x07: KindRetainedJobs, 0x0A: KindLocks, 0x0B: KindElections, 0x0C: KindLocks, 0x0E: KindElections, 0x20: KindRates,
-		0x23: KindPartitions,
+		0x07: KindRetainedJobs, 0x0A: KindLocks, 0x0B: KindElections, 0x0C: KindLocks, 0x0E: KindElections, 0x0F: KindJobs,
+		0x20: KindRates, 0x23: KindPartitions,
 	}
 	ownedKinds = [256]Kind{
 		0x01: KindLocks, 0x02: KindElections, 0x03: KindJobs, 0x04: KindLocks, 0x05: KindElections, 0x06: KindSessions,
 		0x07: KindInstances, 0x08: KindLocks, 0x09: KindLocks, 0x0A: KindLocks, 0x0B: KindLocks, 0x0C: KindElections,
-		0x1C: KindSessions, 0x1D: KindBarriers, 0x1E: KindPartitions,
+		0x0D: KindJobs, 0x1C: KindSessions, 0x1D: KindBarriers, 0x1E: KindPartitions,
 	}
 )
 
