@@ -20,6 +20,7 @@ var queueScenarios = []Scenario{
 	{Name: "job-waits", Workload: history.Queues, Proves: []string{"Q21", "Q25"}, run: jobWaits},
 	{Name: "job-quota", Workload: history.Queues, Proves: []string{"Q23", "Q26"}, run: jobQuota},
 	{Name: "job-crashes", Workload: history.Queues, Every: 20 * time.Second, Proves: []string{"Q24"}, run: jobCrashes},
+	{Name: "claim-ahead", Workload: history.Queues, Every: 10 * time.Second, Proves: []string{"Q3", "Q4", "Q16", "Q27"}, run: claimAhead},
 	{Name: "queue-removal", Workload: history.Queues, Every: time.Minute, Proves: []string{"Q14", "Q15", "Q22"}, run: queueRemoval},
 }
 
