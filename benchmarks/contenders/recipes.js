@@ -12,6 +12,20 @@ const operations = {
     for await (const _ of client.watch(name, { fromRevision: await client.put(name, value) })) return;
   },
   lock: (name) => client.withLock(name, {}, async () => {}),
+  async view(name) {
+    const view = await client.view(`${name}/`);
+    const revision = await client.put(`${name}/key`, value);
+    for await (const state of view) if (state.revision >= revision) break;
+    await view[Symbol.asyncDispose]();
+  },
+  locks: (name) => client.withLocks([name, `${name}/2`], async () => {}),
+  inspect: (name) => client.lockInfo(name),
+  barrier: (name) => client.barrier(name, 1).run(async () => {}),
+  partitions: (name) => client.partitions(name, 16).run(async () => {}),
+  async jobs() {
+    for await (const _ of client.queue("listed").jobs({ state: "ready" }));
+  },
+  "counter-wait": async (name) => client.counter(name).wait(await client.counter(name).add(1)),
   election: async (name) => (await client.election(name).campaign()).release(),
   enqueue: (name) => client.queue(name).enqueue(value),
   register: async (name) => (await client.register(name, "127.0.0.1:80"))[Symbol.asyncDispose](),

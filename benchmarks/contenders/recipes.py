@@ -34,6 +34,27 @@ def repeat(client: conclave.Client, recipe: str, name: str, times: int) -> None:
             case "lock":
                 with client.lock(name):
                     pass
+            case "view":
+                with client.view(f"{name}/") as view:
+                    revision = client.put(f"{name}/key", VALUE)
+                    for state in view:
+                        if state.revision >= revision:
+                            break
+            case "locks":
+                with client.locks(name, f"{name}/2"):
+                    pass
+            case "inspect":
+                client.lock(name).info()
+            case "barrier":
+                with client.barrier(name, 1):
+                    pass
+            case "partitions":
+                client.partitions(name, 16).run(lambda _: None)
+            case "jobs":
+                for _job in client.queue("listed").jobs("ready"):
+                    pass
+            case "counter-wait":
+                client.counter(name).wait(client.counter(name).add(1))
             case "election":
                 with client.election(name).campaign():
                     pass
@@ -70,6 +91,10 @@ def with_threads() -> None:
                 done.result()
 
 
+async def nothing(_: object) -> None:
+    pass
+
+
 async def repeat_async(client: aio.Client, recipe: str, name: str, times: int) -> None:
     for _ in range(times):
         match recipe:
@@ -83,6 +108,27 @@ async def repeat_async(client: aio.Client, recipe: str, name: str, times: int) -
             case "lock":
                 async with client.lock(name):
                     pass
+            case "view":
+                async with client.view(f"{name}/") as view:
+                    revision = await client.put(f"{name}/key", VALUE)
+                    async for state in view:
+                        if state.revision >= revision:
+                            break
+            case "locks":
+                async with client.locks(name, f"{name}/2"):
+                    pass
+            case "inspect":
+                await client.lock(name).info()
+            case "barrier":
+                async with client.barrier(name, 1):
+                    pass
+            case "partitions":
+                await client.partitions(name, 16).run(nothing)
+            case "jobs":
+                async for _job in client.queue("listed").jobs("ready"):
+                    pass
+            case "counter-wait":
+                await client.counter(name).wait(await client.counter(name).add(1))
             case "election":
                 async with client.election(name).campaign():
                     pass

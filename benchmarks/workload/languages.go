@@ -43,7 +43,10 @@ type round struct {
 // languages times each recipe through each client, beside the Go SDK.
 func languages() (all []Workload) {
 	m := &Matrix{
-		Recipes: []string{"put", "get", "watch", "lock", "election", "enqueue", "work", "register", "counter", "rate"},
+		Recipes: []string{
+			"put", "get", "watch", "view", "lock", "locks", "inspect", "election", "barrier", "partitions",
+			"enqueue", "work", "jobs", "register", "counter", "counter-wait", "rate",
+		},
 		Clients: []string{"Go", "Python", "asyncio", "TypeScript", "Java"},
 	}
 	for _, callers := range []int{1, 200} {
@@ -140,7 +143,7 @@ func addBacklog(ctx context.Context, c *conclave.Client, queue string, jobs int)
 	for ; jobs > 0; jobs -= batch {
 		ops := make([]conclave.Op, min(jobs, batch))
 		for i := range ops {
-			ops[i] = conclave.OpEnqueue(queue, []byte(`"`+valueOf(valueSize-2)+`"`)) // TypeScript expects JSON
+			ops[i] = conclave.OpEnqueue(queue, []byte(valueOf(valueSize)))
 		}
 		if _, err := c.Txn().Then(ops...).Commit(ctx); err != nil {
 			return err

@@ -27,6 +27,9 @@ func dialRecipes(ctx context.Context, endpoints []string) (*goRecipes, error) {
 	if g.session, err = c.NewSession(ctx); err == nil {
 		_, err = c.Put(ctx, "key", g.value)
 	}
+	if err == nil {
+		err = addBacklog(ctx, c, "listed", 10)
+	}
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -59,6 +62,24 @@ func (g *goRecipes) operate(ctx context.Context, recipe, name string) (err error
 		err = g.watch(ctx, name)
 	case "lock":
 		err = g.session.Mutex(name).Do(ctx, func(context.Context, *conclave.Hold) error { return nil })
+	case "view":
+		err = g.view(ctx, name+"/")
+	case "locks":
+		err = g.session.All(g.session.Mutex(name), g.session.Mutex(name+"/2")).Do(ctx, func(context.Context, conclave.Holds) error { return nil })
+	case "inspect":
+		_, err = g.client.GetMutex(ctx, name)
+	case "barrier":
+		err = g.session.Barrier(name, 1).Do(ctx, func(context.Context, *conclave.Round) error { return nil })
+	case "partitions":
+		err = g.session.Partitions(name, 16).Do(ctx, func(context.Context, conclave.Partitions) error { return nil })
+	case "jobs":
+		for _, err = range g.client.Queue("listed").Peek(ctx, conclave.JobReady) {
+		}
+	case "counter-wait":
+		var count int64
+		if count, err = g.client.Counter(name).Add(ctx, 1); err == nil {
+			_, err = g.session.WaitForCounter(ctx, name, count)
+		}
 	case "election":
 		err = g.session.Election(name).Lead(ctx, "", func(context.Context, *conclave.Term) error { return nil })
 	case "enqueue":
@@ -88,6 +109,22 @@ func (g *goRecipes) watch(ctx context.Context, key string) error {
 		return err
 	}
 	return errors.New("the watch has ended without a change")
+}
+
+// view opens a view, and follows one change.
+func (g *goRecipes) view(ctx context.Context, prefix string) error {
+	view, err := g.client.View(ctx, prefix)
+	if err != nil {
+		return err
+	}
+	defer view.Close()
+	revision, err := g.client.Put(ctx, prefix+"key", g.value)
+	for state := range view.Values(ctx) {
+		if state.Revision >= revision {
+			break
+		}
+	}
+	return err
 }
 
 // work runs a worker with a handler for each caller, until the queue is empty.

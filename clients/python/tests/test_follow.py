@@ -37,22 +37,24 @@ def test_manual(client, settings, background, capsys):
 
 
 def test_fan_in_enqueues_once(client, background):
-    names, stop = block("def thumbnail", client), conclave.Stop()
+    page = (Path(__file__).parents[3] / "docs/recipes/patterns.md").read_text()
+    [code] = re.findall(r"```python\n(from conclave.txn.*?)client.queue", page, re.S)
+    names, stop = {"client": client}, conclave.Stop()
+    photos, albums = client.queue("photos"), client.queue("albums")
+    exec(code, names)
 
     def handle(job):
         if job.attempt == 1 and job.id % 5 == 0:
             raise RuntimeError("before the commit")
-        assert client.queue("archives").stats().ready == 0
-        names["thumbnail"](job)
-        raise RuntimeError("after the commit")
+        names["resize"](job)
+        if job.attempt == 1 and job.id % 7 == 0:
+            raise RuntimeError("after the commit")
 
-    names["start"]("summer", range(30))
-    worker = background(client.queue("thumbnails").work, handle, concurrency=4, stop=stop)
-    until(lambda: client.queue("archives").stats().ready)
+    worker = background(photos.work, handle, concurrency=4, stop=stop)
+    until(lambda: photos.stats() == conclave.QueueStats(0, 0, 0, 0, 0, 0))
     stop.set()
     worker.result()
-    assert client.queue("thumbnails").stats() == conclave.QueueStats(0, 0, 0, 0, 0, 0)
-    assert client.queue("archives").stats().ready == 1 and client.get("albums/summer/left") is None
+    assert albums.stats().ready == 1 and not client.snapshot("batch/").entries
 
 
 def test_outcomes(client, background):

@@ -25,7 +25,7 @@ import (
 )
 
 // recipePages have blocks that run in their order, in a namespace for each page and language.
-var recipePages = strings.Fields("barrier counter election flow jobs kv lease locks mutex partition queue rate registry schedule transfer")
+var recipePages = strings.Fields("barrier counter election flow jobs kv lease locks mutex partition patterns queue rate registry schedule transfer")
 
 // endless marks a block that passes when it has printed a line. Any other must exit with code 0.
 const endless = "runs until it is stopped"
@@ -49,7 +49,11 @@ func snippets(t *testing.T, v manual.Version, language string) (all []snippet) {
 		if page == "jobs" && language == "python" {
 			continue // they depend on each other; clients/python/tests/test_follow.py runs them
 		}
-		all = append(all, blocksOf(t, v, page, "docs/recipes/"+page+".md", language)...)
+		file := "docs/recipes/" + page + ".md"
+		if _, err := os.Stat(filepath.Join(v.Root, file)); err != nil && page == "patterns" && v.Root != absolute(t, checkout) {
+			continue // the last release lacks it
+		}
+		all = append(all, blocksOf(t, v, page, file, language)...)
 	}
 	return all
 }
@@ -78,7 +82,8 @@ const work = async (..._: unknown[]) => console.log("work");
 		i, files := installNPM(t, checkout, checkout), []string(nil)
 		for _, s := range all {
 			files = append(files, "examples/"+s.name+".ts")
-			i.write(t, files[len(files)-1], prelude+"{\n"+s.text+"}\nawait client.close();\n")
+			imports := regexp.MustCompile(`^(import .*\n)*`).FindString(s.text)
+			i.write(t, files[len(files)-1], imports+prelude+"{\n"+s.text[len(imports):]+"}\nawait client.close();\n")
 		}
 		testkit.Must(t, compile(t, i.dir, files...))
 		return i

@@ -12,27 +12,20 @@ import (
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/sdk/otel"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
-// The body of this function contains the manual's Go example.
-func exampleTraced() conclave.Option {
-	traced := conclave.WithJobHeaders(func(ctx context.Context, headers map[string]string) {
-		propagation.TraceContext{}.Inject(ctx, propagation.MapCarrier(headers))
-	})
-	return traced
-}
-
-// printSpans makes OpenTelemetry's SDK print each span and its link.
+// printSpans makes OpenTelemetry's SDK print each span and its parent.
 const printSpans = `
 from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import ConsoleSpanExporter, SimpleSpanProcessor
 ids = lambda span: f"{span.context.trace_id:032x}/{span.context.span_id:016x}"
 provider = TracerProvider()
-provider.add_span_processor(SimpleSpanProcessor(ConsoleSpanExporter(formatter=lambda s: f"{ids(s)} links to {ids(s.links[0])}\n")))
+provider.add_span_processor(SimpleSpanProcessor(ConsoleSpanExporter(formatter=lambda s: f"{ids(s)} follows {s.parent.trace_id:032x}/{s.parent.span_id:016x}\n")))
 trace.set_tracer_provider(provider)
 `
 
@@ -44,15 +37,14 @@ func TestManualTracing(t *testing.T) {
 	if err := run(exec.Command("python3", "-c", "import opentelemetry.sdk.trace")); err != nil {
 		unavailable(t, err)
 	}
-	ctx, cluster, blocks := t.Context(), sharedCluster(t), manual.Blocks(t, "recipes/queue-tools.md", "Tracing", 2)
-	wantInSource(t, "tracing_test.go", blocks[0])
+	ctx, cluster, blocks := t.Context(), sharedCluster(t), manual.Blocks(t, "telemetry.md", "Follow a job", 1)
 	namespace := unique()
 	_, err := cluster.Root.CreateNamespace(ctx, namespace)
 	testkit.Must(t, err)
-	client, err := cluster.Dial(ctx, profile.ClientPort, profile.Root(), conclave.WithNamespace(namespace), exampleTraced())
+	client, err := cluster.Dial(ctx, profile.ClientPort, profile.Root(), conclave.WithNamespace(namespace), otel.Observe())
 	testkit.Must(t, err)
 	defer func() { testkit.Must(t, client.Close()) }()
-	cmd := exec.Command("python3", "-B", "-c", printSpans+blocks[1])
+	cmd := exec.Command("python3", "-B", "-c", printSpans+blocks[0])
 	cmd.Env = append(append(launch.Environment(), environment(t, cluster, profile.Work)...), "CONCLAVE_NAMESPACE="+namespace)
 	worker, err := launch.Start(cmd)
 	testkit.Must(t, err)
@@ -72,7 +64,7 @@ func TestManualTracing(t *testing.T) {
 		traced, span := sdktrace.NewTracerProvider().Tracer("test").Start(ctx, "produce")
 		testkit.Must(t, enqueue(traced))
 		span.End()
-		link := " links to " + spanName(span.SpanContext())
+		link := " follows " + spanName(span.SpanContext())
 		if !testkit.Poll(launch.Patience, func() bool { return strings.Contains(worker.Output(), link) }) {
 			t.Fatalf("call %d: no span%s:\n%s", i, link, worker.Output())
 		}
@@ -81,7 +73,7 @@ func TestManualTracing(t *testing.T) {
 			testkit.Must(t, err)
 		}
 		consumer := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier(next.Headers)))
-		if !strings.Contains(worker.Output(), spanName(consumer)+link) {
+		if consumer.TraceID() != span.SpanContext().TraceID() || !strings.Contains(worker.Output(), spanName(consumer)+" follows ") {
 			t.Errorf("call %d: the next job has the headers %v, and the spans are:\n%s", i, next.Headers, worker.Output())
 		}
 	}
