@@ -23,7 +23,7 @@ const operations = {
   barrier: (name) => client.barrier(name, 1).run(async () => {}),
   partitions: (name) => client.partitions(name, 16).run(async () => {}),
   async jobs() {
-    for await (const _ of client.queue("listed").jobs({ state: "ready" }));
+    for await (const _ of client.queue("listed").jobs("ready"));
   },
   "counter-wait": async (name) => client.counter(name).wait(await client.counter(name).add(1)),
   election: async (name) => (await client.election(name).campaign()).release(),

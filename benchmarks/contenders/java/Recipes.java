@@ -1,6 +1,9 @@
 import io.github.conclavehq.conclave.Conclave;
+import io.github.conclavehq.conclave.JobInfo;
+import io.github.conclavehq.conclave.KeyState;
 import io.github.conclavehq.conclave.NewJob;
 import io.github.conclavehq.conclave.Span;
+import io.github.conclavehq.conclave.View;
 import io.github.conclavehq.conclave.Watch;
 import io.github.conclavehq.conclave.WatchEvent;
 import io.github.conclavehq.conclave.Worker;
@@ -64,6 +67,22 @@ public final class Recipes {
                 }
             }
             case "lock" -> CLIENT.mutex(name).run(hold -> {});
+            case "view" -> {
+                try (View<KeyState> view = CLIENT.view(name + "/")) {
+                    long revision = CLIENT.put(name + "/key", VALUE);
+                    for (KeyState state : view) {
+                        if (state.revision() >= revision) {
+                            break;
+                        }
+                    }
+                }
+            }
+            case "locks" -> CLIENT.locks(name, name + "/2").run(hold -> {});
+            case "inspect" -> CLIENT.mutex(name).info();
+            case "barrier" -> CLIENT.barrier(name, 1).run(round -> {});
+            case "partitions" -> CLIENT.partitions(name, 16).run(share -> {});
+            case "jobs" -> CLIENT.queue("listed").jobs(JobInfo.State.READY).forEach(job -> {});
+            case "counter-wait" -> CLIENT.counter(name).await(CLIENT.counter(name).add(1));
             case "election" -> CLIENT.election(name).campaign().close();
             case "enqueue" -> CLIENT.queue(name).enqueue(NewJob.of(VALUE));
             case "register" -> CLIENT.registry().instance(name, "127.0.0.1:80").register().close();
