@@ -26,9 +26,9 @@ export interface WriteOptions extends CallOptions {
    * Write only if this hold, term or job is still current; otherwise, the call rejects with a `LostError`. An
    * explicit `undefined` is rejected, because it usually comes from a `tryLock` that failed.
    */
-  guard?: Fence | Holds | readonly (Fence | Holds)[];
+  guard?: Fence | readonly Fence[];
   /** The API's name for `guard`. If both are set, all of them apply. */
-  guards?: Fence | Holds | readonly (Fence | Holds)[];
+  guards?: Fence | readonly Fence[];
 }
 
 export interface GetOptions extends CallOptions {

@@ -54,12 +54,17 @@ export class Hold extends Tenure {
 }
 
 /** Several exclusive locks that were granted together, with one token. The loss of one is the loss of all. */
-export class Holds extends Possession {
+export class Holds extends Possession implements Fence {
   readonly names: readonly string[];
 
   constructor(init: TenureInit, names: readonly string[]) {
     super(init);
     this.names = names;
+  }
+
+  /** It throws, because a request of the low-level API needs the guard of each of the `fences`. */
+  get guard(): Fence["guard"] {
+    throw invalid("several locks have a guard each; use holds.fences.map((fence) => fence.guard)");
   }
 
   /** One for each lock. As the `guard` of a write, `Holds` stands for all of them. */

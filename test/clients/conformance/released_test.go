@@ -109,9 +109,9 @@ var (
 var (
 	// hidden matches the members that make a class incompatible with any other declaration of it.
 	hidden = regexp.MustCompile(`(?m)^ +(#private|private |protected ).*$`)
-	// provided matches the types of values that a program gets from the package and may pass back: holds
-	// and sessions in options, and reasons, which are an open set.
-	provided    = regexp.MustCompile(`(\?: (?:readonly )?)(Hold|Session)\b|(: )(Reason)\b`)
+	// provided matches the types of values that a program gets from the package and may pass back: holds,
+	// sessions and jobs in options, and reasons, which are an open set.
+	provided    = regexp.MustCompile(`(\?: (?:readonly )?)(Hold|Session|Job)\b|(: )(Reason)\b`)
 	exportList  = regexp.MustCompile(`export (type )?\{([^}]*)\} from "\./(.*)\.js"`)
 	declaration = `(?m)^export (?:declare )?(?:abstract )?(class|interface|type|function|const) %s\b(<)?`
 )
