@@ -74,6 +74,10 @@ class Connection:
             self._until(deadline).setblocking(False)
         return status
 
+    @property
+    def is_new(self) -> bool:
+        return self._socket is None
+
     def fileno(self) -> int:
         return self._connected().fileno()
 

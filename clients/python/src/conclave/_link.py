@@ -42,11 +42,15 @@ class Link:
         self._wanted = wanted
         self._posts: tuple[set[object], set[object]] = set(), set()  # the open calls and waits
         self._calls = Lane(transport, threads, tasks, width)
-        self._waits = Lane(transport, threads, tasks, _wait_limit())
+        self._waits = Lane(transport, threads, tasks, _wait_limit(), paced=True)
         self._pipelines: dict[str, Pipeline] = {}  # by token, because a login applies to a connection
         self._token = ""
         self._plain_until = -math.inf
         self._closed = False
+
+    def use_tokens(self, fresh_token: Callable[[], str]) -> None:
+        """Sets the source of the token for a request that has queued."""
+        self._calls.fresh_token = self._waits.fresh_token = fresh_token
 
     async def post(
         self,

@@ -92,6 +92,7 @@ class Transport:
         deadline: float,
         signals: Iterable[Signal],
         limit: bool = True,
+        connected: Callable[[], object] | None = None,
     ) -> tuple[Any, str]:
         """Returns the response and the leader's URLs. With `limit`, the node gets the deadline too."""
         headers = _headers("application/json", token)
@@ -100,6 +101,7 @@ class Transport:
         connection = self._take()
         try:
             with using(connection, signals):
+                _connect_first(connection, deadline, connected)
                 status, received = connection.request(f"/conclave.v1.{name}", headers, body, deadline)
                 data = connection.read_all(deadline)
         finally:
@@ -110,10 +112,18 @@ class Transport:
         return message, received.get("conclave-leader", "")
 
     def open(
-        self, name: str, body: bytes, token: str, deadline: float, signals: Iterable[Signal]
+        self,
+        name: str,
+        body: bytes,
+        token: str,
+        deadline: float,
+        signals: Iterable[Signal],
+        connected: Callable[[], object] | None = None,
     ) -> "Reader":
         connection = self._take()
         try:
+            with using(connection, signals):
+                _connect_first(connection, deadline, connected)
             return open_stream(connection, name, body, token, deadline, signals)
         except BaseException:
             connection.close()
@@ -238,6 +248,14 @@ def open_stream(
     if status != 200:
         raise _rejection(connection.endpoint, status, _parse(data), data)
     return Reader(connection)
+
+
+def _connect_first(connection: Connection, deadline: float, connected: Callable[[], object] | None) -> None:
+    """Tells a caller that wants to know when the handshakes are over."""
+    if connected is not None:
+        if connection.is_new:
+            connection.connect(deadline)
+        connected()
 
 
 def envelope(message: bytes) -> bytes:
