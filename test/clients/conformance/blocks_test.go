@@ -256,7 +256,10 @@ func (s *scene) endAtTheServer() {
 	s.passedOn()
 	reported := func() bool { return s.driver.position("logged", resource) >= 0 }
 	if s.form == "never" {
-		s.until("the signal, and an error in the log", func() bool { return s.happened("signaled") && reported() })
+		s.until("the signal, and an error in the log", func() bool {
+			killedInTime := s.client == wrapper && s.first("exit", "") // the successor of a break has waited for that
+			return s.happened("signaled") && (reported() || killedInTime)
+		})
 		return
 	}
 	s.until("the code to end", func() bool { return s.happened("exit") || s.deaf() && reported() })

@@ -19,6 +19,8 @@ var exceptions = map[string]string{
 	"conclave queue set has no flag --free-dedup-on-death": deadJobs,
 	"sdk.FreeDedupOnDeath":                                 deadJobs,
 	"sdk.QueuePolicy.FreeDedupOnDeath":                     deadJobs,
+	"docs/recipes/jobs.md:152":                             deadJobs,
+	"docs/recipes/mutex.md:93":                             "update copies of the [nightly job]",
 }
 
 const deadJobs = "Remove `free-dedup-on-death` from your"

@@ -106,13 +106,7 @@ func (o *operation) run() (fields, error) {
 	case "view":
 		return nil, o.followView()
 	case "observe":
-		for leader, err := range client.Election(o.Name).Observe(o.ctx) {
-			if err != nil {
-				return nil, err
-			}
-			o.emit(fields{"event": "leader", "token": leader.Term}, nil)
-		}
-		return nil, nil
+		return nil, o.followLeader()
 	case "discover":
 		return nil, o.discover()
 	}
@@ -279,6 +273,16 @@ func (o *operation) watch() error {
 			return err
 		}
 		o.emit(fields{"event": "change", "key": event.KV.Key, "value": event.KV.String(), "revision": event.Revision}, nil)
+	}
+	return nil
+}
+
+func (o *operation) followLeader() error {
+	for leader, err := range client.Election(o.Name).Observe(o.ctx) {
+		if err != nil {
+			return err
+		}
+		o.emit(fields{"event": "leader", "token": leader.Term}, nil)
 	}
 	return nil
 }
