@@ -31,7 +31,7 @@ class ObservedJob(Protocol):
 
 @dataclass(eq=False)
 class Operation:
-    """Something that the client does or has found. The client's README lists the types and outcomes."""
+    """Something that the client does or has found. docs/telemetry.md lists the types and outcomes."""
 
     type: str
     name: str
