@@ -252,7 +252,9 @@ var queueCases = map[string]func(*rig){
 		}
 		worker := r.work(1)
 		for range 3 {
-			r.do("finish", fields{"of": worker, "job": worker.event("job").Job})
+			job := worker.event("job").Job
+			r.elapse(50 * time.Millisecond) // a faster handler may claim ahead
+			r.do("finish", fields{"of": worker, "job": job})
 		}
 		worker.event("job")
 		claims, acks, both := len(r.Calls("ClaimJobs")), len(r.Calls("AckJob")), len(r.Calls("Txn"))
