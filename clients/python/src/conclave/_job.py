@@ -405,10 +405,15 @@ class Run:
 
     async def _explain(self, failure: BaseException) -> dict[str, str]:
         """Uses another thread, because the text of an exception is the application's code, and may block."""
-        fields = {"reason": type(failure).__name__}
-        with suppress(RuntimeError):  # no thread can start
-            done = self._lease.core.threads.spawn(lambda: fields.update(_explanation(failure)))
-            await until((done,), STOP_PATIENCE)
+        core, fields = self._lease.core, {"reason": type(failure).__name__}
+
+        async def explain() -> None:  # not on the keepers' thread, which must not wait for a thread to start
+            with suppress(RuntimeError):  # no thread can start
+                done = core.threads.spawn(lambda: fields.update(_explanation(failure)))
+                await until((done,), STOP_PATIENCE)
+
+        with suppress(RuntimeError):
+            await until((core.tasks.spawn(explain()),), STOP_PATIENCE)
         return fields.copy()
 
     async def _return(self, reason: str) -> None:
