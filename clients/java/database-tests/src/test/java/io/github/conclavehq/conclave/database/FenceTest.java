@@ -9,7 +9,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.conclavehq.conclave.Block;
 import io.github.conclavehq.conclave.Conclave;
-import io.github.conclavehq.conclave.ConclaveException;
 import io.github.conclavehq.conclave.Hold;
 import io.github.conclavehq.conclave.LostException;
 import io.github.conclavehq.conclave.junit.Sandbox;
@@ -382,7 +381,8 @@ class FenceTest extends DatabaseCase {
             client.locks("a", "b").run(hold -> run(connection, ADD));
             assertValue(2, ROWS);
             run(plain, "UPDATE conclave_fence SET token = token + 1000 WHERE name = 'b'");
-            assertThrows(ConclaveException.class, () -> client.locks("a", "b").run(hold -> run(connection, ADD)));
+            assertThrows(
+                    FenceOriginException.class, () -> client.locks("a", "b").run(hold -> run(connection, ADD)));
         }
         assertValue(1, BALANCE);
     }

@@ -40,6 +40,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -159,6 +160,19 @@ final class LifecycleTest {
                             CompletableFuture.supplyAsync(() -> leads(first)).join(), "a concurrent event"));
             first.close();
             assertTrue(leads(second));
+        }
+    }
+
+    @Test
+    @Tag("slow")
+    void processThatIsNoLongerCalledGivesUpTheLead(Sandbox sandbox) throws InterruptedException {
+        try (var web = Applications.on(sandbox, Applications.Plain.class, Service.class)
+                        .run();
+                var listener = Applications.on(sandbox, Applications.Plain.class, Service.class)
+                        .run()) {
+            assertTrue(leads(web));
+            TimeUnit.SECONDS.sleep(55);
+            eventually(() -> leads(listener));
         }
     }
 
