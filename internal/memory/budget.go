@@ -44,7 +44,7 @@ type Budget struct {
 func Divide(limit Limit) Budget {
 	b := Budget{
 		Limit: limit, LogBuffer: 4 * mib, Unapplied: 128 * mib, Queue: 64 * mib, Requests: 256 * mib,
-		Calls: 32 << 10, Streams: 50_000, Pipelined: 256 << 10, Waits: 256 << 10, WatchBuffer: 16 * mib, GCHeadroom: 32 * mib,
+		Calls: 32 << 10, Streams: 50_000, Pipelined: 256 << 10, Waits: 256 << 10, WatchBuffer: 16 * mib, GCHeadroom: 48 * mib,
 		DNSCache: 32 * mib, Connections: 10_000,
 	}
 	if limit.Bytes == 0 {
