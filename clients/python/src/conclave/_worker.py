@@ -104,7 +104,7 @@ class Worker:
         self.provide: Callable[[int], None] = lambda _: None
         """Makes sure of a number of threads, because the keepers' thread must not wait for one to start."""
         self.claims_ahead = False
-        self.run_type = Run
+        self.run_type: Callable[[Wait[Any, Any], Grant, api.ClaimedJob, float], Run] = Run
         self._lease: Lease | None = None
         self._running: list[Signal] = []  # the slots in use, including those of lost sessions
         self.stopping = Signal()

@@ -106,13 +106,18 @@ def test_a_signal_to_every_process_waits_for_the_task(conclave_sandbox, start_wo
     assert worker.wait(60) == 0 and end(result).status == "SUCCESSFUL"
 
 
-def test_a_rejected_outcome_is_not_announced(conclave_sandbox, monkeypatch, tmp_path):
-    """In a test's process, nothing ends a task that has lost its claim."""
+@pytest.mark.parametrize(("keep", "status"), [(60, "FAILED"), (3600, "SUCCESSFUL")])
+def test_only_a_stored_outcome_is_announced(conclave_sandbox, monkeypatch, options, tmp_path, keep, status):
+    """In a test's process, nothing ends a task that has lost its claim. With a lasting record, that claim
+    is not confirmed yet, so the job returns, and gets the recorded outcome.
+    """
+    options(OUTBOX_KEEP=keep)
+    monkeypatch.setattr("conclave._job._CONFIRM_AFTER", 60)
     monkeypatch.setenv("FINISHED", str(finished := tmp_path / "finished"))
     monkeypatch.setattr(Path, "touch", lambda _: conclave_sandbox.lose_sessions())
     tasks.touch.enqueue(str(tmp_path))
     call_command("conclave_worker", "--batch")
-    assert finished.read_text() == "FAILED FAILED\n"
+    assert finished.read_text() == f"{status} {status}\n"
 
 
 def test_a_kill_in_a_receiver_costs_the_next_task_nothing(conclave_sandbox, start_worker, eventually, fifo):

@@ -57,7 +57,7 @@ class Records(Statements):
             self._run(lambda: self._query("SELECT 1"))
 
     def guards(self, job: Job) -> bool:
-        """Reports whether the job's record outlasts a crash of this process until another one gets the job."""
+        """Reports whether the job's record lasts until another process gets the job after a crash."""
         return self._keep >= _LONG_KEPT and not self._db.in_atomic_block and bool(self._id(job))
 
     def start(self, job: Job, name: str) -> Record | None:

@@ -20,11 +20,14 @@ class TaskRun(Run):
     It never abandons a handler, because the parent kills a process whose task outlasts its claim.
     """
 
-    def __init__(self, wait: Wait[Any, Any], grant: Grant, claimed: api.ClaimedJob, claim_for: float) -> None:
+    def __init__(
+        self, wait: Wait[Any, Any], grant: Grant, claimed: api.ClaimedJob, claim_for: float, after: Signal
+    ) -> None:
+        """The task starts `after` the previous one's outcome, whose signal so does not wait for it."""
         super().__init__(wait, grant, claimed, claim_for)
         self._job._confirm = self._confirm
         self._stop_reporting = Signal()  # the server's clock stops in an outage, so the claim may be valid
-        self._handled = False
+        self._handled, self._after = False, after
         self._fresh_until = wait.sent + claim_for / 3
 
     async def supervise(self, worker: Owner, ack: AckAndClaim) -> None:
@@ -33,6 +36,8 @@ class TaskRun(Run):
             worker.handler(job)
 
         closing = self._lease.core.closing
+        if not self._after.fired:
+            await until((self._after, closing))
         if not (worker.stopping.fired or closing.fired):
             finished = worker.threads.spawn(lambda: self._handle(handler))
             await self._keep_claim(math.inf, finished, closing)
@@ -47,7 +52,7 @@ class TaskRun(Run):
             await self._return(_NOT_STARTED)
 
     def _confirm(self, recorded: bool) -> None:
-        """If the database has `recorded` the start, that prevents a second one, and the confirmation can wait."""
+        """A start that the database has `recorded` is not repeated, so its confirmation can wait."""
         needed = self._doubtful and not (recorded and now() < self._fresh_until)
         if (needed and not block(super()._extend())) or not self._grant.alive():
             raise Later(0, _NOT_STARTED)

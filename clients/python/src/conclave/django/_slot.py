@@ -6,7 +6,9 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from contextvars import Context
+from datetime import timedelta
 from queue import SimpleQueue
+from typing import Any
 
 from django import db
 from django.core.management import CommandError
@@ -14,10 +16,12 @@ from django.core.management import CommandError
 from .. import api
 from .._client import Client
 from .._clock import Backoff, now
+from .._grants import Grant
 from .._job import Job
 from .._log import log
 from .._signal import Signal, Stop, signal_of
 from .._threads import Threads
+from .._waits import Wait
 from ..errors import OutcomeUnknown, SessionLost, Unavailable
 from ._backend import Backend
 from ._connections import like_a_commit, like_a_request
@@ -65,14 +69,16 @@ class Slot:
         self._lock = threading.RLock()
         self._job: Job | None = None
         self._pid = os.getpid()
+        self._settled = Signal()  # of the latest job
+        self._settled.fire()
 
     def run(self, ttl: float, until_idle: bool) -> None:
         self._end_predecessor()
         self._until_idle = until_idle
         self._worker = worker = self._client.queue(self._queue)._worker(
-            self._handle, 1, ttl, _NO_LIMIT, ttl, None, until_idle
+            self._handle, 1, ttl, _NO_LIMIT, timedelta(seconds=ttl), None, until_idle
         )
-        worker.threads, worker.run_type = self._thread, TaskRun
+        worker.threads, worker.run_type = self._thread, self._new_run
         ended, failures = Signal(), list[Exception]()
 
         def work() -> None:
@@ -92,6 +98,11 @@ class Slot:
         self._thread.serve(ended)
         if failures:
             raise failures[0]
+
+    def _new_run(self, wait: Wait[Any, Any], grant: Grant, job: api.ClaimedJob, claim_for: float) -> TaskRun:
+        run = TaskRun(wait, grant, job, claim_for, self._settled)
+        self._settled = run._settled
+        return run
 
     def _end_predecessor(self) -> None:
         """Revokes the session of a process that has died, so that its job need not wait for the TTL."""
