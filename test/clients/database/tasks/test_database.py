@@ -8,7 +8,7 @@ import time
 import unittest
 import uuid
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from unittest import mock
@@ -506,3 +506,16 @@ def test_a_commit_wakes_the_relay(conclave_sandbox):
         waiting.result()
     listener.close()
     assert time.monotonic() - began < 25
+
+
+@pytest.mark.skipif(connection.vendor != "postgresql", reason="it locks a table")
+def test_a_stalled_database_costs_no_attempt(conclave_sandbox, start_worker, end, eventually):
+    start_worker("--queue-name", "default", "--concurrency", "2", "--ttl", "6")
+    end(tasks.echo.enqueue(0))
+    queue, other = conclave_sandbox.client.queue("default"), connection.copy()
+    with closing(other), other.cursor() as cursor:
+        cursor.execute("BEGIN; LOCK conclave_task")
+        result = tasks.echo.enqueue(1)
+        eventually(lambda: (job := queue.get(dedup_id=result.id)) and len(job.history) >= 2)
+        cursor.execute("COMMIT")
+    assert (end(result).status, result.attempts) == ("SUCCESSFUL", 1)

@@ -66,9 +66,10 @@ class Runner:
         if earlier and self._repeats(job, earlier, name):
             self._restore(job, earlier, name)
             return
-        ended, error = None, None
+        ended, error, started = None, None, False
         try:
             job._confirm(not earlier and job.max_attempts == 1 and self._records.guards(job))
+            started = True
             job._settled.subscribe(partial(self._host.later, lambda: self._announce(job, result, error)))
             with self._host.limited(job):
                 ended = Record(name, True, self._run(job, result))
@@ -79,7 +80,8 @@ class Runner:
                 ended = Record(name, False, reason[:_MAX_REASON].encode(errors="replace"))
             raise
         finally:
-            self._records.finish(job, ended)
+            if started or not earlier:  # the record may be that of another worker
+                self._records.finish(job, ended)
 
     def _name(self, job: Job) -> str:
         """Returns what distinguishes a job from its copies in a restore or a replay."""

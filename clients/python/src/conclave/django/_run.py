@@ -1,6 +1,7 @@
 """The supervision of a task's job. A task often has one attempt, so no wait or outage may cost it that."""
 
 import math
+import threading
 from typing import Any
 
 from .. import api
@@ -12,6 +13,9 @@ from .._steps import block, until
 from .._waits import Wait
 
 _NOT_STARTED = "the worker could not start the job"
+_MAX_DELAY = 5.0
+"""How long a job waits for its start, for example for the database. If its claim expired instead, the next
+worker would take the record of its start for that of a crash."""
 
 
 class TaskRun(Run):
@@ -29,6 +33,7 @@ class TaskRun(Run):
         self._stop_reporting = Signal()  # the server's clock stops in an outage, so the claim may be valid
         self._handled, self._after = False, after
         self._fresh_until = wait.sent + claim_for / 3
+        self._undecided = threading.Lock()  # taken by the start or by the return, whichever comes first
 
     async def supervise(self, worker: Owner, ack: AckAndClaim) -> None:
         def handler(job: Job) -> None:
@@ -40,6 +45,11 @@ class TaskRun(Run):
             await until((self._after, closing))
         if not (worker.stopping.fired or closing.fired):
             finished = worker.threads.spawn(lambda: self._handle(handler))
+            await self._keep_claim(now() + min(self._claim_for / 6, _MAX_DELAY), finished, closing)
+            if not finished.fired and self._undecided.acquire(blocking=False):
+                await self._return(_NOT_STARTED)
+                await until((finished, closing))
+                return
             await self._keep_claim(math.inf, finished, closing)
             if not finished.fired:
                 await until((finished, closing))
@@ -53,6 +63,8 @@ class TaskRun(Run):
 
     def _confirm(self, recorded: bool) -> None:
         """A start that the database has `recorded` is not repeated, so its confirmation can wait."""
+        if not self._undecided.acquire(blocking=False):
+            raise Later(0, _NOT_STARTED)
         needed = self._doubtful and not (recorded and now() < self._fresh_until)
         if (needed and not block(super()._extend())) or not self._grant.alive():
             raise Later(0, _NOT_STARTED)
