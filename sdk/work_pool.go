@@ -58,7 +58,8 @@ func (p *handlerPool) start(jobs []*Job, slots int) {
 // stop returns the jobs that wait, and waits for the handlers that are not abandoned.
 func (p *handlerPool) stop() {
 	p.mu.Lock()
-	p.returnAndUnlock(stoppedWaiting)
+	p.returnLocked(stoppedWaiting)
+	p.mu.Unlock()
 	p.handlers.Wait()
 }
 

@@ -15,7 +15,7 @@ type slots struct {
 	done  []*Job // waiting for their acks
 	// free counts the slots that have no handler, and for which no job is requested.
 	free int
-	// extra counts the claims without a slot: requested ahead, waiting, or done.
+	// extra counts the claims without a slot: requested ahead, waiting, being returned, or done.
 	extra int
 	// sending counts the requests in flight. gathering is set while the next is about to be sent.
 	sending   int
@@ -71,9 +71,14 @@ func (p *handlerPool) assignLocked() {
 	p.flushLocked()
 }
 
+// outOfOrderLocked reports whether a single handler might start the jobs of a new claim before earlier ones.
+func (p *handlerPool) outOfOrderLocked() bool {
+	return cap(p.busy) == 1 && (p.sending > 0 || p.free > 0 && len(p.ahead.waiting) > 0)
+}
+
 // flushLocked sends the acks, unless more can join them without delaying a handler.
 func (p *handlerPool) flushLocked() {
-	if p.gathering || len(p.done) == 0 || p.free == 0 && p.sending > 0 && len(p.done) < min(p.extra/4, maxAcksPerClaim) {
+	if p.gathering || len(p.done) == 0 || p.outOfOrderLocked() || p.free == 0 && p.sending > 0 && len(p.done) < min(p.extra/4, maxAcksPerClaim) {
 		return
 	}
 	p.gathering = true
@@ -117,6 +122,7 @@ func (p *handlerPool) ack(done []*Job, want demand) {
 	}
 
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.sending--
 	p.ahead.trip = averaged(p.ahead.trip, time.Since(began))
 	if want != (demand{}) {
@@ -137,35 +143,42 @@ func (p *handlerPool) ack(done []*Job, want demand) {
 	}
 	switch {
 	case stopping:
-		p.returnAndUnlock(stoppedWaiting)
+		p.returnLocked(stoppedWaiting)
+	case p.ahead.took >= maxAheadWait: // they must not pass those that were returned meanwhile
+		p.returnLocked(noHandler)
 	case !p.ahead.allowed:
-		p.returnAndUnlock("the queue was paused or limited")
+		p.returnLocked("the queue was paused or limited")
 	default:
 		p.assignLocked()
-		p.mu.Unlock()
 	}
 }
 
 // expire returns the waiting jobs if the handlers have become slow.
 func (p *handlerPool) expire() {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	if len(p.ahead.waiting) == 0 {
 		p.expiry = nil
 	} else if left := p.ahead.timeLeft(); left > 0 {
 		p.expiry.Reset(left)
 	} else {
 		p.expiry, p.ahead.took = nil, maxAheadWait
-		p.returnAndUnlock(noHandler)
-		return
+		p.returnLocked(noHandler)
 	}
-	p.mu.Unlock()
 }
 
-// returnAndUnlock returns the waiting jobs to the queue.
-func (p *handlerPool) returnAndUnlock(reason string) {
+// returnLocked returns the waiting jobs to the queue.
+func (p *handlerPool) returnLocked(reason string) {
 	jobs := p.ahead.takeAll()
-	p.extra -= len(jobs)
+	if len(jobs) > 0 {
+		p.sending++
+		p.handlers.Go(func() {
+			p.worker.session.giveBack(jobs, reason)
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.sending, p.extra = p.sending-1, p.extra-len(jobs)
+			p.assignLocked()
+		})
+	}
 	p.assignLocked()
-	p.mu.Unlock()
-	p.worker.session.giveBack(jobs, reason)
 }

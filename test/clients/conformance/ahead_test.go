@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -109,6 +110,26 @@ var aheadCases = map[string]func(*rig){
 		r.workAhead(func(*conclavev1.ClaimJobsResponse, []*conclavev1.ClaimedJob) {})
 		r.drained(500)
 		r.require(r.askedAhead() && len(r.Calls("Txn")) < 400, "%d transactions for 500 jobs", len(r.Calls("Txn")))
+	},
+
+	// A second claim in flight could bring its jobs first, or reserve the handler for a later job.
+	"Ahead/OneHandlerKeepsTheOrder": func(r *rig) {
+		r.backlog(500, "fast")
+		var open, overlaps atomic.Int32
+		r.Handle("Txn", func(c *proxy.Call) {
+			claims := claimOf(c) != nil
+			if claims && open.Add(1) > 1 {
+				overlaps.Add(1)
+			}
+			res := c.Fetch()
+			if r.elapse(ackTime); claims {
+				open.Add(-1)
+			}
+			c.Reply(res)
+		})
+		r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": longTTL, "grace_ms": patience, "ttl_ms": longTTL})
+		r.drained(500)
+		r.require(r.askedAhead() && overlaps.Load() == 0, "%d claims were sent while another was in flight", overlaps.Load())
 	},
 
 	"Ahead/NotAllowed": func(r *rig) {

@@ -9,20 +9,20 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// starts records the jobs that handlers have started. Any goroutine may use it.
-type starts struct {
+// startedJobs records the jobs that handlers have started. Any goroutine may use it.
+type startedJobs struct {
 	mu   sync.Mutex
 	jobs []*conclave.Job
 }
 
-func (s *starts) add(job *conclave.Job) (count int) {
+func (s *startedJobs) add(job *conclave.Job) (count int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.jobs = append(s.jobs, job)
 	return len(s.jobs)
 }
 
-func (s *starts) list() []*conclave.Job {
+func (s *startedJobs) list() []*conclave.Job {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.jobs)
@@ -38,12 +38,12 @@ func claimAhead(t *trial) {
 	}
 	txn := t.sdk.Txn()
 	for range jobs {
-		txn.Then(conclave.OpEnqueue("q", nil, conclave.WithRetain(time.Hour), anyOf(t,
+		txn.Then(conclave.OpEnqueue("q", nil, conclave.WithRetain(time.Hour), anyOf[conclave.EnqueueOption](t,
 			conclave.WithPriority(0), conclave.WithPriority(0), conclave.WithPriority(1), conclave.WithGroup("g"))))
 	}
 	must(txn.Commit(ctx))
 
-	var started starts
+	var started startedJobs
 	hangsAt, began, hung := 10+t.rand.IntN(20), time.Now(), make(chan struct{})
 	work := func(s *conclave.Session, handlers int) {
 		t.background.Go(func() {

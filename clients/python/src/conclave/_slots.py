@@ -69,6 +69,7 @@ class Slots:
         self._requested = 0  # the jobs that those ask for ahead
         self._unsent = 0  # acks
         self._reporting = 0  # the jobs without a slot whose outcome is not yet recorded
+        self._returns: list[Signal] = []  # the ends of the latest returns
         self._watching = False
         self._open: _Batch | None = None
         self._latest = Signal()
@@ -126,9 +127,10 @@ class Slots:
             self._spawn(self._run(run, self._free.pop()))
 
     def _return_waiting(self, reason: str) -> None:
+        self._returns = [each for each in self._returns if not each.fired]
         for run in self._ahead.take_all():
             self._reporting += 1
-            self._spawn(self._report(run.give_back(reason)))
+            self._returns.append(self._spawn(self._report(run.give_back(reason))))
 
     async def _report(self, steps: Steps[None]) -> None:
         try:
@@ -167,7 +169,10 @@ class Slots:
         return batch.acked
 
     async def _flush(self, batch: _Batch, previous: Signal) -> None:
-        if not (previous.fired or batch.due.fired):
+        if self._worker.concurrency == 1:  # its jobs start in order, so nothing may be in transit
+            for earlier in (previous, *self._returns):
+                await until((earlier,))
+        elif not (previous.fired or batch.due.fired):
             await until((previous, batch.due), _MAX_DELAY)
         if not self._ahead.wanted and self._expected > 0 and (left := self._expected_until - now()) > 0:
             await until((self._complete,), left)

@@ -28,6 +28,9 @@ final class Acks {
     private final Slots slots;
     private final Threads threads;
     private final Ahead ahead;
+    /** A single handler starts its jobs in order, so no claim may pass another one, or a return. */
+    private final boolean ordered;
+
     private final Deque<Claim> finished = new ArrayDeque<>();
     private final Deque<Slots.Slot> idle = new ArrayDeque<>();
     /** The claims ahead, the transactions and the threads that return jobs that are in progress. */
@@ -47,6 +50,7 @@ final class Acks {
         this.slots = slots;
         threads = worker.rpc.threads;
         ahead = new Ahead(concurrency);
+        ordered = concurrency == 1;
     }
 
     synchronized void recordHandler(double ms) {
@@ -86,7 +90,7 @@ final class Acks {
         if (ahead.size() > 0 && aheadTimer == null) {
             aheadTimer = threads.after(ahead.leftMs(), this::aheadTimerFired);
         }
-        if (!finished.isEmpty() && !starting) {
+        if (!finished.isEmpty() && !starting && !(ordered && inFlight + returning > 0)) {
             boolean urgent = ahead.wanted() > 0 && (!idle.isEmpty() || finished.size() >= extra() / 4);
             if (inFlight == 0 || due || urgent || finished.size() >= MAX_ACKS) {
                 threads.run(this::send);
@@ -96,7 +100,8 @@ final class Acks {
                 ackTimer = threads.after(MAX_WAIT_MS, this::ackTimerFired);
             }
         }
-        while (extra() == 0 && !idle.isEmpty()) { // or else jobs could arrive ahead with no slot to run them
+        // Otherwise, jobs could arrive ahead with no slot to run them.
+        while (extra() == 0 && !idle.isEmpty() && !(ordered && returning > 0)) {
             slots.vacate(idle.remove());
         }
         notifyAll();
@@ -134,7 +139,7 @@ final class Acks {
         }
         synchronized (this) {
             returning--;
-            notifyAll();
+            advance();
         }
     }
 
