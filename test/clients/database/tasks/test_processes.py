@@ -162,7 +162,9 @@ def test_a_task_that_kills_the_whole_worker_runs_once(conclave_sandbox, start_wo
     result = tasks.kill_the_worker.enqueue(str(path := tmp_path / "starts"))
     assert start_worker("--queue-name", "default").wait(60) == -signal.SIGKILL
     conclave_sandbox.lose_sessions()
-    worker = start_worker("--queue-name", "default", "--batch", FINISHED=str(finished := tmp_path / "finished"))
+    worker = start_worker(
+        "--queue-name", "default", "--batch", FINISHED=str(finished := tmp_path / "finished")
+    )
     assert worker.wait(60) == 0
     result.refresh()
     assert [error.exception_class for error in result.errors] == [conclave.ClaimLost]
