@@ -229,3 +229,21 @@ def test_groups_with_asyncio(run: Callable[..., None]) -> None:
         assert await client.counter("saved").get() >= 3
 
     run(test)
+
+
+def test_member_joins_again_if_its_write_finds_the_loss(
+    client: conclave.Client, background: Background
+) -> None:
+    def work(share: conclave.Share) -> None:
+        tokens.append(share.tokens[0])
+        if len(tokens) == 1:
+            background(client.call, api.REVOKE_LEASE, {"leaseId": leases(client)[0]})
+            while True:
+                client.put("k", "v", guard=share.guard(0))
+
+    tokens = list[int]()
+    for _ in range(10):  # the write races with the signal
+        tokens.clear()
+        client.partitions("g", 1).run(work)
+        assert len(tokens) == 2
+        until(lambda: not leases(client))

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 import conclave
-from conclave import testing
+from conclave import api, testing
+from conclave._outbox import job_row
 from conclave.txn import Ack, Delete, Enqueue, Key, Put
 
 
@@ -24,12 +25,29 @@ def test_body_survives_the_queue(client: conclave.Client, body: Any) -> None:
 
 def test_text_header_and_malformed_json(client: conclave.Client) -> None:
     queue, seen = client.queue("q"), []
-    queue.enqueue("[1]", headers={"conclave-format": "text"})
-    queue.enqueue_many(["{broken", b"\xff\xfe\xfd"])
+    queue.enqueue_many(["[urgent] x", "7", b"{broken", b"\xff\xfe\xfd"])
     queue.work(lambda job: seen.append((job.json(), job.headers)), until_idle=True)
-    assert seen == [("[1]", {})] and [job.attempt for job in queue.jobs("dead")] == [1, 1]
+    assert seen == [("[urgent] x", {}), (7, {})] and [job.attempt for job in queue.jobs("dead")] == [1, 1]
     with pytest.raises(TypeError, match="a body must be"):
         queue.enqueue(None)
+
+
+@pytest.mark.parametrize(
+    ("marked", "bodies"),
+    [
+        (True, ["", "7", " -1.10e3\n", "true", "null", "[urgent] x", "{", "[1] 2", "[NaN]"]),
+        (False, ["x", "007", "1.", " ", " [x", '"x', '"7"', '{"a": 1}', "[1]", b"7", b"", 7, True]),
+    ],
+)
+def test_ambiguous_text_is_marked(client: conclave.Client, marked: bool, bodies: list[Any]) -> None:
+    queue = client.queue("q")
+    for body in bodies:
+        client.schedule("s").create("@daily", queue="q", body=body, replace=True)
+        stored = [client.call(api.GET_SCHEDULE, {"name": "s"}), job_row("q", body, {})]
+        added = client.txn(then=[Enqueue("q", body)]).results
+        for id in (queue.enqueue(body), queue.enqueue_many([body])[0].id, *added):
+            stored.append(client.call(api.GET_JOB, {"queue": "q", "jobId": id}))
+        assert ["conclave-format" in str(each) for each in stored] == [marked] * 5, body
 
 
 def test_all_jobs_are_listed_and_retried(client: conclave.Client, run: Callable[..., None]) -> None:

@@ -172,3 +172,19 @@ def test_trace_leads_from_the_producer_to_the_handler(settings: dict[str, Any], 
         "conclave.lock.wait": {"kind": "lock", "outcome": "granted"},
         "conclave.block": {"kind": "lock", "outcome": "ok"},
     }
+
+
+def test_enqueue_that_did_not_run_is_skipped(seen: Recorder) -> None:
+    seen.client.txn(
+        then=[Enqueue("a", "x"), Enqueue("b", "x")], otherwise=[Enqueue("b", "x"), Enqueue("c", "x")]
+    )
+    assert seen.outcomes("job.send") == ["ok", "ok", "skipped"]
+
+
+def test_busy_lock_is_no_error_span(settings: dict[str, Any]) -> None:
+    spans, provider = InMemorySpanExporter(), TracerProvider()
+    provider.add_span_processor(SimpleSpanProcessor(spans))
+    with conclave.Client(**settings, observer=conclave.otel.observer(tracer_provider=provider)) as client:
+        with client.lock("m"), pytest.raises(conclave.Held):
+            client.locks("m", "n", timeout=0).acquire()
+    assert [span.status.is_ok for span in spans.get_finished_spans()] == [True] * 3

@@ -7,7 +7,17 @@ export type InstantType = `conclave.${"block" | "job" | "session"}.lost`;
 export type ObservedKind = "lock" | "semaphore" | "locks" | "barrier" | "partitions" | "term";
 
 export type ObservedOutcome =
-  "granted" | "timeout" | "canceled" | "ok" | "failed" | "lost" | "done" | "postponed" | "buried" | "returned";
+  | "granted"
+  | "timeout"
+  | "canceled"
+  | "ok"
+  | "skipped"
+  | "failed"
+  | "lost"
+  | "done"
+  | "postponed"
+  | "buried"
+  | "returned";
 
 export interface ObservedJob {
   readonly id: bigint;

@@ -21,7 +21,9 @@ import type { Observation, ObservedOperation, ObservedOutcome, Observer } from "
 
 const scope = "conclave";
 /** The default buckets suit milliseconds. */
-const explicitBucketBoundaries = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800];
+const explicitBucketBoundaries = [
+  0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800, 3600,
+];
 const failures: ObservedOutcome[] = ["failed", "lost", "timeout", "buried"];
 
 export interface OtelOptions {

@@ -9,6 +9,7 @@ import {
   namedIfRejected,
   released,
 } from "./errors.js";
+import { LeaseService } from "./gen/conclave/v1/lease_pb.js";
 import { type GroupMember, PartitionService } from "./gen/conclave/v1/partition_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { acquire } from "./lease/acquire.js";
@@ -200,6 +201,10 @@ class Membership {
     this.#code.ran = true;
     const block = new Block(lease, held, share);
     const ending = await inCaller(() => block.run(() => work(share), observed));
+    if (ending.type === "threw" && !signal.aborted) {
+      // A guarded write can find the loss of the session before its signal arrives.
+      await lease.call(LeaseService.method.getLease, { leaseId: lease.id }, { signal }).catch(() => {});
+    }
     const loss = share.held ? undefined : held.lifetime.reason;
     const signaled = signal.aborted;
     const failure = ending.type === "returned" || causedBy(ending.error, signal) ? undefined : ending;

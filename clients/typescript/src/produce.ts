@@ -43,10 +43,11 @@ export interface JobHooks {
 /** Returns a job with the headers of the hook and the observer that fit. The job's own take precedence. */
 export type WithHeaders = (job: NewJob) => JobRequest;
 
-/** Runs a call that sends jobs. It must pass each of them through `withHeaders`. */
+/** Runs a call that sends jobs. It must pass each of them through `withHeaders`. `ran` gets their positions in that order. */
 export function sending<T>(
   { jobHeaders, telemetry }: JobHooks,
   send: (withHeaders: WithHeaders) => Promise<T>,
+  ran: (result: T, position: number) => boolean = () => true,
 ): Promise<T> {
   if (!jobHeaders && !telemetry) return send(toRequest);
   const started: Observed[] = [];
@@ -63,7 +64,7 @@ export function sending<T>(
   const observe = async (): Promise<T> => {
     try {
       const result = await send(withHeaders);
-      for (const observed of started) observed.end("ok");
+      for (const [position, observed] of started.entries()) observed.end(ran(result, position) ? "ok" : "skipped");
       return result;
     } catch (error) {
       const added = error instanceof PartlyEnqueuedError ? error.enqueued.length : 0;

@@ -100,7 +100,11 @@ const operationFields = {
 };
 
 export function txn(rpc: Rpc, transaction: Transaction): Promise<TransactionResult> {
-  return sending(rpc, (withHeaders) => commit(rpc, transaction, withHeaders));
+  // The jobs of `success` come first.
+  const inSuccess = (position: number): boolean =>
+    position < (transaction.success ?? []).filter((operation) => "enqueue" in operation).length;
+  const send = (withHeaders: WithHeaders): Promise<TransactionResult> => commit(rpc, transaction, withHeaders);
+  return sending(rpc, send, ({ succeeded }, position) => succeeded === inSuccess(position));
 }
 
 async function commit(rpc: Rpc, transaction: Transaction, withHeaders: WithHeaders): Promise<TransactionResult> {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Context, context, metrics, propagation, ROOT_CONTEXT, trace } from "@opentelemetry/api";
 import { LeaseService } from "../src/gen/conclave/v1/lease_pb.js";
-import { Bury, type Conclave, type Job, Later, type Observer } from "../src/index.js";
+import { Bury, type Conclave, type Job, Later, type Observer, type Share } from "../src/index.js";
 import { observer as otel } from "../src/otel.js";
 import { aborted, TestNode, until } from "./fixture.js";
 
@@ -158,4 +158,34 @@ test("the OpenTelemetry adapter passes a trace on to a job, and records metrics"
     "conclave.job.delay traced",
     "conclave.job traced,done",
   ]);
+});
+
+test("an enqueue in a branch that did not run is skipped", async () => {
+  const { c, expect } = observed();
+  await using _ = c;
+  const job = { enqueue: { queue: "branches" } };
+  await c.txn({ success: [job], failure: [job, job] });
+  await expect("job.send ok", "job.send skipped", "job.send skipped");
+  await c.txn({ compare: [{ key: "absent", version: 1 }], success: [job], failure: [job, job] });
+  await expect("job.send skipped", "job.send ok", "job.send ok");
+});
+
+test("a member joins again if its own write finds the loss of its session", async () => {
+  await using c = node.connect();
+  const api = c.api(LeaseService);
+  // The write races with the signal.
+  for (let round = 0; round < 3; round++) {
+    let runs = 0;
+    const work = async (share: Share): Promise<void> => {
+      if (++runs > 1) return;
+      const { leases } = await api.listLeases({});
+      const write = async (): Promise<void> => {
+        for (;;) await c.put("offset", "0", { guard: share.guard(0) });
+      };
+      const leaseId = leases.find(({ ttl }) => ttl?.seconds === 3n)?.leaseId;
+      await Promise.all([write(), api.revokeLease({ leaseId })]);
+    };
+    await c.partitions("rejoin", 1).run(work, { ttlMs: 3000 });
+    assert.equal(runs, 2);
+  }
 });

@@ -7,7 +7,17 @@ from typing import TypedDict
 from . import api
 from ._job_limits import fit_headers
 from ._observer import Telemetry
-from ._values import Body, Default, Seconds, check_count, check_seconds, to_body, to_duration, to_value
+from ._values import (
+    Body,
+    Default,
+    Seconds,
+    check_count,
+    check_seconds,
+    format_headers,
+    to_body,
+    to_duration,
+    to_value,
+)
 
 JobHeaders = Callable[[dict[str, str]], object]
 """Adds headers, such as a trace context, to an empty dictionary. It sees the caller's context variables."""
@@ -63,7 +73,7 @@ def job_request(
         "maxAttempts": check_count("max_attempts", max_attempts),
         "backoff": {"initial": to_duration(first, "backoff"), "max": to_duration(longest or first)},
         "retain": to_duration(retain, "retain"),
-        "headers": dict(headers or {}),
+        "headers": format_headers(body) | dict(headers or {}),
     }
     if check_seconds("job_timeout", job_timeout):
         request["timeout"] = to_duration(job_timeout)
@@ -77,8 +87,12 @@ def check_hook(hook: JobHeaders | None) -> JobHeaders | None:
 
 
 @contextmanager
-def observed_send(telemetry: Telemetry, requests: Sequence[api.EnqueueRequest]) -> Iterator[None]:
-    """Reports one operation for each queue, and adds its headers to the requests."""
+def observed_send(telemetry: Telemetry, requests: Sequence[api.EnqueueRequest]) -> Iterator[set[str]]:
+    """Reports one operation for each queue, and adds its headers to the requests.
+
+    The caller adds the queues whose requests did not run to the set that it gets.
+    """
+    skipped = set[str]()
     queues = dict.fromkeys(request["queue"] for request in requests) if telemetry.observer else ()
     sends = {queue: telemetry.observe("conclave.job.send", queue) for queue in queues}
     try:
@@ -86,13 +100,13 @@ def observed_send(telemetry: Telemetry, requests: Sequence[api.EnqueueRequest]) 
             send.start()
         for request in requests if sends else ():
             request["headers"] = fit_headers(request["headers"], sends[request["queue"]].headers)
-        yield
+        yield skipped
     except BaseException as error:
         for send in sends.values():
             send.end("failed", error)
         raise
-    for send in sends.values():
-        send.end("ok")
+    for queue, send in sends.items():
+        send.end("skipped" if queue in skipped else "ok")
 
 
 def with_headers(request: api.EnqueueRequest, hook: JobHeaders | None) -> api.EnqueueRequest:

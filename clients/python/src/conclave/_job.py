@@ -115,7 +115,8 @@ class Job(Fenced, Payload):
     def json(self) -> Any:
         """Returns the body parsed as JSON, or other text as a string.
 
-        A malformed object or array raises a ValueError, which dead-letters the job unless it is caught.
+        A malformed object or array that is not marked as text raises a ValueError, which dead-letters the job
+        unless it is caught.
         """
         try:
             return parse_body(self.body, self._is_text)

@@ -9,7 +9,7 @@ from ._job_limits import check_job
 from ._sql_adapters import adapt_orm
 from ._sql_dialects import complete
 from ._sql_statements import NO_TRANSACTION, Statements, numbered
-from ._values import Body, Data, check_name, to_body
+from ._values import Body, check_name, from_value
 from .errors import InvalidArgument
 
 _INSERT = "INSERT INTO conclave_outbox (queue, body, options) VALUES (%s, %s, %s)"
@@ -42,10 +42,10 @@ class Outbox:
 def job_row(
     queue: str, body: Body, options: JobOptions, hook: JobHeaders | None = None
 ) -> tuple[object, ...]:
-    request = with_headers(job_request(check_name("queue", queue), "", **options), hook)
+    request = with_headers(job_request(check_name("queue", queue), body, **options), hook)
     check_job(request)
-    del request["queue"], request["body"]
-    return queue, _to_bytes(to_body(body)), json.dumps(request, separators=(",", ":"))
+    del request["queue"]
+    return queue, _check_size(from_value(request.pop("body"))), json.dumps(request, separators=(",", ":"))
 
 
 async def _insert(cursor: Any, row: tuple[object, ...], asynchronous: bool) -> None:
@@ -76,8 +76,7 @@ async def _insert(cursor: Any, row: tuple[object, ...], asynchronous: bool) -> N
     await execute(_INSERT, row)
 
 
-def _to_bytes(body: Data) -> bytes:
-    data = body.encode() if isinstance(body, str) else bytes(body)
+def _check_size(data: bytes) -> bytes:
     if len(data) > _MAX_BODY:
         raise InvalidArgument(
             f"the body has {len(data)} bytes, and the limit is {_MAX_BODY}; "

@@ -139,9 +139,13 @@ class _Member:
         """Reports whether the membership has ended although its session has not."""
         if not (isinstance(error, Lost) and self._joined and self._lease.alive()):
             return False
+        await self._check_session()
+        return self._lease.alive()
+
+    async def _check_session(self) -> None:
+        """Ends the session here if the server has ended it."""
         with suppress(Error):
             await self._wait(partial(self._call, api.GET_LEASE, api.GetLeaseRequest(leaseId=self._lease.id)))
-        return self._lease.alive()
 
     async def _read(self) -> tuple[api.GroupMember, Key]:
         request = api.GetGroupRequest(name=self._name, leaseId=self._lease.id)
@@ -177,10 +181,19 @@ class _Member:
     async def _work_on(self, share: Share, version: Grant, work: _Work) -> tuple[Exception | None, str]:
         """Returns the failure of the code, and the reason of the first signal to it."""
         signal = share.lost._signal
+
+        async def checked(share: Share) -> object:
+            try:
+                return await work(share)
+            except Exception:
+                if not signal.fired:  # a guarded write can find a loss before its signal arrives
+                    await self._check_session()
+                raise
+
         unsubscribe = self._stopped.subscribe(lambda: signal.fire(Canceled("the member is stopping")))
         following = self._lease.core.tasks.spawn(self._follow(share, version))
         try:
-            failure = await share._run(work)
+            failure = await share._run(checked)
         finally:
             unsubscribe()
         await until((following,))  # so that the session never has two versions

@@ -8,7 +8,7 @@ from . import api
 from ._call import Caller
 from ._enqueue import JobOptions, job_request
 from ._steps import blocking
-from ._values import Body, check_name, number, to_body, to_value
+from ._values import Body, check_name, format_headers, number, to_body, to_value
 from .errors import InvalidArgument
 
 _MISSED: dict[str, api.Missed] = {
@@ -44,7 +44,7 @@ class Schedule:
         cron: str,
         *,
         queue: str,
-        body: Body = "",
+        body: Body = b"",
         time_zone: str = "",
         missed: Literal["one", "once", "all", "none"] = "one",
         no_overlap: bool = False,
@@ -60,6 +60,8 @@ class Schedule:
         if missed not in _MISSED:
             raise InvalidArgument(f"missed must be one of {list(_MISSED)}, not {missed!r}")
         request: api.EnqueueRequest = {"queue": queue, "body": to_value(to_body(body))}
+        if headers := format_headers(body):
+            request["headers"] = headers
         if job:
             request = job_request(queue, body, **job)
             if not job.get("delay"):

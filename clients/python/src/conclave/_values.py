@@ -3,6 +3,7 @@
 import base64
 import json
 import math
+import re
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 from typing import Any, NoReturn
@@ -22,6 +23,10 @@ Seconds = float | timedelta
 
 FORMAT_HEADER = "conclave-format"
 """Is "text" for a string that a reader would otherwise take for JSON."""
+
+_EMPTY_OR_SCALAR = re.compile(
+    r"|[ \t\n\r]*(-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?|true|false|null)[ \t\n\r]*", re.ASCII
+)
 
 
 class Default(int):
@@ -63,14 +68,34 @@ def to_body(body: Body) -> Data:
     return to_json(body)
 
 
+def _reject_constant(name: str) -> NoReturn:
+    raise ValueError(f"{name} is not JSON")
+
+
+_validator = json.JSONDecoder(parse_int=str, parse_constant=_reject_constant)
+
+
+def format_headers(body: Body) -> dict[str, str]:
+    """Marks text that a reader of JSON would change or reject, but no serialized object, array or string."""
+    if not isinstance(body, str):
+        return {}
+    if not body.startswith(("{", "[")):
+        return {FORMAT_HEADER: "text"} if _EMPTY_OR_SCALAR.fullmatch(body) else {}
+    try:
+        _validator.decode(body)
+    except (ValueError, RecursionError):
+        return {FORMAT_HEADER: "text"}
+    return {}
+
+
 def parse_body(body: bytes, is_text: bool) -> Any:
-    """Returns JSON parsed, and other text as it is. Malformed objects and arrays raise ValueError."""
-    if is_text or body.strip() in (b"NaN", b"Infinity", b"-Infinity"):
+    """Returns JSON parsed, and other text as it is. A malformed object or array needs `is_text`."""
+    if body.strip() in (b"NaN", b"Infinity", b"-Infinity"):
         return body.decode()
     try:
         return json.loads(body)
     except json.JSONDecodeError:
-        if body.startswith((b"{", b"[")):
+        if not is_text and body.startswith((b"{", b"[")):
             raise
         return body.decode()
 

@@ -27,7 +27,7 @@ _COUNTED = {
 }
 _BUCKETS = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800, 3600)
 _SPAN_KINDS = {"conclave.job": trace.SpanKind.CONSUMER, "conclave.job.send": trace.SpanKind.PRODUCER}
-_ERRORS = ("failed", "lost", "timeout", "buried")
+_ERRORS = ("failed", "lost", "buried")
 
 
 def _attributes(operation: Operation) -> dict[str, str]:
@@ -90,7 +90,8 @@ class _OpenTelemetry(Observer):
         if (span := operation.state) is not None:
             span.set_attribute("outcome", operation.outcome)
             end = operation.started_ns + int(operation.duration * 1e9)
-            if operation.outcome in _ERRORS:
+            # A lock that is busy is an ordinary result.
+            if operation.outcome in _ERRORS or (operation.outcome == "timeout" and operation.job is not None):
                 span.set_status(trace.StatusCode.ERROR, str(operation.error or operation.outcome))
                 if operation.error is not None:
                     span.record_exception(operation.error, timestamp=end)

@@ -17,7 +17,7 @@ from . import _isolation, _job, aio, api
 from ._client import Client
 from ._config import FilePath
 from ._grants import Expiring, Grant, Key
-from ._values import Body, Data, Seconds, check_seconds, to_body, to_value
+from ._values import Body, Data, Seconds, check_seconds, format_headers, to_body, to_value
 from .errors import InvalidArgument, SessionLost
 
 __all__ = ["AsyncJob", "Job", "Sandbox", "Server"]
@@ -181,7 +181,7 @@ class Job(_job.Job):
             "attempt": attempt,
             "maxAttempts": max_attempts,
         }
-        claimed |= {"group": group, "lane": lane, "headers": dict(headers or {})}
+        claimed |= {"group": group, "lane": lane, "headers": format_headers(body) | dict(headers or {})}
         claimed["enqueued"] = datetime.now(UTC).isoformat()
         self.notes: list[str] = []
         """What the handler has passed to `progress`."""

@@ -198,8 +198,11 @@ async def _commit(
             for op in acks:
                 op._job._grant.acking = True
             jobs = [op["enqueue"] for op in (*request["success"], *request["failure"]) if "enqueue" in op]
-            with observed_send(caller.core.telemetry, jobs):
+            with observed_send(caller.core.telemetry, jobs) as skipped:
                 result = _result(await fence.call(caller, api.TXN, request))
+                ran = request["success"] if result else request["failure"]
+                skipped.update(job["queue"] for job in jobs)
+                skipped.difference_update(op["enqueue"]["queue"] for op in ran if "enqueue" in op)
             applied = then if result else otherwise
             return result
         finally:
