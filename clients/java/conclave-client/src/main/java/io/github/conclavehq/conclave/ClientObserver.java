@@ -84,7 +84,9 @@ public interface ClientObserver {
         POSTPONED,
         BURIED,
         /** The worker has stopped, and the job keeps its attempt. */
-        RETURNED;
+        RETURNED,
+        /** The enqueue is in the branch of a transaction that did not run. */
+        SKIPPED;
 
         private final String text = name().toLowerCase(Locale.ROOT);
 

@@ -9,8 +9,6 @@ import java.util.Map;
 public final class Job extends Grant {
     private static final String KEY_HEADER = "conclave-key";
     /** TypeScript marks a string that looks like JSON with it. */
-    private static final String FORMAT_HEADER = "conclave-format";
-
     private static final int MAX_RESULT_BYTES = 64 << 10;
 
     final Claim claim;
@@ -57,7 +55,7 @@ public final class Job extends Grant {
     static Map<String, String> visible(Map<String, String> all) {
         Map<String, String> headers = new HashMap<>(all);
         headers.remove(KEY_HEADER); // a handler may pass them to other jobs
-        headers.remove(FORMAT_HEADER);
+        headers.remove(BodyFormat.HEADER);
         return Map.copyOf(headers);
     }
 

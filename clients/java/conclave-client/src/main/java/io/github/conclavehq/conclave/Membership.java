@@ -150,6 +150,9 @@ public final class Membership extends Loop {
         holding.blocks.drain();
         Thread.interrupted(); // the code may have left the flag set
         Throwable error = bySignal ? null : ending.failure();
+        if (error != null && holding.held()) {
+            checkSession(holding.lease);
+        }
         ConclaveException loss = holding.loss() instanceof LostException lost ? lost : null;
         observed.endBlock(loss, error);
         boolean changed = holding.signal.aborted() && holding.signal.reason().is(Reason.PARTITIONS_CHANGED);
@@ -164,5 +167,14 @@ public final class Membership extends Loop {
         }
         failure = error;
         return false;
+    }
+
+    /** A guarded write can find the loss of the session before its signal arrives. */
+    private void checkSession(Lease lease) {
+        try {
+            lease.call(new Wire.GetLeaseRequest().leaseId(lease.id), stop, Time.FOREVER);
+        } catch (ConclaveException e) { // if the session is gone, the call has ended its grants
+            rpc.log.debug("the session of " + group + " was not confirmed: " + e.getMessage());
+        }
     }
 }

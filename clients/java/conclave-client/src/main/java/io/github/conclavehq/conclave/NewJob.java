@@ -20,7 +20,9 @@ public final class NewJob {
 
     /** Returns a job whose body is text, such as JSON, of at most 1 MiB. */
     public static NewJob of(String body) {
-        return of(Values.of(body));
+        NewJob plain = of(Values.of(body));
+        Map<String, String> format = BodyFormat.headers(body);
+        return plain.with(job -> job.headers.putAll(format));
     }
 
     /** Returns a job whose body has at most 1 MiB. */

@@ -142,4 +142,22 @@ final class CoordinationTest extends ClientTestBase {
                 .succeeded());
         assertFalse(client.txn().when(Compare.empty(Span.prefix("b/"))).commit().succeeded());
     }
+
+    @Test
+    void memberJoinsAgainIfItsWriteFindsTheLoss() throws InterruptedException {
+        for (int round = 0; round < 10; round++) { // the write races with the signal
+            BlockingQueue<Share> shares = new LinkedBlockingQueue<>();
+            client.partitions("g", 1).run(share -> {
+                shares.add(share);
+                if (shares.size() == 1) {
+                    String lease = "{\"leaseId\":" + share.holding.lease.id + "}";
+                    pool.execute(() -> rival.call("LeaseService/RevokeLease", lease));
+                    while (true) {
+                        client.put("k", "v", share.guard(0));
+                    }
+                }
+            });
+            assertEquals(2, shares.size());
+        }
+    }
 }

@@ -6,6 +6,7 @@ import com.fasterxml.jackson.core.JsonParser;
 import java.io.IOException;
 import java.time.Instant;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 class JsonTest {
@@ -18,5 +19,16 @@ class JsonTest {
                 assertEquals(Instant.parse(text), Json.readInstant(in));
             }
         }
+    }
+
+    @Test
+    void ambiguousTextIsMarked() {
+        for (String body : List.of("", "7", " -1.10e3\n", "true", "null", "[urgent] x", "{", "[1] 2", "[NaN]")) {
+            assertEquals(Map.of("conclave-format", "text"), NewJob.of(body).toWire("q", Map.of()).headers, body);
+        }
+        for (String body : List.of("x", "007", "1.", " ", " [x", "\"x", "\"7\"", "{\"a\": 1}", "[1]")) {
+            assertEquals(Map.of(), NewJob.of(body).toWire("q", Map.of()).headers, body);
+        }
+        assertEquals(Map.of(), NewJob.of(new byte[] {'7'}).toWire("q", Map.of()).headers);
     }
 }

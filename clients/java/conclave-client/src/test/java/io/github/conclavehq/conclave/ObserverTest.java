@@ -6,6 +6,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.conclavehq.conclave.otel.OpenTelemetryObserver;
 import io.opentelemetry.api.trace.Span;
+import io.opentelemetry.api.trace.StatusCode;
+import io.opentelemetry.sdk.OpenTelemetrySdk;
 import io.opentelemetry.sdk.metrics.data.MetricData;
 import io.opentelemetry.sdk.testing.junit5.OpenTelemetryExtension;
 import io.opentelemetry.sdk.trace.data.SpanData;
@@ -116,5 +118,41 @@ final class ObserverTest extends ClientTestBase {
         List<String> metrics =
                 OTEL.getMetrics().stream().map(MetricData::getName).toList();
         assertTrue(metrics.containsAll(timed) && metrics.contains("conclave.job.delay"), metrics.toString());
+    }
+
+    @Test
+    void enqueueThatDidNotRunIsSkipped() {
+        try (Conclave own = observed()) {
+            NewJob job = NewJob.of("x");
+            own.txn()
+                    .then(Op.enqueue("a", job), Op.enqueue("b", job))
+                    .otherwise(Op.enqueue("b", job), Op.enqueue("c", job))
+                    .commit();
+            expect("job.send ok", "job.send ok", "job.send skipped");
+        }
+    }
+
+    @Test
+    void traceNeedsNoPropagator() {
+        try (OpenTelemetrySdk plain = OpenTelemetrySdk.builder().build();
+                Conclave own = TestNode.builder(namespace)
+                        .observer(OpenTelemetryObserver.of(plain))
+                        .build()) {
+            own.queue("q").enqueue(NewJob.of("x"));
+            assertTrue(own.call("QueueService/GetJob", "{\"queue\":\"q\",\"jobId\":1}")
+                    .contains("traceparent"));
+        }
+    }
+
+    @Test
+    void busyLockIsNoErrorSpan() {
+        try (Conclave own = TestNode.builder(namespace)
+                .observer(OpenTelemetryObserver.create())
+                .build()) {
+            rival.mutex("m").run(hold -> own.mutex("m").tryAcquire());
+        }
+        SpanData span = OTEL.getSpans().get(0);
+        assertEquals(StatusCode.UNSET, span.getStatus().getStatusCode());
+        assertEquals("conclave", span.getInstrumentationScopeInfo().getName());
     }
 }

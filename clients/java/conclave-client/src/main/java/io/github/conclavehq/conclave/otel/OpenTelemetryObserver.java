@@ -12,6 +12,7 @@ import io.opentelemetry.api.trace.Span;
 import io.opentelemetry.api.trace.SpanBuilder;
 import io.opentelemetry.api.trace.SpanKind;
 import io.opentelemetry.api.trace.StatusCode;
+import io.opentelemetry.api.trace.propagation.W3CTraceContextPropagator;
 import io.opentelemetry.context.Context;
 import io.opentelemetry.context.propagation.TextMapGetter;
 import java.time.Duration;
@@ -30,10 +31,11 @@ import org.jspecify.annotations.Nullable;
  * the trace from its producer to its handler, and {@code conclave.job.delay} is the time until its first attempt.
  */
 public final class OpenTelemetryObserver implements ClientObserver {
-    private static final String SCOPE = "io.github.conclavehq.conclave";
-    private static final List<Double> BUCKETS =
-            List.of(0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0, 300.0, 3600.0);
-    private static final Set<Outcome> ERRORS = Set.of(Outcome.FAILED, Outcome.LOST, Outcome.TIMEOUT, Outcome.BURIED);
+    private static final String SCOPE = "conclave";
+    private static final List<Double> BUCKETS = List.of(
+            0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0, 300.0, 1800.0,
+            3600.0);
+    private static final Set<Outcome> ERRORS = Set.of(Outcome.FAILED, Outcome.LOST, Outcome.BURIED);
 
     private final Supplier<OpenTelemetry> source;
     private final Map<String, DoubleHistogram> histograms = new ConcurrentHashMap<>();
@@ -77,7 +79,8 @@ public final class OpenTelemetryObserver implements ClientObserver {
             public void end(Outcome outcome, @Nullable Throwable error) {
                 histogram(name).record((System.nanoTime() - began) / 1e9, with(attributes, outcome), context);
                 Span span = Span.fromContext(context).setAttribute("outcome", outcome.toString());
-                if (ERRORS.contains(outcome)) {
+                // A lock that is busy is an ordinary result.
+                if (ERRORS.contains(outcome) || (outcome == Outcome.TIMEOUT && operation.type() == Type.JOB)) {
                     span.setStatus(StatusCode.ERROR);
                     Optional.ofNullable(error).ifPresent(span::recordException);
                 }
@@ -89,6 +92,9 @@ public final class OpenTelemetryObserver implements ClientObserver {
     private Context startSpan(Operation operation, Attributes attributes) {
         OpenTelemetry telemetry = source.get();
         var propagator = telemetry.getPropagators().getTextMapPropagator();
+        if (propagator.fields().isEmpty()) { // the default of the SDK
+            propagator = W3CTraceContextPropagator.getInstance();
+        }
         SpanBuilder span =
                 telemetry.getTracer(SCOPE).spanBuilder(operation.type().toString());
         span.setAllAttributes(attributes).setAttribute("name", operation.name());
@@ -96,7 +102,9 @@ public final class OpenTelemetryObserver implements ClientObserver {
         if (operation.job().isPresent()) {
             Job job = operation.job().get();
             parent = propagator.extract(Context.root(), job.headers(), new Headers());
-            span.setSpanKind(SpanKind.CONSUMER).setAttribute("job", job.id()).setAttribute("attempt", job.attempt());
+            span.setSpanKind(SpanKind.CONSUMER)
+                    .setAttribute("job.id", job.id())
+                    .setAttribute("job.attempt", job.attempt());
         } else if (operation.type() == Type.JOB_SEND) {
             span.setSpanKind(SpanKind.PRODUCER);
         }
