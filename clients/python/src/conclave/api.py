@@ -13,113 +13,19 @@ Base64 = str
 Duration = str  # "1.5s"
 Timestamp = str  # RFC 3339
 
-ErrorReason = Literal[
-    "ERROR_REASON_UNSPECIFIED",
-    "ERROR_REASON_INVALID_ARGUMENT",
-    "ERROR_REASON_TOO_LARGE",
-    "ERROR_REASON_TOO_MANY_OPERATIONS",
-    "ERROR_REASON_DUPLICATE_KEY",
-    "ERROR_REASON_KEY_NOT_FOUND",
-    "ERROR_REASON_COMPACTED",
-    "ERROR_REASON_FUTURE_REVISION",
-    "ERROR_REASON_GUARD_FAILED",
-    "ERROR_REASON_LEASE_NOT_FOUND",
-    "ERROR_REASON_LEASE_EXISTS",
-    "ERROR_REASON_HELD",
-    "ERROR_REASON_ALREADY_HELD",
-    "ERROR_REASON_ALREADY_WAITING",
-    "ERROR_REASON_STALE_TOKEN",
-    "ERROR_REASON_NOT_HELD",
-    "ERROR_REASON_LOCK_DELAY",
-    "ERROR_REASON_WAIT_TIMEOUT",
-    "ERROR_REASON_WAIT_CANCELED",
-    "ERROR_REASON_SESSION_LOST",
-    "ERROR_REASON_NO_LEADER",
-    "ERROR_REASON_CANDIDATE_NOT_FOUND",
-    "ERROR_REASON_QUEUE_NOT_FOUND",
-    "ERROR_REASON_JOB_NOT_FOUND",
-    "ERROR_REASON_STALE_RECEIPT",
-    "ERROR_REASON_WRONG_STATE",
-    "ERROR_REASON_QUEUE_FULL",
-    "ERROR_REASON_INSTANCE_NOT_FOUND",
-    "ERROR_REASON_INSTANCE_EXISTS",
-    "ERROR_REASON_NAMESPACE_NOT_FOUND",
-    "ERROR_REASON_NAMESPACE_EXISTS",
-    "ERROR_REASON_MEMBER_NOT_FOUND",
-    "ERROR_REASON_STALE_REQUEST",
-    "ERROR_REASON_TOO_MANY",
-    "ERROR_REASON_TICKET_NOT_FOUND",
-    "ERROR_REASON_NAMESPACE_NOT_EMPTY",
-    "ERROR_REASON_IMPORT_CONFLICT",
-    "ERROR_REASON_DEADLOCK",
-    "ERROR_REASON_NO_QUORUM",
-    "ERROR_REASON_OVERLOADED",
-    "ERROR_REASON_SHUTTING_DOWN",
-    "ERROR_REASON_OUTCOME_UNKNOWN",
-    "ERROR_REASON_RESYNC",
-    "ERROR_REASON_INTERNAL",
-    "ERROR_REASON_NO_SPACE",
-    "ERROR_REASON_NOT_UPGRADED",
-    "ERROR_REASON_QUOTA_EXCEEDED",
-    "ERROR_REASON_PERMISSION_DENIED",
-    "ERROR_REASON_UNAUTHENTICATED",
-    "ERROR_REASON_NOT_OWNER",
-    "ERROR_REASON_USER_NOT_FOUND",
-    "ERROR_REASON_USER_EXISTS",
-    "ERROR_REASON_ROLE_NOT_FOUND",
-    "ERROR_REASON_ROLE_EXISTS",
-    "ERROR_REASON_ROLE_NOT_GRANTED",
-    "ERROR_REASON_PERMISSION_NOT_GRANTED",
-    "ERROR_REASON_ROOT_NEEDED",
-    "ERROR_REASON_ROOT_NOT_FOUND",
-    "ERROR_REASON_AUTH_DISABLED",
-    "ERROR_REASON_SCHEDULE_NOT_FOUND",
-    "ERROR_REASON_SCHEDULE_EXISTS",
-    "ERROR_REASON_RATE_LIMITED",
-    "ERROR_REASON_OUT_OF_BOUNDS",
-    "ERROR_REASON_VALUE_CHANGED",
-    "ERROR_REASON_PARTITIONS_DIFFER",
-]
-Card = TypedDict(
-    "Card",
-    {
-        "identity": str,
-        "host": str,
-        "pid": Int64,
-        "purpose": str,
-        "since": Timestamp,
-        "labels": dict[str, str],
-    },
-    total=False,
-)
+ErrorReason = Literal["ERROR_REASON_UNSPECIFIED", "ERROR_REASON_INVALID_ARGUMENT", "ERROR_REASON_TOO_LARGE", "ERROR_REASON_TOO_MANY_OPERATIONS", "ERROR_REASON_DUPLICATE_KEY", "ERROR_REASON_KEY_NOT_FOUND", "ERROR_REASON_COMPACTED", "ERROR_REASON_FUTURE_REVISION", "ERROR_REASON_GUARD_FAILED", "ERROR_REASON_LEASE_NOT_FOUND", "ERROR_REASON_LEASE_EXISTS", "ERROR_REASON_HELD", "ERROR_REASON_ALREADY_HELD", "ERROR_REASON_ALREADY_WAITING", "ERROR_REASON_STALE_TOKEN", "ERROR_REASON_NOT_HELD", "ERROR_REASON_LOCK_DELAY", "ERROR_REASON_WAIT_TIMEOUT", "ERROR_REASON_WAIT_CANCELED", "ERROR_REASON_SESSION_LOST", "ERROR_REASON_NO_LEADER", "ERROR_REASON_CANDIDATE_NOT_FOUND", "ERROR_REASON_QUEUE_NOT_FOUND", "ERROR_REASON_JOB_NOT_FOUND", "ERROR_REASON_STALE_RECEIPT", "ERROR_REASON_WRONG_STATE", "ERROR_REASON_QUEUE_FULL", "ERROR_REASON_INSTANCE_NOT_FOUND", "ERROR_REASON_INSTANCE_EXISTS", "ERROR_REASON_NAMESPACE_NOT_FOUND", "ERROR_REASON_NAMESPACE_EXISTS", "ERROR_REASON_MEMBER_NOT_FOUND", "ERROR_REASON_STALE_REQUEST", "ERROR_REASON_TOO_MANY", "ERROR_REASON_TICKET_NOT_FOUND", "ERROR_REASON_NAMESPACE_NOT_EMPTY", "ERROR_REASON_IMPORT_CONFLICT", "ERROR_REASON_DEADLOCK", "ERROR_REASON_NO_QUORUM", "ERROR_REASON_OVERLOADED", "ERROR_REASON_SHUTTING_DOWN", "ERROR_REASON_OUTCOME_UNKNOWN", "ERROR_REASON_RESYNC", "ERROR_REASON_INTERNAL", "ERROR_REASON_NO_SPACE", "ERROR_REASON_NOT_UPGRADED", "ERROR_REASON_QUOTA_EXCEEDED", "ERROR_REASON_PERMISSION_DENIED", "ERROR_REASON_UNAUTHENTICATED", "ERROR_REASON_NOT_OWNER", "ERROR_REASON_USER_NOT_FOUND", "ERROR_REASON_USER_EXISTS", "ERROR_REASON_ROLE_NOT_FOUND", "ERROR_REASON_ROLE_EXISTS", "ERROR_REASON_ROLE_NOT_GRANTED", "ERROR_REASON_PERMISSION_NOT_GRANTED", "ERROR_REASON_ROOT_NEEDED", "ERROR_REASON_ROOT_NOT_FOUND", "ERROR_REASON_AUTH_DISABLED", "ERROR_REASON_SCHEDULE_NOT_FOUND", "ERROR_REASON_SCHEDULE_EXISTS", "ERROR_REASON_RATE_LIMITED", "ERROR_REASON_OUT_OF_BOUNDS", "ERROR_REASON_VALUE_CHANGED", "ERROR_REASON_PARTITIONS_DIFFER"]
+Card = TypedDict("Card", {"identity": str, "host": str, "pid": Int64, "purpose": str, "since": Timestamp, "labels": dict[str, str]}, total=False)
 Blocked = TypedDict("Blocked", {"card": Card, "leaseId": Int64, "holds": str, "waitsFor": str}, total=False)
-ErrorInfo = TypedDict(
-    "ErrorInfo",
-    {
-        "reason": ErrorReason,
-        "revision": Int64,
-        "token": Int64,
-        "holder": Card,
-        "retryAfter": Duration,
-        "leader": str,
-        "circle": list[Blocked],
-        "value": Int64,
-    },
-    total=False,
-)
+ErrorInfo = TypedDict("ErrorInfo", {"reason": ErrorReason, "revision": Int64, "token": Int64, "holder": Card, "retryAfter": Duration, "leader": str, "circle": list[Blocked], "value": Int64}, total=False)
 LoginRequest = TypedDict("LoginRequest", {"name": str, "password": str, "idToken": str}, total=False)
 LoginResponse = TypedDict("LoginResponse", {"token": str, "expires": Timestamp, "ttl": Duration}, total=False)
 GetAuthRequest = TypedDict("GetAuthRequest", {}, total=False)
-GetAuthResponse = TypedDict(
-    "GetAuthResponse", {"enabled": bool, "revision": Int64, "user": str, "roles": list[str]}, total=False
-)
+GetAuthResponse = TypedDict("GetAuthResponse", {"enabled": bool, "revision": Int64, "user": str, "roles": list[str]}, total=False)
 EnableAuthRequest = TypedDict("EnableAuthRequest", {}, total=False)
 EnableAuthResponse = TypedDict("EnableAuthResponse", {}, total=False)
 DisableAuthRequest = TypedDict("DisableAuthRequest", {}, total=False)
 DisableAuthResponse = TypedDict("DisableAuthResponse", {}, total=False)
-AddUserRequest = TypedDict(
-    "AddUserRequest", {"name": str, "password": str, "roles": list[str], "etcdNamespace": str}, total=False
-)
+AddUserRequest = TypedDict("AddUserRequest", {"name": str, "password": str, "roles": list[str], "etcdNamespace": str}, total=False)
 AddUserResponse = TypedDict("AddUserResponse", {}, total=False)
 DeleteUserRequest = TypedDict("DeleteUserRequest", {"name": str}, total=False)
 DeleteUserResponse = TypedDict("DeleteUserResponse", {}, total=False)
@@ -128,9 +34,7 @@ ChangePasswordResponse = TypedDict("ChangePasswordResponse", {}, total=False)
 RevokeTokensRequest = TypedDict("RevokeTokensRequest", {"name": str}, total=False)
 RevokeTokensResponse = TypedDict("RevokeTokensResponse", {}, total=False)
 ListUsersRequest = TypedDict("ListUsersRequest", {}, total=False)
-User = TypedDict(
-    "User", {"name": str, "roles": list[str], "hasPassword": bool, "etcdNamespace": str}, total=False
-)
+User = TypedDict("User", {"name": str, "roles": list[str], "hasPassword": bool, "etcdNamespace": str}, total=False)
 ListUsersResponse = TypedDict("ListUsersResponse", {"users": list[User]}, total=False)
 GrantRoleRequest = TypedDict("GrantRoleRequest", {"user": str, "role": str}, total=False)
 GrantRoleResponse = TypedDict("GrantRoleResponse", {}, total=False)
@@ -142,162 +46,43 @@ DeleteRoleRequest = TypedDict("DeleteRoleRequest", {"name": str}, total=False)
 DeleteRoleResponse = TypedDict("DeleteRoleResponse", {}, total=False)
 ListRolesRequest = TypedDict("ListRolesRequest", {}, total=False)
 NameRange = TypedDict("NameRange", {"from": Base64, "to": Base64}, total=False)
-Permission = TypedDict(
-    "Permission",
-    {"namespace": str, "thing": str, "name": str, "prefix": str, "range": NameRange, "rights": list[str]},
-    total=False,
-)
+Permission = TypedDict("Permission", {"namespace": str, "thing": str, "name": str, "prefix": str, "range": NameRange, "rights": list[str]}, total=False)
 Role = TypedDict("Role", {"name": str, "permissions": list[Permission]}, total=False)
 ListRolesResponse = TypedDict("ListRolesResponse", {"roles": list[Role]}, total=False)
-GrantPermissionRequest = TypedDict(
-    "GrantPermissionRequest", {"role": str, "permission": Permission}, total=False
-)
+GrantPermissionRequest = TypedDict("GrantPermissionRequest", {"role": str, "permission": Permission}, total=False)
 GrantPermissionResponse = TypedDict("GrantPermissionResponse", {}, total=False)
-RevokePermissionRequest = TypedDict(
-    "RevokePermissionRequest", {"role": str, "permission": Permission}, total=False
-)
+RevokePermissionRequest = TypedDict("RevokePermissionRequest", {"role": str, "permission": Permission}, total=False)
 RevokePermissionResponse = TypedDict("RevokePermissionResponse", {}, total=False)
-ConfirmBackupRequest = TypedDict(
-    "ConfirmBackupRequest",
-    {"clusterId": Int64, "made": Timestamp, "all": bool, "period": Duration},
-    total=False,
-)
+ConfirmBackupRequest = TypedDict("ConfirmBackupRequest", {"clusterId": Int64, "made": Timestamp, "all": bool, "period": Duration}, total=False)
 ConfirmBackupResponse = TypedDict("ConfirmBackupResponse", {}, total=False)
 RequestId = TypedDict("RequestId", {"client": str, "sequence": Int64, "doneBelow": Int64}, total=False)
 OnLoss = Literal["ON_LOSS_UNSPECIFIED", "ON_LOSS_BREAK", "ON_LOSS_SHRINK"]
-EnterBarrierRequest = TypedDict(
-    "EnterBarrierRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "name": str,
-        "parties": int,
-        "onLoss": OnLoss,
-        "leaseId": Int64,
-        "wait": Duration,
-        "waitForever": bool,
-        "card": Card,
-    },
-    total=False,
-)
+EnterBarrierRequest = TypedDict("EnterBarrierRequest", {"namespace": str, "requestId": RequestId, "name": str, "parties": int, "onLoss": OnLoss, "leaseId": Int64, "wait": Duration, "waitForever": bool, "card": Card}, total=False)
 EnterBarrierResponse = TypedDict("EnterBarrierResponse", {"round": Int64}, total=False)
-LeaveBarrierRequest = TypedDict(
-    "LeaveBarrierRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "name": str,
-        "round": Int64,
-        "leaseId": Int64,
-        "wait": Duration,
-        "waitForever": bool,
-        "lost": bool,
-    },
-    total=False,
-)
+LeaveBarrierRequest = TypedDict("LeaveBarrierRequest", {"namespace": str, "requestId": RequestId, "name": str, "round": Int64, "leaseId": Int64, "wait": Duration, "waitForever": bool, "lost": bool}, total=False)
 LeaveBarrierResponse = TypedDict("LeaveBarrierResponse", {}, total=False)
-CancelBarrierRequest = TypedDict(
-    "CancelBarrierRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64},
-    total=False,
-)
+CancelBarrierRequest = TypedDict("CancelBarrierRequest", {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64}, total=False)
 CancelBarrierResponse = TypedDict("CancelBarrierResponse", {}, total=False)
-BreakBarrierRequest = TypedDict(
-    "BreakBarrierRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "reason": str, "actor": str},
-    total=False,
-)
+BreakBarrierRequest = TypedDict("BreakBarrierRequest", {"namespace": str, "requestId": RequestId, "name": str, "reason": str, "actor": str}, total=False)
 BreakBarrierResponse = TypedDict("BreakBarrierResponse", {"parties": int}, total=False)
-GetBarrierRequest = TypedDict(
-    "GetBarrierRequest", {"namespace": str, "name": str, "parties": int}, total=False
-)
+GetBarrierRequest = TypedDict("GetBarrierRequest", {"namespace": str, "name": str, "parties": int}, total=False)
 BarrierParty = TypedDict("BarrierParty", {"leaseId": Int64, "card": Card, "leaving": bool}, total=False)
-BarrierRound = TypedDict(
-    "BarrierRound",
-    {
-        "round": Int64,
-        "parties": int,
-        "onLoss": OnLoss,
-        "begun": bool,
-        "inside": int,
-        "leaving": int,
-        "missing": list[str],
-        "who": list[BarrierParty],
-    },
-    total=False,
-)
+BarrierRound = TypedDict("BarrierRound", {"round": Int64, "parties": int, "onLoss": OnLoss, "begun": bool, "inside": int, "leaving": int, "missing": list[str], "who": list[BarrierParty]}, total=False)
 Barrier = TypedDict("Barrier", {"name": str, "rounds": list[BarrierRound]}, total=False)
 GetBarrierResponse = TypedDict("GetBarrierResponse", {"barrier": Barrier}, total=False)
-ListBarriersRequest = TypedDict(
-    "ListBarriersRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False
-)
-ListBarriersResponse = TypedDict(
-    "ListBarriersResponse", {"barriers": list[Barrier], "more": bool}, total=False
-)
+ListBarriersRequest = TypedDict("ListBarriersRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False)
+ListBarriersResponse = TypedDict("ListBarriersResponse", {"barriers": list[Barrier], "more": bool}, total=False)
 GetStatusRequest = TypedDict("GetStatusRequest", {"ofNamespace": str}, total=False)
-ShardStatus = TypedDict(
-    "ShardStatus",
-    {
-        "shardId": Int64,
-        "kind": str,
-        "leader": str,
-        "isLeader": bool,
-        "term": Int64,
-        "appliedIndex": Int64,
-        "remote": bool,
-    },
-    total=False,
-)
-GetStatusResponse = TypedDict(
-    "GetStatusResponse",
-    {
-        "name": str,
-        "version": str,
-        "isLeader": bool,
-        "leader": str,
-        "term": Int64,
-        "appliedIndex": Int64,
-        "dbSizeBytes": Int64,
-        "shards": list[ShardStatus],
-        "uptime": Duration,
-        "revision": Int64,
-        "problems": list[str],
-        "clusterId": Int64,
-        "keysSizeBytes": Int64,
-        "historySizeBytes": Int64,
-    },
-    total=False,
-)
+ShardStatus = TypedDict("ShardStatus", {"shardId": Int64, "kind": str, "leader": str, "isLeader": bool, "term": Int64, "appliedIndex": Int64, "remote": bool}, total=False)
+GetStatusResponse = TypedDict("GetStatusResponse", {"name": str, "version": str, "isLeader": bool, "leader": str, "term": Int64, "appliedIndex": Int64, "dbSizeBytes": Int64, "shards": list[ShardStatus], "uptime": Duration, "revision": Int64, "problems": list[str], "clusterId": Int64, "keysSizeBytes": Int64, "historySizeBytes": Int64}, total=False)
 ListMembersRequest = TypedDict("ListMembersRequest", {"ofNamespace": str}, total=False)
-Member = TypedDict(
-    "Member",
-    {
-        "name": str,
-        "peerUrl": str,
-        "clientUrls": list[str],
-        "version": str,
-        "replicaId": Int64,
-        "generation": Int64,
-        "isLeader": bool,
-        "status": str,
-        "isLearner": bool,
-        "zone": str,
-        "draining": bool,
-        "replicas": int,
-        "leaders": int,
-    },
-    total=False,
-)
-ListMembersResponse = TypedDict(
-    "ListMembersResponse", {"clusterId": Int64, "members": list[Member]}, total=False
-)
+Member = TypedDict("Member", {"name": str, "peerUrl": str, "clientUrls": list[str], "version": str, "replicaId": Int64, "generation": Int64, "isLeader": bool, "status": str, "isLearner": bool, "zone": str, "draining": bool, "replicas": int, "leaders": int}, total=False)
+ListMembersResponse = TypedDict("ListMembersResponse", {"clusterId": Int64, "members": list[Member]}, total=False)
 MoveLeaderRequest = TypedDict("MoveLeaderRequest", {"to": str, "shardId": Int64}, total=False)
 MoveLeaderResponse = TypedDict("MoveLeaderResponse", {}, total=False)
 ReplaceMemberRequest = TypedDict("ReplaceMemberRequest", {"name": str}, total=False)
 ReplaceMemberResponse = TypedDict("ReplaceMemberResponse", {"next": str}, total=False)
-AddMemberRequest = TypedDict(
-    "AddMemberRequest", {"name": str, "peerUrl": str, "isLearner": bool}, total=False
-)
+AddMemberRequest = TypedDict("AddMemberRequest", {"name": str, "peerUrl": str, "isLearner": bool}, total=False)
 AddMemberResponse = TypedDict("AddMemberResponse", {"next": str, "initialCluster": str}, total=False)
 RemoveMemberRequest = TypedDict("RemoveMemberRequest", {"name": str}, total=False)
 RemoveMemberResponse = TypedDict("RemoveMemberResponse", {}, total=False)
@@ -307,1855 +92,356 @@ UpdateMemberRequest = TypedDict("UpdateMemberRequest", {"name": str, "peerUrl": 
 UpdateMemberResponse = TypedDict("UpdateMemberResponse", {}, total=False)
 CompareHashesRequest = TypedDict("CompareHashesRequest", {}, total=False)
 ReplicaHash = TypedDict("ReplicaHash", {"member": str, "hash": str, "problem": str}, total=False)
-ShardHashes = TypedDict(
-    "ShardHashes",
-    {"shardId": Int64, "index": Int64, "equal": bool, "replicas": list[ReplicaHash]},
-    total=False,
-)
+ShardHashes = TypedDict("ShardHashes", {"shardId": Int64, "index": Int64, "equal": bool, "replicas": list[ReplicaHash]}, total=False)
 CompareHashesResponse = TypedDict("CompareHashesResponse", {"shards": list[ShardHashes]}, total=False)
 BackupRequest = TypedDict("BackupRequest", {"willConfirm": bool, "fileVersion": int}, total=False)
 BackupResponse = TypedDict("BackupResponse", {"data": Base64, "remaining": Int64}, total=False)
-BackupNamespaceRequest = TypedDict(
-    "BackupNamespaceRequest",
-    {"namespace": str, "fromRevision": Int64, "willConfirm": bool, "rescue": bool, "fileVersion": int},
-    total=False,
-)
-BackupNamespaceResponse = TypedDict(
-    "BackupNamespaceResponse", {"data": Base64, "remaining": Int64}, total=False
-)
-RestoreNamespaceRequest = TypedDict(
-    "RestoreNamespaceRequest", {"namespace": str, "bumpRevision": Int64, "data": Base64}, total=False
-)
+BackupNamespaceRequest = TypedDict("BackupNamespaceRequest", {"namespace": str, "fromRevision": Int64, "willConfirm": bool, "rescue": bool, "fileVersion": int}, total=False)
+BackupNamespaceResponse = TypedDict("BackupNamespaceResponse", {"data": Base64, "remaining": Int64}, total=False)
+RestoreNamespaceRequest = TypedDict("RestoreNamespaceRequest", {"namespace": str, "bumpRevision": Int64, "data": Base64}, total=False)
 RestoreNamespaceResponse = TypedDict("RestoreNamespaceResponse", {"revision": Int64}, total=False)
-AddCounterRequest = TypedDict(
-    "AddCounterRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "name": str,
-        "delta": Int64,
-        "min": Int64,
-        "max": Int64,
-        "clamp": bool,
-    },
-    total=False,
-)
+AddCounterRequest = TypedDict("AddCounterRequest", {"namespace": str, "requestId": RequestId, "name": str, "delta": Int64, "min": Int64, "max": Int64, "clamp": bool}, total=False)
 AddCounterResponse = TypedDict("AddCounterResponse", {"before": Int64, "after": Int64}, total=False)
-SetCounterRequest = TypedDict(
-    "SetCounterRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "value": Int64, "ifValue": Int64, "given": bool},
-    total=False,
-)
+SetCounterRequest = TypedDict("SetCounterRequest", {"namespace": str, "requestId": RequestId, "name": str, "value": Int64, "ifValue": Int64, "given": bool}, total=False)
 SetCounterResponse = TypedDict("SetCounterResponse", {"before": Int64, "after": Int64}, total=False)
-TakeIdsRequest = TypedDict(
-    "TakeIdsRequest", {"namespace": str, "requestId": RequestId, "name": str, "count": Int64}, total=False
-)
+TakeIdsRequest = TypedDict("TakeIdsRequest", {"namespace": str, "requestId": RequestId, "name": str, "count": Int64}, total=False)
 TakeIdsResponse = TypedDict("TakeIdsResponse", {"first": Int64, "last": Int64}, total=False)
-AwaitCounterRequest = TypedDict(
-    "AwaitCounterRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "name": str,
-        "atLeast": Int64,
-        "leaseId": Int64,
-        "wait": Duration,
-        "waitForever": bool,
-        "card": Card,
-    },
-    total=False,
-)
+AwaitCounterRequest = TypedDict("AwaitCounterRequest", {"namespace": str, "requestId": RequestId, "name": str, "atLeast": Int64, "leaseId": Int64, "wait": Duration, "waitForever": bool, "card": Card}, total=False)
 AwaitCounterResponse = TypedDict("AwaitCounterResponse", {"value": Int64}, total=False)
-CancelAwaitRequest = TypedDict(
-    "CancelAwaitRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64, "atLeast": Int64},
-    total=False,
-)
+CancelAwaitRequest = TypedDict("CancelAwaitRequest", {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64, "atLeast": Int64}, total=False)
 CancelAwaitResponse = TypedDict("CancelAwaitResponse", {}, total=False)
-GetCounterRequest = TypedDict(
-    "GetCounterRequest", {"namespace": str, "name": str, "waiters": int}, total=False
-)
+GetCounterRequest = TypedDict("GetCounterRequest", {"namespace": str, "name": str, "waiters": int}, total=False)
 CounterWaiter = TypedDict("CounterWaiter", {"atLeast": Int64, "leaseId": Int64, "card": Card}, total=False)
-Counter = TypedDict(
-    "Counter", {"name": str, "value": Int64, "given": Int64, "waiters": list[CounterWaiter]}, total=False
-)
+Counter = TypedDict("Counter", {"name": str, "value": Int64, "given": Int64, "waiters": list[CounterWaiter]}, total=False)
 GetCounterResponse = TypedDict("GetCounterResponse", {"counter": Counter}, total=False)
-ListCountersRequest = TypedDict(
-    "ListCountersRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False
-)
-ListCountersResponse = TypedDict(
-    "ListCountersResponse", {"counters": list[Counter], "more": bool}, total=False
-)
-DeleteCountersRequest = TypedDict(
-    "DeleteCountersRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "prefix": bool, "after": str, "force": bool},
-    total=False,
-)
-DeleteCountersResponse = TypedDict(
-    "DeleteCountersResponse", {"deleted": Int64, "kept": Int64, "next": str}, total=False
-)
+ListCountersRequest = TypedDict("ListCountersRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False)
+ListCountersResponse = TypedDict("ListCountersResponse", {"counters": list[Counter], "more": bool}, total=False)
+DeleteCountersRequest = TypedDict("DeleteCountersRequest", {"namespace": str, "requestId": RequestId, "name": str, "prefix": bool, "after": str, "force": bool}, total=False)
+DeleteCountersResponse = TypedDict("DeleteCountersResponse", {"deleted": Int64, "kept": Int64, "next": str}, total=False)
 Value = TypedDict("Value", {"text": str, "json": Any, "bytes": Base64}, total=False)
-CampaignRequest = TypedDict(
-    "CampaignRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "name": str,
-        "leaseId": Int64,
-        "value": Value,
-        "priority": int,
-        "wait": Duration,
-        "waitForever": bool,
-        "card": Card,
-    },
-    total=False,
-)
+CampaignRequest = TypedDict("CampaignRequest", {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64, "value": Value, "priority": int, "wait": Duration, "waitForever": bool, "card": Card}, total=False)
 CampaignResponse = TypedDict("CampaignResponse", {"term": Int64, "ticket": Int64}, total=False)
-ProclaimRequest = TypedDict(
-    "ProclaimRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "term": Int64, "value": Value},
-    total=False,
-)
+ProclaimRequest = TypedDict("ProclaimRequest", {"namespace": str, "requestId": RequestId, "name": str, "term": Int64, "value": Value}, total=False)
 ProclaimResponse = TypedDict("ProclaimResponse", {"revision": Int64}, total=False)
-ResignRequest = TypedDict(
-    "ResignRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "term": Int64, "to": str},
-    total=False,
-)
+ResignRequest = TypedDict("ResignRequest", {"namespace": str, "requestId": RequestId, "name": str, "term": Int64, "to": str}, total=False)
 ResignResponse = TypedDict("ResignResponse", {"revision": Int64, "nextTerm": Int64}, total=False)
-CancelCampaignRequest = TypedDict(
-    "CancelCampaignRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64},
-    total=False,
-)
+CancelCampaignRequest = TypedDict("CancelCampaignRequest", {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64}, total=False)
 CancelCampaignResponse = TypedDict("CancelCampaignResponse", {"resigned": bool}, total=False)
-HandOverRequest = TypedDict(
-    "HandOverRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "name": str,
-        "to": str,
-        "reason": str,
-        "actor": str,
-        "term": Int64,
-        "now": bool,
-        "toLeaseId": Int64,
-    },
-    total=False,
-)
-HandOverResponse = TypedDict(
-    "HandOverResponse", {"revision": Int64, "endedTerm": Int64, "nextTerm": Int64}, total=False
-)
-GetElectionRequest = TypedDict(
-    "GetElectionRequest",
-    {"namespace": str, "name": str, "candidates": int, "wait": Duration, "afterRevision": Int64},
-    total=False,
-)
-Leader = TypedDict(
-    "Leader",
-    {
-        "term": Int64,
-        "leaseId": Int64,
-        "value": Value,
-        "card": Card,
-        "expiresIn": Duration,
-        "priority": int,
-        "revision": Int64,
-    },
-    total=False,
-)
-Candidate = TypedDict(
-    "Candidate",
-    {"position": Int64, "ticket": Int64, "leaseId": Int64, "priority": int, "value": Value, "card": Card},
-    total=False,
-)
-Election = TypedDict(
-    "Election",
-    {
-        "name": str,
-        "leader": Leader,
-        "candidates": list[Candidate],
-        "waiting": Int64,
-        "lastHandOverReason": str,
-        "lastHandOverActor": str,
-        "lastHandOverUser": str,
-        "delayedFor": Duration,
-    },
-    total=False,
-)
+HandOverRequest = TypedDict("HandOverRequest", {"namespace": str, "requestId": RequestId, "name": str, "to": str, "reason": str, "actor": str, "term": Int64, "now": bool, "toLeaseId": Int64}, total=False)
+HandOverResponse = TypedDict("HandOverResponse", {"revision": Int64, "endedTerm": Int64, "nextTerm": Int64}, total=False)
+GetElectionRequest = TypedDict("GetElectionRequest", {"namespace": str, "name": str, "candidates": int, "wait": Duration, "afterRevision": Int64}, total=False)
+Leader = TypedDict("Leader", {"term": Int64, "leaseId": Int64, "value": Value, "card": Card, "expiresIn": Duration, "priority": int, "revision": Int64}, total=False)
+Candidate = TypedDict("Candidate", {"position": Int64, "ticket": Int64, "leaseId": Int64, "priority": int, "value": Value, "card": Card}, total=False)
+Election = TypedDict("Election", {"name": str, "leader": Leader, "candidates": list[Candidate], "waiting": Int64, "lastHandOverReason": str, "lastHandOverActor": str, "lastHandOverUser": str, "delayedFor": Duration}, total=False)
 GetElectionResponse = TypedDict("GetElectionResponse", {"revision": Int64, "election": Election}, total=False)
-ListElectionsRequest = TypedDict(
-    "ListElectionsRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False
-)
-ListElectionsResponse = TypedDict(
-    "ListElectionsResponse", {"revision": Int64, "elections": list[Election], "more": bool}, total=False
-)
+ListElectionsRequest = TypedDict("ListElectionsRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False)
+ListElectionsResponse = TypedDict("ListElectionsResponse", {"revision": Int64, "elections": list[Election], "more": bool}, total=False)
 ObserveElectionRequest = TypedDict("ObserveElectionRequest", {"namespace": str, "name": str}, total=False)
-ObserveElectionResponse = TypedDict(
-    "ObserveElectionResponse", {"revision": Int64, "leader": Leader}, total=False
-)
-GetOverviewRequest = TypedDict(
-    "GetOverviewRequest", {"namespace": str, "allowStale": bool, "findingOffset": int}, total=False
-)
-ResourceKind = Literal[
-    "RESOURCE_KIND_UNSPECIFIED",
-    "RESOURCE_KIND_MUTEX",
-    "RESOURCE_KIND_ELECTION",
-    "RESOURCE_KIND_QUEUE",
-    "RESOURCE_KIND_SCHEDULE",
-    "RESOURCE_KIND_RATE",
-    "RESOURCE_KIND_COUNTER",
-    "RESOURCE_KIND_BARRIER",
-    "RESOURCE_KIND_PARTITION",
-    "RESOURCE_KIND_SERVICE",
-    "RESOURCE_KIND_SESSION",
-    "RESOURCE_KIND_KEY",
-]
-ResourceCount = TypedDict(
-    "ResourceCount", {"kind": ResourceKind, "count": Int64, "truncated": bool}, total=False
-)
-FindingKind = Literal[
-    "KIND_UNSPECIFIED",
-    "KIND_DEAD_JOBS",
-    "KIND_NO_WORKER",
-    "KIND_STUCK_LOCK",
-    "KIND_WAIT_CYCLE",
-    "KIND_NO_LEADER",
-    "KIND_NO_INSTANCE",
-    "KIND_SCHEDULE_FAILING",
-    "KIND_SCHEDULE_MISSED",
-    "KIND_SIZE_QUOTA",
-    "KIND_WRITE_QUOTA",
-    "KIND_STALLED_QUEUE",
-    "KIND_PAUSED_QUEUE",
-    "KIND_RELAY_STOPPED",
-    "KIND_RELAY_BEHIND",
-    "KIND_REJECTED_ROWS",
-    "KIND_NO_SPACE_FOR_RESULTS",
-]
+ObserveElectionResponse = TypedDict("ObserveElectionResponse", {"revision": Int64, "leader": Leader}, total=False)
+GetOverviewRequest = TypedDict("GetOverviewRequest", {"namespace": str, "allowStale": bool, "findingOffset": int}, total=False)
+ResourceKind = Literal["RESOURCE_KIND_UNSPECIFIED", "RESOURCE_KIND_MUTEX", "RESOURCE_KIND_ELECTION", "RESOURCE_KIND_QUEUE", "RESOURCE_KIND_SCHEDULE", "RESOURCE_KIND_RATE", "RESOURCE_KIND_COUNTER", "RESOURCE_KIND_BARRIER", "RESOURCE_KIND_PARTITION", "RESOURCE_KIND_SERVICE", "RESOURCE_KIND_SESSION", "RESOURCE_KIND_KEY"]
+ResourceCount = TypedDict("ResourceCount", {"kind": ResourceKind, "count": Int64, "truncated": bool}, total=False)
+FindingKind = Literal["KIND_UNSPECIFIED", "KIND_DEAD_JOBS", "KIND_NO_WORKER", "KIND_STUCK_LOCK", "KIND_WAIT_CYCLE", "KIND_NO_LEADER", "KIND_NO_INSTANCE", "KIND_SCHEDULE_FAILING", "KIND_SCHEDULE_MISSED", "KIND_SIZE_QUOTA", "KIND_WRITE_QUOTA", "KIND_STALLED_QUEUE", "KIND_PAUSED_QUEUE", "KIND_RELAY_STOPPED", "KIND_RELAY_BEHIND", "KIND_REJECTED_ROWS", "KIND_NO_SPACE_FOR_RESULTS"]
 ResourceRef = TypedDict("ResourceRef", {"kind": ResourceKind, "name": str}, total=False)
 CommandLine = TypedDict("CommandLine", {"command": str, "arguments": list[str], "rest": str}, total=False)
-Phrase = TypedDict(
-    "Phrase",
-    {
-        "text": str,
-        "resource": ResourceRef,
-        "holder": Card,
-        "time": Timestamp,
-        "duration": Duration,
-        "command": CommandLine,
-        "timeZone": str,
-    },
-    total=False,
-)
+Phrase = TypedDict("Phrase", {"text": str, "resource": ResourceRef, "holder": Card, "time": Timestamp, "duration": Duration, "command": CommandLine, "timeZone": str}, total=False)
 Sentence = TypedDict("Sentence", {"phrases": list[Phrase], "depth": int}, total=False)
-Finding = TypedDict(
-    "Finding",
-    {
-        "kind": FindingKind,
-        "critical": bool,
-        "resource": ResourceRef,
-        "summary": Sentence,
-        "detail": Sentence,
-        "since": Timestamp,
-    },
-    total=False,
-)
-MutexHold = TypedDict(
-    "MutexHold",
-    {
-        "token": Int64,
-        "leaseId": Int64,
-        "count": Int64,
-        "card": Card,
-        "expiresIn": Duration,
-        "units": Int64,
-        "slot": int,
-        "delayedFor": Duration,
-        "waitsFor": list[str],
-    },
-    total=False,
-)
-LockPart = TypedDict(
-    "LockPart", {"name": str, "units": Int64, "room": Int64, "upgradable": bool}, total=False
-)
-MutexWaiter = TypedDict(
-    "MutexWaiter",
-    {"position": Int64, "ticket": Int64, "leaseId": Int64, "card": Card, "parts": list[LockPart]},
-    total=False,
-)
-MutexBreak = TypedDict(
-    "MutexBreak",
-    {"token": Int64, "actor": str, "reason": str, "at": Timestamp, "holder": Card, "user": str},
-    total=False,
-)
-Mutex = TypedDict(
-    "Mutex",
-    {
-        "name": str,
-        "hold": MutexHold,
-        "waiters": list[MutexWaiter],
-        "waiting": Int64,
-        "delayedFor": Duration,
-        "lastBreak": MutexBreak,
-        "sharers": list[MutexHold],
-        "used": Int64,
-        "limit": Int64,
-    },
-    total=False,
-)
-LockNode = TypedDict(
-    "LockNode",
-    {"mutex": Mutex, "blocked": Int64, "waitedSince": Timestamp, "usualHold": Duration, "stuck": bool},
-    total=False,
-)
+Finding = TypedDict("Finding", {"kind": FindingKind, "critical": bool, "resource": ResourceRef, "summary": Sentence, "detail": Sentence, "since": Timestamp}, total=False)
+MutexHold = TypedDict("MutexHold", {"token": Int64, "leaseId": Int64, "count": Int64, "card": Card, "expiresIn": Duration, "units": Int64, "slot": int, "delayedFor": Duration, "waitsFor": list[str]}, total=False)
+LockPart = TypedDict("LockPart", {"name": str, "units": Int64, "room": Int64, "upgradable": bool}, total=False)
+MutexWaiter = TypedDict("MutexWaiter", {"position": Int64, "ticket": Int64, "leaseId": Int64, "card": Card, "parts": list[LockPart]}, total=False)
+MutexBreak = TypedDict("MutexBreak", {"token": Int64, "actor": str, "reason": str, "at": Timestamp, "holder": Card, "user": str}, total=False)
+Mutex = TypedDict("Mutex", {"name": str, "hold": MutexHold, "waiters": list[MutexWaiter], "waiting": Int64, "delayedFor": Duration, "lastBreak": MutexBreak, "sharers": list[MutexHold], "used": Int64, "limit": Int64}, total=False)
+LockNode = TypedDict("LockNode", {"mutex": Mutex, "blocked": Int64, "waitedSince": Timestamp, "usualHold": Duration, "stuck": bool}, total=False)
 Rate = TypedDict("Rate", {"tokens": Int64, "period": Duration, "burst": Int64}, total=False)
-QueuePolicy = TypedDict(
-    "QueuePolicy",
-    {
-        "maxRunning": Int64,
-        "maxRunningPerLane": Int64,
-        "rate": Rate,
-        "jobTimeout": Duration,
-        "retainDone": Duration,
-        "expireDead": Duration,
-        "freeDedupOnDeath": bool,
-    },
-    total=False,
-)
+QueuePolicy = TypedDict("QueuePolicy", {"maxRunning": Int64, "maxRunningPerLane": Int64, "rate": Rate, "jobTimeout": Duration, "retainDone": Duration, "expireDead": Duration, "freeDedupOnDeath": bool}, total=False)
 QueuePause = TypedDict("QueuePause", {"reason": str, "since": Timestamp, "resumesIn": Duration}, total=False)
-HeldBy = Literal[
-    "HELD_BY_UNSPECIFIED",
-    "HELD_BY_PAUSE",
-    "HELD_BY_MAX_RUNNING",
-    "HELD_BY_MAX_RUNNING_PER_LANE",
-    "HELD_BY_RATE",
-    "HELD_BY_LANE_PAUSE",
-    "HELD_BY_SPACE",
-]
-QueueStats = TypedDict(
-    "QueueStats",
-    {
-        "queue": str,
-        "ready": Int64,
-        "delayed": Int64,
-        "claimed": Int64,
-        "dead": Int64,
-        "done": Int64,
-        "blocked": Int64,
-        "waitingWorkers": Int64,
-        "enqueuedTotal": Int64,
-        "ackedTotal": Int64,
-        "nackedTotal": Int64,
-        "expiredTotal": Int64,
-        "oldestReady": Duration,
-        "lastJobId": Int64,
-        "policy": QueuePolicy,
-        "pause": QueuePause,
-        "heldBy": HeldBy,
-        "stalled": Duration,
-    },
-    total=False,
-)
+HeldBy = Literal["HELD_BY_UNSPECIFIED", "HELD_BY_PAUSE", "HELD_BY_MAX_RUNNING", "HELD_BY_MAX_RUNNING_PER_LANE", "HELD_BY_RATE", "HELD_BY_LANE_PAUSE", "HELD_BY_SPACE"]
+QueueStats = TypedDict("QueueStats", {"queue": str, "ready": Int64, "delayed": Int64, "claimed": Int64, "dead": Int64, "done": Int64, "blocked": Int64, "waitingWorkers": Int64, "enqueuedTotal": Int64, "ackedTotal": Int64, "nackedTotal": Int64, "expiredTotal": Int64, "oldestReady": Duration, "lastJobId": Int64, "policy": QueuePolicy, "pause": QueuePause, "heldBy": HeldBy, "stalled": Duration}, total=False)
 Backoff = TypedDict("Backoff", {"initial": Duration, "max": Duration}, total=False)
-EnqueueRequest = TypedDict(
-    "EnqueueRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "queue": str,
-        "body": Value,
-        "priority": int,
-        "delay": Duration,
-        "group": str,
-        "dedupId": str,
-        "maxAttempts": int,
-        "backoff": Backoff,
-        "retain": Duration,
-        "headers": dict[str, str],
-        "anyOrder": bool,
-        "lane": str,
-        "timeout": Duration,
-        "dedupByKey": bool,
-        "replayed": bool,
-    },
-    total=False,
-)
+EnqueueRequest = TypedDict("EnqueueRequest", {"namespace": str, "requestId": RequestId, "queue": str, "body": Value, "priority": int, "delay": Duration, "group": str, "dedupId": str, "maxAttempts": int, "backoff": Backoff, "retain": Duration, "headers": dict[str, str], "anyOrder": bool, "lane": str, "timeout": Duration, "dedupByKey": bool, "replayed": bool}, total=False)
 Missed = Literal["MISSED_UNSPECIFIED", "MISSED_ALL", "MISSED_NONE"]
 ScheduledJob = TypedDict("ScheduledJob", {"queue": str, "jobId": Int64}, total=False)
-Schedule = TypedDict(
-    "Schedule",
-    {
-        "name": str,
-        "cron": str,
-        "timeZone": str,
-        "job": EnqueueRequest,
-        "missed": Missed,
-        "noOverlap": bool,
-        "next": list[Timestamp],
-        "paused": bool,
-        "problem": str,
-        "lastJobId": Int64,
-        "last": Timestamp,
-        "jobs": Int64,
-        "skipped": Int64,
-        "missedTimes": Int64,
-        "lastMissed": Timestamp,
-        "blockedBy": list[ScheduledJob],
-        "version": Int64,
-    },
-    total=False,
-)
-RateState = TypedDict(
-    "RateState", {"name": str, "rate": Rate, "set": bool, "left": Int64, "fullIn": Duration}, total=False
-)
+Schedule = TypedDict("Schedule", {"name": str, "cron": str, "timeZone": str, "job": EnqueueRequest, "missed": Missed, "noOverlap": bool, "next": list[Timestamp], "paused": bool, "problem": str, "lastJobId": Int64, "last": Timestamp, "jobs": Int64, "skipped": Int64, "missedTimes": Int64, "lastMissed": Timestamp, "blockedBy": list[ScheduledJob], "version": Int64}, total=False)
+RateState = TypedDict("RateState", {"name": str, "rate": Rate, "set": bool, "left": Int64, "fullIn": Duration}, total=False)
 PartitionRange = TypedDict("PartitionRange", {"first": int, "last": int, "token": Int64}, total=False)
-GroupMember = TypedDict(
-    "GroupMember",
-    {
-        "leaseId": Int64,
-        "weight": int,
-        "quota": Int64,
-        "partitions": list[PartitionRange],
-        "surplus": list[PartitionRange],
-        "revision": Int64,
-        "card": Card,
-        "asked": Timestamp,
-    },
-    total=False,
-)
+GroupMember = TypedDict("GroupMember", {"leaseId": Int64, "weight": int, "quota": Int64, "partitions": list[PartitionRange], "surplus": list[PartitionRange], "revision": Int64, "card": Card, "asked": Timestamp}, total=False)
 Group = TypedDict("Group", {"name": str, "of": int, "size": Int64, "members": list[GroupMember]}, total=False)
-ServiceSummary = TypedDict(
-    "ServiceSummary", {"service": str, "instances": Int64, "serving": Int64}, total=False
-)
-Lease = TypedDict(
-    "Lease",
-    {
-        "leaseId": Int64,
-        "ttl": Duration,
-        "remaining": Duration,
-        "card": Card,
-        "keys": list[str],
-        "owns": list[str],
-        "releaseOnDisconnect": Duration,
-        "disconnected": bool,
-    },
-    total=False,
-)
-PossessionCounts = TypedDict(
-    "PossessionCounts", {"grants": Int64, "waits": Int64, "instances": Int64}, total=False
-)
-Resource = TypedDict(
-    "Resource",
-    {
-        "ref": ResourceRef,
-        "mutex": Mutex,
-        "election": Election,
-        "queue": QueueStats,
-        "schedule": Schedule,
-        "rate": RateState,
-        "counter": Counter,
-        "barrier": Barrier,
-        "partition": Group,
-        "service": ServiceSummary,
-        "session": Lease,
-        "workers": Int64,
-        "possessions": PossessionCounts,
-    },
-    total=False,
-)
-GetOverviewResponse = TypedDict(
-    "GetOverviewResponse",
-    {
-        "readAt": Timestamp,
-        "counts": list[ResourceCount],
-        "findings": list[Finding],
-        "totalFindings": Int64,
-        "locks": list[LockNode],
-        "queues": list[Resource],
-        "restricted": bool,
-        "unexamined": list[str],
-    },
-    total=False,
-)
+ServiceSummary = TypedDict("ServiceSummary", {"service": str, "instances": Int64, "serving": Int64}, total=False)
+Lease = TypedDict("Lease", {"leaseId": Int64, "ttl": Duration, "remaining": Duration, "card": Card, "keys": list[str], "owns": list[str], "releaseOnDisconnect": Duration, "disconnected": bool}, total=False)
+PossessionCounts = TypedDict("PossessionCounts", {"grants": Int64, "waits": Int64, "instances": Int64}, total=False)
+Resource = TypedDict("Resource", {"ref": ResourceRef, "mutex": Mutex, "election": Election, "queue": QueueStats, "schedule": Schedule, "rate": RateState, "counter": Counter, "barrier": Barrier, "partition": Group, "service": ServiceSummary, "session": Lease, "workers": Int64, "possessions": PossessionCounts}, total=False)
+GetOverviewResponse = TypedDict("GetOverviewResponse", {"readAt": Timestamp, "counts": list[ResourceCount], "findings": list[Finding], "totalFindings": Int64, "locks": list[LockNode], "queues": list[Resource], "restricted": bool, "unexamined": list[str]}, total=False)
 ResourceOrder = Literal["RESOURCE_ORDER_UNSPECIFIED", "RESOURCE_ORDER_LOAD", "RESOURCE_ORDER_AGE"]
-SearchResourcesRequest = TypedDict(
-    "SearchResourcesRequest",
-    {
-        "namespace": str,
-        "kind": ResourceKind,
-        "contains": str,
-        "orderBy": ResourceOrder,
-        "limit": int,
-        "allowStale": bool,
-    },
-    total=False,
-)
-SearchResourcesResponse = TypedDict(
-    "SearchResourcesResponse",
-    {"readAt": Timestamp, "resources": list[Resource], "total": Int64, "truncated": bool},
-    total=False,
-)
-ExplainRequest = TypedDict(
-    "ExplainRequest",
-    {"namespace": str, "kind": ResourceKind, "name": str, "part": str, "allowStale": bool},
-    total=False,
-)
-WaitGraph = TypedDict(
-    "WaitGraph",
-    {
-        "locks": list[LockNode],
-        "waits": list[Blocked],
-        "rootBlockers": list[str],
-        "cycle": list[str],
-        "truncated": bool,
-    },
-    total=False,
-)
-ExplainResponse = TypedDict(
-    "ExplainResponse",
-    {
-        "readAt": Timestamp,
-        "revision": Int64,
-        "sentences": list[Sentence],
-        "graph": WaitGraph,
-        "restricted": bool,
-        "truncated": bool,
-    },
-    total=False,
-)
+SearchResourcesRequest = TypedDict("SearchResourcesRequest", {"namespace": str, "kind": ResourceKind, "contains": str, "orderBy": ResourceOrder, "limit": int, "allowStale": bool}, total=False)
+SearchResourcesResponse = TypedDict("SearchResourcesResponse", {"readAt": Timestamp, "resources": list[Resource], "total": Int64, "truncated": bool}, total=False)
+ExplainRequest = TypedDict("ExplainRequest", {"namespace": str, "kind": ResourceKind, "name": str, "part": str, "allowStale": bool}, total=False)
+WaitGraph = TypedDict("WaitGraph", {"locks": list[LockNode], "waits": list[Blocked], "rootBlockers": list[str], "cycle": list[str], "truncated": bool}, total=False)
+ExplainResponse = TypedDict("ExplainResponse", {"readAt": Timestamp, "revision": Int64, "sentences": list[Sentence], "graph": WaitGraph, "restricted": bool, "truncated": bool}, total=False)
 ListHoldsRequest = TypedDict("ListHoldsRequest", {"namespace": str, "name": str}, total=False)
-EndedHold = TypedDict(
-    "EndedHold",
-    {
-        "token": Int64,
-        "leaseId": Int64,
-        "card": Card,
-        "ended": Timestamp,
-        "cause": str,
-        "reason": str,
-        "actor": str,
-        "user": str,
-    },
-    total=False,
-)
-ListHoldsResponse = TypedDict(
-    "ListHoldsResponse", {"holds": list[EndedHold], "recordedSince": Timestamp}, total=False
-)
-ListPossessionsRequest = TypedDict(
-    "ListPossessionsRequest", {"namespace": str, "leaseId": Int64, "offset": int, "limit": int}, total=False
-)
-Possession = TypedDict(
-    "Possession",
-    {
-        "resource": ResourceRef,
-        "keyBytes": Base64,
-        "waits": bool,
-        "token": Int64,
-        "slot": int,
-        "jobId": Int64,
-        "instanceId": str,
-    },
-    total=False,
-)
-ListPossessionsResponse = TypedDict(
-    "ListPossessionsResponse",
-    {"session": Lease, "possessions": list[Possession], "nextOffset": int},
-    total=False,
-)
+EndedHold = TypedDict("EndedHold", {"token": Int64, "leaseId": Int64, "card": Card, "ended": Timestamp, "cause": str, "reason": str, "actor": str, "user": str}, total=False)
+ListHoldsResponse = TypedDict("ListHoldsResponse", {"holds": list[EndedHold], "recordedSince": Timestamp}, total=False)
+ListPossessionsRequest = TypedDict("ListPossessionsRequest", {"namespace": str, "leaseId": Int64, "offset": int, "limit": int}, total=False)
+Possession = TypedDict("Possession", {"resource": ResourceRef, "keyBytes": Base64, "waits": bool, "token": Int64, "slot": int, "jobId": Int64, "instanceId": str}, total=False)
+ListPossessionsResponse = TypedDict("ListPossessionsResponse", {"session": Lease, "possessions": list[Possession], "nextOffset": int}, total=False)
 GetSeriesRequest = TypedDict("GetSeriesRequest", {"namespace": str, "queue": str}, total=False)
 Series = TypedDict("Series", {"name": str, "points": list[float]}, total=False)
-GetSeriesResponse = TypedDict(
-    "GetSeriesResponse", {"end": Timestamp, "step": Duration, "series": list[Series]}, total=False
-)
-JobState = Literal[
-    "JOB_STATE_UNSPECIFIED",
-    "JOB_STATE_READY",
-    "JOB_STATE_DELAYED",
-    "JOB_STATE_CLAIMED",
-    "JOB_STATE_DEAD",
-    "JOB_STATE_DONE",
-    "JOB_STATE_BLOCKED",
-]
+GetSeriesResponse = TypedDict("GetSeriesResponse", {"end": Timestamp, "step": Duration, "series": list[Series]}, total=False)
+JobState = Literal["JOB_STATE_UNSPECIFIED", "JOB_STATE_READY", "JOB_STATE_DELAYED", "JOB_STATE_CLAIMED", "JOB_STATE_DEAD", "JOB_STATE_DONE", "JOB_STATE_BLOCKED"]
 JobPosition = TypedDict("JobPosition", {"jobId": Int64, "priority": int, "completion": Int64}, total=False)
-SearchJobsRequest = TypedDict(
-    "SearchJobsRequest",
-    {
-        "namespace": str,
-        "queue": str,
-        "state": JobState,
-        "contains": str,
-        "error": str,
-        "after": JobPosition,
-        "limit": int,
-        "bodyLimit": int,
-        "allowStale": bool,
-        "byCompletion": bool,
-    },
-    total=False,
-)
-JobAttempt = TypedDict(
-    "JobAttempt",
-    {"attempt": int, "worker": Card, "ended": Timestamp, "outcome": str, "reason": str},
-    total=False,
-)
-Job = TypedDict(
-    "Job",
-    {
-        "jobId": Int64,
-        "state": JobState,
-        "body": Value,
-        "priority": int,
-        "group": str,
-        "dedupId": str,
-        "attempt": int,
-        "maxAttempts": int,
-        "enqueued": Timestamp,
-        "dueIn": Duration,
-        "receipt": Int64,
-        "worker": Card,
-        "note": str,
-        "history": list[JobAttempt],
-        "result": Value,
-        "headers": dict[str, str],
-        "behind": Int64,
-        "anyOrder": bool,
-        "leaseId": Int64,
-        "bodySize": Int64,
-        "backoff": Backoff,
-        "retain": Duration,
-        "blockedDelay": Duration,
-        "lane": str,
-        "timeout": Duration,
-        "timeoutIn": Duration,
-        "stack": str,
-    },
-    total=False,
-)
-SearchJobsResponse = TypedDict(
-    "SearchJobsResponse", {"readAt": Timestamp, "jobs": list[Job], "next": JobPosition}, total=False
-)
-GroupDeadJobsRequest = TypedDict(
-    "GroupDeadJobsRequest", {"namespace": str, "queue": str, "allowStale": bool}, total=False
-)
-JobErrorGroup = TypedDict(
-    "JobErrorGroup", {"error": str, "jobs": Int64, "first": Timestamp, "last": Timestamp}, total=False
-)
-GroupDeadJobsResponse = TypedDict(
-    "GroupDeadJobsResponse",
-    {
-        "readAt": Timestamp,
-        "groups": list[JobErrorGroup],
-        "examined": Int64,
-        "dead": Int64,
-        "lastJobId": Int64,
-    },
-    total=False,
-)
-ListWorkersRequest = TypedDict(
-    "ListWorkersRequest", {"namespace": str, "queue": str, "allowStale": bool}, total=False
-)
+SearchJobsRequest = TypedDict("SearchJobsRequest", {"namespace": str, "queue": str, "state": JobState, "contains": str, "error": str, "after": JobPosition, "limit": int, "bodyLimit": int, "allowStale": bool, "byCompletion": bool}, total=False)
+JobAttempt = TypedDict("JobAttempt", {"attempt": int, "worker": Card, "ended": Timestamp, "outcome": str, "reason": str}, total=False)
+Job = TypedDict("Job", {"jobId": Int64, "state": JobState, "body": Value, "priority": int, "group": str, "dedupId": str, "attempt": int, "maxAttempts": int, "enqueued": Timestamp, "dueIn": Duration, "receipt": Int64, "worker": Card, "note": str, "history": list[JobAttempt], "result": Value, "headers": dict[str, str], "behind": Int64, "anyOrder": bool, "leaseId": Int64, "bodySize": Int64, "backoff": Backoff, "retain": Duration, "blockedDelay": Duration, "lane": str, "timeout": Duration, "timeoutIn": Duration, "stack": str}, total=False)
+SearchJobsResponse = TypedDict("SearchJobsResponse", {"readAt": Timestamp, "jobs": list[Job], "next": JobPosition}, total=False)
+GroupDeadJobsRequest = TypedDict("GroupDeadJobsRequest", {"namespace": str, "queue": str, "allowStale": bool}, total=False)
+JobErrorGroup = TypedDict("JobErrorGroup", {"error": str, "jobs": Int64, "first": Timestamp, "last": Timestamp}, total=False)
+GroupDeadJobsResponse = TypedDict("GroupDeadJobsResponse", {"readAt": Timestamp, "groups": list[JobErrorGroup], "examined": Int64, "dead": Int64, "lastJobId": Int64}, total=False)
+ListWorkersRequest = TypedDict("ListWorkersRequest", {"namespace": str, "queue": str, "allowStale": bool}, total=False)
 Worker = TypedDict("Worker", {"leaseId": Int64, "card": Card, "claimed": Int64, "waiting": bool}, total=False)
-ListWorkersResponse = TypedDict(
-    "ListWorkersResponse", {"readAt": Timestamp, "workers": list[Worker], "truncated": bool}, total=False
-)
-ListKeysRequest = TypedDict(
-    "ListKeysRequest",
-    {
-        "namespace": str,
-        "prefix": str,
-        "prefixBytes": Base64,
-        "delimiter": str,
-        "contains": str,
-        "from": Base64,
-        "limit": int,
-        "valueLimit": int,
-        "allowStale": bool,
-    },
-    total=False,
-)
-KeyValue = TypedDict(
-    "KeyValue",
-    {
-        "key": str,
-        "keyBytes": Base64,
-        "value": Value,
-        "createRevision": Int64,
-        "modRevision": Int64,
-        "version": Int64,
-        "leaseId": Int64,
-    },
-    total=False,
-)
+ListWorkersResponse = TypedDict("ListWorkersResponse", {"readAt": Timestamp, "workers": list[Worker], "truncated": bool}, total=False)
+ListKeysRequest = TypedDict("ListKeysRequest", {"namespace": str, "prefix": str, "prefixBytes": Base64, "delimiter": str, "contains": str, "from": Base64, "limit": int, "valueLimit": int, "allowStale": bool}, total=False)
+KeyValue = TypedDict("KeyValue", {"key": str, "keyBytes": Base64, "value": Value, "createRevision": Int64, "modRevision": Int64, "version": Int64, "leaseId": Int64}, total=False)
 KeyVersion = TypedDict("KeyVersion", {"kv": KeyValue, "valueSize": Int64, "deleted": bool}, total=False)
-ListKeysResponse = TypedDict(
-    "ListKeysResponse",
-    {"readAt": Timestamp, "folders": list[Value], "keys": list[KeyVersion], "next": Base64},
-    total=False,
-)
-GetKeyHistoryRequest = TypedDict(
-    "GetKeyHistoryRequest",
-    {
-        "namespace": str,
-        "key": str,
-        "keyBytes": Base64,
-        "beforeRevision": Int64,
-        "limit": int,
-        "valueLimit": int,
-    },
-    total=False,
-)
-GetKeyHistoryResponse = TypedDict(
-    "GetKeyHistoryResponse",
-    {"revision": Int64, "versions": list[KeyVersion], "more": bool, "compactedRevision": Int64},
-    total=False,
-)
+ListKeysResponse = TypedDict("ListKeysResponse", {"readAt": Timestamp, "folders": list[Value], "keys": list[KeyVersion], "next": Base64}, total=False)
+GetKeyHistoryRequest = TypedDict("GetKeyHistoryRequest", {"namespace": str, "key": str, "keyBytes": Base64, "beforeRevision": Int64, "limit": int, "valueLimit": int}, total=False)
+GetKeyHistoryResponse = TypedDict("GetKeyHistoryResponse", {"revision": Int64, "versions": list[KeyVersion], "more": bool, "compactedRevision": Int64}, total=False)
 GetClusterViewRequest = TypedDict("GetClusterViewRequest", {}, total=False)
-MemberView = TypedDict(
-    "MemberView",
-    {
-        "member": Member,
-        "shards": list[ShardStatus],
-        "lag": Int64,
-        "uptime": Duration,
-        "freeBytes": Int64,
-        "availableMemoryBytes": Int64,
-        "availableDiskBytes": Int64,
-        "condition": str,
-        "learnerLag": Duration,
-    },
-    total=False,
-)
-GetClusterViewResponse = TypedDict(
-    "GetClusterViewResponse",
-    {
-        "now": Timestamp,
-        "node": str,
-        "clusterId": Int64,
-        "members": list[MemberView],
-        "shards": list[ShardStatus],
-        "hasQuorum": bool,
-        "toleratedFailures": int,
-        "problems": list[str],
-        "warnings": list[str],
-        "lastBackup": Timestamp,
-        "lastBackupKnown": bool,
-        "diskReserves": dict[str, Int64],
-        "shardsWithoutQuorum": list[Int64],
-    },
-    total=False,
-)
+MemberView = TypedDict("MemberView", {"member": Member, "shards": list[ShardStatus], "lag": Int64, "uptime": Duration, "freeBytes": Int64, "availableMemoryBytes": Int64, "availableDiskBytes": Int64, "condition": str, "learnerLag": Duration}, total=False)
+GetClusterViewResponse = TypedDict("GetClusterViewResponse", {"now": Timestamp, "node": str, "clusterId": Int64, "members": list[MemberView], "shards": list[ShardStatus], "hasQuorum": bool, "toleratedFailures": int, "problems": list[str], "warnings": list[str], "lastBackup": Timestamp, "lastBackupKnown": bool, "diskReserves": dict[str, Int64], "shardsWithoutQuorum": list[Int64]}, total=False)
 GetPermissionsRequest = TypedDict("GetPermissionsRequest", {}, total=False)
-GetPermissionsResponse = TypedDict(
-    "GetPermissionsResponse",
-    {"authEnabled": bool, "user": str, "roles": list[str], "root": bool, "permissions": list[Permission]},
-    total=False,
-)
-WaitJobRequest = TypedDict(
-    "WaitJobRequest",
-    {"namespace": str, "queue": str, "jobId": Int64, "dedupId": str, "wait": Duration, "expect": bool},
-    total=False,
-)
-JobOutcome = Literal[
-    "JOB_OUTCOME_UNSPECIFIED",
-    "JOB_OUTCOME_PENDING",
-    "JOB_OUTCOME_DONE",
-    "JOB_OUTCOME_DEAD",
-    "JOB_OUTCOME_CANCELED",
-    "JOB_OUTCOME_UNKNOWN",
-]
+GetPermissionsResponse = TypedDict("GetPermissionsResponse", {"authEnabled": bool, "user": str, "roles": list[str], "root": bool, "permissions": list[Permission]}, total=False)
+WaitJobRequest = TypedDict("WaitJobRequest", {"namespace": str, "queue": str, "jobId": Int64, "dedupId": str, "wait": Duration, "expect": bool}, total=False)
+JobOutcome = Literal["JOB_OUTCOME_UNSPECIFIED", "JOB_OUTCOME_PENDING", "JOB_OUTCOME_DONE", "JOB_OUTCOME_DEAD", "JOB_OUTCOME_CANCELED", "JOB_OUTCOME_UNKNOWN"]
 ResultLoss = Literal["RESULT_LOSS_UNSPECIFIED", "RESULT_LOSS_DROPPED", "RESULT_LOSS_EXPIRED"]
-WaitJobResponse = TypedDict(
-    "WaitJobResponse",
-    {
-        "revision": Int64,
-        "outcome": JobOutcome,
-        "jobId": Int64,
-        "job": Job,
-        "error": str,
-        "resultLoss": ResultLoss,
-    },
-    total=False,
-)
+WaitJobResponse = TypedDict("WaitJobResponse", {"revision": Int64, "outcome": JobOutcome, "jobId": Int64, "job": Job, "error": str, "resultLoss": ResultLoss}, total=False)
 MutexGuard = TypedDict("MutexGuard", {"name": str, "token": Int64, "slot": int}, total=False)
 ElectionGuard = TypedDict("ElectionGuard", {"name": str, "term": Int64}, total=False)
 ClaimGuard = TypedDict("ClaimGuard", {"queue": str, "jobId": Int64, "receipt": Int64}, total=False)
 PartitionGuard = TypedDict("PartitionGuard", {"name": str, "partition": int, "token": Int64}, total=False)
-Guard = TypedDict(
-    "Guard",
-    {"mutex": MutexGuard, "election": ElectionGuard, "claim": ClaimGuard, "partition": PartitionGuard},
-    total=False,
-)
-PutRequest = TypedDict(
-    "PutRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "key": str,
-        "value": Value,
-        "leaseId": Int64,
-        "previous": bool,
-        "ignoreValue": bool,
-        "ignoreLease": bool,
-        "guards": list[Guard],
-    },
-    total=False,
-)
+Guard = TypedDict("Guard", {"mutex": MutexGuard, "election": ElectionGuard, "claim": ClaimGuard, "partition": PartitionGuard}, total=False)
+PutRequest = TypedDict("PutRequest", {"namespace": str, "requestId": RequestId, "key": str, "value": Value, "leaseId": Int64, "previous": bool, "ignoreValue": bool, "ignoreLease": bool, "guards": list[Guard]}, total=False)
 PutResponse = TypedDict("PutResponse", {"revision": Int64, "previous": KeyValue}, total=False)
-GetRequest = TypedDict(
-    "GetRequest",
-    {"namespace": str, "key": str, "revision": Int64, "serializable": bool, "minRevision": Int64},
-    total=False,
-)
+GetRequest = TypedDict("GetRequest", {"namespace": str, "key": str, "revision": Int64, "serializable": bool, "minRevision": Int64}, total=False)
 GetResponse = TypedDict("GetResponse", {"revision": Int64, "kv": KeyValue}, total=False)
 Span = TypedDict("Span", {"key": str, "prefix": bool, "end": str, "fromKey": bool}, total=False)
 SortOrder = Literal["SORT_ORDER_UNSPECIFIED", "SORT_ORDER_ASCEND", "SORT_ORDER_DESCEND"]
-SortTarget = Literal[
-    "SORT_TARGET_UNSPECIFIED",
-    "SORT_TARGET_KEY",
-    "SORT_TARGET_VERSION",
-    "SORT_TARGET_CREATE_REVISION",
-    "SORT_TARGET_MOD_REVISION",
-    "SORT_TARGET_VALUE",
-]
-RangeRequest = TypedDict(
-    "RangeRequest",
-    {
-        "namespace": str,
-        "span": Span,
-        "limit": Int64,
-        "revision": Int64,
-        "sortOrder": SortOrder,
-        "sortTarget": SortTarget,
-        "keysOnly": bool,
-        "countOnly": bool,
-        "minModRevision": Int64,
-        "maxModRevision": Int64,
-        "minCreateRevision": Int64,
-        "maxCreateRevision": Int64,
-        "serializable": bool,
-        "minRevision": Int64,
-        "skipCount": bool,
-    },
-    total=False,
-)
-RangeResponse = TypedDict(
-    "RangeResponse", {"revision": Int64, "kvs": list[KeyValue], "count": Int64, "more": bool}, total=False
-)
-DeleteRequest = TypedDict(
-    "DeleteRequest",
-    {"namespace": str, "requestId": RequestId, "span": Span, "previous": bool, "guards": list[Guard]},
-    total=False,
-)
-DeleteResponse = TypedDict(
-    "DeleteResponse", {"revision": Int64, "deleted": Int64, "previous": list[KeyValue]}, total=False
-)
-CompareTarget = Literal[
-    "COMPARE_TARGET_UNSPECIFIED",
-    "COMPARE_TARGET_VERSION",
-    "COMPARE_TARGET_CREATE_REVISION",
-    "COMPARE_TARGET_MOD_REVISION",
-    "COMPARE_TARGET_VALUE",
-    "COMPARE_TARGET_LEASE",
-]
-CompareOperator = Literal[
-    "COMPARE_OPERATOR_UNSPECIFIED",
-    "COMPARE_OPERATOR_EQUAL",
-    "COMPARE_OPERATOR_NOT_EQUAL",
-    "COMPARE_OPERATOR_GREATER",
-    "COMPARE_OPERATOR_LESS",
-]
-Compare = TypedDict(
-    "Compare",
-    {"span": Span, "target": CompareTarget, "operator": CompareOperator, "number": Int64, "value": Value},
-    total=False,
-)
-ClaimJobsRequest = TypedDict(
-    "ClaimJobsRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "queue": str,
-        "leaseId": Int64,
-        "max": int,
-        "claimFor": Duration,
-        "wait": Duration,
-        "waitForever": bool,
-        "card": Card,
-        "confirms": bool,
-        "allowEmpty": bool,
-        "ahead": int,
-    },
-    total=False,
-)
-AckJobRequest = TypedDict(
-    "AckJobRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "queue": str,
-        "jobId": Int64,
-        "receipt": Int64,
-        "result": Value,
-    },
-    total=False,
-)
-NackJobRequest = TypedDict(
-    "NackJobRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "queue": str,
-        "jobId": Int64,
-        "receipt": Int64,
-        "delay": Duration,
-        "reason": str,
-        "notFailed": bool,
-        "stack": str,
-    },
-    total=False,
-)
+SortTarget = Literal["SORT_TARGET_UNSPECIFIED", "SORT_TARGET_KEY", "SORT_TARGET_VERSION", "SORT_TARGET_CREATE_REVISION", "SORT_TARGET_MOD_REVISION", "SORT_TARGET_VALUE"]
+RangeRequest = TypedDict("RangeRequest", {"namespace": str, "span": Span, "limit": Int64, "revision": Int64, "sortOrder": SortOrder, "sortTarget": SortTarget, "keysOnly": bool, "countOnly": bool, "minModRevision": Int64, "maxModRevision": Int64, "minCreateRevision": Int64, "maxCreateRevision": Int64, "serializable": bool, "minRevision": Int64, "skipCount": bool}, total=False)
+RangeResponse = TypedDict("RangeResponse", {"revision": Int64, "kvs": list[KeyValue], "count": Int64, "more": bool}, total=False)
+DeleteRequest = TypedDict("DeleteRequest", {"namespace": str, "requestId": RequestId, "span": Span, "previous": bool, "guards": list[Guard]}, total=False)
+DeleteResponse = TypedDict("DeleteResponse", {"revision": Int64, "deleted": Int64, "previous": list[KeyValue]}, total=False)
+CompareTarget = Literal["COMPARE_TARGET_UNSPECIFIED", "COMPARE_TARGET_VERSION", "COMPARE_TARGET_CREATE_REVISION", "COMPARE_TARGET_MOD_REVISION", "COMPARE_TARGET_VALUE", "COMPARE_TARGET_LEASE"]
+CompareOperator = Literal["COMPARE_OPERATOR_UNSPECIFIED", "COMPARE_OPERATOR_EQUAL", "COMPARE_OPERATOR_NOT_EQUAL", "COMPARE_OPERATOR_GREATER", "COMPARE_OPERATOR_LESS"]
+Compare = TypedDict("Compare", {"span": Span, "target": CompareTarget, "operator": CompareOperator, "number": Int64, "value": Value}, total=False)
+ClaimJobsRequest = TypedDict("ClaimJobsRequest", {"namespace": str, "requestId": RequestId, "queue": str, "leaseId": Int64, "max": int, "claimFor": Duration, "wait": Duration, "waitForever": bool, "card": Card, "confirms": bool, "allowEmpty": bool, "ahead": int}, total=False)
+AckJobRequest = TypedDict("AckJobRequest", {"namespace": str, "requestId": RequestId, "queue": str, "jobId": Int64, "receipt": Int64, "result": Value}, total=False)
+NackJobRequest = TypedDict("NackJobRequest", {"namespace": str, "requestId": RequestId, "queue": str, "jobId": Int64, "receipt": Int64, "delay": Duration, "reason": str, "notFailed": bool, "stack": str}, total=False)
 HoldRef = TypedDict("HoldRef", {"name": str, "slot": int, "token": Int64}, total=False)
-ReleaseLocksRequest = TypedDict(
-    "ReleaseLocksRequest", {"namespace": str, "requestId": RequestId, "holds": list[HoldRef]}, total=False
-)
-TxnOp = TypedDict(
-    "TxnOp",
-    {
-        "put": PutRequest,
-        "range": RangeRequest,
-        "delete": DeleteRequest,
-        "txn": "TxnRequest",
-        "enqueue": EnqueueRequest,
-        "claimJobs": ClaimJobsRequest,
-        "ackJob": AckJobRequest,
-        "nackJob": NackJobRequest,
-        "releaseLocks": ReleaseLocksRequest,
-        "resign": ResignRequest,
-    },
-    total=False,
-)
-TxnRequest = TypedDict(
-    "TxnRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "guards": list[Guard],
-        "compares": list[Compare],
-        "success": list[TxnOp],
-        "failure": list[TxnOp],
-    },
-    total=False,
-)
-EnqueueResponse = TypedDict(
-    "EnqueueResponse",
-    {"revision": Int64, "jobId": Int64, "duplicate": bool, "state": JobState, "key": str},
-    total=False,
-)
-ClaimedJob = TypedDict(
-    "ClaimedJob",
-    {
-        "jobId": Int64,
-        "receipt": Int64,
-        "body": Value,
-        "attempt": int,
-        "maxAttempts": int,
-        "priority": int,
-        "group": str,
-        "headers": dict[str, str],
-        "claimFor": Duration,
-        "enqueued": Timestamp,
-        "unconfirmed": bool,
-        "mayStart": bool,
-        "lane": str,
-        "timeout": Duration,
-    },
-    total=False,
-)
-ClaimJobsResponse = TypedDict(
-    "ClaimJobsResponse", {"revision": Int64, "jobs": list[ClaimedJob], "allowsAhead": bool}, total=False
-)
+ReleaseLocksRequest = TypedDict("ReleaseLocksRequest", {"namespace": str, "requestId": RequestId, "holds": list[HoldRef]}, total=False)
+TxnOp = TypedDict("TxnOp", {"put": PutRequest, "range": RangeRequest, "delete": DeleteRequest, "txn": "TxnRequest", "enqueue": EnqueueRequest, "claimJobs": ClaimJobsRequest, "ackJob": AckJobRequest, "nackJob": NackJobRequest, "releaseLocks": ReleaseLocksRequest, "resign": ResignRequest}, total=False)
+TxnRequest = TypedDict("TxnRequest", {"namespace": str, "requestId": RequestId, "guards": list[Guard], "compares": list[Compare], "success": list[TxnOp], "failure": list[TxnOp]}, total=False)
+EnqueueResponse = TypedDict("EnqueueResponse", {"revision": Int64, "jobId": Int64, "duplicate": bool, "state": JobState, "key": str}, total=False)
+ClaimedJob = TypedDict("ClaimedJob", {"jobId": Int64, "receipt": Int64, "body": Value, "attempt": int, "maxAttempts": int, "priority": int, "group": str, "headers": dict[str, str], "claimFor": Duration, "enqueued": Timestamp, "unconfirmed": bool, "mayStart": bool, "lane": str, "timeout": Duration}, total=False)
+ClaimJobsResponse = TypedDict("ClaimJobsResponse", {"revision": Int64, "jobs": list[ClaimedJob], "allowsAhead": bool}, total=False)
 AckJobResponse = TypedDict("AckJobResponse", {"revision": Int64, "resultDropped": bool}, total=False)
 NackJobResponse = TypedDict("NackJobResponse", {"revision": Int64, "dead": bool}, total=False)
-ReleaseLocksResponse = TypedDict(
-    "ReleaseLocksResponse", {"revision": Int64, "lost": list[HoldRef]}, total=False
-)
-TxnOpResponse = TypedDict(
-    "TxnOpResponse",
-    {
-        "put": PutResponse,
-        "range": RangeResponse,
-        "delete": DeleteResponse,
-        "txn": "TxnResponse",
-        "enqueue": EnqueueResponse,
-        "claimJobs": ClaimJobsResponse,
-        "ackJob": AckJobResponse,
-        "nackJob": NackJobResponse,
-        "releaseLocks": ReleaseLocksResponse,
-        "resign": ResignResponse,
-    },
-    total=False,
-)
-TxnResponse = TypedDict(
-    "TxnResponse", {"revision": Int64, "succeeded": bool, "responses": list[TxnOpResponse]}, total=False
-)
-CompactRequest = TypedDict(
-    "CompactRequest", {"namespace": str, "requestId": RequestId, "revision": Int64}, total=False
-)
+ReleaseLocksResponse = TypedDict("ReleaseLocksResponse", {"revision": Int64, "lost": list[HoldRef]}, total=False)
+TxnOpResponse = TypedDict("TxnOpResponse", {"put": PutResponse, "range": RangeResponse, "delete": DeleteResponse, "txn": "TxnResponse", "enqueue": EnqueueResponse, "claimJobs": ClaimJobsResponse, "ackJob": AckJobResponse, "nackJob": NackJobResponse, "releaseLocks": ReleaseLocksResponse, "resign": ResignResponse}, total=False)
+TxnResponse = TypedDict("TxnResponse", {"revision": Int64, "succeeded": bool, "responses": list[TxnOpResponse]}, total=False)
+CompactRequest = TypedDict("CompactRequest", {"namespace": str, "requestId": RequestId, "revision": Int64}, total=False)
 CompactResponse = TypedDict("CompactResponse", {"revision": Int64}, total=False)
-PauseLaneRequest = TypedDict(
-    "PauseLaneRequest", {"namespace": str, "requestId": RequestId, "queue": str, "lane": str}, total=False
-)
+PauseLaneRequest = TypedDict("PauseLaneRequest", {"namespace": str, "requestId": RequestId, "queue": str, "lane": str}, total=False)
 PauseLaneResponse = TypedDict("PauseLaneResponse", {"revision": Int64}, total=False)
-ResumeLaneRequest = TypedDict(
-    "ResumeLaneRequest", {"namespace": str, "requestId": RequestId, "queue": str, "lane": str}, total=False
-)
+ResumeLaneRequest = TypedDict("ResumeLaneRequest", {"namespace": str, "requestId": RequestId, "queue": str, "lane": str}, total=False)
 ResumeLaneResponse = TypedDict("ResumeLaneResponse", {"revision": Int64, "wasPaused": bool}, total=False)
-JobCursor = TypedDict(
-    "JobCursor",
-    {"lastJobId": Int64, "startedMs": Int64, "afterJobId": Int64, "afterPriority": int, "secondPass": bool},
-    total=False,
-)
-PurgeLaneRequest = TypedDict(
-    "PurgeLaneRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "queue": str,
-        "lane": str,
-        "reason": str,
-        "cursor": JobCursor,
-        "lastJobId": Int64,
-    },
-    total=False,
-)
-PurgeLaneResponse = TypedDict(
-    "PurgeLaneResponse", {"revision": Int64, "removed": Int64, "cursor": JobCursor}, total=False
-)
-GrantLeaseRequest = TypedDict(
-    "GrantLeaseRequest",
-    {"namespace": str, "requestId": RequestId, "ttl": Duration, "leaseId": Int64, "card": Card},
-    total=False,
-)
-GrantLeaseResponse = TypedDict(
-    "GrantLeaseResponse", {"leaseId": Int64, "ttl": Duration, "clusterId": Int64}, total=False
-)
-RevokeLeaseRequest = TypedDict(
-    "RevokeLeaseRequest",
-    {"namespace": str, "requestId": RequestId, "leaseId": Int64, "reason": str},
-    total=False,
-)
+JobCursor = TypedDict("JobCursor", {"lastJobId": Int64, "startedMs": Int64, "afterJobId": Int64, "afterPriority": int, "secondPass": bool}, total=False)
+PurgeLaneRequest = TypedDict("PurgeLaneRequest", {"namespace": str, "requestId": RequestId, "queue": str, "lane": str, "reason": str, "cursor": JobCursor, "lastJobId": Int64}, total=False)
+PurgeLaneResponse = TypedDict("PurgeLaneResponse", {"revision": Int64, "removed": Int64, "cursor": JobCursor}, total=False)
+GrantLeaseRequest = TypedDict("GrantLeaseRequest", {"namespace": str, "requestId": RequestId, "ttl": Duration, "leaseId": Int64, "card": Card}, total=False)
+GrantLeaseResponse = TypedDict("GrantLeaseResponse", {"leaseId": Int64, "ttl": Duration, "clusterId": Int64}, total=False)
+RevokeLeaseRequest = TypedDict("RevokeLeaseRequest", {"namespace": str, "requestId": RequestId, "leaseId": Int64, "reason": str}, total=False)
 RevokeLeaseResponse = TypedDict("RevokeLeaseResponse", {"revision": Int64, "released": Int64}, total=False)
-LostKind = Literal[
-    "KIND_UNSPECIFIED", "KIND_MUTEX", "KIND_ELECTION", "KIND_CLAIM", "KIND_BARRIER", "KIND_PARTITIONS"
-]
-Grant = TypedDict(
-    "Grant", {"kind": LostKind, "name": str, "token": Int64, "jobId": Int64, "slot": int}, total=False
-)
-RenewLeaseRequest = TypedDict(
-    "RenewLeaseRequest", {"namespace": str, "leaseId": Int64, "check": list[Grant]}, total=False
-)
-Lost = TypedDict(
-    "Lost",
-    {
-        "kind": LostKind,
-        "name": str,
-        "token": Int64,
-        "jobId": Int64,
-        "cause": str,
-        "reason": str,
-        "actor": str,
-        "slot": int,
-        "user": str,
-    },
-    total=False,
-)
+LostKind = Literal["KIND_UNSPECIFIED", "KIND_MUTEX", "KIND_ELECTION", "KIND_CLAIM", "KIND_BARRIER", "KIND_PARTITIONS"]
+Grant = TypedDict("Grant", {"kind": LostKind, "name": str, "token": Int64, "jobId": Int64, "slot": int}, total=False)
+RenewLeaseRequest = TypedDict("RenewLeaseRequest", {"namespace": str, "leaseId": Int64, "check": list[Grant]}, total=False)
+Lost = TypedDict("Lost", {"kind": LostKind, "name": str, "token": Int64, "jobId": Int64, "cause": str, "reason": str, "actor": str, "slot": int, "user": str}, total=False)
 GrantCheck = TypedDict("GrantCheck", {"lost": list[Lost]}, total=False)
-RenewLeaseResponse = TypedDict(
-    "RenewLeaseResponse",
-    {"ttl": Duration, "clusterId": Int64, "checked": GrantCheck, "revision": Int64, "disconnected": bool},
-    total=False,
-)
-GetLeaseRequest = TypedDict(
-    "GetLeaseRequest",
-    {
-        "namespace": str,
-        "leaseId": Int64,
-        "keys": bool,
-        "check": list[Grant],
-        "grants": bool,
-        "grantsFrom": Base64,
-    },
-    total=False,
-)
-GetLeaseResponse = TypedDict(
-    "GetLeaseResponse",
-    {"lease": Lease, "checked": GrantCheck, "grants": list[Grant], "nextGrants": Base64},
-    total=False,
-)
-ListLeasesRequest = TypedDict(
-    "ListLeasesRequest", {"namespace": str, "afterLeaseId": Int64, "limit": int}, total=False
-)
+RenewLeaseResponse = TypedDict("RenewLeaseResponse", {"ttl": Duration, "clusterId": Int64, "checked": GrantCheck, "revision": Int64, "disconnected": bool}, total=False)
+GetLeaseRequest = TypedDict("GetLeaseRequest", {"namespace": str, "leaseId": Int64, "keys": bool, "check": list[Grant], "grants": bool, "grantsFrom": Base64}, total=False)
+GetLeaseResponse = TypedDict("GetLeaseResponse", {"lease": Lease, "checked": GrantCheck, "grants": list[Grant], "nextGrants": Base64}, total=False)
+ListLeasesRequest = TypedDict("ListLeasesRequest", {"namespace": str, "afterLeaseId": Int64, "limit": int}, total=False)
 ListLeasesResponse = TypedDict("ListLeasesResponse", {"leases": list[Lease], "more": bool}, total=False)
-Presence = TypedDict(
-    "Presence",
-    {"id": Int64, "index": int, "number": Int64, "releaseOnDisconnect": Duration, "avoidNode": str},
-    total=False,
-)
-WatchLeaseRequest = TypedDict(
-    "WatchLeaseRequest", {"namespace": str, "leaseId": Int64, "presence": Presence}, total=False
-)
+Presence = TypedDict("Presence", {"id": Int64, "index": int, "number": Int64, "releaseOnDisconnect": Duration, "avoidNode": str}, total=False)
+WatchLeaseRequest = TypedDict("WatchLeaseRequest", {"namespace": str, "leaseId": Int64, "presence": Presence}, total=False)
 Attachment = TypedDict("Attachment", {"node": str, "onlyNode": bool, "clusterId": Int64}, total=False)
-WatchLeaseResponse = TypedDict(
-    "WatchLeaseResponse", {"lost": list[Lost], "attached": Attachment, "avoided": bool}, total=False
-)
+WatchLeaseResponse = TypedDict("WatchLeaseResponse", {"lost": list[Lost], "attached": Attachment, "avoided": bool}, total=False)
 PrepareSnapshotRequest = TypedDict("PrepareSnapshotRequest", {"namespace": str, "format": str}, total=False)
-EtcdAuth = TypedDict(
-    "EtcdAuth",
-    {"enabled": bool, "revision": Int64, "users": list[Base64], "roles": list[Base64]},
-    total=False,
-)
-PrepareSnapshotResponse = TypedDict(
-    "PrepareSnapshotResponse", {"auth": EtcdAuth, "omitted": list[str]}, total=False
-)
-ImportAuthRequest = TypedDict(
-    "ImportAuthRequest", {"namespace": str, "auth": EtcdAuth, "dryRun": bool}, total=False
-)
-ImportAuthResponse = TypedDict(
-    "ImportAuthResponse",
-    {
-        "users": Int64,
-        "roles": Int64,
-        "enables": bool,
-        "rootNeedsCertificate": bool,
-        "warnings": list[str],
-        "more": bool,
-    },
-    total=False,
-)
-AcquireMutexRequest = TypedDict(
-    "AcquireMutexRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "name": str,
-        "leaseId": Int64,
-        "wait": Duration,
-        "waitForever": bool,
-        "reentrant": bool,
-        "lockDelay": Duration,
-        "card": Card,
-        "keeps": list[HoldRef],
-    },
-    total=False,
-)
-AcquireMutexResponse = TypedDict(
-    "AcquireMutexResponse", {"token": Int64, "count": Int64, "ticket": Int64}, total=False
-)
-ReleaseMutexRequest = TypedDict(
-    "ReleaseMutexRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "token": Int64},
-    total=False,
-)
+EtcdAuth = TypedDict("EtcdAuth", {"enabled": bool, "revision": Int64, "users": list[Base64], "roles": list[Base64]}, total=False)
+PrepareSnapshotResponse = TypedDict("PrepareSnapshotResponse", {"auth": EtcdAuth, "omitted": list[str]}, total=False)
+ImportAuthRequest = TypedDict("ImportAuthRequest", {"namespace": str, "auth": EtcdAuth, "dryRun": bool}, total=False)
+ImportAuthResponse = TypedDict("ImportAuthResponse", {"users": Int64, "roles": Int64, "enables": bool, "rootNeedsCertificate": bool, "warnings": list[str], "more": bool}, total=False)
+AcquireMutexRequest = TypedDict("AcquireMutexRequest", {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64, "wait": Duration, "waitForever": bool, "reentrant": bool, "lockDelay": Duration, "card": Card, "keeps": list[HoldRef]}, total=False)
+AcquireMutexResponse = TypedDict("AcquireMutexResponse", {"token": Int64, "count": Int64, "ticket": Int64}, total=False)
+ReleaseMutexRequest = TypedDict("ReleaseMutexRequest", {"namespace": str, "requestId": RequestId, "name": str, "token": Int64}, total=False)
 ReleaseMutexResponse = TypedDict("ReleaseMutexResponse", {"revision": Int64, "count": Int64}, total=False)
-CancelAcquireRequest = TypedDict(
-    "CancelAcquireRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64},
-    total=False,
-)
+CancelAcquireRequest = TypedDict("CancelAcquireRequest", {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64}, total=False)
 CancelAcquireResponse = TypedDict("CancelAcquireResponse", {"released": bool}, total=False)
-BreakMutexRequest = TypedDict(
-    "BreakMutexRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "name": str,
-        "reason": str,
-        "actor": str,
-        "token": Int64,
-        "slot": int,
-        "now": bool,
-    },
-    total=False,
-)
-BreakMutexResponse = TypedDict(
-    "BreakMutexResponse", {"revision": Int64, "brokenToken": Int64, "holder": Card}, total=False
-)
-AcquireLocksRequest = TypedDict(
-    "AcquireLocksRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "parts": list[LockPart],
-        "leaseId": Int64,
-        "ask": Int64,
-        "wait": Duration,
-        "waitForever": bool,
-        "lockDelay": Duration,
-        "card": Card,
-        "keeps": list[HoldRef],
-    },
-    total=False,
-)
-AcquireLocksResponse = TypedDict(
-    "AcquireLocksResponse", {"token": Int64, "slots": list[int], "ticket": Int64}, total=False
-)
-CancelLocksRequest = TypedDict(
-    "CancelLocksRequest",
-    {"namespace": str, "requestId": RequestId, "leaseId": Int64, "ask": Int64, "names": list[str]},
-    total=False,
-)
+BreakMutexRequest = TypedDict("BreakMutexRequest", {"namespace": str, "requestId": RequestId, "name": str, "reason": str, "actor": str, "token": Int64, "slot": int, "now": bool}, total=False)
+BreakMutexResponse = TypedDict("BreakMutexResponse", {"revision": Int64, "brokenToken": Int64, "holder": Card}, total=False)
+AcquireLocksRequest = TypedDict("AcquireLocksRequest", {"namespace": str, "requestId": RequestId, "parts": list[LockPart], "leaseId": Int64, "ask": Int64, "wait": Duration, "waitForever": bool, "lockDelay": Duration, "card": Card, "keeps": list[HoldRef]}, total=False)
+AcquireLocksResponse = TypedDict("AcquireLocksResponse", {"token": Int64, "slots": list[int], "ticket": Int64}, total=False)
+CancelLocksRequest = TypedDict("CancelLocksRequest", {"namespace": str, "requestId": RequestId, "leaseId": Int64, "ask": Int64, "names": list[str]}, total=False)
 CancelLocksResponse = TypedDict("CancelLocksResponse", {"released": bool}, total=False)
-ChangeLockRequest = TypedDict(
-    "ChangeLockRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "hold": HoldRef,
-        "alone": bool,
-        "wait": Duration,
-        "waitForever": bool,
-        "ask": Int64,
-        "keeps": list[HoldRef],
-    },
-    total=False,
-)
+ChangeLockRequest = TypedDict("ChangeLockRequest", {"namespace": str, "requestId": RequestId, "hold": HoldRef, "alone": bool, "wait": Duration, "waitForever": bool, "ask": Int64, "keeps": list[HoldRef]}, total=False)
 ChangeLockResponse = TypedDict("ChangeLockResponse", {"token": Int64}, total=False)
-SetMutexLimitRequest = TypedDict(
-    "SetMutexLimitRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "limit": Int64, "remove": bool},
-    total=False,
-)
+SetMutexLimitRequest = TypedDict("SetMutexLimitRequest", {"namespace": str, "requestId": RequestId, "name": str, "limit": Int64, "remove": bool}, total=False)
 SetMutexLimitResponse = TypedDict("SetMutexLimitResponse", {"revision": Int64}, total=False)
 GetMutexRequest = TypedDict("GetMutexRequest", {"namespace": str, "name": str, "waiters": int}, total=False)
 GetMutexResponse = TypedDict("GetMutexResponse", {"revision": Int64, "mutex": Mutex}, total=False)
-ListMutexesRequest = TypedDict(
-    "ListMutexesRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False
-)
-ListMutexesResponse = TypedDict(
-    "ListMutexesResponse", {"revision": Int64, "mutexes": list[Mutex], "more": bool}, total=False
-)
-CreateNamespaceRequest = TypedDict(
-    "CreateNamespaceRequest",
-    {"name": str, "maxBytes": Int64, "maxWrites": Int64, "ownShard": bool},
-    total=False,
-)
-Namespace = TypedDict(
-    "Namespace",
-    {
-        "name": str,
-        "shardId": Int64,
-        "state": str,
-        "created": Timestamp,
-        "id": int,
-        "maxBytes": Int64,
-        "maxWrites": Int64,
-        "usedBytes": Int64,
-        "ownShard": bool,
-        "protected": bool,
-    },
-    total=False,
-)
+ListMutexesRequest = TypedDict("ListMutexesRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False)
+ListMutexesResponse = TypedDict("ListMutexesResponse", {"revision": Int64, "mutexes": list[Mutex], "more": bool}, total=False)
+CreateNamespaceRequest = TypedDict("CreateNamespaceRequest", {"name": str, "maxBytes": Int64, "maxWrites": Int64, "ownShard": bool}, total=False)
+Namespace = TypedDict("Namespace", {"name": str, "shardId": Int64, "state": str, "created": Timestamp, "id": int, "maxBytes": Int64, "maxWrites": Int64, "usedBytes": Int64, "ownShard": bool, "protected": bool}, total=False)
 CreateNamespaceResponse = TypedDict("CreateNamespaceResponse", {"namespace": Namespace}, total=False)
 DeleteNamespaceRequest = TypedDict("DeleteNamespaceRequest", {"name": str}, total=False)
 DeleteNamespaceResponse = TypedDict("DeleteNamespaceResponse", {}, total=False)
 ListNamespacesRequest = TypedDict("ListNamespacesRequest", {"name": str, "usage": bool}, total=False)
 ListNamespacesResponse = TypedDict("ListNamespacesResponse", {"namespaces": list[Namespace]}, total=False)
-JoinGroupRequest = TypedDict(
-    "JoinGroupRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "name": str,
-        "of": int,
-        "weight": int,
-        "leaseId": Int64,
-        "card": Card,
-    },
-    total=False,
-)
+JoinGroupRequest = TypedDict("JoinGroupRequest", {"namespace": str, "requestId": RequestId, "name": str, "of": int, "weight": int, "leaseId": Int64, "card": Card}, total=False)
 JoinGroupResponse = TypedDict("JoinGroupResponse", {}, total=False)
-LeaveGroupRequest = TypedDict(
-    "LeaveGroupRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64},
-    total=False,
-)
+LeaveGroupRequest = TypedDict("LeaveGroupRequest", {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64}, total=False)
 LeaveGroupResponse = TypedDict("LeaveGroupResponse", {}, total=False)
-YieldPartitionsRequest = TypedDict(
-    "YieldPartitionsRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "name": str,
-        "leaseId": Int64,
-        "partitions": list[PartitionRange],
-    },
-    total=False,
-)
+YieldPartitionsRequest = TypedDict("YieldPartitionsRequest", {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64, "partitions": list[PartitionRange]}, total=False)
 YieldPartitionsResponse = TypedDict("YieldPartitionsResponse", {}, total=False)
-BreakMembershipRequest = TypedDict(
-    "BreakMembershipRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "name": str,
-        "leaseId": Int64,
-        "reason": str,
-        "actor": str,
-        "now": bool,
-    },
-    total=False,
-)
+BreakMembershipRequest = TypedDict("BreakMembershipRequest", {"namespace": str, "requestId": RequestId, "name": str, "leaseId": Int64, "reason": str, "actor": str, "now": bool}, total=False)
 BreakMembershipResponse = TypedDict("BreakMembershipResponse", {}, total=False)
 GetGroupRequest = TypedDict("GetGroupRequest", {"namespace": str, "name": str, "leaseId": Int64}, total=False)
 GetGroupResponse = TypedDict("GetGroupResponse", {"group": Group}, total=False)
-ListGroupsRequest = TypedDict(
-    "ListGroupsRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False
-)
+ListGroupsRequest = TypedDict("ListGroupsRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False)
 ListGroupsResponse = TypedDict("ListGroupsResponse", {"groups": list[Group], "more": bool}, total=False)
 GetPlacementRequest = TypedDict("GetPlacementRequest", {}, total=False)
-PlacedNode = TypedDict(
-    "PlacedNode",
-    {
-        "name": str,
-        "zone": str,
-        "reachable": bool,
-        "draining": bool,
-        "replicas": int,
-        "leaders": int,
-        "zoneCriticalShards": int,
-    },
-    total=False,
-)
-PlacedReplica = TypedDict(
-    "PlacedReplica",
-    {"node": str, "role": str, "reachable": bool, "replaces": str, "reason": str, "since": Timestamp},
-    total=False,
-)
-PlacedShard = TypedDict(
-    "PlacedShard",
-    {
-        "shardId": Int64,
-        "state": str,
-        "namespaces": list[str],
-        "reserved": bool,
-        "sizeBytes": Int64,
-        "leader": str,
-        "replicas": list[PlacedReplica],
-        "underReplicated": bool,
-        "blocked": str,
-        "zoneAtRisk": bool,
-    },
-    total=False,
-)
-GetPlacementResponse = TypedDict(
-    "GetPlacementResponse",
-    {
-        "replicas": int,
-        "repairAfter": Duration,
-        "balance": bool,
-        "nodes": list[PlacedNode],
-        "shards": list[PlacedShard],
-        "warnings": list[str],
-    },
-    total=False,
-)
-SetPlacementRequest = TypedDict(
-    "SetPlacementRequest",
-    {"replicas": int, "repairAfter": Duration, "balance": bool, "dryRun": bool},
-    total=False,
-)
-SetPlacementResponse = TypedDict(
-    "SetPlacementResponse",
-    {"toleratedBefore": int, "toleratedAfter": int, "warnings": list[str]},
-    total=False,
-)
+PlacedNode = TypedDict("PlacedNode", {"name": str, "zone": str, "reachable": bool, "draining": bool, "replicas": int, "leaders": int, "zoneCriticalShards": int}, total=False)
+PlacedReplica = TypedDict("PlacedReplica", {"node": str, "role": str, "reachable": bool, "replaces": str, "reason": str, "since": Timestamp}, total=False)
+PlacedShard = TypedDict("PlacedShard", {"shardId": Int64, "state": str, "namespaces": list[str], "reserved": bool, "sizeBytes": Int64, "leader": str, "replicas": list[PlacedReplica], "underReplicated": bool, "blocked": str, "zoneAtRisk": bool}, total=False)
+GetPlacementResponse = TypedDict("GetPlacementResponse", {"replicas": int, "repairAfter": Duration, "balance": bool, "nodes": list[PlacedNode], "shards": list[PlacedShard], "warnings": list[str]}, total=False)
+SetPlacementRequest = TypedDict("SetPlacementRequest", {"replicas": int, "repairAfter": Duration, "balance": bool, "dryRun": bool}, total=False)
+SetPlacementResponse = TypedDict("SetPlacementResponse", {"toleratedBefore": int, "toleratedAfter": int, "warnings": list[str]}, total=False)
 DrainMemberRequest = TypedDict("DrainMemberRequest", {"name": str, "undo": bool}, total=False)
 DrainMemberResponse = TypedDict("DrainMemberResponse", {}, total=False)
 AddShardsRequest = TypedDict("AddShardsRequest", {"count": int}, total=False)
 AddShardsResponse = TypedDict("AddShardsResponse", {"shardIds": list[Int64]}, total=False)
 MoveShardRequest = TypedDict("MoveShardRequest", {"shardId": Int64, "from": str, "to": str}, total=False)
 MoveShardResponse = TypedDict("MoveShardResponse", {}, total=False)
-DropShardRequest = TypedDict(
-    "DropShardRequest", {"shardId": Int64, "lost": bool, "discardQuarantined": bool}, total=False
-)
+DropShardRequest = TypedDict("DropShardRequest", {"shardId": Int64, "lost": bool, "discardQuarantined": bool}, total=False)
 DropShardResponse = TypedDict("DropShardResponse", {"namespaces": list[str]}, total=False)
-ExtendClaimRequest = TypedDict(
-    "ExtendClaimRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "queue": str,
-        "jobId": Int64,
-        "receipt": Int64,
-        "claimFor": Duration,
-        "note": str,
-    },
-    total=False,
-)
+ExtendClaimRequest = TypedDict("ExtendClaimRequest", {"namespace": str, "requestId": RequestId, "queue": str, "jobId": Int64, "receipt": Int64, "claimFor": Duration, "note": str}, total=False)
 ExtendClaimResponse = TypedDict("ExtendClaimResponse", {}, total=False)
-BuryJobRequest = TypedDict(
-    "BuryJobRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "queue": str,
-        "jobId": Int64,
-        "receipt": Int64,
-        "reason": str,
-        "stack": str,
-    },
-    total=False,
-)
+BuryJobRequest = TypedDict("BuryJobRequest", {"namespace": str, "requestId": RequestId, "queue": str, "jobId": Int64, "receipt": Int64, "reason": str, "stack": str}, total=False)
 BuryJobResponse = TypedDict("BuryJobResponse", {"revision": Int64}, total=False)
-KickJobsRequest = TypedDict(
-    "KickJobsRequest",
-    {"namespace": str, "requestId": RequestId, "queue": str, "jobId": Int64, "limit": int},
-    total=False,
-)
+KickJobsRequest = TypedDict("KickJobsRequest", {"namespace": str, "requestId": RequestId, "queue": str, "jobId": Int64, "limit": int}, total=False)
 KickJobsResponse = TypedDict("KickJobsResponse", {"revision": Int64, "kicked": Int64}, total=False)
-CancelJobRequest = TypedDict(
-    "CancelJobRequest",
-    {"namespace": str, "requestId": RequestId, "queue": str, "jobId": Int64, "reason": str, "dedupId": str},
-    total=False,
-)
+CancelJobRequest = TypedDict("CancelJobRequest", {"namespace": str, "requestId": RequestId, "queue": str, "jobId": Int64, "reason": str, "dedupId": str}, total=False)
 CancelJobResponse = TypedDict("CancelJobResponse", {"revision": Int64, "jobId": Int64}, total=False)
-CancelClaimRequest = TypedDict(
-    "CancelClaimRequest",
-    {"namespace": str, "requestId": RequestId, "queue": str, "leaseId": Int64},
-    total=False,
-)
+CancelClaimRequest = TypedDict("CancelClaimRequest", {"namespace": str, "requestId": RequestId, "queue": str, "leaseId": Int64}, total=False)
 CancelClaimResponse = TypedDict("CancelClaimResponse", {"returned": int}, total=False)
-GetJobRequest = TypedDict(
-    "GetJobRequest", {"namespace": str, "queue": str, "jobId": Int64, "dedupId": str}, total=False
-)
+GetJobRequest = TypedDict("GetJobRequest", {"namespace": str, "queue": str, "jobId": Int64, "dedupId": str}, total=False)
 GetJobResponse = TypedDict("GetJobResponse", {"revision": Int64, "job": Job}, total=False)
-PeekJobsRequest = TypedDict(
-    "PeekJobsRequest",
-    {
-        "namespace": str,
-        "queue": str,
-        "state": JobState,
-        "afterJobId": Int64,
-        "limit": int,
-        "afterPriority": int,
-    },
-    total=False,
-)
-PeekJobsResponse = TypedDict(
-    "PeekJobsResponse", {"revision": Int64, "jobs": list[Job], "more": bool}, total=False
-)
+PeekJobsRequest = TypedDict("PeekJobsRequest", {"namespace": str, "queue": str, "state": JobState, "afterJobId": Int64, "limit": int, "afterPriority": int}, total=False)
+PeekJobsResponse = TypedDict("PeekJobsResponse", {"revision": Int64, "jobs": list[Job], "more": bool}, total=False)
 GetQueueRequest = TypedDict("GetQueueRequest", {"namespace": str, "queue": str}, total=False)
 GetQueueResponse = TypedDict("GetQueueResponse", {"revision": Int64, "stats": QueueStats}, total=False)
-ListQueuesRequest = TypedDict(
-    "ListQueuesRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False
-)
-ListQueuesResponse = TypedDict(
-    "ListQueuesResponse", {"revision": Int64, "queues": list[QueueStats], "more": bool}, total=False
-)
-KickSelectedJobsRequest = TypedDict(
-    "KickSelectedJobsRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "queue": str,
-        "jobIds": list[Int64],
-        "state": JobState,
-        "limit": int,
-        "cursor": JobCursor,
-        "onlyState": JobState,
-    },
-    total=False,
-)
-KickSelectedJobsResponse = TypedDict(
-    "KickSelectedJobsResponse",
-    {"revision": Int64, "kicked": Int64, "skippedJobIds": list[Int64], "cursor": JobCursor},
-    total=False,
-)
-CancelJobsRequest = TypedDict(
-    "CancelJobsRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "queue": str,
-        "jobIds": list[Int64],
-        "reason": str,
-        "onlyState": JobState,
-    },
-    total=False,
-)
-CancelJobsResponse = TypedDict(
-    "CancelJobsResponse", {"revision": Int64, "canceled": Int64, "skippedJobIds": list[Int64]}, total=False
-)
-PurgeQueueRequest = TypedDict(
-    "PurgeQueueRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "queue": str,
-        "state": JobState,
-        "reason": str,
-        "cursor": JobCursor,
-        "lastJobId": Int64,
-    },
-    total=False,
-)
-PurgeQueueResponse = TypedDict(
-    "PurgeQueueResponse", {"revision": Int64, "removed": Int64, "cursor": JobCursor}, total=False
-)
-DeleteQueueRequest = TypedDict(
-    "DeleteQueueRequest",
-    {"namespace": str, "requestId": RequestId, "queue": str, "reason": str, "cursor": JobCursor},
-    total=False,
-)
-DeleteQueueResponse = TypedDict(
-    "DeleteQueueResponse",
-    {"revision": Int64, "removed": Int64, "cursor": JobCursor, "newJobs": Int64, "waitingWorkers": Int64},
-    total=False,
-)
-SetQueuePolicyRequest = TypedDict(
-    "SetQueuePolicyRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "queue": str,
-        "maxRunning": Int64,
-        "maxRunningPerLane": Int64,
-        "rate": Rate,
-        "jobTimeout": Duration,
-        "retainDone": Duration,
-        "expireDead": Duration,
-        "freeDedupOnDeath": bool,
-    },
-    total=False,
-)
-SetQueuePolicyResponse = TypedDict(
-    "SetQueuePolicyResponse", {"revision": Int64, "policy": QueuePolicy}, total=False
-)
-PauseQueueRequest = TypedDict(
-    "PauseQueueRequest",
-    {"namespace": str, "requestId": RequestId, "queue": str, "reason": str, "duration": Duration},
-    total=False,
-)
+ListQueuesRequest = TypedDict("ListQueuesRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False)
+ListQueuesResponse = TypedDict("ListQueuesResponse", {"revision": Int64, "queues": list[QueueStats], "more": bool}, total=False)
+KickSelectedJobsRequest = TypedDict("KickSelectedJobsRequest", {"namespace": str, "requestId": RequestId, "queue": str, "jobIds": list[Int64], "state": JobState, "limit": int, "cursor": JobCursor, "onlyState": JobState}, total=False)
+KickSelectedJobsResponse = TypedDict("KickSelectedJobsResponse", {"revision": Int64, "kicked": Int64, "skippedJobIds": list[Int64], "cursor": JobCursor}, total=False)
+CancelJobsRequest = TypedDict("CancelJobsRequest", {"namespace": str, "requestId": RequestId, "queue": str, "jobIds": list[Int64], "reason": str, "onlyState": JobState}, total=False)
+CancelJobsResponse = TypedDict("CancelJobsResponse", {"revision": Int64, "canceled": Int64, "skippedJobIds": list[Int64]}, total=False)
+PurgeQueueRequest = TypedDict("PurgeQueueRequest", {"namespace": str, "requestId": RequestId, "queue": str, "state": JobState, "reason": str, "cursor": JobCursor, "lastJobId": Int64}, total=False)
+PurgeQueueResponse = TypedDict("PurgeQueueResponse", {"revision": Int64, "removed": Int64, "cursor": JobCursor}, total=False)
+DeleteQueueRequest = TypedDict("DeleteQueueRequest", {"namespace": str, "requestId": RequestId, "queue": str, "reason": str, "cursor": JobCursor}, total=False)
+DeleteQueueResponse = TypedDict("DeleteQueueResponse", {"revision": Int64, "removed": Int64, "cursor": JobCursor, "newJobs": Int64, "waitingWorkers": Int64}, total=False)
+SetQueuePolicyRequest = TypedDict("SetQueuePolicyRequest", {"namespace": str, "requestId": RequestId, "queue": str, "maxRunning": Int64, "maxRunningPerLane": Int64, "rate": Rate, "jobTimeout": Duration, "retainDone": Duration, "expireDead": Duration, "freeDedupOnDeath": bool}, total=False)
+SetQueuePolicyResponse = TypedDict("SetQueuePolicyResponse", {"revision": Int64, "policy": QueuePolicy}, total=False)
+PauseQueueRequest = TypedDict("PauseQueueRequest", {"namespace": str, "requestId": RequestId, "queue": str, "reason": str, "duration": Duration}, total=False)
 PauseQueueResponse = TypedDict("PauseQueueResponse", {"revision": Int64}, total=False)
-ResumeQueueRequest = TypedDict(
-    "ResumeQueueRequest", {"namespace": str, "requestId": RequestId, "queue": str}, total=False
-)
+ResumeQueueRequest = TypedDict("ResumeQueueRequest", {"namespace": str, "requestId": RequestId, "queue": str}, total=False)
 ResumeQueueResponse = TypedDict("ResumeQueueResponse", {"revision": Int64, "wasPaused": bool}, total=False)
-ListLanesRequest = TypedDict(
-    "ListLanesRequest", {"namespace": str, "queue": str, "after": str, "limit": int}, total=False
-)
+ListLanesRequest = TypedDict("ListLanesRequest", {"namespace": str, "queue": str, "after": str, "limit": int}, total=False)
 Lane = TypedDict("Lane", {"lane": str, "ready": Int64, "claimed": Int64, "paused": bool}, total=False)
-ListLanesResponse = TypedDict(
-    "ListLanesResponse", {"revision": Int64, "lanes": list[Lane], "more": bool}, total=False
-)
-TakeRateRequest = TypedDict(
-    "TakeRateRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "tokens": Int64, "rate": Rate, "wait": Duration},
-    total=False,
-)
-TakeRateResponse = TypedDict(
-    "TakeRateResponse", {"wait": Duration, "left": Int64, "reservation": str}, total=False
-)
-SetRateRequest = TypedDict(
-    "SetRateRequest", {"namespace": str, "requestId": RequestId, "name": str, "rate": Rate}, total=False
-)
+ListLanesResponse = TypedDict("ListLanesResponse", {"revision": Int64, "lanes": list[Lane], "more": bool}, total=False)
+TakeRateRequest = TypedDict("TakeRateRequest", {"namespace": str, "requestId": RequestId, "name": str, "tokens": Int64, "rate": Rate, "wait": Duration}, total=False)
+TakeRateResponse = TypedDict("TakeRateResponse", {"wait": Duration, "left": Int64, "reservation": str}, total=False)
+SetRateRequest = TypedDict("SetRateRequest", {"namespace": str, "requestId": RequestId, "name": str, "rate": Rate}, total=False)
 SetRateResponse = TypedDict("SetRateResponse", {}, total=False)
 GetRateRequest = TypedDict("GetRateRequest", {"namespace": str, "name": str}, total=False)
 GetRateResponse = TypedDict("GetRateResponse", {"rate": RateState}, total=False)
-ListRatesRequest = TypedDict(
-    "ListRatesRequest",
-    {"namespace": str, "prefix": str, "after": str, "limit": int, "set": bool},
-    total=False,
-)
+ListRatesRequest = TypedDict("ListRatesRequest", {"namespace": str, "prefix": str, "after": str, "limit": int, "set": bool}, total=False)
 ListRatesResponse = TypedDict("ListRatesResponse", {"rates": list[RateState], "more": bool}, total=False)
-CancelRateRequest = TypedDict(
-    "CancelRateRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "reservation": str},
-    total=False,
-)
+CancelRateRequest = TypedDict("CancelRateRequest", {"namespace": str, "requestId": RequestId, "name": str, "reservation": str}, total=False)
 CancelRateResponse = TypedDict("CancelRateResponse", {"canceled": bool}, total=False)
-InstanceStatus = Literal[
-    "INSTANCE_STATUS_UNSPECIFIED",
-    "INSTANCE_STATUS_STARTING",
-    "INSTANCE_STATUS_SERVING",
-    "INSTANCE_STATUS_WARNING",
-    "INSTANCE_STATUS_DRAINING",
-    "INSTANCE_STATUS_DOWN",
-]
-Instance = TypedDict(
-    "Instance",
-    {
-        "service": str,
-        "id": str,
-        "address": str,
-        "metadata": dict[str, str],
-        "weight": int,
-        "zone": str,
-        "status": InstanceStatus,
-        "leaseId": Int64,
-        "card": Card,
-        "createRevision": Int64,
-        "modRevision": Int64,
-    },
-    total=False,
-)
-RegisterInstanceRequest = TypedDict(
-    "RegisterInstanceRequest",
-    {"namespace": str, "requestId": RequestId, "instance": Instance, "formerLeaseIds": list[Int64]},
-    total=False,
-)
-RegisterInstanceResponse = TypedDict(
-    "RegisterInstanceResponse", {"revision": Int64, "instance": Instance}, total=False
-)
-UpdateInstanceRequest = TypedDict(
-    "UpdateInstanceRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "service": str,
-        "id": str,
-        "leaseId": Int64,
-        "status": InstanceStatus,
-        "weight": int,
-        "metadata": dict[str, str],
-        "createRevision": Int64,
-    },
-    total=False,
-)
-UpdateInstanceResponse = TypedDict(
-    "UpdateInstanceResponse", {"revision": Int64, "instance": Instance}, total=False
-)
-DeregisterInstanceRequest = TypedDict(
-    "DeregisterInstanceRequest",
-    {"namespace": str, "requestId": RequestId, "service": str, "id": str, "leaseId": Int64},
-    total=False,
-)
+InstanceStatus = Literal["INSTANCE_STATUS_UNSPECIFIED", "INSTANCE_STATUS_STARTING", "INSTANCE_STATUS_SERVING", "INSTANCE_STATUS_WARNING", "INSTANCE_STATUS_DRAINING", "INSTANCE_STATUS_DOWN"]
+Instance = TypedDict("Instance", {"service": str, "id": str, "address": str, "metadata": dict[str, str], "weight": int, "zone": str, "status": InstanceStatus, "leaseId": Int64, "card": Card, "createRevision": Int64, "modRevision": Int64}, total=False)
+RegisterInstanceRequest = TypedDict("RegisterInstanceRequest", {"namespace": str, "requestId": RequestId, "instance": Instance, "formerLeaseIds": list[Int64]}, total=False)
+RegisterInstanceResponse = TypedDict("RegisterInstanceResponse", {"revision": Int64, "instance": Instance}, total=False)
+UpdateInstanceRequest = TypedDict("UpdateInstanceRequest", {"namespace": str, "requestId": RequestId, "service": str, "id": str, "leaseId": Int64, "status": InstanceStatus, "weight": int, "metadata": dict[str, str], "createRevision": Int64}, total=False)
+UpdateInstanceResponse = TypedDict("UpdateInstanceResponse", {"revision": Int64, "instance": Instance}, total=False)
+DeregisterInstanceRequest = TypedDict("DeregisterInstanceRequest", {"namespace": str, "requestId": RequestId, "service": str, "id": str, "leaseId": Int64}, total=False)
 DeregisterInstanceResponse = TypedDict("DeregisterInstanceResponse", {"revision": Int64}, total=False)
-ListInstancesRequest = TypedDict(
-    "ListInstancesRequest",
-    {
-        "namespace": str,
-        "service": str,
-        "afterService": str,
-        "afterId": str,
-        "limit": int,
-        "wait": Duration,
-        "afterRevision": Int64,
-    },
-    total=False,
-)
-ListInstancesResponse = TypedDict(
-    "ListInstancesResponse", {"revision": Int64, "instances": list[Instance], "more": bool}, total=False
-)
-ListServicesRequest = TypedDict(
-    "ListServicesRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False
-)
-ListServicesResponse = TypedDict(
-    "ListServicesResponse", {"revision": Int64, "services": list[ServiceSummary], "more": bool}, total=False
-)
+ListInstancesRequest = TypedDict("ListInstancesRequest", {"namespace": str, "service": str, "afterService": str, "afterId": str, "limit": int, "wait": Duration, "afterRevision": Int64}, total=False)
+ListInstancesResponse = TypedDict("ListInstancesResponse", {"revision": Int64, "instances": list[Instance], "more": bool}, total=False)
+ListServicesRequest = TypedDict("ListServicesRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False)
+ListServicesResponse = TypedDict("ListServicesResponse", {"revision": Int64, "services": list[ServiceSummary], "more": bool}, total=False)
 WatchInstancesRequest = TypedDict("WatchInstancesRequest", {"namespace": str, "service": str}, total=False)
-InstanceChange = TypedDict(
-    "InstanceChange", {"instance": Instance, "removed": bool, "cause": str}, total=False
-)
-WatchInstancesResponse = TypedDict(
-    "WatchInstancesResponse",
-    {"revision": Int64, "snapshot": bool, "changes": list[InstanceChange]},
-    total=False,
-)
-CreateScheduleRequest = TypedDict(
-    "CreateScheduleRequest",
-    {"namespace": str, "requestId": RequestId, "schedule": Schedule, "replace": bool},
-    total=False,
-)
-CreateScheduleResponse = TypedDict(
-    "CreateScheduleResponse", {"revision": Int64, "next": list[Timestamp]}, total=False
-)
-DeleteScheduleRequest = TypedDict(
-    "DeleteScheduleRequest", {"namespace": str, "requestId": RequestId, "name": str}, total=False
-)
+InstanceChange = TypedDict("InstanceChange", {"instance": Instance, "removed": bool, "cause": str}, total=False)
+WatchInstancesResponse = TypedDict("WatchInstancesResponse", {"revision": Int64, "snapshot": bool, "changes": list[InstanceChange]}, total=False)
+CreateScheduleRequest = TypedDict("CreateScheduleRequest", {"namespace": str, "requestId": RequestId, "schedule": Schedule, "replace": bool}, total=False)
+CreateScheduleResponse = TypedDict("CreateScheduleResponse", {"revision": Int64, "next": list[Timestamp]}, total=False)
+DeleteScheduleRequest = TypedDict("DeleteScheduleRequest", {"namespace": str, "requestId": RequestId, "name": str}, total=False)
 DeleteScheduleResponse = TypedDict("DeleteScheduleResponse", {"revision": Int64}, total=False)
-PauseScheduleRequest = TypedDict(
-    "PauseScheduleRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "resume": bool, "version": Int64},
-    total=False,
-)
+PauseScheduleRequest = TypedDict("PauseScheduleRequest", {"namespace": str, "requestId": RequestId, "name": str, "resume": bool, "version": Int64}, total=False)
 PauseScheduleResponse = TypedDict("PauseScheduleResponse", {"revision": Int64}, total=False)
-RunScheduleRequest = TypedDict(
-    "RunScheduleRequest",
-    {"namespace": str, "requestId": RequestId, "name": str, "version": Int64},
-    total=False,
-)
+RunScheduleRequest = TypedDict("RunScheduleRequest", {"namespace": str, "requestId": RequestId, "name": str, "version": Int64}, total=False)
 RunScheduleResponse = TypedDict("RunScheduleResponse", {"revision": Int64, "jobId": Int64}, total=False)
 GetScheduleRequest = TypedDict("GetScheduleRequest", {"namespace": str, "name": str}, total=False)
 GetScheduleResponse = TypedDict("GetScheduleResponse", {"revision": Int64, "schedule": Schedule}, total=False)
-ListSchedulesRequest = TypedDict(
-    "ListSchedulesRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False
-)
-ListSchedulesResponse = TypedDict(
-    "ListSchedulesResponse", {"revision": Int64, "schedules": list[Schedule], "more": bool}, total=False
-)
-SetQuotaRequest = TypedDict(
-    "SetQuotaRequest", {"name": str, "maxBytes": Int64, "maxWrites": Int64}, total=False
-)
+ListSchedulesRequest = TypedDict("ListSchedulesRequest", {"namespace": str, "prefix": str, "after": str, "limit": int}, total=False)
+ListSchedulesResponse = TypedDict("ListSchedulesResponse", {"revision": Int64, "schedules": list[Schedule], "more": bool}, total=False)
+SetQuotaRequest = TypedDict("SetQuotaRequest", {"name": str, "maxBytes": Int64, "maxWrites": Int64}, total=False)
 SetQuotaResponse = TypedDict("SetQuotaResponse", {"namespace": Namespace}, total=False)
-SetEtcdNamespaceRequest = TypedDict(
-    "SetEtcdNamespaceRequest", {"user": str, "etcdNamespace": str}, total=False
-)
+SetEtcdNamespaceRequest = TypedDict("SetEtcdNamespaceRequest", {"user": str, "etcdNamespace": str}, total=False)
 SetEtcdNamespaceResponse = TypedDict("SetEtcdNamespaceResponse", {}, total=False)
-KeyRecord = TypedDict(
-    "KeyRecord",
-    {
-        "key": Base64,
-        "value": Base64,
-        "createRevision": Int64,
-        "modRevision": Int64,
-        "version": Int64,
-        "leaseId": Int64,
-    },
-    total=False,
-)
-ImportPart = TypedDict(
-    "ImportPart",
-    {
-        "revision": Int64,
-        "first": bool,
-        "last": bool,
-        "key": Base64,
-        "rangeEnd": Base64,
-        "keys": list[KeyRecord],
-    },
-    total=False,
-)
+KeyRecord = TypedDict("KeyRecord", {"key": Base64, "value": Base64, "createRevision": Int64, "modRevision": Int64, "version": Int64, "leaseId": Int64}, total=False)
+ImportPart = TypedDict("ImportPart", {"revision": Int64, "first": bool, "last": bool, "key": Base64, "rangeEnd": Base64, "keys": list[KeyRecord]}, total=False)
 ImportedDelete = TypedDict("ImportedDelete", {"key": Base64, "rangeEnd": Base64, "count": Int64}, total=False)
 ImportedChange = TypedDict("ImportedChange", {"put": KeyRecord, "delete": ImportedDelete}, total=False)
-ImportedRevision = TypedDict(
-    "ImportedRevision", {"revision": Int64, "changes": list[ImportedChange]}, total=False
-)
+ImportedRevision = TypedDict("ImportedRevision", {"revision": Int64, "changes": list[ImportedChange]}, total=False)
 LeaseRecord = TypedDict("LeaseRecord", {"leaseId": Int64, "ttl": Duration}, total=False)
-ImportKeysRequest = TypedDict(
-    "ImportKeysRequest",
-    {
-        "namespace": str,
-        "requestId": RequestId,
-        "source": str,
-        "expectedRevision": Int64,
-        "part": ImportPart,
-        "revisions": list[ImportedRevision],
-        "leases": list[LeaseRecord],
-        "hold": Duration,
-        "endedLeaseIds": list[Int64],
-    },
-    total=False,
-)
-ImportKeysResponse = TypedDict(
-    "ImportKeysResponse",
-    {"revision": Int64, "put": Int64, "deleted": Int64, "keptLeaseIds": list[Int64]},
-    total=False,
-)
+ImportKeysRequest = TypedDict("ImportKeysRequest", {"namespace": str, "requestId": RequestId, "source": str, "expectedRevision": Int64, "part": ImportPart, "revisions": list[ImportedRevision], "leases": list[LeaseRecord], "hold": Duration, "endedLeaseIds": list[Int64]}, total=False)
+ImportKeysResponse = TypedDict("ImportKeysResponse", {"revision": Int64, "put": Int64, "deleted": Int64, "keptLeaseIds": list[Int64]}, total=False)
 GetImportRequest = TypedDict("GetImportRequest", {"namespace": str}, total=False)
-GetImportResponse = TypedDict(
-    "GetImportResponse",
-    {"revision": Int64, "source": str, "importedRevision": Int64, "complete": bool},
-    total=False,
-)
-ExportKeysRequest = TypedDict(
-    "ExportKeysRequest",
-    {"namespace": str, "key": Base64, "rangeEnd": Base64, "revision": Int64, "limit": int, "keysOnly": bool},
-    total=False,
-)
-ExportKeysResponse = TypedDict(
-    "ExportKeysResponse", {"revision": Int64, "keys": list[KeyRecord], "more": bool}, total=False
-)
-ExportLeasesRequest = TypedDict(
-    "ExportLeasesRequest", {"namespace": str, "afterLeaseId": Int64, "limit": int}, total=False
-)
-ExportLeasesResponse = TypedDict(
-    "ExportLeasesResponse", {"revision": Int64, "leases": list[LeaseRecord], "more": bool}, total=False
-)
-RevertKeysRequest = TypedDict(
-    "RevertKeysRequest",
-    {
-        "namespace": str,
-        "prefix": str,
-        "toRevision": Int64,
-        "toTime": Timestamp,
-        "untilRevision": Int64,
-        "untilTime": Timestamp,
-        "overwrite": bool,
-        "deleteNew": bool,
-        "leased": bool,
-        "dryRun": bool,
-        "from": Base64,
-    },
-    total=False,
-)
-RevertedKeyOutcome = Literal[
-    "OUTCOME_UNSPECIFIED",
-    "OUTCOME_RESTORED",
-    "OUTCOME_DELETED",
-    "OUTCOME_CHANGED",
-    "OUTCOME_NEW",
-    "OUTCOME_LEASED",
-    "OUTCOME_EXPIRED",
-    "OUTCOME_LOCK",
-]
-RevertedKey = TypedDict(
-    "RevertedKey", {"key": str, "keyBytes": Base64, "outcome": RevertedKeyOutcome}, total=False
-)
-RevertKeysResponse = TypedDict(
-    "RevertKeysResponse",
-    {"toRevision": Int64, "untilRevision": Int64, "keys": list[RevertedKey], "next": Base64},
-    total=False,
-)
+GetImportResponse = TypedDict("GetImportResponse", {"revision": Int64, "source": str, "importedRevision": Int64, "complete": bool}, total=False)
+ExportKeysRequest = TypedDict("ExportKeysRequest", {"namespace": str, "key": Base64, "rangeEnd": Base64, "revision": Int64, "limit": int, "keysOnly": bool}, total=False)
+ExportKeysResponse = TypedDict("ExportKeysResponse", {"revision": Int64, "keys": list[KeyRecord], "more": bool}, total=False)
+ExportLeasesRequest = TypedDict("ExportLeasesRequest", {"namespace": str, "afterLeaseId": Int64, "limit": int}, total=False)
+ExportLeasesResponse = TypedDict("ExportLeasesResponse", {"revision": Int64, "leases": list[LeaseRecord], "more": bool}, total=False)
+RevertKeysRequest = TypedDict("RevertKeysRequest", {"namespace": str, "prefix": str, "toRevision": Int64, "toTime": Timestamp, "untilRevision": Int64, "untilTime": Timestamp, "overwrite": bool, "deleteNew": bool, "leased": bool, "dryRun": bool, "from": Base64}, total=False)
+RevertedKeyOutcome = Literal["OUTCOME_UNSPECIFIED", "OUTCOME_RESTORED", "OUTCOME_DELETED", "OUTCOME_CHANGED", "OUTCOME_NEW", "OUTCOME_LEASED", "OUTCOME_EXPIRED", "OUTCOME_LOCK"]
+RevertedKey = TypedDict("RevertedKey", {"key": str, "keyBytes": Base64, "outcome": RevertedKeyOutcome}, total=False)
+RevertKeysResponse = TypedDict("RevertKeysResponse", {"toRevision": Int64, "untilRevision": Int64, "keys": list[RevertedKey], "next": Base64}, total=False)
 ProtectNamespaceRequest = TypedDict("ProtectNamespaceRequest", {"name": str, "protected": bool}, total=False)
 ProtectNamespaceResponse = TypedDict("ProtectNamespaceResponse", {"namespace": Namespace}, total=False)
 GetUpgradeRequest = TypedDict("GetUpgradeRequest", {}, total=False)
 UpgradeNode = TypedDict("UpgradeNode", {"name": str, "version": str, "format": int}, total=False)
-Upgrade = TypedDict(
-    "Upgrade",
-    {
-        "activeFormat": int,
-        "newestFormat": int,
-        "finalized": bool,
-        "blocked": str,
-        "finalizeIn": Duration,
-        "nodes": list[UpgradeNode],
-    },
-    total=False,
-)
+Upgrade = TypedDict("Upgrade", {"activeFormat": int, "newestFormat": int, "finalized": bool, "blocked": str, "finalizeIn": Duration, "nodes": list[UpgradeNode]}, total=False)
 GetUpgradeResponse = TypedDict("GetUpgradeResponse", {"upgrade": Upgrade}, total=False)
 FinalizeUpgradeRequest = TypedDict("FinalizeUpgradeRequest", {}, total=False)
 FinalizeUpgradeResponse = TypedDict("FinalizeUpgradeResponse", {"upgrade": Upgrade}, total=False)
-WatchRequest = TypedDict(
-    "WatchRequest",
-    {
-        "namespace": str,
-        "span": Span,
-        "startRevision": Int64,
-        "previous": bool,
-        "noPuts": bool,
-        "noDeletes": bool,
-        "progressEvery": Duration,
-    },
-    total=False,
-)
+WatchRequest = TypedDict("WatchRequest", {"namespace": str, "span": Span, "startRevision": Int64, "previous": bool, "noPuts": bool, "noDeletes": bool, "progressEvery": Duration}, total=False)
 KVEventType = Literal["TYPE_UNSPECIFIED", "TYPE_PUT", "TYPE_DELETE"]
 KVEvent = TypedDict("KVEvent", {"type": KVEventType, "kv": KeyValue, "previous": KeyValue}, total=False)
-WatchResponse = TypedDict(
-    "WatchResponse", {"revision": Int64, "events": list[KVEvent], "historyId": Int64}, total=False
-)
-PollWatchRequest = TypedDict(
-    "PollWatchRequest",
-    {"namespace": str, "span": Span, "startRevision": Int64, "previous": bool, "wait": Duration},
-    total=False,
-)
-PollWatchResponse = TypedDict(
-    "PollWatchResponse",
-    {"revision": Int64, "events": list[KVEvent], "nextRevision": Int64, "historyId": Int64},
-    total=False,
-)
+WatchResponse = TypedDict("WatchResponse", {"revision": Int64, "events": list[KVEvent], "historyId": Int64}, total=False)
+PollWatchRequest = TypedDict("PollWatchRequest", {"namespace": str, "span": Span, "startRevision": Int64, "previous": bool, "wait": Duration}, total=False)
+PollWatchResponse = TypedDict("PollWatchResponse", {"revision": Int64, "events": list[KVEvent], "nextRevision": Int64, "historyId": Int64}, total=False)
 
 LOGIN = Unary[LoginRequest, LoginResponse]("AuthService/Login")
 GET_AUTH = Unary[GetAuthRequest, GetAuthResponse]("AuthService/GetAuth", read_only=True)
@@ -2174,24 +460,12 @@ LIST_ROLES = Unary[ListRolesRequest, ListRolesResponse]("AuthService/ListRoles",
 GRANT_PERMISSION = Unary[GrantPermissionRequest, GrantPermissionResponse]("AuthService/GrantPermission")
 REVOKE_PERMISSION = Unary[RevokePermissionRequest, RevokePermissionResponse]("AuthService/RevokePermission")
 CONFIRM_BACKUP = Unary[ConfirmBackupRequest, ConfirmBackupResponse]("BackupService/ConfirmBackup")
-ENTER_BARRIER = Unary[EnterBarrierRequest, EnterBarrierResponse](
-    "BarrierService/EnterBarrier", namespace=True, request_id=True
-)
-LEAVE_BARRIER = Unary[LeaveBarrierRequest, LeaveBarrierResponse](
-    "BarrierService/LeaveBarrier", namespace=True, request_id=True
-)
-CANCEL_BARRIER = Unary[CancelBarrierRequest, CancelBarrierResponse](
-    "BarrierService/CancelBarrier", namespace=True, request_id=True
-)
-BREAK_BARRIER = Unary[BreakBarrierRequest, BreakBarrierResponse](
-    "BarrierService/BreakBarrier", namespace=True, request_id=True
-)
-GET_BARRIER = Unary[GetBarrierRequest, GetBarrierResponse](
-    "BarrierService/GetBarrier", namespace=True, read_only=True
-)
-LIST_BARRIERS = Unary[ListBarriersRequest, ListBarriersResponse](
-    "BarrierService/ListBarriers", namespace=True, read_only=True
-)
+ENTER_BARRIER = Unary[EnterBarrierRequest, EnterBarrierResponse]("BarrierService/EnterBarrier", namespace=True, request_id=True)
+LEAVE_BARRIER = Unary[LeaveBarrierRequest, LeaveBarrierResponse]("BarrierService/LeaveBarrier", namespace=True, request_id=True)
+CANCEL_BARRIER = Unary[CancelBarrierRequest, CancelBarrierResponse]("BarrierService/CancelBarrier", namespace=True, request_id=True)
+BREAK_BARRIER = Unary[BreakBarrierRequest, BreakBarrierResponse]("BarrierService/BreakBarrier", namespace=True, request_id=True)
+GET_BARRIER = Unary[GetBarrierRequest, GetBarrierResponse]("BarrierService/GetBarrier", namespace=True, read_only=True)
+LIST_BARRIERS = Unary[ListBarriersRequest, ListBarriersResponse]("BarrierService/ListBarriers", namespace=True, read_only=True)
 GET_STATUS = Unary[GetStatusRequest, GetStatusResponse]("ClusterService/GetStatus", read_only=True)
 LIST_MEMBERS = Unary[ListMembersRequest, ListMembersResponse]("ClusterService/ListMembers", read_only=True)
 MOVE_LEADER = Unary[MoveLeaderRequest, MoveLeaderResponse]("ClusterService/MoveLeader")
@@ -2202,93 +476,37 @@ PROMOTE_MEMBER = Unary[PromoteMemberRequest, PromoteMemberResponse]("ClusterServ
 UPDATE_MEMBER = Unary[UpdateMemberRequest, UpdateMemberResponse]("ClusterService/UpdateMember")
 COMPARE_HASHES = Unary[CompareHashesRequest, CompareHashesResponse]("ClusterService/CompareHashes")
 BACKUP = ServerStream[BackupRequest, BackupResponse]("ClusterService/Backup")
-BACKUP_NAMESPACE = ServerStream[BackupNamespaceRequest, BackupNamespaceResponse](
-    "ClusterService/BackupNamespace", namespace=True
-)
-RESTORE_NAMESPACE = ClientStream[RestoreNamespaceRequest, RestoreNamespaceResponse](
-    "ClusterService/RestoreNamespace", namespace=True
-)
-ADD_COUNTER = Unary[AddCounterRequest, AddCounterResponse](
-    "CounterService/AddCounter", namespace=True, request_id=True
-)
-SET_COUNTER = Unary[SetCounterRequest, SetCounterResponse](
-    "CounterService/SetCounter", namespace=True, request_id=True
-)
+BACKUP_NAMESPACE = ServerStream[BackupNamespaceRequest, BackupNamespaceResponse]("ClusterService/BackupNamespace", namespace=True)
+RESTORE_NAMESPACE = ClientStream[RestoreNamespaceRequest, RestoreNamespaceResponse]("ClusterService/RestoreNamespace", namespace=True)
+ADD_COUNTER = Unary[AddCounterRequest, AddCounterResponse]("CounterService/AddCounter", namespace=True, request_id=True)
+SET_COUNTER = Unary[SetCounterRequest, SetCounterResponse]("CounterService/SetCounter", namespace=True, request_id=True)
 TAKE_IDS = Unary[TakeIdsRequest, TakeIdsResponse]("CounterService/TakeIds", namespace=True, request_id=True)
-AWAIT_COUNTER = Unary[AwaitCounterRequest, AwaitCounterResponse](
-    "CounterService/AwaitCounter", namespace=True, request_id=True
-)
-CANCEL_AWAIT = Unary[CancelAwaitRequest, CancelAwaitResponse](
-    "CounterService/CancelAwait", namespace=True, request_id=True
-)
-GET_COUNTER = Unary[GetCounterRequest, GetCounterResponse](
-    "CounterService/GetCounter", namespace=True, read_only=True
-)
-LIST_COUNTERS = Unary[ListCountersRequest, ListCountersResponse](
-    "CounterService/ListCounters", namespace=True, read_only=True
-)
-DELETE_COUNTERS = Unary[DeleteCountersRequest, DeleteCountersResponse](
-    "CounterAdminService/DeleteCounters", namespace=True, request_id=True
-)
-CAMPAIGN = Unary[CampaignRequest, CampaignResponse](
-    "ElectionService/Campaign", namespace=True, request_id=True
-)
-PROCLAIM = Unary[ProclaimRequest, ProclaimResponse](
-    "ElectionService/Proclaim", namespace=True, request_id=True
-)
+AWAIT_COUNTER = Unary[AwaitCounterRequest, AwaitCounterResponse]("CounterService/AwaitCounter", namespace=True, request_id=True)
+CANCEL_AWAIT = Unary[CancelAwaitRequest, CancelAwaitResponse]("CounterService/CancelAwait", namespace=True, request_id=True)
+GET_COUNTER = Unary[GetCounterRequest, GetCounterResponse]("CounterService/GetCounter", namespace=True, read_only=True)
+LIST_COUNTERS = Unary[ListCountersRequest, ListCountersResponse]("CounterService/ListCounters", namespace=True, read_only=True)
+DELETE_COUNTERS = Unary[DeleteCountersRequest, DeleteCountersResponse]("CounterAdminService/DeleteCounters", namespace=True, request_id=True)
+CAMPAIGN = Unary[CampaignRequest, CampaignResponse]("ElectionService/Campaign", namespace=True, request_id=True)
+PROCLAIM = Unary[ProclaimRequest, ProclaimResponse]("ElectionService/Proclaim", namespace=True, request_id=True)
 RESIGN = Unary[ResignRequest, ResignResponse]("ElectionService/Resign", namespace=True, request_id=True)
-CANCEL_CAMPAIGN = Unary[CancelCampaignRequest, CancelCampaignResponse](
-    "ElectionService/CancelCampaign", namespace=True, request_id=True
-)
-HAND_OVER = Unary[HandOverRequest, HandOverResponse](
-    "ElectionService/HandOver", namespace=True, request_id=True
-)
-GET_ELECTION = Unary[GetElectionRequest, GetElectionResponse](
-    "ElectionService/GetElection", namespace=True, read_only=True
-)
-LIST_ELECTIONS = Unary[ListElectionsRequest, ListElectionsResponse](
-    "ElectionService/ListElections", namespace=True, read_only=True
-)
-OBSERVE_ELECTION = ServerStream[ObserveElectionRequest, ObserveElectionResponse](
-    "ElectionService/ObserveElection", namespace=True
-)
-GET_OVERVIEW = Unary[GetOverviewRequest, GetOverviewResponse](
-    "InspectService/GetOverview", namespace=True, read_only=True
-)
-SEARCH_RESOURCES = Unary[SearchResourcesRequest, SearchResourcesResponse](
-    "InspectService/SearchResources", namespace=True, read_only=True
-)
+CANCEL_CAMPAIGN = Unary[CancelCampaignRequest, CancelCampaignResponse]("ElectionService/CancelCampaign", namespace=True, request_id=True)
+HAND_OVER = Unary[HandOverRequest, HandOverResponse]("ElectionService/HandOver", namespace=True, request_id=True)
+GET_ELECTION = Unary[GetElectionRequest, GetElectionResponse]("ElectionService/GetElection", namespace=True, read_only=True)
+LIST_ELECTIONS = Unary[ListElectionsRequest, ListElectionsResponse]("ElectionService/ListElections", namespace=True, read_only=True)
+OBSERVE_ELECTION = ServerStream[ObserveElectionRequest, ObserveElectionResponse]("ElectionService/ObserveElection", namespace=True)
+GET_OVERVIEW = Unary[GetOverviewRequest, GetOverviewResponse]("InspectService/GetOverview", namespace=True, read_only=True)
+SEARCH_RESOURCES = Unary[SearchResourcesRequest, SearchResourcesResponse]("InspectService/SearchResources", namespace=True, read_only=True)
 EXPLAIN = Unary[ExplainRequest, ExplainResponse]("InspectService/Explain", namespace=True, read_only=True)
-LIST_HOLDS = Unary[ListHoldsRequest, ListHoldsResponse](
-    "InspectService/ListHolds", namespace=True, read_only=True
-)
-LIST_POSSESSIONS = Unary[ListPossessionsRequest, ListPossessionsResponse](
-    "InspectService/ListPossessions", namespace=True, read_only=True
-)
-GET_SERIES = Unary[GetSeriesRequest, GetSeriesResponse](
-    "InspectService/GetSeries", namespace=True, read_only=True
-)
-SEARCH_JOBS = Unary[SearchJobsRequest, SearchJobsResponse](
-    "InspectService/SearchJobs", namespace=True, read_only=True
-)
-GROUP_DEAD_JOBS = Unary[GroupDeadJobsRequest, GroupDeadJobsResponse](
-    "InspectService/GroupDeadJobs", namespace=True, read_only=True
-)
-LIST_WORKERS = Unary[ListWorkersRequest, ListWorkersResponse](
-    "InspectService/ListWorkers", namespace=True, read_only=True
-)
-LIST_KEYS = Unary[ListKeysRequest, ListKeysResponse](
-    "InspectService/ListKeys", namespace=True, read_only=True
-)
-GET_KEY_HISTORY = Unary[GetKeyHistoryRequest, GetKeyHistoryResponse](
-    "InspectService/GetKeyHistory", namespace=True, read_only=True
-)
-GET_CLUSTER_VIEW = Unary[GetClusterViewRequest, GetClusterViewResponse](
-    "InspectService/GetClusterView", read_only=True
-)
-GET_PERMISSIONS = Unary[GetPermissionsRequest, GetPermissionsResponse](
-    "InspectService/GetPermissions", read_only=True
-)
+LIST_HOLDS = Unary[ListHoldsRequest, ListHoldsResponse]("InspectService/ListHolds", namespace=True, read_only=True)
+LIST_POSSESSIONS = Unary[ListPossessionsRequest, ListPossessionsResponse]("InspectService/ListPossessions", namespace=True, read_only=True)
+GET_SERIES = Unary[GetSeriesRequest, GetSeriesResponse]("InspectService/GetSeries", namespace=True, read_only=True)
+SEARCH_JOBS = Unary[SearchJobsRequest, SearchJobsResponse]("InspectService/SearchJobs", namespace=True, read_only=True)
+GROUP_DEAD_JOBS = Unary[GroupDeadJobsRequest, GroupDeadJobsResponse]("InspectService/GroupDeadJobs", namespace=True, read_only=True)
+LIST_WORKERS = Unary[ListWorkersRequest, ListWorkersResponse]("InspectService/ListWorkers", namespace=True, read_only=True)
+LIST_KEYS = Unary[ListKeysRequest, ListKeysResponse]("InspectService/ListKeys", namespace=True, read_only=True)
+GET_KEY_HISTORY = Unary[GetKeyHistoryRequest, GetKeyHistoryResponse]("InspectService/GetKeyHistory", namespace=True, read_only=True)
+GET_CLUSTER_VIEW = Unary[GetClusterViewRequest, GetClusterViewResponse]("InspectService/GetClusterView", read_only=True)
+GET_PERMISSIONS = Unary[GetPermissionsRequest, GetPermissionsResponse]("InspectService/GetPermissions", read_only=True)
 WAIT_JOB = Unary[WaitJobRequest, WaitJobResponse]("JobService/WaitJob", namespace=True, read_only=True)
 PUT = Unary[PutRequest, PutResponse]("KVService/Put", namespace=True, request_id=True)
 GET = Unary[GetRequest, GetResponse]("KVService/Get", namespace=True, read_only=True)
@@ -2296,206 +514,90 @@ RANGE = Unary[RangeRequest, RangeResponse]("KVService/Range", namespace=True, re
 DELETE = Unary[DeleteRequest, DeleteResponse]("KVService/Delete", namespace=True, request_id=True)
 TXN = Unary[TxnRequest, TxnResponse]("KVService/Txn", namespace=True, request_id=True)
 COMPACT = Unary[CompactRequest, CompactResponse]("KVService/Compact", namespace=True, request_id=True)
-PAUSE_LANE = Unary[PauseLaneRequest, PauseLaneResponse](
-    "LaneService/PauseLane", namespace=True, request_id=True
-)
-RESUME_LANE = Unary[ResumeLaneRequest, ResumeLaneResponse](
-    "LaneService/ResumeLane", namespace=True, request_id=True
-)
-PURGE_LANE = Unary[PurgeLaneRequest, PurgeLaneResponse](
-    "LaneService/PurgeLane", namespace=True, request_id=True
-)
-GRANT_LEASE = Unary[GrantLeaseRequest, GrantLeaseResponse](
-    "LeaseService/GrantLease", namespace=True, request_id=True
-)
-REVOKE_LEASE = Unary[RevokeLeaseRequest, RevokeLeaseResponse](
-    "LeaseService/RevokeLease", namespace=True, request_id=True
-)
+PAUSE_LANE = Unary[PauseLaneRequest, PauseLaneResponse]("LaneService/PauseLane", namespace=True, request_id=True)
+RESUME_LANE = Unary[ResumeLaneRequest, ResumeLaneResponse]("LaneService/ResumeLane", namespace=True, request_id=True)
+PURGE_LANE = Unary[PurgeLaneRequest, PurgeLaneResponse]("LaneService/PurgeLane", namespace=True, request_id=True)
+GRANT_LEASE = Unary[GrantLeaseRequest, GrantLeaseResponse]("LeaseService/GrantLease", namespace=True, request_id=True)
+REVOKE_LEASE = Unary[RevokeLeaseRequest, RevokeLeaseResponse]("LeaseService/RevokeLease", namespace=True, request_id=True)
 RENEW_LEASE = Unary[RenewLeaseRequest, RenewLeaseResponse]("LeaseService/RenewLease", namespace=True)
 GET_LEASE = Unary[GetLeaseRequest, GetLeaseResponse]("LeaseService/GetLease", namespace=True, read_only=True)
-LIST_LEASES = Unary[ListLeasesRequest, ListLeasesResponse](
-    "LeaseService/ListLeases", namespace=True, read_only=True
-)
+LIST_LEASES = Unary[ListLeasesRequest, ListLeasesResponse]("LeaseService/ListLeases", namespace=True, read_only=True)
 WATCH_LEASE = ServerStream[WatchLeaseRequest, WatchLeaseResponse]("LeaseService/WatchLease", namespace=True)
-PREPARE_SNAPSHOT = Unary[PrepareSnapshotRequest, PrepareSnapshotResponse](
-    "MigrationService/PrepareSnapshot", namespace=True, read_only=True
-)
+PREPARE_SNAPSHOT = Unary[PrepareSnapshotRequest, PrepareSnapshotResponse]("MigrationService/PrepareSnapshot", namespace=True, read_only=True)
 IMPORT_AUTH = Unary[ImportAuthRequest, ImportAuthResponse]("MigrationService/ImportAuth", namespace=True)
-ACQUIRE_MUTEX = Unary[AcquireMutexRequest, AcquireMutexResponse](
-    "MutexService/AcquireMutex", namespace=True, request_id=True
-)
-RELEASE_MUTEX = Unary[ReleaseMutexRequest, ReleaseMutexResponse](
-    "MutexService/ReleaseMutex", namespace=True, request_id=True
-)
-CANCEL_ACQUIRE = Unary[CancelAcquireRequest, CancelAcquireResponse](
-    "MutexService/CancelAcquire", namespace=True, request_id=True
-)
-BREAK_MUTEX = Unary[BreakMutexRequest, BreakMutexResponse](
-    "MutexService/BreakMutex", namespace=True, request_id=True
-)
-ACQUIRE_LOCKS = Unary[AcquireLocksRequest, AcquireLocksResponse](
-    "MutexService/AcquireLocks", namespace=True, request_id=True
-)
-RELEASE_LOCKS = Unary[ReleaseLocksRequest, ReleaseLocksResponse](
-    "MutexService/ReleaseLocks", namespace=True, request_id=True
-)
-CANCEL_LOCKS = Unary[CancelLocksRequest, CancelLocksResponse](
-    "MutexService/CancelLocks", namespace=True, request_id=True
-)
-CHANGE_LOCK = Unary[ChangeLockRequest, ChangeLockResponse](
-    "MutexService/ChangeLock", namespace=True, request_id=True
-)
-SET_MUTEX_LIMIT = Unary[SetMutexLimitRequest, SetMutexLimitResponse](
-    "MutexService/SetMutexLimit", namespace=True, request_id=True
-)
+ACQUIRE_MUTEX = Unary[AcquireMutexRequest, AcquireMutexResponse]("MutexService/AcquireMutex", namespace=True, request_id=True)
+RELEASE_MUTEX = Unary[ReleaseMutexRequest, ReleaseMutexResponse]("MutexService/ReleaseMutex", namespace=True, request_id=True)
+CANCEL_ACQUIRE = Unary[CancelAcquireRequest, CancelAcquireResponse]("MutexService/CancelAcquire", namespace=True, request_id=True)
+BREAK_MUTEX = Unary[BreakMutexRequest, BreakMutexResponse]("MutexService/BreakMutex", namespace=True, request_id=True)
+ACQUIRE_LOCKS = Unary[AcquireLocksRequest, AcquireLocksResponse]("MutexService/AcquireLocks", namespace=True, request_id=True)
+RELEASE_LOCKS = Unary[ReleaseLocksRequest, ReleaseLocksResponse]("MutexService/ReleaseLocks", namespace=True, request_id=True)
+CANCEL_LOCKS = Unary[CancelLocksRequest, CancelLocksResponse]("MutexService/CancelLocks", namespace=True, request_id=True)
+CHANGE_LOCK = Unary[ChangeLockRequest, ChangeLockResponse]("MutexService/ChangeLock", namespace=True, request_id=True)
+SET_MUTEX_LIMIT = Unary[SetMutexLimitRequest, SetMutexLimitResponse]("MutexService/SetMutexLimit", namespace=True, request_id=True)
 GET_MUTEX = Unary[GetMutexRequest, GetMutexResponse]("MutexService/GetMutex", namespace=True, read_only=True)
-LIST_MUTEXES = Unary[ListMutexesRequest, ListMutexesResponse](
-    "MutexService/ListMutexes", namespace=True, read_only=True
-)
+LIST_MUTEXES = Unary[ListMutexesRequest, ListMutexesResponse]("MutexService/ListMutexes", namespace=True, read_only=True)
 CREATE_NAMESPACE = Unary[CreateNamespaceRequest, CreateNamespaceResponse]("NamespaceService/CreateNamespace")
 DELETE_NAMESPACE = Unary[DeleteNamespaceRequest, DeleteNamespaceResponse]("NamespaceService/DeleteNamespace")
-LIST_NAMESPACES = Unary[ListNamespacesRequest, ListNamespacesResponse](
-    "NamespaceService/ListNamespaces", read_only=True
-)
-JOIN_GROUP = Unary[JoinGroupRequest, JoinGroupResponse](
-    "PartitionService/JoinGroup", namespace=True, request_id=True
-)
-LEAVE_GROUP = Unary[LeaveGroupRequest, LeaveGroupResponse](
-    "PartitionService/LeaveGroup", namespace=True, request_id=True
-)
-YIELD_PARTITIONS = Unary[YieldPartitionsRequest, YieldPartitionsResponse](
-    "PartitionService/YieldPartitions", namespace=True, request_id=True
-)
-BREAK_MEMBERSHIP = Unary[BreakMembershipRequest, BreakMembershipResponse](
-    "PartitionService/BreakMembership", namespace=True, request_id=True
-)
-GET_GROUP = Unary[GetGroupRequest, GetGroupResponse](
-    "PartitionService/GetGroup", namespace=True, read_only=True
-)
-LIST_GROUPS = Unary[ListGroupsRequest, ListGroupsResponse](
-    "PartitionService/ListGroups", namespace=True, read_only=True
-)
-GET_PLACEMENT = Unary[GetPlacementRequest, GetPlacementResponse](
-    "PlacementService/GetPlacement", read_only=True
-)
+LIST_NAMESPACES = Unary[ListNamespacesRequest, ListNamespacesResponse]("NamespaceService/ListNamespaces", read_only=True)
+JOIN_GROUP = Unary[JoinGroupRequest, JoinGroupResponse]("PartitionService/JoinGroup", namespace=True, request_id=True)
+LEAVE_GROUP = Unary[LeaveGroupRequest, LeaveGroupResponse]("PartitionService/LeaveGroup", namespace=True, request_id=True)
+YIELD_PARTITIONS = Unary[YieldPartitionsRequest, YieldPartitionsResponse]("PartitionService/YieldPartitions", namespace=True, request_id=True)
+BREAK_MEMBERSHIP = Unary[BreakMembershipRequest, BreakMembershipResponse]("PartitionService/BreakMembership", namespace=True, request_id=True)
+GET_GROUP = Unary[GetGroupRequest, GetGroupResponse]("PartitionService/GetGroup", namespace=True, read_only=True)
+LIST_GROUPS = Unary[ListGroupsRequest, ListGroupsResponse]("PartitionService/ListGroups", namespace=True, read_only=True)
+GET_PLACEMENT = Unary[GetPlacementRequest, GetPlacementResponse]("PlacementService/GetPlacement", read_only=True)
 SET_PLACEMENT = Unary[SetPlacementRequest, SetPlacementResponse]("PlacementService/SetPlacement")
 DRAIN_MEMBER = Unary[DrainMemberRequest, DrainMemberResponse]("PlacementService/DrainMember")
 ADD_SHARDS = Unary[AddShardsRequest, AddShardsResponse]("PlacementService/AddShards")
 MOVE_SHARD = Unary[MoveShardRequest, MoveShardResponse]("PlacementService/MoveShard")
 DROP_SHARD = Unary[DropShardRequest, DropShardResponse]("PlacementService/DropShard")
 ENQUEUE = Unary[EnqueueRequest, EnqueueResponse]("QueueService/Enqueue", namespace=True, request_id=True)
-CLAIM_JOBS = Unary[ClaimJobsRequest, ClaimJobsResponse](
-    "QueueService/ClaimJobs", namespace=True, request_id=True
-)
-EXTEND_CLAIM = Unary[ExtendClaimRequest, ExtendClaimResponse](
-    "QueueService/ExtendClaim", namespace=True, request_id=True
-)
+CLAIM_JOBS = Unary[ClaimJobsRequest, ClaimJobsResponse]("QueueService/ClaimJobs", namespace=True, request_id=True)
+EXTEND_CLAIM = Unary[ExtendClaimRequest, ExtendClaimResponse]("QueueService/ExtendClaim", namespace=True, request_id=True)
 ACK_JOB = Unary[AckJobRequest, AckJobResponse]("QueueService/AckJob", namespace=True, request_id=True)
 NACK_JOB = Unary[NackJobRequest, NackJobResponse]("QueueService/NackJob", namespace=True, request_id=True)
 BURY_JOB = Unary[BuryJobRequest, BuryJobResponse]("QueueService/BuryJob", namespace=True, request_id=True)
 KICK_JOBS = Unary[KickJobsRequest, KickJobsResponse]("QueueService/KickJobs", namespace=True, request_id=True)
-CANCEL_JOB = Unary[CancelJobRequest, CancelJobResponse](
-    "QueueService/CancelJob", namespace=True, request_id=True
-)
-CANCEL_CLAIM = Unary[CancelClaimRequest, CancelClaimResponse](
-    "QueueService/CancelClaim", namespace=True, request_id=True
-)
+CANCEL_JOB = Unary[CancelJobRequest, CancelJobResponse]("QueueService/CancelJob", namespace=True, request_id=True)
+CANCEL_CLAIM = Unary[CancelClaimRequest, CancelClaimResponse]("QueueService/CancelClaim", namespace=True, request_id=True)
 GET_JOB = Unary[GetJobRequest, GetJobResponse]("QueueService/GetJob", namespace=True, read_only=True)
 PEEK_JOBS = Unary[PeekJobsRequest, PeekJobsResponse]("QueueService/PeekJobs", namespace=True, read_only=True)
 GET_QUEUE = Unary[GetQueueRequest, GetQueueResponse]("QueueService/GetQueue", namespace=True, read_only=True)
-LIST_QUEUES = Unary[ListQueuesRequest, ListQueuesResponse](
-    "QueueService/ListQueues", namespace=True, read_only=True
-)
-KICK_SELECTED_JOBS = Unary[KickSelectedJobsRequest, KickSelectedJobsResponse](
-    "QueueAdminService/KickSelectedJobs", namespace=True, request_id=True
-)
-CANCEL_JOBS = Unary[CancelJobsRequest, CancelJobsResponse](
-    "QueueAdminService/CancelJobs", namespace=True, request_id=True
-)
-PURGE_QUEUE = Unary[PurgeQueueRequest, PurgeQueueResponse](
-    "QueueAdminService/PurgeQueue", namespace=True, request_id=True
-)
-DELETE_QUEUE = Unary[DeleteQueueRequest, DeleteQueueResponse](
-    "QueueAdminService/DeleteQueue", namespace=True, request_id=True
-)
-SET_QUEUE_POLICY = Unary[SetQueuePolicyRequest, SetQueuePolicyResponse](
-    "QueueFlowService/SetQueuePolicy", namespace=True, request_id=True
-)
-PAUSE_QUEUE = Unary[PauseQueueRequest, PauseQueueResponse](
-    "QueueFlowService/PauseQueue", namespace=True, request_id=True
-)
-RESUME_QUEUE = Unary[ResumeQueueRequest, ResumeQueueResponse](
-    "QueueFlowService/ResumeQueue", namespace=True, request_id=True
-)
-LIST_LANES = Unary[ListLanesRequest, ListLanesResponse](
-    "QueueFlowService/ListLanes", namespace=True, read_only=True
-)
+LIST_QUEUES = Unary[ListQueuesRequest, ListQueuesResponse]("QueueService/ListQueues", namespace=True, read_only=True)
+KICK_SELECTED_JOBS = Unary[KickSelectedJobsRequest, KickSelectedJobsResponse]("QueueAdminService/KickSelectedJobs", namespace=True, request_id=True)
+CANCEL_JOBS = Unary[CancelJobsRequest, CancelJobsResponse]("QueueAdminService/CancelJobs", namespace=True, request_id=True)
+PURGE_QUEUE = Unary[PurgeQueueRequest, PurgeQueueResponse]("QueueAdminService/PurgeQueue", namespace=True, request_id=True)
+DELETE_QUEUE = Unary[DeleteQueueRequest, DeleteQueueResponse]("QueueAdminService/DeleteQueue", namespace=True, request_id=True)
+SET_QUEUE_POLICY = Unary[SetQueuePolicyRequest, SetQueuePolicyResponse]("QueueFlowService/SetQueuePolicy", namespace=True, request_id=True)
+PAUSE_QUEUE = Unary[PauseQueueRequest, PauseQueueResponse]("QueueFlowService/PauseQueue", namespace=True, request_id=True)
+RESUME_QUEUE = Unary[ResumeQueueRequest, ResumeQueueResponse]("QueueFlowService/ResumeQueue", namespace=True, request_id=True)
+LIST_LANES = Unary[ListLanesRequest, ListLanesResponse]("QueueFlowService/ListLanes", namespace=True, read_only=True)
 TAKE_RATE = Unary[TakeRateRequest, TakeRateResponse]("RateService/TakeRate", namespace=True, request_id=True)
 SET_RATE = Unary[SetRateRequest, SetRateResponse]("RateService/SetRate", namespace=True, request_id=True)
 GET_RATE = Unary[GetRateRequest, GetRateResponse]("RateService/GetRate", namespace=True, read_only=True)
-LIST_RATES = Unary[ListRatesRequest, ListRatesResponse](
-    "RateService/ListRates", namespace=True, read_only=True
-)
-CANCEL_RATE = Unary[CancelRateRequest, CancelRateResponse](
-    "RateWaitService/CancelRate", namespace=True, request_id=True
-)
-REGISTER_INSTANCE = Unary[RegisterInstanceRequest, RegisterInstanceResponse](
-    "RegistryService/RegisterInstance", namespace=True, request_id=True
-)
-UPDATE_INSTANCE = Unary[UpdateInstanceRequest, UpdateInstanceResponse](
-    "RegistryService/UpdateInstance", namespace=True, request_id=True
-)
-DEREGISTER_INSTANCE = Unary[DeregisterInstanceRequest, DeregisterInstanceResponse](
-    "RegistryService/DeregisterInstance", namespace=True, request_id=True
-)
-LIST_INSTANCES = Unary[ListInstancesRequest, ListInstancesResponse](
-    "RegistryService/ListInstances", namespace=True, read_only=True
-)
-LIST_SERVICES = Unary[ListServicesRequest, ListServicesResponse](
-    "RegistryService/ListServices", namespace=True, read_only=True
-)
-WATCH_INSTANCES = ServerStream[WatchInstancesRequest, WatchInstancesResponse](
-    "RegistryService/WatchInstances", namespace=True
-)
-CREATE_SCHEDULE = Unary[CreateScheduleRequest, CreateScheduleResponse](
-    "ScheduleService/CreateSchedule", namespace=True, request_id=True
-)
-DELETE_SCHEDULE = Unary[DeleteScheduleRequest, DeleteScheduleResponse](
-    "ScheduleService/DeleteSchedule", namespace=True, request_id=True
-)
-PAUSE_SCHEDULE = Unary[PauseScheduleRequest, PauseScheduleResponse](
-    "ScheduleService/PauseSchedule", namespace=True, request_id=True
-)
-RUN_SCHEDULE = Unary[RunScheduleRequest, RunScheduleResponse](
-    "ScheduleService/RunSchedule", namespace=True, request_id=True
-)
-GET_SCHEDULE = Unary[GetScheduleRequest, GetScheduleResponse](
-    "ScheduleService/GetSchedule", namespace=True, read_only=True
-)
-LIST_SCHEDULES = Unary[ListSchedulesRequest, ListSchedulesResponse](
-    "ScheduleService/ListSchedules", namespace=True, read_only=True
-)
+LIST_RATES = Unary[ListRatesRequest, ListRatesResponse]("RateService/ListRates", namespace=True, read_only=True)
+CANCEL_RATE = Unary[CancelRateRequest, CancelRateResponse]("RateWaitService/CancelRate", namespace=True, request_id=True)
+REGISTER_INSTANCE = Unary[RegisterInstanceRequest, RegisterInstanceResponse]("RegistryService/RegisterInstance", namespace=True, request_id=True)
+UPDATE_INSTANCE = Unary[UpdateInstanceRequest, UpdateInstanceResponse]("RegistryService/UpdateInstance", namespace=True, request_id=True)
+DEREGISTER_INSTANCE = Unary[DeregisterInstanceRequest, DeregisterInstanceResponse]("RegistryService/DeregisterInstance", namespace=True, request_id=True)
+LIST_INSTANCES = Unary[ListInstancesRequest, ListInstancesResponse]("RegistryService/ListInstances", namespace=True, read_only=True)
+LIST_SERVICES = Unary[ListServicesRequest, ListServicesResponse]("RegistryService/ListServices", namespace=True, read_only=True)
+WATCH_INSTANCES = ServerStream[WatchInstancesRequest, WatchInstancesResponse]("RegistryService/WatchInstances", namespace=True)
+CREATE_SCHEDULE = Unary[CreateScheduleRequest, CreateScheduleResponse]("ScheduleService/CreateSchedule", namespace=True, request_id=True)
+DELETE_SCHEDULE = Unary[DeleteScheduleRequest, DeleteScheduleResponse]("ScheduleService/DeleteSchedule", namespace=True, request_id=True)
+PAUSE_SCHEDULE = Unary[PauseScheduleRequest, PauseScheduleResponse]("ScheduleService/PauseSchedule", namespace=True, request_id=True)
+RUN_SCHEDULE = Unary[RunScheduleRequest, RunScheduleResponse]("ScheduleService/RunSchedule", namespace=True, request_id=True)
+GET_SCHEDULE = Unary[GetScheduleRequest, GetScheduleResponse]("ScheduleService/GetSchedule", namespace=True, read_only=True)
+LIST_SCHEDULES = Unary[ListSchedulesRequest, ListSchedulesResponse]("ScheduleService/ListSchedules", namespace=True, read_only=True)
 SET_QUOTA = Unary[SetQuotaRequest, SetQuotaResponse]("TenantService/SetQuota")
-SET_ETCD_NAMESPACE = Unary[SetEtcdNamespaceRequest, SetEtcdNamespaceResponse](
-    "TenantService/SetEtcdNamespace"
-)
-IMPORT_KEYS = Unary[ImportKeysRequest, ImportKeysResponse](
-    "TransferService/ImportKeys", namespace=True, request_id=True
-)
-GET_IMPORT = Unary[GetImportRequest, GetImportResponse](
-    "TransferService/GetImport", namespace=True, read_only=True
-)
-EXPORT_KEYS = Unary[ExportKeysRequest, ExportKeysResponse](
-    "TransferService/ExportKeys", namespace=True, read_only=True
-)
-EXPORT_LEASES = Unary[ExportLeasesRequest, ExportLeasesResponse](
-    "TransferService/ExportLeases", namespace=True, read_only=True
-)
+SET_ETCD_NAMESPACE = Unary[SetEtcdNamespaceRequest, SetEtcdNamespaceResponse]("TenantService/SetEtcdNamespace")
+IMPORT_KEYS = Unary[ImportKeysRequest, ImportKeysResponse]("TransferService/ImportKeys", namespace=True, request_id=True)
+GET_IMPORT = Unary[GetImportRequest, GetImportResponse]("TransferService/GetImport", namespace=True, read_only=True)
+EXPORT_KEYS = Unary[ExportKeysRequest, ExportKeysResponse]("TransferService/ExportKeys", namespace=True, read_only=True)
+EXPORT_LEASES = Unary[ExportLeasesRequest, ExportLeasesResponse]("TransferService/ExportLeases", namespace=True, read_only=True)
 REVERT_KEYS = Unary[RevertKeysRequest, RevertKeysResponse]("UndoService/RevertKeys", namespace=True)
 PROTECT_NAMESPACE = Unary[ProtectNamespaceRequest, ProtectNamespaceResponse]("UndoService/ProtectNamespace")
 GET_UPGRADE = Unary[GetUpgradeRequest, GetUpgradeResponse]("UpgradeService/GetUpgrade", read_only=True)
 FINALIZE_UPGRADE = Unary[FinalizeUpgradeRequest, FinalizeUpgradeResponse]("UpgradeService/FinalizeUpgrade")
 WATCH = ServerStream[WatchRequest, WatchResponse]("WatchService/Watch", namespace=True)
-POLL_WATCH = Unary[PollWatchRequest, PollWatchResponse](
-    "WatchService/PollWatch", namespace=True, read_only=True
-)
+POLL_WATCH = Unary[PollWatchRequest, PollWatchResponse]("WatchService/PollWatch", namespace=True, read_only=True)
