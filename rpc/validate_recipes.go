@@ -1,8 +1,11 @@
 package rpc
 
 import (
+	"math"
 	"net"
 	"net/url"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/api/jobmeta"
@@ -157,5 +160,8 @@ func callable(address string) bool {
 	if err != nil {
 		return !net.ParseIP(address).IsUnspecified()
 	}
-	return host != "" && port != "0" && !net.ParseIP(host).IsUnspecified()
+	if number, err := strconv.Atoi(port); err == nil && (number < 1 || number > math.MaxUint16) {
+		return false
+	}
+	return host != "" && !strings.Contains(host, " ") && !net.ParseIP(host).IsUnspecified()
 }

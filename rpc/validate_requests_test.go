@@ -146,7 +146,7 @@ func TestRecipeRules(t *testing.T) {
 func TestCallableAddresses(t *testing.T) {
 	for address, want := range map[string]bool{
 		"10.0.0.7:80": true, "[::1]:80": true, "web": true, "web_1:80": true, "https://web/api": true, "/run/web.sock": true, "": true,
-		"0.0.0.0:80": false, "[::]:80": false, ":80": false, "0.0.0.0": false, "web:0": false, "http://0.0.0.0:80/api": false,
+		"0.0.0.0:80": false, "[::]:80": false, ":80": false, "0.0.0.0": false, "web:0": false, "web:99999": false, "a b:80": false, "http://0.0.0.0:80/api": false,
 	} {
 		if got := callable(address); got != want {
 			t.Errorf("callable(%q) = %t", address, got)

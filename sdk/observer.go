@@ -54,5 +54,6 @@ const (
 	EndedDone      Outcome = "done"
 	EndedPostponed Outcome = "postponed"
 	EndedBuried    Outcome = "buried"
+	EndedSkipped   Outcome = "skipped"
 	EndedReturned  Outcome = "returned"
 )

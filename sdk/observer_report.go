@@ -13,6 +13,9 @@ import (
 // errUnfinished is the failure of a function that has not returned.
 var errUnfinished = errors.New("the function panicked, or its goroutine exited")
 
+// errSkipped ends the enqueue of a branch that has not run.
+var errSkipped = errors.New("the transaction took another branch")
+
 func unobserved(Outcome, error) {}
 
 // observe starts an operation. Only the first call of end counts.
@@ -122,11 +125,14 @@ func (c *Client) sending(ctx context.Context, job *conclavev1.EnqueueRequest) (e
 		_, ended = c.observe(ctx, Operation{Type: OperationJobSend, Name: job.GetQueue(), Headers: headers})
 	}).AddHeaders(ctx, job)
 	return func(err error) {
-		if err != nil {
+		switch {
+		case err == errSkipped:
+			ended(EndedSkipped, nil)
+		case err != nil:
 			ended(EndedFailed, err)
-			return
+		default:
+			ended(EndedOK, nil)
 		}
-		ended(EndedOK, nil)
 	}
 }
 

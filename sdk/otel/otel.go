@@ -22,7 +22,7 @@ import (
 const scope = "conclave"
 
 // buckets are in seconds. OpenTelemetry's default ones are for milliseconds.
-var buckets = []float64{0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800}
+var buckets = []float64{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800, 3600}
 
 // Observe returns the option that reports to the global providers, also if they are set later.
 func Observe() conclave.Option {
@@ -82,17 +82,20 @@ type observer struct {
 func (o *observer) observe(ctx context.Context, op conclave.Operation) (context.Context, func(conclave.Outcome, error)) {
 	labels := labelsOf(op)
 	if counter, isLoss := o.losses[op.Type]; isLoss {
-		counter.Add(ctx, 1, metric.WithAttributes(labels...))
+		counter.Add(ctx, 1, metric.WithAttributes(append(labels, attribute.String("outcome", string(conclave.EndedLost)))...))
 		return ctx, func(conclave.Outcome, error) {}
 	}
 	start := []trace.SpanStartOption{trace.WithAttributes(labels...), trace.WithAttributes(attribute.String("name", op.Name))}
+	if op.Kind == "term" || op.Kind == "partitions" { // these can last for days
+		start = append(start, trace.WithNewRoot())
+	}
 	switch op.Type {
 	case conclave.OperationJobSend:
 		start = append(start, trace.WithSpanKind(trace.SpanKindProducer))
 	case conclave.OperationJob: // it is no part of the trace in which the worker was started
 		ctx = propagator().Extract(trace.ContextWithSpanContext(ctx, trace.SpanContext{}), propagation.MapCarrier(op.Job.Headers))
 		start = append(start, trace.WithSpanKind(trace.SpanKindConsumer),
-			trace.WithAttributes(attribute.String("job", op.Job.ID.String()), attribute.Int("attempt", op.Job.Attempt)))
+			trace.WithAttributes(attribute.String("job.id", op.Job.ID.String()), attribute.Int("job.attempt", op.Job.Attempt)))
 		if op.Job.Attempt == 1 {
 			o.delay.Record(ctx, max(time.Since(op.Job.Enqueued), 0).Seconds(), metric.WithAttributes(labels...))
 		}
@@ -106,12 +109,18 @@ func (o *observer) observe(ctx context.Context, op conclave.Operation) (context.
 		label := attribute.String("outcome", string(outcome))
 		o.times[op.Type].Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(append(labels, label)...))
 		span.SetAttributes(label)
-		if err != nil && outcome != conclave.EndedPostponed && outcome != conclave.EndedReturned && outcome != conclave.EndedCanceled {
+		if err != nil && isError(op, outcome) {
 			span.RecordError(err)
 			span.SetStatus(codes.Error, err.Error())
 		}
 		span.End()
 	}
+}
+
+// isError reports whether an outcome marks its span as an error. A busy lock is an answer.
+func isError(op conclave.Operation, outcome conclave.Outcome) bool {
+	return outcome == conclave.EndedFailed || outcome == conclave.EndedLost || outcome == conclave.EndedBuried ||
+		outcome == conclave.EndedTimeout && op.Type == conclave.OperationJob
 }
 
 // labelsOf returns the attributes of an operation's metric. Locks often have a name for each customer or

@@ -60,3 +60,14 @@ func TestJobContinuesItsProducersTrace(t *testing.T) {
 		t.Errorf("metrics are missing: %v", outcomes)
 	}
 }
+
+func TestEnqueueOfTheOtherBranchIsSkipped(t *testing.T) {
+	outcomes := map[string]conclave.Outcome{}
+	c := conclavetest.Start(t).Client(t, conclave.WithObserver(func(ctx context.Context, op conclave.Operation) (context.Context, func(conclave.Outcome, error)) {
+		return ctx, func(outcome conclave.Outcome, _ error) { outcomes[op.Name] = outcome }
+	}))
+	_, err := c.Txn().If(conclave.Version("k").Equal(1)).Then(conclave.OpEnqueue("then", nil)).Else(conclave.OpEnqueue("else", nil)).Commit(t.Context())
+	if err != nil || outcomes["then"] != conclave.EndedSkipped || outcomes["else"] != conclave.EndedOK {
+		t.Errorf("got %v, %v", outcomes, err)
+	}
+}

@@ -5,13 +5,24 @@ package sandbox
 import (
 	"net"
 	"net/url"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 )
 
 // defaultPort is that of a server that a developer has started.
 const defaultPort = "7400"
+
+// configured has the ports in the environment with which the process was started, before a test could change it.
+var configured = func() map[string]bool {
+	ports := make(map[string]bool)
+	for endpoint := range strings.SplitSeq(os.Getenv("CONCLAVE_ENDPOINTS"), ",") {
+		ports[strings.Trim(endpoint[strings.LastIndexByte(endpoint, ':')+1:], " /")] = true
+	}
+	return ports
+}()
 
 var (
 	// open has a function for each temporary cluster, which reports whether endpoints lead to it.
@@ -48,5 +59,5 @@ func mayBeReal(endpoint string) bool {
 	if err != nil || u.Scheme == "unix" {
 		return err != nil
 	}
-	return u.Port() == defaultPort || u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
+	return u.Port() == defaultPort || configured[u.Port()] || u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
 }
