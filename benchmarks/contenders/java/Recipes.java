@@ -50,6 +50,7 @@ public final class Recipes {
                 for (int n = 0; n < times; n++) {
                     operate(recipe, own);
                 }
+                return null;
             }));
         }
         for (Future<?> caller : running) {
@@ -57,7 +58,7 @@ public final class Recipes {
         }
     }
 
-    private static void operate(String recipe, String name) {
+    private static void operate(String recipe, String name) throws InterruptedException {
         switch (recipe) {
             case "put" -> CLIENT.put(name, VALUE);
             case "get" -> CLIENT.get("key");
