@@ -38,6 +38,11 @@ func TestAnotherServerIsLeft(t *testing.T) {
 	defer func() { _ = c.Close() }()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
+	// With a first revision, the watch opens its stream without a read before it.
+	start, err := dial(t).Put(ctx, "misled", "before")
+	if err != nil {
+		t.Fatal(err)
+	}
 	var calls sync.WaitGroup
 	calls.Go(func() {
 		if _, err := c.Put(ctx, "misled", "x"); err != nil {
@@ -45,7 +50,7 @@ func TestAnotherServerIsLeft(t *testing.T) {
 		}
 	})
 	calls.Go(func() {
-		for event, err := range c.Watch(ctx, "misled", conclave.WithProgress(100*time.Millisecond)) {
+		for event, err := range c.Watch(ctx, "misled", conclave.FromRevision(start), conclave.WithProgress(100*time.Millisecond)) {
 			if err != nil {
 				t.Error("watch:", err)
 			}
