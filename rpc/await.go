@@ -49,7 +49,6 @@ func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Com
 
 	read := api.ReadOptions{Serializable: true, MinIndex: result.GetIndex()}
 	for waiting := !result.GetReplayed() && sub.WillSeeEnd(ticket, result.GetIndex()); ; waiting = false {
-		var end *queryv1.TicketEvent
 		if !waiting {
 			answer, err := s.ask(ctx, where, read, &queryv1.Query{
 				Body: &queryv1.Query_GetTicket{GetTicket: &queryv1.GetTicket{Ticket: ticket}},
@@ -57,14 +56,14 @@ func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Com
 			if err != nil {
 				return nil, stillInLine(ctx, err)
 			}
-			end = answer.GetGetTicket()
-		}
-		if waiting || end.GetOutcome() == logv1.TicketOutcome_TICKET_OUTCOME_WAITING {
-			if err := s.streams.MayWait(ctx); err != nil {
-				return nil, resendLater(err)
+			if end := answer.GetGetTicket(); end.GetOutcome() != logv1.TicketOutcome_TICKET_OUTCOME_WAITING {
+				return granted(end)
 			}
-			end, err = nextEnd(ctx, sub)
 		}
+		if err := s.streams.MayWait(ctx); err != nil {
+			return nil, resendLater(err)
+		}
+		end, err := nextEnd(ctx, sub)
 		switch {
 		case errors.Is(err, feed.ErrLagging), errors.Is(err, feed.ErrReset):
 			continue // the state has what was missed

@@ -72,7 +72,14 @@ func TestAwaitWithUnconfirmedDenial(t *testing.T) {
 				t.Errorf("%v for the subscription gives %s, want %s", reason, got, want)
 			}
 
+			// The ticket is read only if it may have ended, as after a resend.
 			l.core.cluster = l.fake
+			first := l.propose
+			l.propose = func(ctx context.Context, cmd *logv1.Command) (*logv1.Result, error) {
+				result, err := first(ctx, cmd)
+				result.Replayed = true
+				return result, err
+			}
 			l.query = func(context.Context, api.ReadOptions, *queryv1.Query) (*queryv1.Answer, error) {
 				return &queryv1.Answer{Refusal: refusal}, nil
 			}
