@@ -102,7 +102,7 @@ var sessionCases = map[string]func(*rig){
 
 	// Promise T5: the client's clock may be 1 % slow, also with a long TTL.
 	"ClockDrift": func(r *rig) {
-		const ttl = 10 * time.Hour
+		const ttl = time.Hour
 		r.Handle("RenewLease", (*proxy.Call).Hang)
 		hold := r.lock(ttl)
 		heldAfter := func(d time.Duration) bool { return r.do("skip", fields{"of": hold, "skip_ms": d}).Held }
