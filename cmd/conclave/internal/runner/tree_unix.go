@@ -324,6 +324,7 @@ func (t *processTree) descendants() []process.Info {
 	for next := byParent[os.Getpid()]; len(next) > 0; next = next[1:] {
 		if p := next[0]; !t.others[p.ID] && !isProbe(p.ID) {
 			next = append(next, byParent[p.ID]...)
+			delete(byParent, p.ID) // an ID that is reused during a listing can form a cycle
 			if !p.Ended && !t.isKeeper(p.ID) {
 				found = append(found, p)
 			}

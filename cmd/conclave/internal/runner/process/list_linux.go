@@ -81,6 +81,7 @@ func inOwnNamespace(listed []Info, self int) []Info {
 	for next := byParent[self]; len(next) > 0; next = next[1:] {
 		p := next[0]
 		next = append(next, byParent[p.ID]...)
+		delete(byParent, p.ID)                                         // an ID that is reused during a listing can form a cycle
 		if ids := namespaceIDs(strconv.Itoa(p.ID)); len(ids) > depth { // otherwise it has exited
 			inner[p.ID] = ids[depth]
 			p.ID, p.Parent = ids[depth], inner[p.Parent]
@@ -91,13 +92,19 @@ func inOwnNamespace(listed []Info, self int) []Info {
 }
 
 // namespaceIDs returns the IDs of the process of an entry of /proc, from the namespace of /proc to its own.
-func namespaceIDs(entry string) (ids []int) {
+func namespaceIDs(entry string) []int {
 	status, _ := os.ReadFile("/proc/" + entry + "/status") // it may have exited
-	_, line, _ := strings.Cut(string(status), "\nNSpid:")
+	return parseNamespaceIDs(string(status))
+}
+
+// parseNamespaceIDs returns the IDs in a status file, or nil for a process that is reaped while the file is read.
+// The kernel lists the ID 0 for that one, which as the target of a signal means this program's own group.
+func parseNamespaceIDs(status string) (ids []int) {
+	_, line, _ := strings.Cut(status, "\nNSpid:")
 	line, _, _ = strings.Cut(line, "\n")
 	for field := range strings.FieldsSeq(line) {
 		n, err := strconv.Atoi(field)
-		if err != nil {
+		if err != nil || n == 0 {
 			return nil
 		}
 		ids = append(ids, n)
