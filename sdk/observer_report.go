@@ -39,7 +39,7 @@ func (c *Client) survivePanic() {
 	}
 }
 
-// observeLoss reports if the context of a grant or a session ends with a loss. It never blocks whoever signals that.
+// observeLoss reports if the context of a grant or a session ends with a loss. It never blocks the goroutine that cancels it.
 func (c *Client) observeLoss(life context.Context, op Operation) {
 	if c.observer == nil {
 		return

@@ -2,7 +2,7 @@
 //
 //	c, err := conclave.Dial(ctx, nil, conclave.FromEnv(), otel.Observe())
 //
-// A job's span continues the trace of whoever enqueued it. docs/telemetry.md lists the names.
+// A job's span continues the trace of its producer. docs/telemetry.md lists the names.
 package otel
 
 import (
