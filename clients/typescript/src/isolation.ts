@@ -4,10 +4,15 @@ import { invalid } from "./util/arguments.js";
 
 type Environment = Record<string, string | undefined>;
 
+/** All copies of this module share the state, because `jest.resetModules()` loads a new one during a test. */
+const key: unique symbol = Symbol.for("conclave.isolation");
+const shared = globalThis as { [key]?: { sandboxes: Set<Environment>; testEndpoints: Set<string> } };
+shared[key] ??= { sandboxes: new Set(), testEndpoints: new Set() };
+
 /** The variables of the open sandboxes. */
-export const sandboxes: Set<Environment> = new Set();
+export const sandboxes: Set<Environment> = shared[key].sandboxes;
 /** The endpoints of the running test servers. */
-export const testEndpoints: Set<string> = new Set();
+export const testEndpoints: Set<string> = shared[key].testEndpoints;
 
 /** Returns the variables for a new client: those of the open sandbox if there is just one, or else the process's. */
 export function defaultEnvironment(): Environment {

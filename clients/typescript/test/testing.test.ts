@@ -31,6 +31,14 @@ test("no client reaches another cluster during a sandbox", async () => {
   await assert.rejects(later.txn({ ack: new TestJob(1) }), /a TestJob is unknown to the server/);
 });
 
+test("a copy of the package that is loaded later sees the sandbox", async () => {
+  await using sandbox = await server.sandbox();
+  const copy: typeof import("../src/isolation.js") = await import(`../src/isolation.js?${sandbox.namespace}`);
+  assert.equal(copy.defaultEnvironment(), sandbox.environment);
+  copy.checkIsolation(server.endpoint);
+  assert.throws(() => copy.checkIsolation("http://127.0.0.1:1"), /using a sandbox/);
+});
+
 test("losses on demand", async () => {
   await using sandbox = await server.sandbox();
   const client = sandbox.connect({ logger: quiet });
