@@ -2,7 +2,6 @@ import { afterStart, createError, hasReason, LostError } from "./errors.js";
 import { BarrierService, OnLoss } from "./gen/conclave/v1/barrier_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { acquire, isGone } from "./lease/acquire.js";
-import { WaitScope } from "./lease/enclosing.js";
 import type { Grant } from "./lease/grants.js";
 import type { Leases } from "./lease/leases.js";
 import { inSharedSession, Wait } from "./lease/wait.js";
@@ -10,7 +9,7 @@ import { concludeBlock } from "./lock.js";
 import { checkOptions, knownOptions } from "./options.js";
 import type { SessionOptions } from "./session.js";
 import { Possession, type TenureInit } from "./tenure.js";
-import { checkCount, checkFunction, checkMs, checkName, checkSignal, invalid } from "./util/arguments.js";
+import { checkCount, checkFunction, checkMs, checkName, invalid } from "./util/arguments.js";
 
 const { method } = BarrierService;
 const policies = { wait: OnLoss.UNSPECIFIED, break: OnLoss.BREAK, shrink: OnLoss.SHRINK };
@@ -23,7 +22,7 @@ export interface BarrierOptions {
 export interface EnterOptions extends SessionOptions {
   /** Ends the wait to enter and, in `run`, the wait for the others to leave. */
   signal?: AbortSignal;
-  /** How long to wait for the others to enter before rejecting with a `BusyError`. Default: no limit. */
+  /** Limits each of these waits, which then rejects with a `BusyError`. Default: no limit. */
   timeoutMs?: number;
 }
 
@@ -43,23 +42,24 @@ export class Round extends Possession {
     this.#party = party;
   }
 
-  /** Leaves the round, and waits until all others have left. After the signal, this party still counts as done. */
-  async leave(options: { signal?: AbortSignal } = {}): Promise<void> {
-    checkOptions("round.leave", options, knownOptions.stream);
+  /** Leaves the round, and waits until all others have left. If that wait fails, this party still counts as done. */
+  async leave(options: Pick<EnterOptions, "signal" | "timeoutMs"> = {}): Promise<void> {
+    checkOptions("round.leave", options, knownOptions.call);
+    checkMs("timeoutMs", options.timeoutMs ?? 1, 1);
     this.check();
     if (this.#party.done) throw invalid(`this party is already leaving barrier "${this.name}"`);
     const { lease, grant, line } = this.#init;
     const request = { name: this.name, leaseId: lease.id };
-    using signal = new WaitScope(checkSignal(options.signal));
+    using wait = new Wait(`leaving ${line}`, options);
     this.#party.done = true;
     let left = false;
     grant.acking++; // the end of the round is no loss
     try {
       await acquire(lease, {
         method: method.leaveBarrier,
-        request: { ...request, round: this.token, waitForever: true },
+        request: { ...request, round: this.token, ...wait.begin() },
         line: `${line} (leaving)`,
-        signal,
+        signal: wait.signal,
         cancel: () => lease.call(method.cancelBarrier, request),
         keys: () => [],
         giveBack: async () => {},
@@ -101,7 +101,7 @@ export class Barrier {
     const ending = await round.run(() => callback(round));
     if (ending?.type !== "returned" || !round.held) return concludeBlock(round, ending);
     try {
-      await round.leave({ signal: options.signal });
+      await round.leave({ signal: options.signal, timeoutMs: options.timeoutMs });
     } catch (error) {
       throw error instanceof LostError ? round.afterReturn(error, ending.value) : afterStart(error);
     }

@@ -24,13 +24,7 @@ function toState(state: JobStateName, known: JobStateName[]): JobState {
   return JobState[state.toUpperCase() as keyof typeof JobState];
 }
 
-function ifNoQueue<T>(result: T): (error: unknown) => T {
-  return (error) => {
-    if (hasReason(error, "QUEUE_NOT_FOUND")) return result;
-    throw error;
-  };
-}
-
+/** Yields nothing if the queue does not exist. */
 export async function* listJobs(
   rpc: Rpc,
   queue: string,
@@ -38,11 +32,17 @@ export async function* listJobs(
   options: CallOptions,
 ): AsyncGenerator<Job, void> {
   const state = toState(name, ["ready", "delayed", "blocked", "claimed", "dead", "done"]);
+  try {
+    yield* peekJobs(rpc, queue, state, options);
+  } catch (error) {
+    if (!hasReason(error, "QUEUE_NOT_FOUND")) throw error;
+  }
+}
+
+async function* peekJobs(rpc: Rpc, queue: string, state: JobState, options: CallOptions): AsyncGenerator<Job, void> {
   for (let last: Job | undefined; ; ) {
     const request = { queue, state, afterJobId: last?.jobId, afterPriority: last?.priority, limit: pageSize };
-    const { jobs, more } = await rpc
-      .call(QueueService.method.peekJobs, request, callOptions(options))
-      .catch(ifNoQueue({ jobs: [] as Job[], more: false }));
+    const { jobs, more } = await rpc.call(QueueService.method.peekJobs, request, callOptions(options));
     yield* jobs;
     last = jobs.at(-1);
     if (!more || !last) return;
@@ -56,7 +56,7 @@ export async function kickJobs(rpc: Rpc, queue: string, options: KickOptions): P
   let ids = options.ids && [...new Set([...options.ids].map((id) => toInt64("an ID", id)))];
   if (!ids && state === JobState.CLAIMED) {
     ids = [];
-    for await (const { jobId } of listJobs(rpc, queue, "claimed", options)) ids.push(jobId);
+    for await (const { jobId } of peekJobs(rpc, queue, state, options)) ids.push(jobId);
   }
   let total = 0;
   let cursor: JobCursor | undefined;
@@ -64,11 +64,9 @@ export async function kickJobs(rpc: Rpc, queue: string, options: KickOptions): P
     const request = ids
       ? { jobIds: ids.splice(0, maxIds), onlyState: state }
       : { state: state ?? JobState.DEAD, cursor };
-    const step = await rpc
-      .call(QueueAdminService.method.kickSelectedJobs, { queue, ...request }, callOptions(options))
-      .catch(ifNoQueue(undefined));
-    total += Number(step?.kicked ?? 0);
-    cursor = step?.cursor;
+    const step = await rpc.call(QueueAdminService.method.kickSelectedJobs, { queue, ...request }, callOptions(options));
+    total += Number(step.kicked);
+    cursor = step.cursor;
   }
   return total;
 }
@@ -83,11 +81,9 @@ export async function purgeLane(
   let total = 0;
   let cursor: JobCursor | undefined;
   do {
-    const step = await rpc
-      .call(LaneService.method.purgeLane, { ...request, cursor }, callOptions(options))
-      .catch(ifNoQueue(undefined));
-    total += Number(step?.removed ?? 0);
-    cursor = step?.cursor;
+    const step = await rpc.call(LaneService.method.purgeLane, { ...request, cursor }, callOptions(options));
+    total += Number(step.removed);
+    cursor = step.cursor;
   } while (cursor);
   return total;
 }

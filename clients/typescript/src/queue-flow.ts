@@ -1,4 +1,5 @@
 import { durationFromMs, durationMs } from "@bufbuild/protobuf/wkt";
+import { hasReason } from "./errors.js";
 import { HeldBy, type QueueStats } from "./gen/conclave/v1/queue_pb.js";
 import { QueueFlowService } from "./gen/conclave/v1/queueflow_pb.js";
 import { checkOptions, knownOptions } from "./options.js";
@@ -117,7 +118,10 @@ export async function listLanes(rpc: Rpc, queue: string, options: CallOptions): 
   const all: Lane[] = [];
   for (;;) {
     const request = { queue, after: all.at(-1)?.name, limit: pageSize };
-    const { lanes, more } = await rpc.call(method.listLanes, request, callOptions(options));
+    const { lanes, more } = await rpc.call(method.listLanes, request, callOptions(options)).catch((error) => {
+      if (hasReason(error, "QUEUE_NOT_FOUND")) return { lanes: [], more: false };
+      throw error;
+    });
     all.push(
       ...lanes.map(({ lane, ready, claimed, paused }) => ({
         name: lane,

@@ -120,6 +120,18 @@ test("the parties of a barrier begin and end together", async () => {
   ]);
 });
 
+test("a barrier's timeout also limits the wait to leave", async () => {
+  await using c = node.connect();
+  const barrier = c.barrier("slow", 2, { onLoss: "break" });
+  const entering = barrier.enter();
+  const options = { timeoutMs: 2000, signal: AbortSignal.timeout(30_000) };
+  await assert.rejects(
+    barrier.run(() => {}, options),
+    { reason: "WAIT_TIMEOUT", ran: true, message: /barrier "slow"/ },
+  );
+  await (await entering).leave(); // the round is not broken
+});
+
 test("counters can be awaited and deleted", async () => {
   await using c = node.connect();
   const counter = c.counter("run/a");
@@ -151,10 +163,19 @@ test("a term is handed over", async () => {
   await (await next).release();
 });
 
+test("a missing queue is empty, and changes to its jobs fail", async () => {
+  await using c = node.connect();
+  const queue = c.queue("misspelled");
+  assert.deepEqual([(await queue.stats()).ready, (await queue.jobs().next()).done, await queue.lanes()], [0, true, []]);
+  for (const options of [{}, { ids: [1] }, { state: "claimed" as const }]) {
+    await assert.rejects(queue.kick(options), { reason: "QUEUE_NOT_FOUND" });
+  }
+  await assert.rejects(queue.purgeLane("a"), { reason: "QUEUE_NOT_FOUND" });
+});
+
 test("all jobs are listed, retried and purged", async () => {
   await using c = node.connect();
   const queue = c.queue<number>("admin");
-  assert.deepEqual([await queue.kick(), (await queue.jobs().next()).done], [0, true]);
   const jobs = Array.from({ length: 1100 }, (_, data) => ({ data, delayMs: 60_000, lane: "a", priority: data % 3 }));
   const [first] = await queue.enqueueMany(jobs);
   await assert.rejects(queue.kick({ ids: undefined }), /ids must be/);
