@@ -76,12 +76,14 @@ def test_sandbox_keeps_other_clients_from_the_real_cluster(
 ) -> None:
     monkeypatch.setenv("CONCLAVE_ENDPOINTS", node.url)
     with conclave.Client() as implicit, conclave.Client(node.url) as explicit:
-        with testing.Sandbox(conclave_server):
-            for client in (implicit, explicit):
+        with testing.Sandbox(conclave_server), conclave.Client(node.url) as later:
+            for client in (implicit, explicit, later):
                 for call in (partial(client.put, "leak", ""), partial(client.watch, "k"), client.session):
                     with pytest.raises(conclave.InvalidArgument, match="a test uses a sandbox"):
                         call()
         assert implicit.get("leak") is None
         monkeypatch.delenv("CONCLAVE_ENDPOINTS")
-        with testing.Sandbox(conclave_server):
-            assert explicit.get("leak") is None  # a local server of the test's own
+        with testing.Sandbox(conclave_server), conclave.Client(node.url) as own:
+            assert own.get("leak") is None  # a local server of the test's own
+            with pytest.raises(conclave.InvalidArgument, match="a test uses a sandbox"):
+                explicit.get("leak")  # a module's client, through a forwarded port

@@ -1,5 +1,6 @@
 """Settings from arguments and from the CLI's environment variables."""
 
+import itertools
 import os
 import ssl
 import sys
@@ -13,6 +14,9 @@ from .errors import InvalidArgument
 FilePath = str | os.PathLike[str]
 
 DEFAULT_ENDPOINT = "127.0.0.1:7400"
+
+serials = itertools.count()
+"""Orders the creation of clients and sandboxes. A test may freeze the clock."""
 
 
 @dataclass(frozen=True)
@@ -61,6 +65,7 @@ class Config:
     release_on_disconnect: float
     explicit: bool
     """Whether the endpoints are an argument."""
+    serial: int = field(default_factory=serials.__next__)
 
 
 def _setting(value: FilePath | None, name: str) -> str:

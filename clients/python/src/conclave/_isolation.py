@@ -3,18 +3,22 @@
 import os
 from contextlib import suppress
 
-from ._config import DEFAULT_ENDPOINT, Config, Endpoint
+from ._config import DEFAULT_ENDPOINT, Config, Endpoint, serials
 from .errors import InvalidArgument
 
 _LOOPBACK = ("127.0.0.1", "::1", "localhost")
 
 test_servers: set[str] = set()
 """The URLs of the servers of conclave.testing."""
-sandboxes: dict[object, set[tuple[int, str]]] = {}
-"""The open sandboxes, each with the result of `real_listeners`."""
+sandboxes: dict[object, tuple[int, set[tuple[int, str]]]] = {}
+"""The open sandboxes, each with its serial and the result of `_real_listeners`."""
 
 
-def real_listeners() -> set[tuple[int, str]]:
+def add_sandbox(sandbox: object) -> None:
+    sandboxes[sandbox] = next(serials), _real_listeners()
+
+
+def _real_listeners() -> set[tuple[int, str]]:
     """Returns the ports and socket paths of the default cluster, and of that in the environment."""
     found = set()
     for text in [DEFAULT_ENDPOINT, *os.environ.get("CONCLAVE_ENDPOINTS", "").split(",")]:
@@ -25,12 +29,13 @@ def real_listeners() -> set[tuple[int, str]]:
 
 
 def check_isolation(config: Config) -> None:
-    """Allows the test servers, and other local endpoints that a test names itself, such as a proxy."""
-    if not sandboxes:
+    """Allows the test servers, and a local endpoint, such as a proxy, that is named during a sandbox."""
+    if not (opened := sandboxes.copy().values()):
         return
-    real = {listener for listeners in sandboxes.copy().values() for listener in listeners}
+    real = {listener for _, listeners in opened for listener in listeners}
+    named_by_test = config.explicit and any(serial < config.serial for serial, _ in opened)
     for endpoint in config.endpoints:
-        own = config.explicit and endpoint.host in _LOOPBACK
+        own = named_by_test and endpoint.host in _LOOPBACK
         if endpoint.url not in test_servers and not (
             own and (endpoint.port, endpoint.socket_path) not in real
         ):

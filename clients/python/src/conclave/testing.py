@@ -81,7 +81,7 @@ class Sandbox:
         }
         self.environment["CONCLAVE_INSECURE_TRANSPORT"] = "true"
         with ExitStack() as self._cleanups:
-            _isolation.sandboxes[self] = _isolation.real_listeners()
+            _isolation.add_sandbox(self)
             self._cleanups.callback(_isolation.sandboxes.pop, self)
             self._admin = self.connect()
             self._admin.call(api.CREATE_NAMESPACE, api.CreateNamespaceRequest(name=self.namespace))
