@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Any
 
 import pytest
@@ -50,9 +51,16 @@ def test_ambiguous_text_is_marked(client: conclave.Client, marked: bool, bodies:
         assert ["conclave-format" in str(each) for each in stored] == [marked] * 5, body
 
 
+def test_missing_queue_is_empty_and_changes_to_its_jobs_fail(client: conclave.Client) -> None:
+    queue = client.queue("q")
+    assert (queue.stats().ready, list(queue.jobs()), queue.lanes()) == (0, [], [])
+    for change in (queue.kick, partial(queue.kick, state="claimed"), partial(queue.purge_lane, "a")):
+        with pytest.raises(conclave.NotFound):
+            change()
+
+
 def test_all_jobs_are_listed_and_retried(client: conclave.Client, run: Callable[..., None]) -> None:
     queue = client.queue("q")
-    assert list(queue.jobs()) == []
     added = queue.enqueue_many([("x", {"priority": i % 3}) for i in range(1100)], delay=3600)
     assert queue.kick() == 0 and queue.kick([added[0].id]) == 1
     assert len(list(queue.jobs("delayed"))) == 1099 and queue.kick(state="delayed") == 1099

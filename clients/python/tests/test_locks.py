@@ -80,6 +80,13 @@ def test_lock_delay(client):
     assert held.value.reason == "LOCK_DELAY"
 
 
+def test_info_lists_all_holders_but_no_slot_in_its_lock_delay(client: conclave.Client) -> None:
+    holds = [client.session().lock("m", slots=3, lock_delay=60).acquire() for _ in range(3)]
+    client.call(api.BREAK_MUTEX, {"name": "m", "reason": "deploy", "token": holds[0].token})
+    assert len(mutex(client)["sharers"]) == 3
+    assert [holder.token for holder in client.lock("m").info().holders] == [hold.token for hold in holds[1:]]
+
+
 def test_keyboard_interrupt_leaves_the_wait_queue(client, background):
     def interrupt():
         until(lambda: mutex(client).get("waiting"))

@@ -178,7 +178,13 @@ def test_enqueue_that_did_not_run_is_skipped(seen: Recorder) -> None:
     seen.client.txn(
         then=[Enqueue("a", "x"), Enqueue("b", "x")], otherwise=[Enqueue("b", "x"), Enqueue("c", "x")]
     )
-    assert seen.outcomes("job.send") == ["ok", "ok", "skipped"]
+    assert seen.outcomes("job.send") == ["ok", "ok", "skipped", "skipped"]
+
+
+def test_each_job_of_a_batch_is_one_send(seen: Recorder) -> None:
+    with pytest.raises(conclave.PartlyEnqueued):
+        seen.client.queue("q").enqueue_many([*["x"] * 128, ("x", {"group": "g" * 5000})])
+    assert seen.outcomes("job.send") == ["ok"] * 128 + ["failed"]
 
 
 def test_busy_lock_is_no_error_span(settings: dict[str, Any]) -> None:

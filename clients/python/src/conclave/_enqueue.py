@@ -87,26 +87,25 @@ def check_hook(hook: JobHeaders | None) -> JobHeaders | None:
 
 
 @contextmanager
-def observed_send(telemetry: Telemetry, requests: Sequence[api.EnqueueRequest]) -> Iterator[set[str]]:
-    """Reports one operation for each queue, and adds its headers to the requests.
+def observed_send(telemetry: Telemetry, requests: Sequence[api.EnqueueRequest]) -> Iterator[dict[int, str]]:
+    """Reports one operation for each request, and adds its headers to that request.
 
-    The caller adds the queues whose requests did not run to the set that it gets.
+    The caller gets a dict for the outcomes that differ from that of the whole call, by position.
     """
-    skipped = set[str]()
-    queues = dict.fromkeys(request["queue"] for request in requests) if telemetry.observer else ()
-    sends = {queue: telemetry.observe("conclave.job.send", queue) for queue in queues}
+    outcomes: dict[int, str] = {}
+    observed = requests if telemetry.observer else ()
+    sends = [telemetry.observe("conclave.job.send", request["queue"]) for request in observed]
     try:
-        for send in sends.values():
+        for request, send in zip(observed, sends, strict=True):
             send.start()
-        for request in requests if sends else ():
-            request["headers"] = fit_headers(request["headers"], sends[request["queue"]].headers)
-        yield skipped
+            request["headers"] = fit_headers(request["headers"], send.headers)
+        yield outcomes
     except BaseException as error:
-        for send in sends.values():
-            send.end("failed", error)
+        for position, send in enumerate(sends):
+            send.end(outcomes.get(position, "failed"), None if position in outcomes else error)
         raise
-    for queue, send in sends.items():
-        send.end("skipped" if queue in skipped else "ok")
+    for position, send in enumerate(sends):
+        send.end(outcomes.get(position, "ok"))
 
 
 def with_headers(request: api.EnqueueRequest, hook: JobHeaders | None) -> api.EnqueueRequest:

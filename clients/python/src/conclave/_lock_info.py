@@ -43,7 +43,8 @@ def _user(user: api.MutexHold | api.MutexWaiter) -> LockUser:
 
 
 def lock_info(mutex: api.Mutex) -> LockInfo:
-    holds = [mutex["hold"]] if "hold" in mutex else mutex.get("sharers", [])
+    slots = mutex.get("sharers") or ([mutex["hold"]] if "hold" in mutex else [])
+    holds = [hold for hold in slots if "delayedFor" not in hold]
     return LockInfo(
         tuple(map(_user, holds)), tuple(map(_user, mutex.get("waiters", []))), number(mutex, "waiting")
     )

@@ -14,7 +14,7 @@ from ._follow import JobEnd, JobInfo, job_info, selector, wait_for_job
 from ._job import Job
 from ._kv import Guards
 from ._lifetime import DEFAULT_TTL, MAX_TTL, MIN_TTL
-from ._produce import Enqueued, send, send_all
+from ._produce import Enqueued, PartlyEnqueued, send, send_all
 from ._queue_bulk import JobPages, JobState, kick, purge_lane
 from ._queue_stats import Lane, QueueStats, queue_stats
 from ._results import outcome
@@ -107,8 +107,12 @@ class Queue:
         pairs = (job if isinstance(job, tuple) else (job, JobOptions()) for job in jobs)
         plain = (job_request(self.name, body, **(options | own)) for body, own in pairs)
         requests = [with_headers(each, self._job_headers) for each in plain]
-        with observed_send(self._caller.core.telemetry, requests):
-            return await send_all(self._caller, requests, guard)
+        with observed_send(self._caller.core.telemetry, requests) as outcomes:
+            try:
+                return await send_all(self._caller, requests, guard)
+            except PartlyEnqueued as error:
+                outcomes.update(dict.fromkeys(range(len(error.enqueued)), "ok"))
+                raise
 
     @blocking
     async def get(self, id: int | None = None, *, dedup_id: str = "") -> JobInfo | None:
@@ -237,7 +241,12 @@ class Queue:
         lanes, more = list[Lane](), True
         while more:
             request = api.ListLanesRequest(queue=self.name, after=lanes[-1].name if lanes else "", limit=1000)
-            page = await self._caller(api.LIST_LANES, request)
+            try:
+                page = await self._caller(api.LIST_LANES, request)
+            except NotFound as error:
+                if error.reason != "QUEUE_NOT_FOUND":
+                    raise
+                break
             for lane in page.get("lanes", []):
                 counts = number(lane, "ready"), number(lane, "claimed")
                 lanes.append(Lane(lane.get("lane", ""), *counts, lane.get("paused", False)))

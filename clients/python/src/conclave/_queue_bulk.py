@@ -30,13 +30,13 @@ class JobPages:
             for each in (states if state is None else [state])
         ]
 
-    async def next(self) -> list[JobInfo] | None:
+    async def next(self, missing_ok: bool = True) -> list[JobInfo] | None:
         if not self._requests:
             return None
         try:
             page = await self._caller(api.PEEK_JOBS, self._requests[0])
         except NotFound as error:
-            if error.reason != "QUEUE_NOT_FOUND":
+            if error.reason != "QUEUE_NOT_FOUND" or not missing_ok:
                 raise
             return None
         jobs = [job_info(job) for job in page.get("jobs", [])]
@@ -65,7 +65,8 @@ async def kick(caller: Caller, queue: str, ids: Iterable[int] | None, state: str
         return await _in_steps(caller, api.KICK_SELECTED_JOBS, {"queue": queue, "state": only}, "kicked")
     listed, kicked = set(ids or ()), 0
     pages = JobPages(caller, queue, "claimed")
-    while ids is None and (page := await pages.next()):  # first, because workers claim kicked jobs again
+    # List them all first, because workers claim kicked jobs again.
+    while ids is None and (page := await pages.next(missing_ok=False)):
         listed.update(job.id for job in page)
     ordered: list[api.Int64] = [*sorted(listed)]
     for start in range(0, len(ordered), _MAX_JOBS):

@@ -198,11 +198,10 @@ async def _commit(
             for op in acks:
                 op._job._grant.acking = True
             jobs = [op["enqueue"] for op in (*request["success"], *request["failure"]) if "enqueue" in op]
-            with observed_send(caller.core.telemetry, jobs) as skipped:
+            with observed_send(caller.core.telemetry, jobs) as outcomes:
                 result = _result(await fence.call(caller, api.TXN, request))
-                ran = request["success"] if result else request["failure"]
-                skipped.update(job["queue"] for job in jobs)
-                skipped.difference_update(op["enqueue"]["queue"] for op in ran if "enqueue" in op)
+                split = sum("enqueue" in op for op in request["success"])
+                outcomes.update(dict.fromkeys(range(split, len(jobs)) if result else range(split), "skipped"))
             applied = then if result else otherwise
             return result
         finally:
