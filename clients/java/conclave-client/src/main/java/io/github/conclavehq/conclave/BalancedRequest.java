@@ -2,7 +2,9 @@ package io.github.conclavehq.conclave;
 
 import java.io.IOException;
 import java.net.ConnectException;
+import java.net.InetAddress;
 import java.net.URI;
+import java.net.UnknownHostException;
 import java.net.http.HttpClient;
 import java.net.http.HttpConnectTimeoutException;
 import java.net.http.HttpRequest;
@@ -13,6 +15,8 @@ import java.util.Objects;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Flow;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import javax.net.ssl.SSLHandshakeException;
 
 /** One request of a balancer across its instances. It counts how often the request may have arrived. */
@@ -22,6 +26,7 @@ final class BalancedRequest<T> {
             .proxy(HttpClient.Builder.NO_PROXY)
             .connectTimeout(Duration.ofSeconds(1))
             .build();
+    private static final Pattern UNDERSCORED = Pattern.compile("((?=.*_)[\\w.-]+)(:\\d+|)");
 
     private final HttpRequest request;
     private final HttpResponse.BodyHandler<T> handler;
@@ -51,8 +56,8 @@ final class BalancedRequest<T> {
 
     HttpResponse<T> send(String address) throws IOException, InterruptedException {
         HttpRequest.BodyPublisher body = request.bodyPublisher().orElseGet(HttpRequest.BodyPublishers::noBody);
-        HttpRequest.Builder copy =
-                HttpRequest.newBuilder(request, (name, value) -> true).uri(at(address));
+        HttpRequest.Builder copy = HttpRequest.newBuilder(request, (name, value) -> true)
+                .uri(at(request.uri(), address, InetAddress::getByName));
         boolean counts = request.method().matches("GET|HEAD");
         int before = arrivals.get();
         try {
@@ -74,14 +79,28 @@ final class BalancedRequest<T> {
         }
     }
 
-    private URI at(String address) throws ConnectException {
-        URI url = request.uri();
+    /** Resolves a host name. */
+    interface Resolver {
+        InetAddress resolve(String host) throws UnknownHostException;
+    }
+
+    /** Puts an address into a URL. The JDK's client rejects a host name with an underscore, so that is resolved here. */
+    static URI at(URI url, String address, Resolver resolver) throws ConnectException {
         try {
+            String authority = address;
+            Matcher name = UNDERSCORED.matcher(address);
+            if (name.matches()) {
+                Args.require(
+                        url.getScheme().equalsIgnoreCase("http"),
+                        "Java's HTTPS client rejects a host name with an underscore");
+                String ip = resolver.resolve(name.group(1)).getHostAddress();
+                authority = (ip.contains(":") ? "[" + ip + "]" : ip) + name.group(2);
+            }
             String query = url.getRawQuery() == null ? "" : "?" + url.getRawQuery();
-            URI target = URI.create(url.getScheme() + "://" + address + url.getRawPath() + query);
+            URI target = URI.create(url.getScheme() + "://" + authority + url.getRawPath() + query);
             Args.require(target.getHost() != null && address.matches("[^/?#@]+"), "it is not HOST:PORT");
             return target;
-        } catch (IllegalArgumentException e) {
+        } catch (IllegalArgumentException | UnknownHostException e) {
             throw new ConnectException("cannot use the address " + address + ": " + e.getMessage());
         }
     }

@@ -32,7 +32,7 @@ public interface ClientObserver {
      * @param name that of the lock, barrier, group, election or queue; empty for a session and for an outbox
      * @param kind lock, semaphore, locks, barrier, partitions or term; empty for a job or a session
      * @param job the job of {@link Type#JOB} and {@link Type#JOB_LOST}
-     * @param headers for {@link Type#JOB_SEND}, a map to which {@code start} may add the headers of the new jobs
+     * @param headers for {@link Type#JOB_SEND}, a map to which {@code start} may add the headers of the new job
      */
     record Operation(Type type, String name, String kind, Optional<Job> job, Map<String, String> headers) {}
 
@@ -46,7 +46,7 @@ public interface ClientObserver {
         TERM,
         /** From the start of a handler until its outcome is recorded or known. */
         JOB,
-        /** From the request that adds jobs to its response. */
+        /** From the request that adds a job to its response. */
         JOB_SEND,
         /** The loss of a hold, a term, a round or partitions. */
         BLOCK_LOST,

@@ -80,6 +80,8 @@ public final class Counter {
         List<String> subject = List.of("counter \"" + name + "\" at " + atLeast);
         try (Wait wait = new Wait(leases, subject, timeoutMs, leases.rpc.closing)) {
             return wait.await(null, lease -> plan(lease, wait, atLeast)).value;
+        } catch (ConclaveException e) { // a request that does not wait is rejected as out of bounds
+            throw e.is(Reason.OUT_OF_BOUNDS) ? Errors.of(Reason.WAIT_TIMEOUT, e.getMessage(), e) : e;
         }
     }
 

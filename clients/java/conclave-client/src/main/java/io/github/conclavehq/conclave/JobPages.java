@@ -4,23 +4,24 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.Iterator;
 import java.util.NoSuchElementException;
+import java.util.function.Function;
 
 /** Lists the jobs of a queue in one state, and reads the next page when it is needed. */
 final class JobPages implements Iterator<JobInfo> {
-    private final Caller caller;
+    private final Function<Wire.PeekJobsRequest, Wire.PeekJobsResponse> peek;
     private final Wire.PeekJobsRequest request;
     private final Deque<Wire.Job> page = new ArrayDeque<>();
     private boolean more = true;
 
-    JobPages(Caller caller, String queue, JobInfo.State state) {
-        this.caller = caller;
+    JobPages(Function<Wire.PeekJobsRequest, Wire.PeekJobsResponse> peek, String queue, JobInfo.State state) {
+        this.peek = peek;
         request = new Wire.PeekJobsRequest().queue(queue).state(state.toWire()).limit(1000);
     }
 
     @Override
     public boolean hasNext() {
         if (page.isEmpty() && more) {
-            Wire.PeekJobsResponse response = caller.call(request);
+            Wire.PeekJobsResponse response = peek.apply(request);
             page.addAll(response.jobs);
             more = response.more && !page.isEmpty();
         }

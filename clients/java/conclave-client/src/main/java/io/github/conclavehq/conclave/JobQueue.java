@@ -4,7 +4,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Consumer;
@@ -55,16 +54,17 @@ public final class JobQueue {
      * @throws OutcomeUnknownException also if a commit fails after an earlier one has succeeded
      */
     public List<Enqueued> enqueueAll(List<NewJob> jobs, Guard... guards) {
-        return Sends.during(leases.rpc, sends -> sendInBatches(jobs, sends.headers(name), guards));
+        return Sends.during(leases.rpc, sends -> sendInBatches(jobs, sends, guards));
     }
 
-    private List<Enqueued> sendInBatches(List<NewJob> jobs, Map<String, String> headers, Guard... guards) {
+    private List<Enqueued> sendInBatches(List<NewJob> jobs, Sends sends, Guard... guards) {
+        List<Wire.EnqueueRequest> requests =
+                jobs.stream().map(job -> job.toWire(name, sends.headers(name))).toList();
         List<Enqueued> added = new ArrayList<>();
         List<Wire.EnqueueRequest> batch = new ArrayList<>();
         int bytes = 0;
         try {
-            for (NewJob job : List.copyOf(jobs)) {
-                Wire.EnqueueRequest request = job.toWire(name, headers);
+            for (Wire.EnqueueRequest request : requests) {
                 int size = Json.encode(request).length;
                 if (batch.size() == MAX_OPERATIONS || (!batch.isEmpty() && bytes + size > MAX_BATCH_BYTES)) {
                     added.addAll(send(List.copyOf(batch), guards));
@@ -76,6 +76,7 @@ public final class JobQueue {
             }
             added.addAll(batch.isEmpty() ? List.of() : send(batch, guards));
         } catch (ConclaveException e) {
+            sends.added(added.size());
             String message = "only the first " + added.size() + " jobs are known to be added: " + e.getMessage();
             throw added.isEmpty() ? e : Errors.of(Reason.OUTCOME_UNKNOWN, message, e);
         }
@@ -129,7 +130,7 @@ public final class JobQueue {
     /** Returns all jobs in a state. An iterator reads one page at a time, and throws the errors of those calls. */
     public Iterable<JobInfo> jobs(JobInfo.State state) {
         Objects.requireNonNull(state);
-        return () -> new JobPages(caller, name, state);
+        return () -> new JobPages(request -> read(request).orElseGet(Wire.PeekJobsResponse::new), name, state);
     }
 
     /**
@@ -139,7 +140,7 @@ public final class JobQueue {
     public long kick(JobInfo.State state) {
         if (state == JobInfo.State.CLAIMED) {
             List<Long> ids = new ArrayList<>();
-            jobs(state).forEach(job -> ids.add(job.id()));
+            new JobPages(request -> caller.call(this, request), name, state).forEachRemaining(job -> ids.add(job.id()));
             return kick(ids, state);
         }
         long kicked = 0;
@@ -192,7 +193,7 @@ public final class JobQueue {
 
     /** Returns the queue's limits, and its pause. */
     public QueueFlow flow() {
-        return QueueFlow.of(caller.call(this, new Wire.GetQueueRequest().queue(name)).stats);
+        return QueueFlow.of(readStats());
     }
 
     /** Stops all claims until {@link #resume}. Running jobs continue. */
@@ -222,7 +223,7 @@ public final class JobQueue {
         for (Wire.ListLanesRequest request =
                         new Wire.ListLanesRequest().queue(name).limit(PAGE);
                 ; ) {
-            Wire.ListLanesResponse page = caller.call(this, request);
+            Wire.ListLanesResponse page = read(request).orElseGet(Wire.ListLanesResponse::new);
             page.lanes.forEach(lane -> all.add(new LaneStats(lane.lane, lane.ready, lane.claimed, lane.paused)));
             if (!page.more) {
                 return List.copyOf(all);
@@ -256,15 +257,29 @@ public final class JobQueue {
         return removed;
     }
 
-    /**
-     * Counts the jobs in each state.
-     *
-     * @throws ConclaveException with {@link Reason#QUEUE_NOT_FOUND} if there is no such queue
-     */
+    /** Counts the jobs in each state. A queue that does not exist has none. */
     public QueueStats stats() {
-        Wire.QueueStats stats = caller.call(new Wire.GetQueueRequest().queue(name)).stats;
+        Wire.QueueStats stats = readStats();
         return new QueueStats(
                 stats.ready, stats.delayed, stats.blocked, stats.claimed, stats.dead, stats.done, stats.waitingWorkers);
+    }
+
+    private Wire.QueueStats readStats() {
+        return read(new Wire.GetQueueRequest().queue(name))
+                .map(response -> response.stats)
+                .orElseGet(Wire.QueueStats::new);
+    }
+
+    /** Returns nothing if the queue does not exist. */
+    private <O> Optional<O> read(Request<O> request) {
+        try {
+            return Optional.of(caller.call(this, request));
+        } catch (ConclaveException e) {
+            if (e.is(Reason.QUEUE_NOT_FOUND)) {
+                return Optional.empty();
+            }
+            throw e;
+        }
     }
 
     /**

@@ -14,7 +14,10 @@ public record LockInfo(List<Holder> holders, List<String> waiters, long waiting)
         Wire.Mutex wire = mutex == null ? new Wire.Mutex() : mutex;
         List<Wire.MutexHold> holds = wire.sharers.isEmpty() && wire.hold != null ? List.of(wire.hold) : wire.sharers;
         return new LockInfo(
-                holds.stream().map(LockInfo::holder).toList(),
+                holds.stream()
+                        .filter(hold -> hold.delayedFor == null)
+                        .map(LockInfo::holder)
+                        .toList(),
                 wire.waiters.stream()
                         .map(waiter -> waiter.card == null ? "" : waiter.card.identity)
                         .toList(),

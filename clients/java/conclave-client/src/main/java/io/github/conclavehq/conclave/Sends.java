@@ -1,16 +1,15 @@
 package io.github.conclavehq.conclave;
 
+import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
 
-/** The jobs that one call adds. It reports one operation for each queue, and has their headers. */
+/** The jobs that one call adds. It reports one operation for each of them. */
 final class Sends {
     private final Rpc rpc;
-    private final Map<String, Map<String, String>> headers = new HashMap<>();
-    private final Map<String, Observed> operations = new LinkedHashMap<>();
+    private final List<Observed> operations = new ArrayList<>();
 
     private Sends(Rpc rpc) {
         this.rpc = rpc;
@@ -20,29 +19,31 @@ final class Sends {
         Sends sends = new Sends(rpc);
         try {
             T result = call.apply(sends);
-            sends.operations.values().forEach(operation -> operation.end(ClientObserver.Outcome.OK, null));
+            sends.operations.forEach(operation -> operation.end(ClientObserver.Outcome.OK, null));
             return result;
         } catch (RuntimeException | Error e) {
-            sends.operations.values().forEach(operation -> operation.end(ClientObserver.Outcome.FAILED, e));
+            sends.operations.forEach(operation -> operation.end(ClientObserver.Outcome.FAILED, e));
             throw e;
         }
     }
 
-    /** Ends the operations of the queues that have no job in the branch that has run. */
-    void skipAllBut(List<Wire.TxnOp> ran) {
-        for (String queue : List.copyOf(operations.keySet())) {
-            if (ran.stream().noneMatch(op -> op.enqueue != null && op.enqueue.queue.equals(queue))) {
-                operations.remove(queue).end(ClientObserver.Outcome.SKIPPED, null);
-            }
-        }
+    /** Ends the operations of the first jobs, which are added even if the call fails. */
+    void added(int count) {
+        operations.subList(0, count).forEach(operation -> operation.end(ClientObserver.Outcome.OK, null));
     }
 
+    /** Ends the operations of the branch that has not run. Those of the success branch have started first. */
+    void skipBranch(Wire.TxnRequest txn, boolean succeeded) {
+        int split = (int) txn.success.stream().filter(op -> op.enqueue != null).count();
+        List<Observed> skipped = operations.subList(succeeded ? split : 0, succeeded ? operations.size() : split);
+        skipped.forEach(operation -> operation.end(ClientObserver.Outcome.SKIPPED, null));
+    }
+
+    /** Starts the operation of one more job, and returns its headers. */
     Map<String, String> headers(String queue) {
-        return headers.computeIfAbsent(queue, absent -> {
-            Map<String, String> all = new HashMap<>();
-            operations.put(queue, Observed.start(rpc, ClientObserver.Type.JOB_SEND, queue, "", null, all));
-            all.putAll(rpc.config.jobHeaders().get());
-            return all;
-        });
+        Map<String, String> all = new HashMap<>();
+        operations.add(Observed.start(rpc, ClientObserver.Type.JOB_SEND, queue, "", null, all));
+        all.putAll(rpc.config.jobHeaders().get());
+        return all;
     }
 }

@@ -74,7 +74,7 @@ public final class Txn {
             ending.forEach(grant -> begin(grant, begun));
             Wire.TxnResponse response = caller.call(request);
             ran = response.succeeded ? success : failure;
-            sends.skipAllBut(response.succeeded ? request.success : request.failure);
+            sends.skipBranch(request, response.succeeded);
             return new TxnResult(response);
         } finally {
             for (Grant grant : begun) {

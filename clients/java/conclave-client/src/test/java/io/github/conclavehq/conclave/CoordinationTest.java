@@ -34,6 +34,17 @@ final class CoordinationTest extends ClientTestBase {
     }
 
     @Test
+    void slotInItsLockDelayHasNoHolder() {
+        Hold broken = client.semaphore("s", 2).lockDelay(Duration.ofMinutes(1)).acquire();
+        Hold kept = rival.semaphore("s", 2).acquire();
+        rival.call("MutexService/BreakMutex", "{\"name\":\"s\",\"reason\":\"test\",\"token\":" + broken.token() + "}");
+        List<LockInfo.Holder> holders = rival.mutex("s").info().holders();
+        assertEquals(
+                List.of(kept.token()),
+                holders.stream().map(LockInfo.Holder::token).toList());
+    }
+
+    @Test
     void errorsNameTheLockAndItsHolder() {
         try (Conclave ada = TestNode.builder(namespace).identity("ada").build()) {
             Hold hold = ada.mutex("orders").acquire();
@@ -117,6 +128,7 @@ final class CoordinationTest extends ClientTestBase {
     void waitsForACountAndDeletesCounters() throws Exception {
         Counter counter = client.counter("c/1");
         assertThrows(BusyException.class, () -> counter.await(2, Duration.ofMillis(50)));
+        assertThrows(BusyException.class, () -> counter.await(2, Duration.ZERO));
         Future<Long> reached = pool.submit(() -> counter.await(2));
         counter.add(3);
         assertEquals(3, reached.get());

@@ -128,7 +128,9 @@ final class ObserverTest extends ClientTestBase {
                     .then(Op.enqueue("a", job), Op.enqueue("b", job))
                     .otherwise(Op.enqueue("b", job), Op.enqueue("c", job))
                     .commit();
-            expect("job.send ok", "job.send ok", "job.send skipped");
+            expect("job.send ok", "job.send ok", "job.send skipped", "job.send skipped");
+            own.queue("a").enqueueAll(List.of(job, job));
+            expect("job.send ok", "job.send ok");
         }
     }
 

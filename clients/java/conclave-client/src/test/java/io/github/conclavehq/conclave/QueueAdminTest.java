@@ -1,6 +1,7 @@
 package io.github.conclavehq.conclave;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
@@ -19,6 +20,17 @@ import org.junit.jupiter.api.Test;
 
 final class QueueAdminTest extends ClientTestBase {
     private final JobQueue queue = client.queue("q");
+
+    @Test
+    void missingQueueIsEmptyAndChangesToItsJobsFail() {
+        assertEquals(new QueueStats(0, 0, 0, 0, 0, 0, 0), queue.stats());
+        assertEquals(0, queue.flow().maxRunning());
+        assertEquals(List.of(), queue.lanes());
+        assertFalse(queue.jobs(JobInfo.State.READY).iterator().hasNext());
+        fails(Reason.QUEUE_NOT_FOUND, () -> queue.kick(JobInfo.State.DEAD));
+        fails(Reason.QUEUE_NOT_FOUND, () -> queue.kick(JobInfo.State.CLAIMED));
+        fails(Reason.QUEUE_NOT_FOUND, () -> queue.purgeLane("ada", "left"));
+    }
 
     @Test
     void listsAndKicksAllPages() {
