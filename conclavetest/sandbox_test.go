@@ -1,6 +1,7 @@
 package conclavetest_test
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,17 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
+
+// forwarded is a client as an application's package creates it, for a local port that leads to another cluster.
+var forwarded, errForwarded = conclave.Dial(context.Background(), []string{httptest.NewServer(http.NotFoundHandler()).URL})
+
+func TestClientOfAPackageStaysInTheSandbox(t *testing.T) {
+	testkit.Must(t, errForwarded)
+	conclavetest.Start(t)
+	if _, err := forwarded.Put(t.Context(), "k", "v"); !errors.Is(err, conclave.ErrInvalid) || !strings.Contains(err.Error(), "conclavetest") {
+		t.Errorf("the client of a package variable got %v", err)
+	}
+}
 
 func TestClientOfTheEnvironmentStaysInTheSandbox(t *testing.T) {
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the test has reached another cluster") }))

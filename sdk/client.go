@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/api/sandbox"
 	"github.com/conclavehq/conclave/sdk/internal/asynclog"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 	"github.com/conclavehq/conclave/sdk/internal/hooks"
@@ -28,10 +29,10 @@ type Client struct {
 	requestTimeout time.Duration
 	jobHeaders     jobs.Hook
 	observer       Observer // may be nil
-	// envEndpoints is set if the endpoints are those of the environment.
-	envEndpoints bool
-	exitOnLoss   bool
-	created      time.Time
+	// testEndpoints is set if a test may have chosen the endpoints. They are not those of the environment.
+	testEndpoints bool
+	exitOnLoss    bool
+	created       time.Time
 
 	user        *credentials // nil without WithUser or WithIDTokenFile
 	connections *connection.Pool
@@ -88,8 +89,8 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 	if err := cfg.resolveIdentity(); err != nil {
 		return nil, err
 	}
-	envEndpoints := len(endpoints) == 0
-	if envEndpoints {
+	testEndpoints := len(endpoints) > 0 && sandbox.TestsBegun()
+	if len(endpoints) == 0 {
 		endpoints = cfg.endpoints
 	}
 	urls, err := parseEndpoints(endpoints, cfg.scheme())
@@ -115,7 +116,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		requestTimeout: cfg.requestTimeout,
 		jobHeaders:     cfg.jobHeaders,
 		observer:       cfg.observer,
-		envEndpoints:   envEndpoints,
+		testEndpoints:  testEndpoints,
 		exitOnLoss:     cfg.exitOnLoss,
 		created:        time.Now(),
 		scheme:         cfg.scheme(),

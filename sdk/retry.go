@@ -97,7 +97,7 @@ func (a *attempts) ended(ctx context.Context) error {
 		return interrupted(ctx, a.last, a.unknown)
 	case a.client.ctx.Err() != nil:
 		return context.Cause(a.client.ctx)
-	case sandbox.Active() && !sandbox.Allows(a.client.Endpoints(), a.client.envEndpoints):
+	case sandbox.Active() && !sandbox.Allows(a.client.Endpoints(), a.client.testEndpoints):
 		return invalid("a test uses conclavetest, but this client would call %s; pass the client of the test's server to the code under test", a.client.Endpoints()[0])
 	}
 	a.began, a.resent = time.Now(), a.inDoubt()

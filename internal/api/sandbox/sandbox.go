@@ -3,6 +3,7 @@
 package sandbox
 
 import (
+	"flag"
 	"net"
 	"net/url"
 	"os"
@@ -43,15 +44,19 @@ func Enter(owns func(endpoints []string) bool) (leave func()) {
 // Active reports whether there is a temporary cluster.
 func Active() bool { return count.Load() > 0 }
 
+// TestsBegun is false while a test binary initializes its packages, because it parses its flags after that.
+// Active cannot tell whether a test creates a client: a parallel test may start its cluster a moment later.
+func TestsBegun() bool { return flag.Parsed() }
+
 // Allows reports whether a client may call its endpoints while Active. Apart from those of temporary clusters, that
-// is so for other servers that a test may have started: on this machine, and not named by the environment.
-func Allows(endpoints []string, fromEnvironment bool) bool {
+// is so for other servers that a test may have started: on this machine, and named by a test.
+func Allows(endpoints []string, namedByTest bool) bool {
 	for _, owns := range open.Range {
 		if owns.(func([]string) bool)(endpoints) {
 			return true
 		}
 	}
-	return !fromEnvironment && !slices.ContainsFunc(endpoints, mayBeReal)
+	return namedByTest && !slices.ContainsFunc(endpoints, mayBeReal)
 }
 
 func mayBeReal(endpoint string) bool {
