@@ -35,7 +35,7 @@ var (
 	longestBlockingDesc = namespaceDesc("lock_longest_blocking_hold_seconds", "Longest current hold of a lock that has waiters.")
 
 	jobsDesc        = namedDesc("queue_jobs", "Jobs that are ready, delayed, claimed, blocked, dead or done.", "state")
-	oldestDesc      = namedDesc("queue_oldest_ready_seconds", "How long the oldest ready job has waited, among the first 8 of each of the highest 32 priorities.")
+	oldestDesc      = namedDesc("queue_oldest_ready_seconds", "How long the oldest ready job has waited, in a sample of each of the highest 32 priorities.")
 	workersDesc     = namedDesc("queue_workers", "Sessions that wait for a job or have claimed one.")
 	unattendedDesc  = namedDesc("queue_unattended", "1 if the queue has ready jobs and no worker, and is not paused.")
 	queuePausedDesc = namedDesc("queue_paused", "1 if the queue is paused.")

@@ -88,3 +88,20 @@ func TestDeadJobSaysThatItMayNotHaveStarted(t *testing.T) {
 		}
 	}
 }
+
+func TestReturnedJobsDoNotHideTheBacklogsAge(t *testing.T) {
+	s := newTally(t)
+	s.sessions(1, 1, "1h")
+	for range 200 {
+		s.must("enqueue queue=q body=x")
+	}
+	jobs := s.must("claim-jobs queue=q lease=1 max=50").GetClaimJobs().GetJobs()
+	s.expire(10_000)
+	for _, job := range jobs {
+		s.must("nack-job queue=q job=%d receipt=%d delay=0 not-failed=true", job.GetJobId(), job.GetReceipt())
+	}
+	queue, _ := recipes.GetQueue(s.begin(), &queryv1.GetQueue{Queue: "q"})
+	if stats := queue.GetStats(); stats.GetReady() != 200 || stats.GetOldestReadyMs() != 10_000 {
+		t.Errorf("the queue's statistics are %v", stats)
+	}
+}

@@ -63,20 +63,25 @@ const (
 	oldestPerPriority = 8
 )
 
-// oldestReady returns the longest time that one of the first jobs of each priority in a ready index has been
-// ready. The first one alone is not enough: a job that is retried keeps its ID, and so passes older ready jobs.
+// oldestReady returns the longest time that a sample of each priority's jobs in a ready index has been ready.
+// The first job alone is not enough: one that is retried or returned keeps its ID, and so passes older ready jobs.
+// A worker can return hundreds at once, so the sample has the first jobs, and then others at doubling distances.
 func oldestReady(r Reader, table keys.Table, queue string) (ms int64) {
 	prefix := readyPrefix(r, table, queue)
 	from, end := prefix, keys.After(prefix)
 	for range oldestPriorities {
 		var priority []byte // the key without the job's ID
+		var id uint64
 		read, more := 0, false
+		sample := func(key, readySince []byte) {
+			ms, id, read = max(ms, int64(r.Clock())-columnI64(readySince)), columnU64(key[len(priority):]), read+1
+		}
 		r.Scan(from, end, func(key, readySince []byte) bool {
 			if priority == nil {
-				priority = slices.Clone(key[:len(key)-8])
+				priority = slices.Clip(slices.Clone(key[:len(key)-8]))
 			}
 			if more = read == oldestPerPriority || !bytes.HasPrefix(key, priority); !more {
-				ms, read = max(ms, int64(r.Clock())-columnI64(readySince)), read+1
+				sample(key, readySince)
 			}
 			return !more
 		})
@@ -84,6 +89,13 @@ func oldestReady(r Reader, table keys.Table, queue string) (ms int64) {
 			break
 		}
 		from = keys.After(priority)
+		for step, before := uint64(1), oldestPerPriority-1; read > before && id+step > id; step *= 2 {
+			before = read
+			r.Scan(keys.U64(priority, id+step), from, func(key, readySince []byte) bool {
+				sample(key, readySince)
+				return false
+			})
+		}
 	}
 	return ms
 }
