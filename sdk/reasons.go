@@ -19,6 +19,7 @@ const (
 	reasonNoLeader       Reason = "NO_LEADER"
 	reasonWaitTimeout    Reason = "WAIT_TIMEOUT"
 	reasonWaitCanceled   Reason = "WAIT_CANCELED"
+	reasonTicketNotFound Reason = "TICKET_NOT_FOUND"
 	reasonDeadlock       Reason = "DEADLOCK"
 	reasonJobNotFound    Reason = "JOB_NOT_FOUND"
 	reasonStaleReceipt   Reason = "STALE_RECEIPT"

@@ -106,6 +106,23 @@ def test_child_of_a_fork_resumes_a_watch_on_its_own_connection(settings):
     assert output(program, settings) == ["child", "child"]
 
 
+def test_child_of_a_fork_that_returns_from_its_partitions_does_not_join(settings):
+    program = """
+        def work(share):
+            if (child := os.fork()) == 0:
+                signal.alarm(10)
+                return
+            print(os.waitpid(child, 0)[1], share.held)
+
+        try:
+            conclave.Client().partitions("g", 1).run(work)
+        except conclave.SessionLost:
+            print("lost", flush=True)
+            os._exit(0)
+    """
+    assert output(program, settings) == ["lost", "0", "True"]
+
+
 def test_broken_lock_spares_the_others_of_its_session(client):
     first, second = (client.lock(name, ttl=300).acquire() for name in "mn")
     (session,) = leases(client)

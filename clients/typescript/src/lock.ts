@@ -3,8 +3,9 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { afterStart, BusyError, createError, hasReason, LostError, originalOf, StaleFenceError } from "./errors.js";
 import { type AcquireMutexRequestSchema, MutexService } from "./gen/conclave/v1/mutex_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
-import { acquire, releaseFailed } from "./lease/acquire.js";
+import { acquire, isGone, releaseFailed } from "./lease/acquire.js";
 import type { Ending } from "./lease/block.js";
+import { isLost } from "./lease/confirm.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import { wasClosed } from "./lease/leases.js";
@@ -225,15 +226,24 @@ export async function takeLocks(
   }
   const grant = grants[0] as Grant;
   const release = async (): Promise<void> => {
+    if (grant.lifetime.reason instanceof LostError) return await releaseEach(lease, grants);
     const holds = names.map((name) => ({ name, token: grant.key.token }));
-    const { lost } = await lease.call(method.releaseLocks, { holds }).catch((error) => {
-      // After the loss of one lock, the session still has the others.
-      if (grant.lifetime.reason instanceof LostError) releaseFailed(lease, line, error);
-      throw error;
-    });
+    const { lost } = await lease.call(method.releaseLocks, { holds });
     if (lost[0]) throw createError("NOT_HELD", `lock "${lost[0].name}" is not held`);
   };
   return new Holds({ lease, grant, line, kind: "locks", seat, release }, names);
+}
+
+/** Releases several locks after the loss of one. Without a permission for that one, a release of all is denied. */
+async function releaseEach(lease: Lease, grants: Grant[]): Promise<void> {
+  const release = async ({ key }: Grant): Promise<void> => {
+    try {
+      await lease.call(MutexService.method.releaseLocks, { holds: [{ name: key.name, token: key.token }] });
+    } catch (error) {
+      if (!isGone(error) && !(await isLost(lease, key))) releaseFailed(lease, `lock "${key.name}"`, error);
+    }
+  };
+  await Promise.all(grants.map(release));
 }
 
 /** Converts the rejection of a lock that is in use to `undefined`. */

@@ -84,6 +84,17 @@ var codeCases = map[string]func(*rig){
 		r.require(m.Error != "" && m.Ran && m.Completed, "the response is %+v", m)
 	},
 
+	"RejoinsAfterALostSession": func(r *rig) {
+		s := cell{grant: partitionsGrant, form: "plain"}.begin(r, fields{"ttl_ms": longTTL})
+		s.event("enter")
+		lost := r.members()[0].Lease
+		r.revoke(lost)
+		s.event("exit")
+		s.event("enter")
+		members := r.members()
+		r.require(len(members) == 1 && members[0].Lease != lost, "the members are %+v", members)
+	},
+
 	"AbandonedHandlersFreeTheirSlots": func(r *rig) {
 		worker := r.hang(3, 1)
 		for range 3 {

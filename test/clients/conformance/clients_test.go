@@ -45,8 +45,8 @@ type client struct {
 	err   error
 }
 
-// ownSessions are the cases for clients that open the sessions of registrations and workers. A Go program does that itself.
-var ownSessions = []string{"WorkerOutlastsItsClaims", "RegistrationInTheBackground", "RegistrationWaitsForItsID", "RegistrationTakesOverAfterRejections"}
+// ownSessions are the cases for clients that open the sessions of registrations, workers and partitions. A Go program does that itself.
+var ownSessions = []string{"WorkerOutlastsItsClaims", "RegistrationInTheBackground", "RegistrationWaitsForItsID", "RegistrationTakesOverAfterRejections", "RejoinsAfterALostSession"}
 
 var clients = []*client{
 	{name: "go", dir: "../../../sdk", extra: append([]string{"UnknownDowngrade", "Presence/Killed/partitions"}, loopCases...)},

@@ -34,7 +34,8 @@ var quickPresence = []string{
 func isPresence(name string) bool { return strings.HasPrefix(name, "Presence/") }
 
 func isSlow(name string) bool {
-	return isPresence(name) && !slices.Contains(quickPresence, name) || slices.Contains(slowRuntime, name) || slices.Contains(slowSharing, name) || name == "JobWaitLeavesASilentNode" || name == "View/Silent"
+	return isPresence(name) && !slices.Contains(quickPresence, name) || slices.Contains(slowRuntime, name) || slices.Contains(slowSharing, name) || name == "JobWaitLeavesASilentNode" || name == "View/Silent" ||
+		name == "DeniedReleaseAfterALoss" || name == "DeniedResendOfAGrant"
 }
 
 // withGrace continues with a driver that has release_on_disconnect.

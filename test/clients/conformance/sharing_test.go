@@ -19,7 +19,7 @@ const (
 )
 
 // slowSharing has the cases of this file that do not run for every commit.
-var slowSharing = []string{"Shared/FewConnections", "Shared/SlowWatch", "Shared/Fallback", "Shared/SilentConnection", "Shared/DeniedRelease"}
+var slowSharing = []string{"Shared/FewConnections", "Shared/SlowWatch", "Shared/Fallback", "Shared/SilentConnection", "Shared/DeniedRelease", "Shared/BrokenLockKeepsItsSession"}
 
 func isSharing(name string) bool { return strings.HasPrefix(name, "Shared/") }
 
@@ -196,6 +196,18 @@ var sharingCases = map[string]func(*rig){
 		for i, hold := range holds {
 			r.require(i == 3 || hold.held() && r.mutex(fmt.Sprint("m", i)).Hold != nil, "m%d was lost too", i)
 		}
+	},
+
+	// Closing the session as idle would start the successor. The driver's hold has no block in Java.
+	"Shared/BrokenLockKeepsItsSession": func(r *rig) {
+		const idle = 6 * time.Second
+		hold := r.enter(fields{"direct": true, "ttl_ms": longTTL})
+		r.breakHold("m")
+		r.elapse(idle)
+		r.require(len(r.Calls("RevokeLease")) == 0, "the session was revoked before the release")
+		r.start("release", fields{"of": hold}).fails()
+		r.take("m")
+		r.until("the idle session to be closed", func() bool { return len(r.Calls("RevokeLease")) > 0 })
 	},
 
 	"Shared/LostSession": func(r *rig) {

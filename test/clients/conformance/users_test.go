@@ -1,6 +1,9 @@
 package conformance
 
 import (
+	"slices"
+	"time"
+
 	"connectrpc.com/connect"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -44,9 +47,7 @@ func deniedAfterTheGrant(r *rig, cancel bool, denied ...string) {
 	arrived, deliver := r.delay("AcquireMutex")
 	lock := r.start("lock", fields{"name": "m", "session": session})
 	r.await("the grant", arrived)
-	for _, method := range denied {
-		r.Handle(method, func(c *proxy.Call) { deny(c, conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED) })
-	}
+	r.denyAll(denied...)
 	if cancel {
 		lock.cancel()
 	} else {
@@ -57,10 +58,70 @@ func deniedAfterTheGrant(r *rig, cancel bool, denied ...string) {
 	session.lostByNow()
 }
 
+// deniedWait resends a wait for the mutex m, and denies it from then on. The session has the returned hold too.
+func deniedWait(r *rig, with fields) (other *operation) {
+	session := r.session(ttl)
+	other = r.start("lock", fields{"name": "other", "session": session})
+	other.ok()
+	rival := r.take("m")
+	with["name"], with["session"] = "m", session
+	wait := r.start("lock", with)
+	r.waiters("m", 1)
+	r.denyAll("AcquireMutex", "AcquireLocks")
+	r.Reset()
+	wait.fails("PERMISSION_DENIED")
+	r.waiters("m", 0)
+	r.must(rival.Unlock(r.brief()))
+	r.take("m")
+	return other
+}
+
+func (r *rig) denyAll(methods ...string) {
+	for _, method := range methods {
+		r.Handle(method, func(c *proxy.Call) { deny(c, conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED) })
+	}
+}
+
+// keepsItsSession requires that a hold outlasts the cleanup of another request in its session.
+func (o *operation) keepsItsSession() {
+	o.elapse(time.Second)
+	o.never("lost")
+	o.stillHolds()
+}
+
+// releaseAfterALoss breaks the first of two locks under a block, and denies each release that names one of some locks.
+// Their session has the returned hold too, if the client shares sessions.
+func releaseAfterALoss(r *rig, denied ...string) (other *operation) {
+	other = r.acquired("other", blockTTL)
+	s := cell{grant: locksGrant, form: "plain"}.begin(r, nil)
+	r.require(s.entered(), "the block was rejected")
+	r.Handle("ReleaseLocks", func(c *proxy.Call) {
+		if slices.ContainsFunc(c.Request.(*conclavev1.ReleaseLocksRequest).GetHolds(), func(hold *conclavev1.HoldRef) bool {
+			return slices.Contains(denied, hold.GetName())
+		}) {
+			deny(c, conclavev1.ErrorReason_ERROR_REASON_PERMISSION_DENIED)
+		} else {
+			c.Pass()
+		}
+	})
+	r.breakHold(resource)
+	s.fails()
+	r.take(resource + "-2")
+	return other
+}
+
 // userCases are about changes to the client's user.
 var userCases = map[string]func(*rig){
 	"DeniedResend":  func(r *rig) { deniedAfterTheGrant(r, false, "AcquireMutex", "CancelAcquire", "ReleaseMutex") },
 	"DeniedRelease": func(r *rig) { deniedAfterTheGrant(r, true, "CancelAcquire", "ReleaseMutex") },
+
+	"DeniedWait":       func(r *rig) { deniedWait(r, fields{}).keepsItsSession() },
+	"DeniedSharedWait": func(r *rig) { deniedWait(r, fields{"shared": true}).keepsItsSession() },
+	// The grant needed no wait, so a cancellation does not release it.
+	"DeniedResendOfAGrant": func(r *rig) { deniedAfterTheGrant(r, false, "AcquireMutex") },
+
+	"DeniedReleaseOfALostLock": func(r *rig) { releaseAfterALoss(r, resource).keepsItsSession() },
+	"DeniedReleaseAfterALoss":  func(r *rig) { releaseAfterALoss(r, resource, resource+"-2") },
 
 	// The caller has left, so only the client can keep its session from holding the mutex forever.
 	"DeniedBackgroundRelease": func(r *rig) {

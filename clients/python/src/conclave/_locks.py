@@ -1,6 +1,7 @@
 """Several mutexes that are locked together."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, cast
 
@@ -13,7 +14,7 @@ from ._signal import Stop, signal_of
 from ._steps import blocking
 from ._tenure import Ask, Source
 from ._values import Seconds, check_name, check_seconds, number
-from .errors import InvalidArgument, LockLost
+from .errors import Error, InvalidArgument, LockLost, Lost
 
 
 def _pass_on(source: Grant, target: Grant) -> None:
@@ -59,6 +60,21 @@ class _AskAll(Ask[api.AcquireLocksRequest, api.AcquireLocksResponse]):
 
     def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
         return api.RELEASE_LOCKS, {"holds": [each.reference() for each in self._keys]}
+
+    async def release_lost(self, key: Key) -> None:
+        """Releases each lock separately. Without a permission for a lost one, a release of all is denied."""
+        for each in self._keys:
+            try:
+                await self.call(api.RELEASE_LOCKS, {"holds": [each.reference()]})
+            except Error as error:
+                if not isinstance(error, Lost) and not await self._is_lost(each):
+                    self._abandon_session(error)
+
+    async def _is_lost(self, key: Key) -> bool:
+        with suppress(Error):
+            response = await self.call(api.GET_LEASE, {"leaseId": self.lease.id, "check": [key.message()]})
+            return bool(response.get("checked", {}).get("lost"))
+        return False
 
     def check_release(self, response: api.ReleaseLocksResponse) -> None:
         if lost := response.get("lost"):

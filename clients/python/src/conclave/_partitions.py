@@ -2,6 +2,7 @@
 
 import inspect
 import math
+import os
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
@@ -192,10 +193,13 @@ class _Member:
 
         unsubscribe = self._stopped.subscribe(lambda: signal.fire(Canceled("the member is stopping")))
         following = self._lease.core.tasks.spawn(self._follow(share, version))
+        pid = os.getpid()
         try:
             failure = await share._run(checked)
         finally:
             unsubscribe()
+        if os.getpid() != pid and (loss := self._lease.ended.error):
+            raise failure or after_block(loss)  # the child of a fork has no follower, and must not join
         await until((following,))  # so that the session never has two versions
         return failure, signal.error.reason if signal.error else ""
 

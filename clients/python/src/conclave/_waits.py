@@ -6,6 +6,7 @@ from contextlib import closing, suppress
 from functools import partial
 from typing import Any, Generic
 
+from . import api
 from ._call import Call, call
 from ._clock import now
 from ._grants import Grant, Key
@@ -60,9 +61,9 @@ class Wait(Generic[Req, Res]):
     def check_release(self, response: Any) -> None:
         """Raises Lost if the response to a release reports a loss."""
 
-    async def call(self, method: Unary[Any, Any], request: dict[str, Any]) -> None:
+    async def call(self, method: Unary[Any, Any], request: dict[str, Any]) -> Any:
         """Makes a call that is retried for as long as the session lives or lingers."""
-        await self.lease.persist(partial(call, self.lease.core, method, request))
+        return await self.lease.persist(partial(call, self.lease.core, method, request))
 
     async def run(self, request: Req, wait: float, deadline: float) -> tuple[Res, list[Grant]]:
         """Sends the request and records its grants. If that fails, nothing stays queued or held.
@@ -91,7 +92,7 @@ class Wait(Generic[Req, Res]):
             remains = lease.alive() or lease.lingers()
             if pending is not None and (pending.in_doubt or pending.succeeded) and remains:
                 self.line.leaving = True
-                await until((lease.core.tasks.spawn(self._undo(pending, wait)),), _UNDO_PATIENCE)
+                await until((lease.core.tasks.spawn(self._undo(request, pending, wait)),), _UNDO_PATIENCE)
             else:
                 if pending is not None:
                     pending.close()
@@ -102,15 +103,16 @@ class Wait(Generic[Req, Res]):
                 raise WaitTimeout(f"timed out waiting for {self.what}") from None
             raise Unavailable(f"the request for {self.what} had no response, and is being undone") from error
 
-    async def _undo(self, pending: Call[Req, Res], wait: float) -> None:
+    async def _undo(self, request: Req, pending: Call[Req, Res], wait: float) -> None:
         """Resends the request to learn its outcome, and cancels it until it has one."""
         lease, responses = self.lease, list[Res]()
 
         async def resend() -> None:
             try:
                 responses.append(await lease.persist(pending.send))
-            except Error:
-                if pending.in_doubt:
+            except Error as error:
+                denied = wait and error.reason == "PERMISSION_DENIED"
+                if pending.in_doubt and not (denied and await self._left_nothing(request)):
                     self._abandon_session("its outcome is unknown")
 
         try:
@@ -128,6 +130,23 @@ class Wait(Generic[Req, Res]):
         finally:
             pending.close()
             self.line.leave()
+
+    async def _left_nothing(self, request: Any) -> bool:
+        """Cancels a wait whose resend was denied, and reports whether the session has nothing from it."""
+        try:
+            await self.cancel()
+        except Error as error:
+            if error.reason != "TICKET_NOT_FOUND":
+                return False
+        if "ask" in request:
+            return True  # CancelLocks releases any grant. The others miss one that needed no wait.
+        try:
+            listed = await self.call(api.GET_LEASE, {"leaseId": self.lease.id, "grants": True})
+        except Error:
+            return False
+        unknown = set(map(Key.of, listed.get("grants", []))) - {each.key for each in self.lease.grants.list()}
+        complete = "checked" in listed and not listed.get("nextGrants")
+        return complete and not any(request.get("name", key.name) == key.name for key in unknown)
 
     def _abandon_session(self, why: object) -> None:
         self.lease.abandon(f"a request for {self.what} could not be undone: {why}")

@@ -9,6 +9,7 @@ import {
   OutcomeUnknownError,
   UnavailableError,
 } from "../errors.js";
+import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
 import { Attempts } from "../rpc/attempts.js";
 import type { Prepared } from "../rpc/rpc.js";
 import { pause, Scope, type Signal, settles } from "../util/abort.js";
@@ -156,7 +157,28 @@ async function undo<I extends DescMessage, O extends DescMessage>(
     await Promise.all(acquisition.keys(response).map(giveBack));
   } catch (error) {
     lease.loseIfGone(error);
+    if (hasReason(explain(error), "PERMISSION_DENIED") && (await leftNothing(lease, acquisition))) return;
     if (!isOutcome(error)) giveUp(lease, `a request for ${acquisition.line} could not be undone`, error);
+  }
+}
+
+/** Cancels a wait whose resend was denied, and reports whether the session has nothing from it. */
+async function leftNothing<I extends DescMessage, O extends DescMessage>(
+  lease: Lease,
+  { cancel, request }: Acquisition<I, O>,
+): Promise<boolean> {
+  if (!cancel) return false;
+  const { name, ask } = request as { name?: string; ask?: bigint };
+  try {
+    await cancel().catch((error) => {
+      if (!hasReason(error, "TICKET_NOT_FOUND")) throw error;
+    });
+    if (ask) return true; // CancelLocks releases any grant. The others miss one that needed no wait.
+    const listed = await lease.call(LeaseService.method.getLease, { leaseId: lease.id, grants: true });
+    const unknown = listed.grants.some((key) => (name ?? key.name) === key.name && !lease.grants.find(key));
+    return listed.checked !== undefined && listed.nextGrants.length === 0 && !unknown;
+  } catch {
+    return false;
   }
 }
 

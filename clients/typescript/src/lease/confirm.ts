@@ -5,7 +5,7 @@ import type { Lost } from "../gen/conclave/v1/types_pb.js";
 import type { Limits, Rpc } from "../rpc/rpc.js";
 import { pause } from "../util/abort.js";
 import { slackMs } from "./deadline.js";
-import { type Grant, type Grants, logLoss, lossError } from "./grants.js";
+import { type Grant, type GrantKey, type Grants, logLoss, lossError } from "./grants.js";
 
 /** How many grants one request can check. */
 export const maxChecked = 1000;
@@ -34,6 +34,14 @@ export async function confirm(lease: Confirmable, grants: Grant[], options: Limi
     if (!checked) throw createError("INTERNAL", "the response has no result of the grant check");
     await endLost(lease, checked.lost);
   }
+}
+
+/** Reports whether the server confirms that the session does not have a grant. It never rejects. */
+export function isLost(lease: Confirmable, key: GrantKey): Promise<boolean> {
+  return lease.call(LeaseService.method.getLease, { leaseId: lease.id, check: [key] }).then(
+    ({ checked }) => Boolean(checked?.lost.length),
+    () => false,
+  );
 }
 
 /** Ends the grants that a check has found lost. */

@@ -108,12 +108,46 @@ final class Acquisition<O> {
                 plan.keys().apply(known != null ? known : withdraw()).forEach(this::giveBack);
             } catch (ConclaveException e) {
                 lease.loseIfGone(e);
+                if (Errors.behind(e).is(Reason.PERMISSION_DENIED) && leftNothing()) {
+                    return;
+                }
                 // These are the results of an attempt, and not of the request.
                 if (e instanceof AuthException || Errors.isOutage(e) || e.is(Reason.INTERNAL, Reason.UNIMPLEMENTED)) {
                     lease.giveUp("a request for " + seat.name + " could not be undone", e);
                 }
             }
         }
+    }
+
+    /** Cancels a wait whose resend was denied, and reports whether the session has nothing from it. */
+    private boolean leftNothing() {
+        Supplier<Request<?>> cancel = plan.cancel();
+        if (cancel == null) {
+            return false;
+        }
+        try {
+            try {
+                lease.call(cancel.get(), Time.FOREVER);
+            } catch (ConclaveException e) {
+                if (!e.is(Reason.TICKET_NOT_FOUND)) {
+                    throw e;
+                }
+            }
+            // CancelLocks releases any grant of its request. The others miss one that needed no wait.
+            return plan.request() instanceof Wire.AcquireLocksRequest || !lease.grants.mayHaveUnknown(this::mayGrant);
+        } catch (ConclaveException e) {
+            return false;
+        }
+    }
+
+    private boolean mayGrant(String name) {
+        if (plan.request() instanceof Wire.AcquireMutexRequest lock) {
+            return lock.name.equals(name);
+        }
+        if (plan.request() instanceof Wire.CampaignRequest campaign) {
+            return campaign.name.equals(name);
+        }
+        return !(plan.request() instanceof Wire.EnterBarrierRequest entry) || entry.name.equals(name);
     }
 
     private void giveBack(GrantKey key) {

@@ -5,6 +5,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /** The open grants of a session, and their confirmation. */
@@ -77,6 +78,29 @@ final class Grants {
             }
             endMissing(checked);
         }
+    }
+
+    /** Reports whether the server confirms that the session does not have a grant. */
+    boolean hasLost(GrantKey key) {
+        try {
+            Wire.GetLeaseRequest request =
+                    new Wire.GetLeaseRequest().leaseId(lease.id).check(List.of(key.toWire()));
+            Wire.GrantCheck checked = lease.call(request, Time.FOREVER).checked;
+            return checked != null && !checked.lost.isEmpty();
+        } catch (ConclaveException e) {
+            return false;
+        }
+    }
+
+    /** Reports whether the server may have a grant with such a name that is not open here. */
+    boolean mayHaveUnknown(Predicate<String> names) {
+        Wire.GetLeaseResponse listed =
+                lease.call(new Wire.GetLeaseRequest().leaseId(lease.id).grants(true), Time.FOREVER);
+        boolean complete = listed.checked != null && (listed.nextGrants == null || listed.nextGrants.length == 0);
+        return !complete
+                || listed.grants.stream()
+                        .map(grant -> new GrantKey(grant.kind, grant.name, grant.token, grant.slot, grant.jobId))
+                        .anyMatch(key -> names.test(key.name()) && find(key) == null);
     }
 
     /** Ends the grants that a check has not found. */

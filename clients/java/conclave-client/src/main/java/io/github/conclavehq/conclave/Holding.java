@@ -128,6 +128,32 @@ final class Holding {
         }
     }
 
+    /**
+     * Releases several locks after the loss of one, and then frees their seat. Without a permission for a lost lock,
+     * a release of all would be denied.
+     */
+    void releaseEach(Seats.Seat seat) {
+        if (!lease.alive()) {
+            seat.close();
+            return;
+        }
+        lease.rpc.threads.run(() -> {
+            try (seat) {
+                withParts().forEach(Holding::releasePart);
+            }
+        });
+    }
+
+    private void releasePart() {
+        try {
+            lease.call(new Wire.ReleaseLocksRequest().holds(List.of(key.toHoldRef())), Time.FOREVER);
+        } catch (ConclaveException e) {
+            if (!Errors.isGone(e) && !lease.grants.hasLost(key)) {
+                lease.giveUp(key + " could not be released", e);
+            }
+        }
+    }
+
     /** Handles a check that has not found the grant. While a transaction acks the job, that may be the cause. */
     void missing(ConclaveException loss) {
         synchronized (this) {

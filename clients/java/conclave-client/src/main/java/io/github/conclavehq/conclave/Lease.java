@@ -26,6 +26,8 @@ final class Lease {
     final Seats seats = new Seats();
     /** The grants under which the application's code runs. */
     final Set<Blocks> running = ConcurrentHashMap.newKeySet();
+    /** The holds and terms that the application has not released, even if they are lost. */
+    final Set<Tenure> unreleased = ConcurrentHashMap.newKeySet();
     /** Aborts when the session ends for the application, and its renewals stop. */
     final Signal lifetime = new Signal();
     /** Aborts when the lease is lost or is being revoked. After a close, open blocks delay that. */

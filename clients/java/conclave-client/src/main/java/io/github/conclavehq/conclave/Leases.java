@@ -186,8 +186,9 @@ final class Leases {
     /** Closes the idle shared sessions, and forgets those that have ended. */
     private void sweep() {
         for (Lease lease : shared) {
-            // A close would make exitOnLoss forget a lost hold that the application has not released.
-            if (lease.running.isEmpty() && lease.seats.retireIfIdle(IDLE_MS)) {
+            // A close would start the successor of a lost hold that is still in use, and make exitOnLoss forget it.
+            boolean awaited = lease.alive() && !lease.unreleased.isEmpty();
+            if (!awaited && lease.running.isEmpty() && lease.seats.retireIfIdle(IDLE_MS)) {
                 shared.remove(lease);
                 lease.close();
             }

@@ -20,8 +20,10 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
         this.kind = kind;
         seat = won.seat();
         holding.blocks.count(holding.lease.rpc.config.exitOnLoss());
+        holding.lease.unreleased.add(this);
         holding.lifetime.listen(reason -> {
-            if (!needsRelease()) {
+            // After the loss of one lock, the server still has the others.
+            if (!needsRelease() && (holding.parts.isEmpty() || !holding.lease.alive())) {
                 seat.close();
             }
         });
@@ -106,20 +108,24 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
             return false;
         }
         holding.blocks.dismiss();
+        holding.lease.unreleased.remove(this);
         seat.leaving = true;
         if (holding.held()) {
             holding.end(Errors.RELEASED);
         }
-        if (!needsRelease()) {
+        if (needsRelease()) {
+            return true;
+        }
+        if (holding.parts.isEmpty()) {
             holding.releaseLost();
+        } else {
+            holding.releaseEach(seat);
         }
         return true;
     }
 
     final boolean needsRelease() {
-        return holding.lifetime.reason() == Errors.RELEASED
-                || holding.lifetime.reason() == invalidated.get()
-                || (!holding.parts.isEmpty() && holding.lease.alive()); // the server still has its other locks
+        return holding.lifetime.reason() == Errors.RELEASED || holding.lifetime.reason() == invalidated.get();
     }
 
     /** Records that a transaction has released the grant. */
