@@ -48,7 +48,8 @@ def test_ambiguous_text_is_marked(client: conclave.Client, marked: bool, bodies:
         added = client.txn(then=[Enqueue("q", body)]).results
         for id in (queue.enqueue(body), queue.enqueue_many([body])[0].id, *added):
             stored.append(client.call(api.GET_JOB, {"queue": "q", "jobId": id}))
-        assert ["conclave-format" in str(each) for each in stored] == [marked] * 5, body
+        expected = [marked and body != "", *[marked] * 4]  # a schedule's default is no body
+        assert ["conclave-format" in str(each) for each in stored] == expected, body
 
 
 def test_missing_queue_is_empty_and_changes_to_its_jobs_fail(client: conclave.Client) -> None:

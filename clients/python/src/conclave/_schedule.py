@@ -44,7 +44,7 @@ class Schedule:
         cron: str,
         *,
         queue: str,
-        body: Body = b"",
+        body: Body = "",
         time_zone: str = "",
         missed: Literal["one", "once", "all", "none"] = "one",
         no_overlap: bool = False,
@@ -59,6 +59,8 @@ class Schedule:
         """
         if missed not in _MISSED:
             raise InvalidArgument(f"missed must be one of {list(_MISSED)}, not {missed!r}")
+        if body == "":
+            body = b""  # the job has no body, so it needs no header for its format
         request: api.EnqueueRequest = {"queue": queue, "body": to_value(to_body(body))}
         if headers := format_headers(body):
             request["headers"] = headers
