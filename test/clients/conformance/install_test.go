@@ -73,7 +73,8 @@ func TestInstallGo(t *testing.T) {
 	}
 	want := []string{
 		"connectrpc.com/connect", "github.com/conclavehq/conclave", "github.com/google/go-cmp", "github.com/planetscale/vtprotobuf",
-		"github.com/rogpeppe/go-internal", "go.uber.org/goleak", "golang.org/x/sys", "golang.org/x/text", "google.golang.org/protobuf",
+		"github.com/rogpeppe/go-internal", "github.com/tidwall/btree", "go.uber.org/goleak",
+		"golang.org/x/sys", "golang.org/x/text", "google.golang.org/protobuf",
 	}
 	if got := downloaded(t, cache); !slices.Equal(got, want) {
 		t.Errorf("the SDK downloads %q, want %q; tests that import the server belong in sdk/servertest", got, want)
