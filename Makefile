@@ -141,7 +141,7 @@ demo: ## Start a node with workers and a few problems, and print the console's a
 CORE := ./internal/... ./recipes/... ./statemachine/... ./cluster ./rpc/etcd ./sdk ./sdk/servertest
 
 # Several goroutines share state in these packages, and in ./cluster, whose tests run by themselves.
-CONCURRENT := $(patsubst %,./cluster/%/...,founders internal leader logfile seed transport) ./rpc/... ./sdk/... ./statemachine/...
+CONCURRENT := ./cluster/internal/... ./rpc/... ./sdk/... ./statemachine/...
 PRODUCT    := $(sort $(CONCURRENT) ./cmd/... ./conclavetest/... ./console ./embed/... ./examples/... ./inspect/... \
               ./internal/... ./node/... ./recipes/... ./rights/...)
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
-	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/cluster/internal/timekeeper"
+	"github.com/conclavehq/conclave/cluster/internal/peer/timekeeper"
+	"github.com/conclavehq/conclave/cluster/internal/raft/replica"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 

@@ -1,10 +1,10 @@
 package cluster
 
 import (
-	"github.com/conclavehq/conclave/cluster/internal/backups"
-	"github.com/conclavehq/conclave/cluster/internal/governor"
-	"github.com/conclavehq/conclave/cluster/internal/system"
-	"github.com/conclavehq/conclave/cluster/internal/upgrade"
+	"github.com/conclavehq/conclave/cluster/internal/members/upgrade"
+	"github.com/conclavehq/conclave/cluster/internal/placement/governor"
+	"github.com/conclavehq/conclave/cluster/internal/recover/backups"
+	"github.com/conclavehq/conclave/cluster/internal/serve/system"
 )
 
 // These components carry out an operator's commands. They check no permissions: see package rights.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
-	"github.com/conclavehq/conclave/cluster/internal/datadir"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
-	"github.com/conclavehq/conclave/cluster/internal/repair"
+	"github.com/conclavehq/conclave/cluster/internal/peer/peers"
+	"github.com/conclavehq/conclave/cluster/internal/raft/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/recover/repair"
 )
 
 // DamageError is the fatal error of a node whose Raft log or system shard is damaged. Its next Start rebuilds them.

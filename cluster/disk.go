@@ -3,6 +3,9 @@ package cluster
 import (
 	"context"
 	"maps"
+	"time"
+
+	"github.com/conclavehq/conclave/cluster/internal/raft/logfile"
 )
 
 // DiskRoom returns the space on this node's disk as of the last check.
@@ -50,4 +53,10 @@ func (c *Cluster) Defragment(ctx context.Context) error {
 func (c *Cluster) Disarm(ctx context.Context) error {
 	noSpace, _ := c.gate.Alarms()
 	return c.disk.Disarm(ctx, noSpace)
+}
+
+// OnLogOperation sets the function that is called after each write or sync of a Raft log in this process.
+// A later call replaces it. It must be quick.
+func OnLogOperation(report func(operation string, took time.Duration)) {
+	logfile.OnDone(report)
 }

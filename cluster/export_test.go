@@ -3,8 +3,8 @@ package cluster
 import (
 	"context"
 
-	"github.com/conclavehq/conclave/cluster/leader"
-	"github.com/conclavehq/conclave/cluster/transport"
+	"github.com/conclavehq/conclave/cluster/internal/raft/leader"
+	"github.com/conclavehq/conclave/cluster/internal/raft/transport"
 )
 
 // RemoveOwnReplica removes this node's replica from the system shard. A leader is certain to apply

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/peer/peers"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )

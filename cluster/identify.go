@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/conclavehq/conclave/cluster/internal/bootstrap"
-	"github.com/conclavehq/conclave/cluster/internal/datadir"
-	"github.com/conclavehq/conclave/cluster/internal/recovery"
+	"github.com/conclavehq/conclave/cluster/internal/members/bootstrap"
+	"github.com/conclavehq/conclave/cluster/internal/raft/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/recover/recovery"
 )
 
 // identify locks the data directory and returns this node's identity: the stored one or, in an

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/peer/catalog"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 

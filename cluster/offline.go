@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/internal/datadir"
-	"github.com/conclavehq/conclave/cluster/internal/recovery"
+	"github.com/conclavehq/conclave/cluster/internal/raft/datadir"
+	"github.com/conclavehq/conclave/cluster/internal/recover/recovery"
 )
 
 // The functions in this file work on the data directory of a node that is not running.

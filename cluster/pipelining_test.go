@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/cluster/leader"
+	"github.com/conclavehq/conclave/cluster/internal/raft/leader"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
-	"github.com/conclavehq/conclave/cluster/internal/quota"
+	"github.com/conclavehq/conclave/cluster/internal/peer/peers"
+	"github.com/conclavehq/conclave/cluster/internal/serve/quota"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"

@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 
-	"github.com/conclavehq/conclave/cluster/internal/router"
+	"github.com/conclavehq/conclave/cluster/internal/serve/router"
 )
 
 // Floor returns the permission revision below which a shard rejects commands, as of everything that

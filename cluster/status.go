@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
-	"github.com/conclavehq/conclave/cluster/internal/catalog"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
+	"github.com/conclavehq/conclave/cluster/internal/peer/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/peer/peers"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/internal/stats"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"

@@ -1,12 +1,12 @@
 package cluster
 
 import (
-	"github.com/conclavehq/conclave/cluster/internal/diskspace"
-	"github.com/conclavehq/conclave/cluster/internal/membership"
-	"github.com/conclavehq/conclave/cluster/internal/recovery"
-	"github.com/conclavehq/conclave/cluster/internal/registration"
-	"github.com/conclavehq/conclave/cluster/internal/replica"
-	"github.com/conclavehq/conclave/cluster/internal/upgrade"
+	"github.com/conclavehq/conclave/cluster/internal/members/membership"
+	"github.com/conclavehq/conclave/cluster/internal/members/registration"
+	"github.com/conclavehq/conclave/cluster/internal/members/upgrade"
+	"github.com/conclavehq/conclave/cluster/internal/raft/replica"
+	"github.com/conclavehq/conclave/cluster/internal/recover/recovery"
+	"github.com/conclavehq/conclave/cluster/internal/serve/diskspace"
 )
 
 // The types of the components that Cluster passes on. Those that all components share are in package api.

@@ -9,7 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/cluster/founders"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/node"
 )
@@ -47,7 +47,7 @@ func TestDiscoverySRVConversion(t *testing.T) {
 	}
 	convert := func(ctx context.Context, cfg cluster.Config, mark func() (string, error)) error {
 		return cluster.Convert(ctx, cfg, func(*cluster.Draft) (c cluster.Conversion, err error) {
-			c.Source = founders.Source{Converted: true, Members: []founders.Member{{Name: "localhost", URL: peerURL}}}
+			c.Source = api.Source{Converted: true, Members: []api.Founder{{Name: "localhost", URL: peerURL}}}
 			c.Mark, err = mark()
 			return c, err
 		})

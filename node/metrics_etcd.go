@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/conclavehq/conclave/cluster/logfile"
+	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/rpc/etcd"
 )
@@ -25,7 +25,7 @@ func newEtcdMetrics(n *Node, s *config.Server) etcdMetrics {
 		Name: "etcd_disk_wal_fsync_duration_seconds", Help: "Latency of Raft log fsyncs.",
 		Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),
 	})}
-	logfile.OnDone(func(operation string, took time.Duration) {
+	cluster.OnLogOperation(func(operation string, took time.Duration) {
 		if operation != "write" {
 			m.syncs.Observe(took.Seconds())
 		}

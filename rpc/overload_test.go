@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/logfile"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc"
@@ -86,7 +85,8 @@ func TestOverload(t *testing.T) {
 		t.Logf("the live heap grew by %+v MiB", grown)
 		// With the default GOGC, 100 MiB of live objects take 200 MiB of heap. Storage has room for
 		// two memtables of the state and two of the Raft log, and the smaller ones before them.
-		if grown.other > 100 || grown.storage > 3*(store.DefaultMemTableBytes+logfile.BufferBytes)>>20 {
+		const logMemTableBytes = 32 << 20
+		if grown.other > 100 || grown.storage > 3*(store.DefaultMemTableBytes+logMemTableBytes)>>20 {
 			t.Error("that exceeds the limit")
 		}
 	}))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/conclavehq/conclave/cluster/leader"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -19,15 +18,15 @@ var (
 	// ErrStopped means that this node is stopping.
 	ErrStopped = fmt.Errorf("%w: this node is stopping", ErrUnavailable)
 	// ErrOverloaded means that too many commands are waiting.
-	ErrOverloaded = leader.ErrOverloaded
+	ErrOverloaded = errors.New("overloaded: too many commands are waiting")
 	// ErrNoSpace means that a node's disk is too full for a command that grows the
 	// state or deletes much at once.
-	ErrNoSpace = leader.ErrNoSpace
+	ErrNoSpace = errors.New("no space: a node is low on disk space")
 	// ErrTooLarge means that a command does not fit in a log entry.
-	ErrTooLarge = leader.ErrTooLarge
+	ErrTooLarge = errors.New("the command is too large")
 	// ErrOutcomeUnknown means that the command may have been applied, or may still be.
 	// Only a command with a request ID is safe to retry.
-	ErrOutcomeUnknown = leader.ErrOutcomeUnknown
+	ErrOutcomeUnknown = errors.New("outcome unknown: the command may have been applied")
 	// ErrNoShard means that the shard does not exist.
 	ErrNoShard = errors.New("no such shard")
 	// ErrUnfinished means that a permission change is committed, but not yet enforced on all shards.

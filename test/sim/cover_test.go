@@ -5,8 +5,8 @@ import "testing"
 func TestCoverageIsTheUnionOfRuns(t *testing.T) {
 	c := Coverage{}
 	for _, profile := range []string{
-		"mode: set\n" + module + "sdk/a.go:1.1,2.2 2 1\n" + module + "sdk/a.go:3.1,4.2 1 0\n" + module + "cluster/leader/b.go:1.1,2.2 5 0\n",
-		"mode: set\n" + module + "sdk/a.go:1.1,2.2 2 0\n" + module + "cluster/leader/b.go:1.1,2.2 5 1\n" + simulatorPackage + "/main.go:1.1,2.2 9 1\n",
+		"mode: set\n" + module + "sdk/a.go:1.1,2.2 2 1\n" + module + "sdk/a.go:3.1,4.2 1 0\n" + module + "cluster/internal/raft/leader/b.go:1.1,2.2 5 0\n",
+		"mode: set\n" + module + "sdk/a.go:1.1,2.2 2 0\n" + module + "cluster/internal/raft/leader/b.go:1.1,2.2 5 1\n" + simulatorPackage + "/main.go:1.1,2.2 9 1\n",
 	} {
 		if err := c.merge(profile); err != nil {
 			t.Fatal(err)

@@ -11,11 +11,11 @@ import (
 	"connectrpc.com/connect"
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster/internal/bootstrap"
-	"github.com/conclavehq/conclave/cluster/internal/catalog"
-	"github.com/conclavehq/conclave/cluster/internal/peers"
-	"github.com/conclavehq/conclave/cluster/internal/recovery"
-	"github.com/conclavehq/conclave/cluster/transport"
+	"github.com/conclavehq/conclave/cluster/internal/members/bootstrap"
+	"github.com/conclavehq/conclave/cluster/internal/peer/catalog"
+	"github.com/conclavehq/conclave/cluster/internal/peer/peers"
+	"github.com/conclavehq/conclave/cluster/internal/raft/transport"
+	"github.com/conclavehq/conclave/cluster/internal/recover/recovery"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
 )

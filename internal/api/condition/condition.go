@@ -1,5 +1,5 @@
 // Package condition names the ways in which a running node can be unwell. A node decides its own condition
-// by comparing itself with the others; see cluster/internal/fitness.
+// by comparing itself with the others; see cluster/internal/members/fitness.
 package condition
 
 // Condition is the state of a node. Its values appear in the API, in metrics and in the peers' reports.

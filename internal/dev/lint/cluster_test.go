@@ -2,6 +2,7 @@ package lint
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -9,51 +10,74 @@ import (
 
 const clusterRoot = "cluster/internal/"
 
+// clusterGroups are the folders of cluster/internal, lowest first. The last is cluster/internal itself.
+var clusterGroups = []string{"raft", "peer", "serve", "members", "placement", "recover", "."}
+
 // clusterOrder lists the internal packages of cluster, lowest first, each with those that it may
 // import. Package cluster's comment shows the same order.
 var clusterOrder = []struct {
 	name    string
 	imports string
 }{
-	{"enginesettings", ""},
-	{"planner", ""},
-	{"datadir", ""},
-	{"raftdb", ""},
-	{"replica", "enginesettings datadir raftdb"},
-	{"catalog", "datadir replica"},
-	{"peers", "datadir replica catalog"},
-	{"timekeeper", "catalog peers"},
-	{"locator", "replica catalog peers"},
-	{"reader", "replica catalog peers locator"},
-	{"diskspace", "datadir replica catalog peers"},
-	{"quota", "replica catalog"},
-	{"admission", "replica peers diskspace quota"},
-	{"router", "replica catalog peers locator reader admission"},
-	{"leadership", "replica catalog peers locator"},
-	{"failover", "replica catalog peers"},
-	{"fitness", "replica catalog peers diskspace leadership"},
-	{"membership", "replica catalog peers locator reader router leadership"},
-	{"reconciler", "datadir replica catalog peers router leadership membership"},
-	{"governor", "replica catalog peers locator reader router leadership planner"},
-	{"registration", "datadir replica catalog peers locator reader router"},
-	{"repair", "datadir replica catalog peers reader diskspace router leadership membership"},
-	{"upgrade", "catalog router membership registration"},
-	{"system", "replica catalog reader router"},
-	{"recovery", "datadir replica catalog peers"},
-	{"backups", "replica catalog peers locator reader diskspace router system recovery"},
-	{"bootstrap", "datadir catalog peers"},
-	{"peerport", "replica catalog peers reader diskspace router leadership failover registration recovery bootstrap"},
+	{"raft/transport", ""},
+	{"raft/logfile", ""},
+	{"raft/raftdb", ""},
+	{"raft/enginesettings", ""},
+	{"raft/datadir", "transport"},
+	{"raft/leader", ""},
+	{"raft/replica", "transport logfile raftdb enginesettings datadir leader"},
+
+	{"peer/catalog", "transport datadir replica"},
+	{"peer/peers", "datadir leader replica catalog"},
+	{"peer/timekeeper", "catalog peers"},
+	{"peer/locator", "replica catalog peers"},
+
+	{"serve/reader", "replica catalog peers locator"},
+	{"serve/diskspace", "datadir replica catalog peers"},
+	{"serve/quota", "replica catalog"},
+	{"serve/admission", "leader replica peers diskspace quota"},
+	{"serve/router", "leader replica catalog peers locator reader admission"},
+	{"serve/system", "replica catalog reader router"},
+
+	{"members/bootstrap", "datadir catalog peers"},
+	{"members/leadership", "replica catalog peers locator"},
+	{"members/failover", "replica catalog peers"},
+	{"members/fitness", "replica catalog peers diskspace leadership"},
+	{"members/membership", "replica catalog peers locator reader router leadership"},
+	{"members/registration", "transport datadir replica catalog peers locator reader router"},
+	{"members/upgrade", "catalog router membership registration"},
+
+	{"placement/planner", ""},
+	{"placement/reconciler", "datadir replica catalog peers router leadership membership"},
+	{"placement/governor", "replica catalog peers locator reader router leadership planner"},
+
+	{"recover/seed", ""},
+	{"recover/founders", ""},
+	{"recover/recovery", "datadir replica catalog peers seed founders"},
+	{"recover/repair", "datadir replica catalog peers reader diskspace router leadership membership"},
+	{"recover/backups", "replica catalog peers locator reader diskspace router system recovery"},
+
+	{"peerport", "transport leader replica catalog peers reader diskspace router bootstrap leadership failover registration recovery"},
 }
 
 func TestClusterImportOrder(t *testing.T) {
 	allowed := make(map[string][]string)
+	dirs := make(map[string]string)
+	group := 0
 	for _, p := range clusterOrder {
+		at := slices.Index(clusterGroups, path.Dir(p.name))
+		if at < group {
+			t.Errorf("%s is outside the order of the groups %v", p.name, clusterGroups)
+		}
+		group = at
+		dirs[path.Base(p.name)] = p.name
+		allowed[p.name] = nil
 		for _, lower := range strings.Fields(p.imports) {
-			if _, ok := allowed[lower]; !ok {
+			if dirs[lower] == "" {
 				t.Errorf("%s may import %s, which is not below it in clusterOrder", p.name, lower)
 			}
+			allowed[p.name] = append(allowed[p.name], dirs[lower])
 		}
-		allowed[p.name] = strings.Fields(p.imports)
 	}
 	r := checkout(t)
 	unused := maps.Clone(allowed)

@@ -100,15 +100,19 @@ var bans = []ban{
 		why: "cluster orders and carries commands and does not know what a command means",
 	},
 	{
-		in: []string{"cluster/leader"},
-		not: all(connect, []string{"os/...", "net/...", module + "/proto/gen/conclave/peer/..."},
-			own("cluster", "cluster/internal/...", "cluster/logfile/...", "cluster/transport/...")),
+		in:  []string{"cluster/internal/raft/leader"},
+		not: all(connect, []string{"os/...", "net/...", peer}),
 		why: "the leader of a shard writes to a log; which nodes there are, and where files lie, is the business of cluster",
 	},
 	{
-		in:  []string{"cluster/api", "cluster/founders", "cluster/logfile", "cluster/seed", "cluster/transport"},
-		not: own("cluster", "cluster/internal/..."),
-		why: "these packages are below the components of cluster; importing one would bypass the order in cluster_test.go",
+		in:  []string{"cluster/api", "cluster/internal/..."},
+		not: own("cluster"),
+		why: "the facade is above its components; a call upward is a callback that cluster/wiring.go sets",
+	},
+	{
+		in:  []string{"cluster/api"},
+		not: own("cluster/internal/..."),
+		why: "cluster/api is below all components of cluster",
 	},
 	{
 		in:  []string{"rpc/..."},
@@ -166,15 +170,15 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"cluster/internal/raftdb", "cluster/internal/replica", "cluster/internal/recovery", "cluster/leader", "cluster/logfile", "cluster/seed", "cluster/transport", "statemachine"},
+		except: []string{"cluster/internal/raft/raftdb", "cluster/internal/raft/replica", "cluster/internal/recover/recovery", "cluster/internal/raft/leader", "cluster/internal/raft/logfile", "cluster/internal/recover/seed", "cluster/internal/raft/transport", "statemachine"},
 		not:    dragonboat,
 		why:    "only the packages that run Raft or write its files, and statemachine (which Raft calls), depend on Dragonboat; others use replica.Host",
 	},
 	{
 		in:     everywhere,
-		except: []string{"statemachine/...", "cluster/logfile", "internal/etcd/boltfile"},
+		except: []string{"statemachine/...", "cluster/internal/raft/logfile", "internal/etcd/boltfile"},
 		not:    pebble,
-		why:    "only the state machine owns stored state (cluster/logfile stores nothing: it is about the files that Dragonboat writes; internal/etcd/boltfile sorts in a store that it removes)",
+		why:    "only the state machine owns stored state (cluster/internal/raft/logfile stores nothing: it is about the files that Dragonboat writes; internal/etcd/boltfile sorts in a store that it removes)",
 	},
 	{
 		in: everywhere,

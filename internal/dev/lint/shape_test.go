@@ -114,9 +114,9 @@ func receivedFrom(x ast.Expr, name string) *ast.SelectorExpr {
 
 // exits are files outside of programs that may end the process.
 var exits = map[string]string{
-	"cmd/conclave/internal/runner/keeper/keeper_linux.go": "the keeper is a program inside of the one that it serves",
-	"test/faults/rig/link/enter.go":                       "the switch is a program inside of the one that it serves",
-	"cluster/internal/enginesettings/enginesettings.go":   "runs before main, where nobody could take an error",
+	"cmd/conclave/internal/runner/keeper/keeper_linux.go":    "the keeper is a program inside of the one that it serves",
+	"test/faults/rig/link/enter.go":                          "the switch is a program inside of the one that it serves",
+	"cluster/internal/raft/enginesettings/enginesettings.go": "runs before main, where nobody could take an error",
 	"sdk/deadline.go": "WithExitOnLoss asks for it, and an application could recover from a panic",
 }
 

@@ -25,7 +25,7 @@ func who(cluster uint64, name string) string {
 }
 
 // peerScripts are for the peer port, as far as a stranger comes. What a member
-// could send is in cluster/transport/hostile_test.go, where there is one.
+// could send is in cluster/internal/raft/transport/hostile_test.go, where there is one.
 func peerScripts() []script {
 	good := hello(1, 1, who(1, "n1"))
 	return []script{

@@ -5,7 +5,7 @@ var core = []Plant{
 	{
 		Name: "mutant_01", Bug: "a write is acknowledged before the log is synced",
 		Fault: "F15", Workloads: "all", Checker: "acknowledged writes",
-		Package: "./cluster/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced",
+		Package: "./cluster/internal/raft/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced",
 	},
 	{
 		Name: "mutant_02", Bug: "the applied index is committed separately",
@@ -35,7 +35,7 @@ var core = []Plant{
 	{
 		Name: "mutant_07", Bug: "leases expire by the wall clock",
 		Fault: "F13", Workloads: "Leases, Mutexes, Elections, Registry", Checker: "lease bounds",
-		Package: "./cluster/leader", Test: "TestRegressionEtcd12291WallClockJumps",
+		Package: "./cluster/internal/raft/leader", Test: "TestRegressionEtcd12291WallClockJumps",
 	},
 	{
 		Name: "mutant_08", Bug: "the log clock restarts with each leader",
@@ -135,6 +135,6 @@ var core = []Plant{
 	{
 		Name: "mutant_nosync", Bug: "control: nothing is ever synced",
 		Fault: "F15", Workloads: "all", Checker: "acknowledged writes",
-		Package: "./cluster/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced", Control: true,
+		Package: "./cluster/internal/raft/logfile", Test: "TestRegressionEtcd14370WriteOfTheLogIsSynced", Control: true,
 	},
 }

@@ -65,7 +65,7 @@ var ofRecipes = []Plant{
 	{
 		Name: "mutant_63", Bug: "a new leader repeats a schedule's last job",
 		Fault: "F01", Workloads: "Schedules", Checker: "schedule: two jobs for one time",
-		Package: "./cluster/leader", Test: "TestFire",
+		Package: "./cluster/internal/raft/leader", Test: "TestFire",
 	},
 	{
 		Name: "mutant_64", Bug: "runs that were missed without a leader are merged",

@@ -30,12 +30,12 @@ var scripted = []Plant{
 	{
 		Name: "mutant_155", Bug: "the memory limit rejects locks",
 		Fault: "F34", Workloads: "Counters; the harness", Checker: "S8",
-		Package: "./cluster/internal/admission", Test: "TestEveryCommandUnderEveryLimit",
+		Package: "./cluster/internal/serve/admission", Test: "TestEveryCommandUnderEveryLimit",
 	},
 	{
 		Name: "mutant_156", Bug: "jobs in transactions fill a quota until locks stop",
 		Fault: "F45", Workloads: "harness", Checker: "Q23",
-		Package: "./cluster/internal/admission", Test: "TestJobsAreRejectedNearALimit",
+		Package: "./cluster/internal/serve/admission", Test: "TestJobsAreRejectedNearALimit",
 	},
 	{
 		Name: "mutant_221", Bug: "a dead job swallows new ones with its deduplication ID",
@@ -70,7 +70,7 @@ var scripted = []Plant{
 	{
 		Name: "mutant_161", Bug: "a leader with a slow disk keeps its shards",
 		Fault: "F45", Workloads: "harness", Checker: "N1",
-		Package: "./cluster/internal/fitness", Test: "TestConditions",
+		Package: "./cluster/internal/members/fitness", Test: "TestConditions",
 	},
 	{
 		Name: "mutant_162", Bug: "a node that is aside for its disk stops all writes",
@@ -80,7 +80,7 @@ var scripted = []Plant{
 	{
 		Name: "mutant_163", Bug: "a node keeps its own wrong time while the other clocks agree",
 		Fault: "F42", Workloads: "harness", Checker: "T7",
-		Package: "./cluster/internal/timekeeper", Test: "TestKeeperFollowsAQuorum",
+		Package: "./cluster/internal/peer/timekeeper", Test: "TestKeeperFollowsAQuorum",
 	},
 	{
 		Name: "mutant_164", Bug: "a handover sends nothing on the loss stream",

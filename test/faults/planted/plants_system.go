@@ -34,7 +34,7 @@ var ofSystem = []Plant{
 	{
 		Name: "mutant_81", Bug: "a read uses a ReadIndex that began before it",
 		Fault: "F11", Delay: 10 * time.Millisecond, Workloads: "Registers, Lists", Checker: "revision order in real time; porcupine",
-		Package: "./cluster/internal/replica", Test: "TestReadIndexesOverlap",
+		Package: "./cluster/internal/raft/replica", Test: "TestReadIndexesOverlap",
 	},
 	{
 		Name: "mutant_82", Bug: "remote data does not carry the permission floor",
@@ -79,17 +79,17 @@ var ofSystem = []Plant{
 	{
 		Name: "mutant_90", Bug: "a limit rejects a resent wait",
 		Fault: "F36", Workloads: "Counters; the harness", Checker: "the waiter is not told",
-		Package: "./cluster/internal/admission", Test: "TestEveryCommandUnderEveryLimit",
+		Package: "./cluster/internal/serve/admission", Test: "TestEveryCommandUnderEveryLimit",
 	},
 	{
 		Name: "mutant_91", Bug: "a limit rejects a worker's session",
 		Fault: "F36", Workloads: "Counters; the harness", Checker: "a new worker fails",
-		Package: "./cluster/internal/admission", Test: "TestEveryCommandUnderEveryLimit",
+		Package: "./cluster/internal/serve/admission", Test: "TestEveryCommandUnderEveryLimit",
 	},
 	{
 		Name: "mutant_92", Bug: "the status omits the memory limit",
 		Fault: "F34", Workloads: "Counters; the harness", Checker: "a stall without a finding",
-		Package: "./cluster/internal/admission", Test: "TestWorstNodeOfAShard",
+		Package: "./cluster/internal/serve/admission", Test: "TestWorstNodeOfAShard",
 	},
 	{
 		Name: "mutant_93", Bug: "a revert overwrites a concurrent write",

@@ -27,15 +27,15 @@ var (
 	locksV1 lockTable
 	//go:linkname locksV2 github.com/cockroachdb/pebble/v2/vfs.lockedFiles
 	locksV2 lockTable
-	//go:linkname engineLog github.com/conclavehq/conclave/cluster/internal/replica.engineLog
+	//go:linkname engineLog github.com/conclavehq/conclave/cluster/internal/raft/replica.engineLog
 	engineLog unsafe.Pointer
-	//go:linkname engineErrors github.com/conclavehq/conclave/cluster/internal/replica.engineErrors
+	//go:linkname engineErrors github.com/conclavehq/conclave/cluster/internal/raft/replica.engineErrors
 	engineErrors unsafe.Pointer
-	//go:linkname engineFault github.com/conclavehq/conclave/cluster/internal/replica.engineFault
+	//go:linkname engineFault github.com/conclavehq/conclave/cluster/internal/raft/replica.engineFault
 	engineFault unsafe.Pointer
-	//go:linkname engineWrite github.com/conclavehq/conclave/cluster/internal/replica.engineWrite
+	//go:linkname engineWrite github.com/conclavehq/conclave/cluster/internal/raft/replica.engineWrite
 	engineWrite unsafe.Pointer
-	//go:linkname onDone github.com/conclavehq/conclave/cluster/logfile.onDone
+	//go:linkname onDone github.com/conclavehq/conclave/cluster/internal/raft/logfile.onDone
 	onDone unsafe.Pointer
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/cluster/founders"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/etcddata"
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 )
@@ -33,7 +33,7 @@ func Directory(ctx context.Context, cfg cluster.Config, mark func() (string, err
 		if c.Mark, err = mark(); err != nil {
 			return c, err
 		}
-		c.Source, err = convert(ctx, cfg.Log, draft, cfg.Dir, cfg.WALDir, func(data *etcddata.Data) (founders.Source, error) {
+		c.Source, err = convert(ctx, cfg.Log, draft, cfg.Dir, cfg.WALDir, func(data *etcddata.Data) (api.Source, error) {
 			return directorySource(&cfg, data)
 		})
 		return c, err
@@ -58,10 +58,10 @@ func Snapshot(ctx context.Context, cfg cluster.Config, path string, log zerolog.
 		return err
 	}
 	return cluster.Convert(ctx, cfg, func(draft *cluster.Draft) (c cluster.Conversion, err error) {
-		c.Source, err = convert(ctx, log, draft, path, "", func(data *etcddata.Data) (founders.Source, error) {
+		c.Source, err = convert(ctx, log, draft, path, "", func(data *etcddata.Data) (api.Source, error) {
 			source := restoredSource(data)
 			for _, p := range cfg.InitialCluster {
-				source.Members = append(source.Members, founders.Member(p))
+				source.Members = append(source.Members, api.Founder(p))
 			}
 			return source, nil
 		})
@@ -71,7 +71,7 @@ func Snapshot(ctx context.Context, cfg cluster.Config, path string, log zerolog.
 
 // convert writes the data at a path to a draft, and returns what describe says of it.
 func convert(ctx context.Context, log zerolog.Logger, draft *cluster.Draft, path, walDir string,
-	describe func(*etcddata.Data) (founders.Source, error)) (source founders.Source, err error) {
+	describe func(*etcddata.Data) (api.Source, error)) (source api.Source, err error) {
 	defer func() {
 		if errors.Is(err, syscall.ENOSPC) {
 			err = fmt.Errorf("%w: free or add disk space, up to three times the size of etcd's database, and try again", err)

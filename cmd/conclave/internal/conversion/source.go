@@ -7,15 +7,15 @@ import (
 	"strings"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/cluster/founders"
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/etcddata"
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 )
 
 // restoredSource describes a snapshot, without the members.
-func restoredSource(data *etcddata.Data) founders.Source {
+func restoredSource(data *etcddata.Data) api.Source {
 	revision := data.File.Revision
-	return founders.Source{
+	return api.Source{
 		Label: fmt.Sprintf("an etcd snapshot of revision %d", revision), Position: []uint64{0, 0, uint64(revision)},
 		// A snapshot has no time. Revisions never overtake the clock, so this one is early enough.
 		Converted: true, Restored: true, Made: revision,
@@ -23,7 +23,7 @@ func restoredSource(data *etcddata.Data) founders.Source {
 }
 
 // directorySource describes a data directory.
-func directorySource(cfg *cluster.Config, data *etcddata.Data) (source founders.Source, err error) {
+func directorySource(cfg *cluster.Config, data *etcddata.Data) (source api.Source, err error) {
 	if data.Removed && !cfg.ForceNewCluster {
 		return source, errors.New("this member was removed from its etcd cluster, so its data is out of date: add it with `conclave member add` " +
 			"and an empty directory, or serve this data as a new cluster with --force-new-cluster")
@@ -42,12 +42,12 @@ func directorySource(cfg *cluster.Config, data *etcddata.Data) (source founders.
 
 // members returns the founders: the members of the etcd cluster that vote and have started. The
 // only member of a cluster takes its name and URL from the settings.
-func members(cfg *cluster.Config, all []boltfile.Member) ([]founders.Member, error) {
-	self := []founders.Member{{Name: cfg.Name, URL: cfg.AdvertisePeerURL}}
+func members(cfg *cluster.Config, all []boltfile.Member) ([]api.Founder, error) {
+	self := []api.Founder{{Name: cfg.Name, URL: cfg.AdvertisePeerURL}}
 	if cfg.ForceNewCluster {
 		return self, nil
 	}
-	var voters []founders.Member
+	var voters []api.Founder
 	var names []string
 	for _, m := range all {
 		switch {
@@ -59,7 +59,7 @@ func members(cfg *cluster.Config, all []boltfile.Member) ([]founders.Member, err
 		case slices.Contains(names, m.Name):
 			return nil, fmt.Errorf("two members of the etcd cluster have the name %q: restart them as etcd with distinct --name values first", m.Name)
 		default:
-			voters, names = append(voters, founders.Member{Name: m.Name, URL: m.PeerURLs[0]}), append(names, m.Name)
+			voters, names = append(voters, api.Founder{Name: m.Name, URL: m.PeerURLs[0]}), append(names, m.Name)
 		}
 	}
 	switch {

@@ -1,0 +1,116 @@
+package leader
+
+import (
+	"context"
+	"errors"
+
+	"github.com/conclavehq/conclave/cluster/api"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
+)
+
+// Place is a submitted command's place in its log entry. It gives access to the
+// outcome.
+type Place struct {
+	batch *batch
+	slot  int
+}
+
+// Beside reports whether both commands are in the same log entry and so decided
+// together.
+func (p Place) Beside(other Place) bool { return p.batch == other.batch }
+
+// Done returns a channel that is closed when the command is decided.
+func (p Place) Done() <-chan struct{} { return p.batch.done }
+
+// Outcome returns the result of a command that is decided.
+func (p Place) Outcome() (*logv1.Result, error) { return p.batch.outcome(p.slot) }
+
+// Submit queues encoded commands and appends their places to places. Those of one namespace keep
+// their order. It returns ErrNotApplied if this replica does not lead. A full queue rejects the
+// commands of the namespaces above their share: api.ErrOverloaded is their outcome, or Submit's error if
+// they are all. Commands marked in noRoom, which may be nil, are not queued; their outcome is api.ErrNoSpace.
+func (l *Leader) Submit(places []Place, commands [][]byte, noRoom []bool) ([]Place, error) {
+	size := 0
+	for _, command := range commands {
+		if len(command) > MaxCommandBytes {
+			return nil, api.ErrTooLarge
+		}
+		size += len(command)
+	}
+	places, err := l.enqueue(places, commands, noRoom, size)
+	if err != nil {
+		return nil, err
+	}
+	l.flush()
+	return places, nil
+}
+
+func (l *Leader) enqueue(places []Place, commands [][]byte, noRoom []bool, size int) ([]Place, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var over map[uint32]bool
+	switch {
+	case !l.mu.accepting:
+		return nil, ErrNotApplied
+	case len(commands) == 0:
+	case l.mu.ops+len(commands) > l.config.MaxOps, l.mu.ops > 0 && l.mu.bytes+size > l.config.MaxBytes:
+		var all bool
+		if over, all = l.overShareLocked(commands); all {
+			return nil, api.ErrOverloaded
+		}
+	}
+	for i, command := range commands {
+		switch {
+		case noRoom != nil && noRoom[i]:
+			places = append(places, withoutRoom)
+		case over != nil && over[entry.NamespaceOf(command)]:
+			places = append(places, overShare)
+		default:
+			places = append(places, l.fillLocked(command))
+		}
+	}
+	return places, nil
+}
+
+// Wait waits for the outcome of a command. If ctx is done first, it returns
+// ErrNotApplied if the command could still be withdrawn, otherwise api.ErrOutcomeUnknown.
+func (l *Leader) Wait(ctx context.Context, p Place) (*logv1.Result, error) {
+	select {
+	case <-p.Done():
+		return p.Outcome()
+	case <-ctx.Done():
+	}
+	if l.withdraw(p) {
+		return nil, ErrNotApplied
+	}
+	select {
+	case <-p.Done():
+		return p.Outcome()
+	default:
+		return nil, api.ErrOutcomeUnknown
+	}
+}
+
+// withdraw removes a command that is not proposed yet. It returns false if it is too
+// late.
+func (l *Leader) withdraw(p Place) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if p.batch.taken {
+		return false
+	}
+	l.mu.shares.remove(p.batch.commands[p.slot])
+	l.mu.ops--
+	l.mu.bytes -= len(p.batch.commands[p.slot])
+	p.batch.bytes -= len(p.batch.commands[p.slot])
+	p.batch.commands[p.slot] = nil
+	return true
+}
+
+// The places of the commands that are not queued for lack of disk space, and because the queue is full.
+var withoutRoom, overShare = Rejected(api.ErrNoSpace), Rejected(api.ErrOverloaded)
+
+// ErrNotApplied is returned when this replica does not lead, or stopped leading before the command
+// was in the log. The next leader may accept it. The other errors of a command are those of package api.
+var ErrNotApplied = errors.New("not applied")
