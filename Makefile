@@ -32,7 +32,7 @@ MODULES := . benchmarks deploy examples/gocron examples/outbox test/compat test/
 
 TOOL := go tool -modfile=tools/go.mod
 BUF  := tools/buf/node_modules/.bin/buf
-VITE := console/node_modules/.bin/vite
+VITE := rpc/console/node_modules/.bin/vite
 TSC  := clients/typescript/node_modules/.bin/tsc
 SITE := tools/site/node_modules/.bin/vitepress
 ORMS := test/clients/database/orms/node_modules/.prisma
@@ -142,8 +142,8 @@ CORE := ./internal/... ./recipes/... ./statemachine/... ./cluster ./rpc/etcd ./s
 
 # Several goroutines share state in these packages, and in ./cluster, whose tests run by themselves.
 CONCURRENT := ./cluster/internal/... ./rpc/... ./sdk/... ./statemachine/...
-PRODUCT    := $(sort $(CONCURRENT) ./cmd/... ./conclavetest/... ./console ./embed/... ./examples/... ./inspect/... \
-              ./internal/... ./node/... ./recipes/... ./rights/...)
+PRODUCT    := $(sort $(CONCURRENT) ./cmd/... ./conclavetest/... ./embed/... ./examples/... \
+              ./internal/... ./node/... ./recipes/...)
 
 # TIER skips tests by what they declare (internal/dev/testtier). The default is to run all.
 TIER :=
@@ -231,7 +231,7 @@ test-production: build
 # Repeats the tests of the APIs and permissions through a node that does not use its replicas directly.
 test-remote: TIER := regular
 test-remote: build
-	CONCLAVE_TEST_REMOTE=1 $(TEST) -p=2 ./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/nameserver ./rights ./sdk/servertest
+	CONCLAVE_TEST_REMOTE=1 $(TEST) -p=2 ./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/dns ./rpc/auth ./sdk/servertest
 	CONCLAVE_TEST_REMOTE=1 $(MAKE) --no-print-directory test/e2e/rights
 	cd test/compat && CONCLAVE_TEST_REMOTE=1 $(TEST) -run='^TestConclave$$' ./differential -args -seeds 1-6
 
@@ -288,7 +288,7 @@ lint-code: $(BUF) $(VITE) $(TSC) $(SITE)
 	@unformatted=$$(gofmt -l $(GOFILES)); [ -z "$$unformatted" ] || { echo "not gofmt'ed: $$unformatted"; exit 1; }
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
-	cd console && npm run --silent generate && npm run --silent lint
+	cd rpc/console && npm run --silent generate && npm run --silent lint
 	cd tools/site && ../../$(dir $(VITE))biome ci --error-on-warnings . && ../../$(dir $(VITE))tsc
 	cd clients/typescript && npm run --silent lint
 	cd examples/shop/worker && ../../../$(dir $(TSC))biome lint --error-on-warnings worker.ts
@@ -310,7 +310,7 @@ lint-windows:
 
 # Check that the generated code and pages are committed.
 check-generated: generate console
-	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/api/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md console/dist); \
+	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/api/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md rpc/console/dist); \
 		[ -z "$$changed" ] || { printf 'Commit the output of `make generate console`:\n%s\n' "$$changed"; exit 1; }
 
 # Check that the protos are compatible with the releases.
@@ -328,11 +328,11 @@ generate: $(BUF) ## Generate the Go code from proto/conclave, and the references
 vuln:
 	go run golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK) ./cmd/conclave ./sdk/... ./embed ./conclavetest
 	cd clients/typescript && npm audit --omit=dev
-	cd console && npm audit
+	cd rpc/console && npm audit
 
-# Build console/dist, which the binary embeds, from console/src.
+# Build rpc/console/dist, which the binary embeds, from rpc/console/src.
 console: $(VITE)
-	cd console && npm run --silent generate && npm run --silent build
+	cd rpc/console && npm run --silent generate && npm run --silent build
 
 docs: $(SITE) ## Build the manual as a site in tools/site/dist; needs Node.js
 	cd tools/site && npm run --silent build
@@ -356,7 +356,7 @@ bench-database: build
 	go -C benchmarks run . -conclave $(BINARY) -workloads 'river-outbox-*' $(ARGS)
 
 clean: ## Remove what was built; data directories stay
-	rm -rf bin dist tools/buf/node_modules console/node_modules clients/typescript/node_modules test/clients/database/*/node_modules clients/java/target clients/java/*/target
+	rm -rf bin dist tools/buf/node_modules rpc/console/node_modules clients/typescript/node_modules test/clients/database/*/node_modules clients/java/target clients/java/*/target
 	rm -rf tools/site/dist tools/site/node_modules tools/site/.vitepress/.temp
 
 ci: ## Run what CI runs; needs root on Debian
@@ -370,8 +370,8 @@ $(BUF): tools/buf/package-lock.json
 	npm ci --prefix tools/buf --ignore-scripts --no-audit --no-fund
 	touch $@
 
-$(VITE): console/package-lock.json
-	npm ci --prefix console --ignore-scripts --no-audit --no-fund
+$(VITE): rpc/console/package-lock.json
+	npm ci --prefix rpc/console --ignore-scripts --no-audit --no-fund
 	touch $@
 
 $(SITE): tools/site/package-lock.json

@@ -8,12 +8,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/conclavehq/conclave/internal/memory"
-	"github.com/conclavehq/conclave/rpc/nameserver"
+	"github.com/conclavehq/conclave/rpc/dns"
 )
 
 // dnsPort serves DNS. Without URLs in the settings, it is not open and does nothing.
 type dnsPort struct {
-	server *nameserver.Server
+	server *dns.Server
 }
 
 // open opens the ports, which respond with SERVFAIL until attach.
@@ -23,7 +23,7 @@ func (p *dnsPort) open(ctx context.Context, opts Options, budget memory.Budget) 
 	if err != nil || len(addresses) == 0 {
 		return err
 	}
-	p.server = nameserver.New(nameserver.Config{
+	p.server = dns.New(dns.Config{
 		Domain: settings.Domain, User: settings.User, TTL: settings.TTL, MaxStale: settings.MaxStale,
 		CacheBytes: int(budget.DNSCache), Log: opts.Log,
 	})
@@ -44,7 +44,7 @@ func (p *dnsPort) open(ctx context.Context, opts Options, budget memory.Budget) 
 // attach connects the ports to the running cluster.
 func (p *dnsPort) attach(n *Node, registry prometheus.Registerer) {
 	if p.server != nil {
-		p.server.Attach(n.cluster, nameserver.GuardedBy(n.rights.Guard))
+		p.server.Attach(n.cluster, dns.GuardedBy(n.rights.Guard))
 		registry.MustRegister(p.server.Collectors()...)
 	}
 }

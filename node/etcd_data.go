@@ -10,7 +10,7 @@ import (
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 )
 
-// Converter prepares a data directory from the etcd data in it; see package cmd/conclave/internal/conversion.
+// Converter prepares a data directory from the etcd data in it; see package cmd/conclave/internal/etcdimport/conversion.
 type Converter func(ctx context.Context, cfg cluster.Config, mark func() (string, error)) error
 
 // adoptEtcdData converts etcd's data if the data directory has it and nothing else. If it has

@@ -15,15 +15,15 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/console"
-	"github.com/conclavehq/conclave/inspect"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/net/listener"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/internal/version"
 	"github.com/conclavehq/conclave/node/internal/connlimit"
 	"github.com/conclavehq/conclave/rpc"
+	"github.com/conclavehq/conclave/rpc/console"
 	"github.com/conclavehq/conclave/rpc/etcd"
+	"github.com/conclavehq/conclave/rpc/inspect"
 )
 
 const (

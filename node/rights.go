@@ -12,13 +12,13 @@ import (
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/security/oidc"
 	"github.com/conclavehq/conclave/internal/security/secure"
-	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/auth"
 )
 
 // rightsOf puts the rights between a node's APIs and its cluster.
 type rightsOf struct {
-	*rights.Guard
-	cfg   rights.Config
+	*auth.Guard
+	cfg   auth.Config
 	audit *os.File // nil without an audit log
 	end   context.CancelFunc
 	// certificates reports whether clients need one.
@@ -28,7 +28,7 @@ type rightsOf struct {
 // open reads the settings and the files that they name.
 func (g *rightsOf) open(opts Options) error {
 	settings := &opts.Settings.Auth
-	g.cfg = rights.Config{
+	g.cfg = auth.Config{
 		TokenTTL: time.Duration(settings.AuthTokenTTL) * time.Second, BcryptCost: settings.BcryptCost, Log: opts.Log,
 		Required: settings.AuthRequired,
 	}
@@ -47,7 +47,7 @@ func (g *rightsOf) open(opts Options) error {
 		if warning := secure.ExposedKey("--auth-token priv-key", tokens.PrivateKey); warning != "" {
 			opts.Log.Warn().Msg(warning)
 		}
-		if g.cfg.JWTs, err = rights.NewJWTs(tokens); err != nil {
+		if g.cfg.JWTs, err = auth.NewJWTs(tokens); err != nil {
 			return fmt.Errorf("--auth-token: %w", err)
 		}
 	}
@@ -64,7 +64,7 @@ func (g *rightsOf) openAudit(path string, log zerolog.Logger) error {
 		return fmt.Errorf("--audit-log: %w", err)
 	}
 	rarely := log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute})
-	g.audit, g.cfg.Audit = file, rights.NewAudit(&logQueue{
+	g.audit, g.cfg.Audit = file, auth.NewAudit(&logQueue{
 		out: file,
 		report: func(lines int) {
 			log.Error().Int("lines", lines).Msg("lines of the audit log were dropped, because its file did not accept them")
@@ -81,7 +81,7 @@ func (n *Node) follow(opts Options, dir string, peers *secure.Port) {
 	n.rights.certificates = needsCertificates(&opts.Settings)
 	n.rights.cfg.OpenPorts, n.rights.cfg.OnlyAuthenticated = n.open.OpenPorts, n.open.needsAuthentication()
 	n.rights.cfg.Time = n.cluster.TimeRange
-	n.rights.Guard = rights.NewGuard(n.cluster, n.rights.cfg)
+	n.rights.Guard = auth.NewGuard(n.cluster, n.rights.cfg)
 	following, end := context.WithCancel(context.Background())
 	n.rights.end = end
 	n.serving.Go(func() { n.rights.Follow(following) })

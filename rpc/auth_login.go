@@ -12,7 +12,7 @@ import (
 	"github.com/conclavehq/conclave/internal/security/oidc"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
-	"github.com/conclavehq/conclave/rpc/edge"
+	"github.com/conclavehq/conclave/rpc/internal/edge"
 )
 
 func (h authHandler) Login(ctx context.Context, req *conclavev1.LoginRequest) (*conclavev1.LoginResponse, error) {

@@ -8,8 +8,8 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/auth"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
@@ -34,7 +34,7 @@ func (s *core) await(ctx context.Context, where api.Namespace, cmd *logv1.Comman
 
 // awaitEnd waits for the end of a ticket, and returns the grant.
 func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Command, ticket int64, result *logv1.Result) (*queryv1.TicketEvent, error) {
-	ctx, done := s.edge.Waiting(rights.Waiting(ctx, cmd))
+	ctx, done := s.edge.Waiting(auth.Waiting(ctx, cmd))
 	defer done()
 	ctx, released := s.whileLed(ctx, where.Shard)
 	defer released()

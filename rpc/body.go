@@ -13,7 +13,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/conclavehq/conclave/rpc/edge"
+	"github.com/conclavehq/conclave/rpc/internal/edge"
 )
 
 const (

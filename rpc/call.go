@@ -11,13 +11,13 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc/apierror"
-	"github.com/conclavehq/conclave/rpc/edge"
+	"github.com/conclavehq/conclave/rpc/auth"
+	"github.com/conclavehq/conclave/rpc/internal/edge"
+	"github.com/conclavehq/conclave/rpc/internal/leaders"
 	"github.com/conclavehq/conclave/rpc/internal/presence"
 	"github.com/conclavehq/conclave/rpc/internal/streamlimit"
-	"github.com/conclavehq/conclave/rpc/leaders"
-	"github.com/conclavehq/conclave/rpc/translate"
+	"github.com/conclavehq/conclave/rpc/internal/translate"
 )
 
 // linearizable is the default for reads.
@@ -29,7 +29,7 @@ var local = api.ReadOptions{Serializable: true}
 // core is shared by all handlers.
 type core struct {
 	cluster Cluster
-	rights  *rights.Guard
+	rights  *auth.Guard
 	edge    *edge.Edge
 	leaders *leaders.Leaders
 	// clusterID does not change while the node runs.

@@ -11,8 +11,8 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
-	"github.com/conclavehq/conclave/rpc/pipeline"
-	"github.com/conclavehq/conclave/rpc/translate"
+	"github.com/conclavehq/conclave/rpc/internal/pipeline"
+	"github.com/conclavehq/conclave/rpc/internal/translate"
 )
 
 // change is a mutating call in two halves: the command to propose, and the response

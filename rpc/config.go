@@ -12,17 +12,17 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/inspect"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/auth"
+	"github.com/conclavehq/conclave/rpc/inspect"
 )
 
 // Config configures a Server.
 type Config struct {
 	// Rights identifies the callers, and carries out what they may do.
-	Rights *rights.Guard
+	Rights *auth.Guard
 
 	// Cluster replaces Rights in tests. Default: Rights.
 	Cluster Cluster

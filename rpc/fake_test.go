@@ -14,8 +14,8 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
-	"github.com/conclavehq/conclave/rpc/edge"
-	"github.com/conclavehq/conclave/rpc/leaders"
+	"github.com/conclavehq/conclave/rpc/internal/edge"
+	"github.com/conclavehq/conclave/rpc/internal/leaders"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 

@@ -11,17 +11,17 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/conclavehq/conclave/inspect"
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc/apierror"
-	"github.com/conclavehq/conclave/rpc/explain"
-	"github.com/conclavehq/conclave/rpc/overview"
-	"github.com/conclavehq/conclave/rpc/sentence"
-	"github.com/conclavehq/conclave/rpc/translate"
+	"github.com/conclavehq/conclave/rpc/auth"
+	"github.com/conclavehq/conclave/rpc/inspect"
+	"github.com/conclavehq/conclave/rpc/inspect/explain"
+	"github.com/conclavehq/conclave/rpc/inspect/overview"
+	"github.com/conclavehq/conclave/rpc/inspect/sentence"
+	"github.com/conclavehq/conclave/rpc/internal/translate"
 )
 
 // Limits on the requests of InspectService.
@@ -42,7 +42,7 @@ type inspectHandler struct {
 
 // scanKey identifies the callers that can share a response.
 type scanKey struct {
-	viewer    rights.ViewerID
+	viewer    auth.ViewerID
 	namespace uint32
 	call      protoreflect.FullName
 	request   [sha256.Size]byte

@@ -16,7 +16,7 @@ import (
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
-	"github.com/conclavehq/conclave/rpc/translate"
+	"github.com/conclavehq/conclave/rpc/internal/translate"
 )
 
 // membersViewFor is how long the status of the other members is reused.

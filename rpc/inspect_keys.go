@@ -7,8 +7,8 @@ import (
 
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rpc/overview"
-	"github.com/conclavehq/conclave/rpc/translate"
+	"github.com/conclavehq/conclave/rpc/inspect/overview"
+	"github.com/conclavehq/conclave/rpc/internal/translate"
 )
 
 // keyOrBytes accepts a key or a prefix in one of its two fields, and returns it. Only the size of a

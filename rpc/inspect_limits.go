@@ -8,8 +8,8 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rpc/overview"
-	"github.com/conclavehq/conclave/rpc/sentence"
+	"github.com/conclavehq/conclave/rpc/inspect/overview"
+	"github.com/conclavehq/conclave/rpc/inspect/sentence"
 )
 
 // quotaFindings returns the findings about the quotas of a scan's namespace.

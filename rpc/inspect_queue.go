@@ -9,8 +9,8 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rpc/overview"
-	"github.com/conclavehq/conclave/rpc/translate"
+	"github.com/conclavehq/conclave/rpc/inspect/overview"
+	"github.com/conclavehq/conclave/rpc/internal/translate"
 )
 
 func (h *inspectHandler) SearchJobs(ctx context.Context, req *conclavev1.SearchJobsRequest) (*conclavev1.SearchJobsResponse, error) {

@@ -10,7 +10,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rpc/leaders"
+	"github.com/conclavehq/conclave/rpc/internal/leaders"
 )
 
 func ledBy(leader string) cluster.Status {

@@ -9,7 +9,7 @@ import (
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
-	"github.com/conclavehq/conclave/rpc/inventory"
+	"github.com/conclavehq/conclave/rpc/internal/inventory"
 )
 
 type migrationHandler authHandler

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/conclavehq/conclave/cluster"
-	"github.com/conclavehq/conclave/inspect"
-	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc"
+	"github.com/conclavehq/conclave/rpc/auth"
+	"github.com/conclavehq/conclave/rpc/inspect"
 )
 
 // pageCommand matches a call with its response, or the login that sets TOKEN.
@@ -63,8 +63,8 @@ func TestAPIPage(t *testing.T) {
 }
 
 // newGuard returns a guard that follows the users of a node.
-func newGuard(t *testing.T, node *cluster.Cluster) *rights.Guard {
-	guard := rights.NewGuard(node, rights.Config{TokenTTL: patience, BcryptCost: bcrypt.MinCost, Log: zerolog.Nop()})
+func newGuard(t *testing.T, node *cluster.Cluster) *auth.Guard {
+	guard := auth.NewGuard(node, auth.Config{TokenTTL: patience, BcryptCost: bcrypt.MinCost, Log: zerolog.Nop()})
 	ctx, cancel := context.WithCancel(context.Background())
 	var following sync.WaitGroup
 	following.Go(func() { guard.Follow(ctx) })

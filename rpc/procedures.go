@@ -10,7 +10,7 @@ import (
 	"github.com/conclavehq/conclave/internal/net/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
-	"github.com/conclavehq/conclave/rpc/pipeline"
+	"github.com/conclavehq/conclave/rpc/internal/pipeline"
 )
 
 // procedure is a unary call of the API, over Connect or over a pipeline.

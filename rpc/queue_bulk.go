@@ -5,7 +5,7 @@ import (
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rpc/translate"
+	"github.com/conclavehq/conclave/rpc/internal/translate"
 )
 
 func planKickSelectedJobs(req *conclavev1.KickSelectedJobsRequest) (out change[*conclavev1.KickSelectedJobsResponse], err error) {

@@ -3,7 +3,7 @@ package rpc
 import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rpc/translate"
+	"github.com/conclavehq/conclave/rpc/internal/translate"
 )
 
 func planPauseLane(req *conclavev1.PauseLaneRequest) (out change[*conclavev1.PauseLaneResponse], err error) {

@@ -12,8 +12,8 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/auth"
 )
 
 const (
@@ -80,7 +80,7 @@ func (h revertHandler) RevertKeys(ctx context.Context, req *conclavev1.RevertKey
 	if req.GetDryRun() || len(written) == 0 {
 		return out, nil
 	}
-	ctx = rights.WithAction(ctx, fmt.Sprintf("revert prefix %q in namespace %s to revision %d", req.GetPrefix(), where.Name, page.GetRevision()))
+	ctx = auth.WithAction(ctx, fmt.Sprintf("revert prefix %q in namespace %s to revision %d", req.GetPrefix(), where.Name, page.GetRevision()))
 	result, err := h.cluster.Propose(ctx, where.Shard, &logv1.Command{NamespaceId: where.ID, Body: &logv1.Command_Txn{Txn: txn}})
 	if result, err = apierror.Decided(ctx, result, err); err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
-	"github.com/conclavehq/conclave/rpc/leaders"
+	"github.com/conclavehq/conclave/rpc/internal/leaders"
 )
 
 // A node that remembers a leader ends waits and watches while it is stale or aside, and serves them again afterwards.

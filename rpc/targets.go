@@ -15,7 +15,7 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
-	"github.com/conclavehq/conclave/rpc/targets"
+	"github.com/conclavehq/conclave/rpc/internal/targets"
 )
 
 // targetsPath serves Prometheus' HTTP service discovery.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rpc/translate"
+	"github.com/conclavehq/conclave/rpc/internal/translate"
 )
 
 // Limits on a transaction, over all of its branches and nested transactions.

@@ -42,7 +42,7 @@ func staleOK(call, fields string, seconds int) poll {
 	return poll{"InspectService/" + call, `{"allowStale":true` + fields + `}`, seconds}
 }
 
-// consoleScreens has the polls of ten screens, as in console/src.
+// consoleScreens has the polls of ten screens, as in rpc/console/src.
 func consoleScreens() [][]poll {
 	search := func(kind, more string) poll {
 		return staleOK("SearchResources", `,"kind":"RESOURCE_KIND_`+kind+`","orderBy":"RESOURCE_ORDER_LOAD"`+more, 1)

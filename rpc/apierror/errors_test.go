@@ -15,7 +15,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rpc/translate"
+	"github.com/conclavehq/conclave/rpc/internal/translate"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 

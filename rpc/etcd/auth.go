@@ -16,7 +16,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/auth"
 )
 
 // authServer is etcd's Auth service. etcd's permissions are for keys, so it shows and changes
@@ -51,7 +51,7 @@ func (a authServer) authHeader(ctx context.Context) (*pb.ResponseHeader, error) 
 	if a.config.Rights.MayBeTenant(ctx) {
 		return a.bareHeader(), nil
 	}
-	return a.presentHeader(rights.Node(ctx), true) // whoever got this far may know the revision
+	return a.presentHeader(auth.Node(ctx), true) // whoever got this far may know the revision
 }
 
 // changed returns the header after a change, or its error.

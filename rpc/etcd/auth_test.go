@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/conclavehq/conclave/internal/security/secure"
-	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc"
+	"github.com/conclavehq/conclave/rpc/auth"
 	"github.com/conclavehq/conclave/rpc/etcd"
 	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
@@ -50,7 +50,7 @@ func TestAuthOff(t *testing.T) {
 // guardedPort serves etcd's API of a site whose rights count, and returns a connection to it.
 func guardedPort(t *testing.T, s *site) *grpc.ClientConn {
 	t.Helper()
-	guard := rights.NewGuard(s.Cluster, rights.Config{TokenTTL: time.Hour, Log: zerolog.Nop()})
+	guard := auth.NewGuard(s.Cluster, auth.Config{TokenTTL: time.Hour, Log: zerolog.Nop()})
 	api, err := etcd.New(etcd.Config{Cluster: guard, Rights: guard})
 	if err != nil {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/conclavehq/conclave/rpc/edge"
+	"github.com/conclavehq/conclave/rpc/internal/edge"
 )
 
 // gatewayBuffer is the size of the buffer of the in-process connection.

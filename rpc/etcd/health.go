@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 
-	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/auth"
 )
 
 // healthTimeout bounds the read behind /health. It is etcd's limit for any request.
@@ -54,7 +54,7 @@ func (s *Server) full(ctx context.Context) bool {
 	if len(s.alarms(systemShard)) == 0 { // all nodes have that shard
 		return false
 	}
-	ctx, cancel := context.WithTimeout(rights.Node(ctx), healthTimeout)
+	ctx, cancel := context.WithTimeout(auth.Node(ctx), healthTimeout)
 	defer cancel()
 	where, err := s.where(ctx)
 	return err != nil || len(s.alarms(where.Shard)) > 0
@@ -62,7 +62,7 @@ func (s *Server) full(ctx context.Context) bool {
 
 // unhealthy returns etcd's reason why reads do not work, or "" if they do.
 func (s *Server) unhealthy(ctx context.Context, serializable bool) string {
-	ctx, cancel := context.WithTimeout(rights.Node(ctx), healthTimeout)
+	ctx, cancel := context.WithTimeout(auth.Node(ctx), healthTimeout)
 	defer cancel()
 	where, err := s.where(ctx)
 	if err == nil && !serializable && !s.leaders.Await(ctx, where.Shard) {

@@ -12,7 +12,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/auth"
 )
 
 // etcd's locks and elections are lines of keys: those that begin with the name and a
@@ -204,7 +204,7 @@ func (p *place) withdraw(ctx context.Context, why error) {
 		}}
 	}
 	// The caller may have lost the right to the place, so it is given up by the node.
-	ctx = rights.Node(context.WithoutCancel(ctx))
+	ctx = auth.Node(context.WithoutCancel(ctx))
 	if p.tryWithdraw(ctx, command) {
 		return
 	}

@@ -24,8 +24,8 @@ import (
 	"github.com/conclavehq/conclave/internal/security/secure"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/rights"
 	"github.com/conclavehq/conclave/rpc"
+	"github.com/conclavehq/conclave/rpc/auth"
 	"github.com/conclavehq/conclave/rpc/etcd"
 	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
@@ -95,7 +95,7 @@ func (s *site) serve() {
 // serveConfig is serve with a configuration, to which it adds the rights.
 func (s *site) serveConfig(config etcd.Config) {
 	s.t.Helper()
-	config.Rights = rights.NewGuard(s.Cluster, rights.Config{Log: zerolog.Nop()})
+	config.Rights = auth.NewGuard(s.Cluster, auth.Config{Log: zerolog.Nop()})
 	var err error
 	if s.api, err = etcd.New(config); err != nil {
 		s.t.Fatal(err)

@@ -18,9 +18,9 @@ import (
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/auth"
+	"github.com/conclavehq/conclave/rpc/internal/leaders"
 	"github.com/conclavehq/conclave/rpc/internal/serving"
-	"github.com/conclavehq/conclave/rpc/leaders"
 )
 
 // DefaultNamespace is the namespace that etcd's clients see by default.
@@ -32,7 +32,7 @@ type Config struct {
 	Cluster Cluster
 	// Rights says who calls, and manages users. It is the Cluster, too, unless there are no
 	// users.
-	Rights *rights.Guard
+	Rights *auth.Guard
 	// Namespace is the namespace of clients whose user is not mapped to one; empty means "default".
 	Namespace string
 	// ProgressEvery is how often an idle watch with progress_notify gets its progress;

@@ -20,8 +20,8 @@ import (
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"
 	"github.com/conclavehq/conclave/internal/format/archive"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/rights"
-	"github.com/conclavehq/conclave/rpc/inventory"
+	"github.com/conclavehq/conclave/rpc/auth"
+	"github.com/conclavehq/conclave/rpc/internal/inventory"
 )
 
 const (
@@ -84,7 +84,7 @@ func (m maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStr
 
 // snapshotScope returns the users and roles for the caller's snapshot, and what it leaves out.
 func (s *Server) snapshotScope(ctx context.Context, where api.Namespace) (auth etcdauth.State, omitted []string, err error) {
-	var export rights.Export
+	var export auth.Export
 	if s.config.Rights != nil {
 		if export, err = s.config.Rights.ExportAuth(ctx, where, true); err != nil {
 			return auth, nil, err

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/conclavehq/conclave/cluster/api"
-	"github.com/conclavehq/conclave/rpc/leaders"
+	"github.com/conclavehq/conclave/rpc/internal/leaders"
 )
 
 // streaming returns the namespace and the context of a stream. The context is also done

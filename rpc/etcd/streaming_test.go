@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
-	"github.com/conclavehq/conclave/rpc/leaders"
+	"github.com/conclavehq/conclave/rpc/internal/leaders"
 )
 
 // silent is a stream of a client that asks for nothing.

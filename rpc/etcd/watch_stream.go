@@ -12,7 +12,7 @@ import (
 	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/auth"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
@@ -179,6 +179,6 @@ func (w *watchStream) now(ctx context.Context) (*pb.ResponseHeader, error) {
 	if w.config.Rights.MayBeTenant(ctx) {
 		return w.bareHeader(), nil
 	}
-	_, answer, err := w.ask(rights.Node(ctx), true, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
+	_, answer, err := w.ask(auth.Node(ctx), true, &queryv1.Query{Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})
 	return w.header(w.where.Shard, answer.GetRevision()), err
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/conclavehq/conclave/internal/api/condition"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/auth"
+	"github.com/conclavehq/conclave/rpc/internal/leaders"
 	"github.com/conclavehq/conclave/rpc/internal/serving"
-	"github.com/conclavehq/conclave/rpc/leaders"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
@@ -31,7 +31,7 @@ type Config struct {
 	// Namespace is the one of clients whose user is not mapped to one; empty is "default".
 	Namespace string
 	// Rights has the mappings of users to namespaces. Nil means that there are none.
-	Rights *rights.Guard
+	Rights *auth.Guard
 	// OnEtcdPort reports whether a request came in on a port for etcd's clients, rather
 	// than on the client port. Nil means that none does.
 	OnEtcdPort func(context.Context) bool

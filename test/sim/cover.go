@@ -16,7 +16,7 @@ import (
 )
 
 // measuredTrees are the directories whose statements count, as far as the simulator links their packages.
-var measuredTrees = []string{"recipes", "statemachine", "cluster", "rights", "sdk"}
+var measuredTrees = []string{"recipes", "statemachine", "cluster", "rpc/auth", "sdk"}
 
 // total is the name of the figure for all measured trees.
 const total = "total"

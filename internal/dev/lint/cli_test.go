@@ -20,14 +20,19 @@ var cliGroups = map[string][]string{
 
 	"barrier":  {"counter"}, // a gate is a counter
 	"queue":    {"jobfile"},
-	"server":   {"conversion", "profiles"},
-	"snapshot": {"conversion", "etcddata", "etcdsource", "migrate"},
+	"server":   {"etcdimport/conversion", "profiles"},
+	"snapshot": {"etcdimport/conversion", "etcdimport/etcddata", "etcdimport/etcdsource", "etcdimport/migrate"},
 	"why":      {"barrier", "mutex", "queue", "rate"}, // it prints their resources as they do
 }
 
 // cliHelpers lists the packages that know nothing about the command line, and what each may import.
 var cliHelpers = map[string][]string{
-	"conversion": {"etcddata"}, "etcddata": nil, "etcdsource": {"migrate"}, "jobfile": nil, "migrate": nil, "profiles": nil,
+	"jobfile": nil, "profiles": nil,
+
+	"etcdimport/conversion": {"etcdimport/etcddata"},
+	"etcdimport/etcddata":   nil,
+	"etcdimport/etcdsource": {"etcdimport/migrate"},
+	"etcdimport/migrate":    nil,
 }
 
 // cliImports returns the CLI packages that a package may import.
@@ -65,7 +70,7 @@ func TestCLIImportOrder(t *testing.T) {
 
 // Client commands use only the public API, and they build and test without the server.
 func TestCLIClientsDoNotLinkTheServer(t *testing.T) {
-	server := all(dragonboat, pebble, own("cluster/...", "embed/...", "node/...", "recipes/...", "rights/...", "rpc/...", "statemachine/..."))
+	server := all(dragonboat, pebble, own("cluster/...", "embed/...", "node/...", "recipes/...", "rpc/...", "statemachine/..."))
 	g := buildGraph(t)
 	for _, name := range slices.Concat(cliLayers, slices.Sorted(maps.Keys(cliGroups))) {
 		if name == "server" || name == "snapshot" {

@@ -59,8 +59,8 @@ func all(lists ...[]string) []string {
 }
 
 // everywhere is any directory of the module.
-var everywhere = []string{".", "benchmarks/...", "cluster/...", "cmd/...", "conclavetest/...", "console/...", "embed/...",
-	"examples/...", "inspect/...", "internal/...", "node/...", "recipes/...", "rights/...", "rpc/...", "sdk/...", "statemachine/...", "test/...", "tools/..."}
+var everywhere = []string{".", "benchmarks/...", "cluster/...", "cmd/...", "conclavetest/...", "embed/...",
+	"examples/...", "internal/...", "node/...", "recipes/...", "rpc/...", "sdk/...", "statemachine/...", "test/...", "tools/..."}
 
 var bans = []ban{
 	{
@@ -86,17 +86,17 @@ var bans = []ban{
 	{
 		in: []string{"recipes/..."},
 		not: all(dragonboat, pebble, connect, grpc, []string{api},
-			own("statemachine/...", "cluster/...", "rpc/...", "sdk/...", "console/...", "embed/...", "node/...")),
+			own("statemachine/...", "cluster/...", "rpc/...", "sdk/...", "embed/...", "node/...")),
 		why: "recipes are rules; they know the log, the stored records and their own Tx, and nothing that stores, replicates or serves them",
 	},
 	{
 		in:  []string{"statemachine/..."},
-		not: all(connect, grpc, []string{api}, own("rpc/...", "cluster/...", "sdk/...", "console/...", "embed/...", "node/...")),
+		not: all(connect, grpc, []string{api}, own("rpc/...", "cluster/...", "sdk/...", "embed/...", "node/...")),
 		why: "the state machine applies what is in the log and does not know who asked; the API may change, the log may not",
 	},
 	{
 		in:  []string{"cluster/..."},
-		not: all([]string{api, storage}, own("recipes/...", "rpc/...", "sdk/...", "console/...", "embed/...", "node/...")),
+		not: all([]string{api, storage}, own("recipes/...", "rpc/...", "sdk/...", "embed/...", "node/...")),
 		why: "cluster orders and carries commands and does not know what a command means",
 	},
 	{
@@ -116,21 +116,21 @@ var bans = []ban{
 	},
 	{
 		in:  []string{"rpc/..."},
-		not: all([]string{storage}, own("statemachine", "statemachine/store/...", "statemachine/mvcc/...", "recipes/...", "sdk/...", "console/...", "embed/...", "node/...")),
+		not: all([]string{storage}, own("statemachine", "statemachine/store/...", "statemachine/mvcc/...", "recipes/...", "sdk/...", "rpc/console", "embed/...", "node/...")),
 		why: "a handler translates and proposes; it sees the cluster through an interface of its own, and what is on disk is not its business (statemachine/feed is not on disk: handlers wait on its subscriptions)",
 	},
 	{
-		in:  []string{"rights/..."},
+		in:  []string{"rpc/auth"},
 		not: all([]string{api, storage}, connect, grpc, own("statemachine", "statemachine/store/...", "statemachine/mvcc/...", "recipes/...", "rpc/...", "sdk/...", "node/...")),
 		why: "who may do what is decided on commands and queries, so that no API can get past it or has rules of its own",
 	},
 	{
-		in:  []string{"inspect/..."},
+		in:  []string{"rpc/inspect"},
 		not: all([]string{api, storage}, connect, grpc, own("statemachine/...", "recipes/...", "rpc/...", "sdk/...", "node/...")),
 		why: "inspect reads the state only through queries, so that it adds no work to apply",
 	},
 	{
-		in: []string{"console/..."},
+		in: []string{"rpc/console/..."},
 		not: all([]string{log, query, storage},
 			own("statemachine/...", "recipes/...", "cluster/...", "rpc/...", "node/...")),
 		why: "the console is a client of the public API, so that whatever it shows can be had by others too",
@@ -153,7 +153,7 @@ var bans = []ban{
 	},
 	{
 		in:     []string{"cmd/...", "embed/...", "conclavetest/...", "examples/..."},
-		except: []string{"cmd/conclave/internal/conversion"},
+		except: []string{"cmd/conclave/internal/etcdimport/conversion"},
 		not:    []string{log},
 		why:    "programs use the public API; only the offline conversion of etcd's data writes log commands",
 	},
@@ -182,14 +182,14 @@ var bans = []ban{
 	},
 	{
 		in: everywhere,
-		except: []string{"rpc/...", "sdk/...", "cluster/...", "console/...", "node/...", "embed/...", "conclavetest/...",
+		except: []string{"rpc/...", "sdk/...", "cluster/...", "node/...", "embed/...", "conclavetest/...",
 			"cmd/...", "examples/...", "benchmarks/...", "internal/net/wire", "test/faults/workload", "test/clients/conformance/proxy"},
 		not: connect,
 		why: "Connect stays at the edges, so that the next version of it is a change of the edges (internal/net/wire has what they share, test/faults/workload is a client that must not repeat calls, as the SDK does, and test/clients/conformance/proxy responds as a node)",
 	},
 	{
 		in:     everywhere,
-		except: []string{"rpc/etcd/...", "node/...", "cmd/conclave/internal/etcdsource/...", "internal/etcd/boltfile", "cmd/conclave/internal/etcddata", "internal/etcd/etcdauth", "node/internal/discovery", "sdk/grpcresolver", "benchmarks/...", "test/faults/..."},
+		except: []string{"rpc/etcd/...", "node/...", "cmd/conclave/internal/etcdimport/etcdsource/...", "internal/etcd/boltfile", "cmd/conclave/internal/etcdimport/etcddata", "internal/etcd/etcdauth", "node/internal/discovery", "sdk/grpcresolver", "benchmarks/...", "test/faults/..."},
 		not:    grpc,
 		why:    "grpc-go and etcd's messages are there for the etcd surface, for the gRPC resolver, and for the packages that read and write the data of an etcd",
 	},
@@ -235,7 +235,7 @@ func TestEverywhere(t *testing.T) {
 var links = []ban{{
 	in: []string{"sdk"},
 	not: all(dragonboat, pebble, grpc,
-		own("statemachine/...", "cluster/...", "recipes/...", "rpc/...", "console/...", "embed/...", "node/...")),
+		own("statemachine/...", "cluster/...", "recipes/...", "rpc/...", "embed/...", "node/...")),
 	why: "programs that use the SDK must not carry the server with them",
 }, {
 	in:  []string{"sdk/..."},

@@ -13,7 +13,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/auth"
 )
 
 const (
@@ -56,7 +56,7 @@ type report struct {
 // NewReporter returns a Reporter that works until ctx is done or Close is called.
 func NewReporter(ctx context.Context, to Proposer, log zerolog.Logger) *Reporter {
 	r := &Reporter{cluster: to, log: log.Sample(&zerolog.BurstSampler{Burst: 3, Period: 10 * time.Second}), queues: make(map[uint64][]report)}
-	r.ctx, r.cancel = context.WithCancel(rights.Node(ctx)) // the client's token may have expired
+	r.ctx, r.cancel = context.WithCancel(auth.Node(ctx)) // the client's token may have expired
 	return r
 }
 

@@ -11,8 +11,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdsource"
-	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdimport/etcdsource"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdimport/migrate"
 	"github.com/conclavehq/conclave/embed"
 	conclave "github.com/conclavehq/conclave/sdk"
 )

@@ -14,7 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"
 
-	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdimport/migrate"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 

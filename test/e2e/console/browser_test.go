@@ -45,7 +45,7 @@ func requireBrowser(t *testing.T) {
 	}
 	_, err := exec.LookPath("chromium")
 	if err == nil {
-		_, err = os.Stat("../../../console/node_modules/playwright-core")
+		_, err = os.Stat("../../../rpc/console/node_modules/playwright-core")
 	}
 	if err != nil && os.Getenv("CI") == "" {
 		t.Skipf("install chromium and run make test/e2e/console: %v", err)
@@ -63,7 +63,7 @@ func browse(t *testing.T, file string, s site, env []string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "node", "--test-reporter=spec", "--test-name-pattern="+cmp.Or(os.Getenv("CONSOLE_RUN"), "."), filepath.Join("test", file))
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = "../../../console", t.Output(), t.Output(), time.Second
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = "../../../rpc/console", t.Output(), t.Output(), time.Second
 	cmd.Env = slices.Concat(launch.Environment(), env, []string{"CONSOLE_SITE=" + string(encoded), "NODE_EXTRA_CA_CERTS=" + s.CA})
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 	"github.com/conclavehq/conclave/internal/security/authority"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/rights"
+	"github.com/conclavehq/conclave/rpc/auth"
 	"github.com/conclavehq/conclave/statemachine/feed"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
@@ -77,7 +77,7 @@ func TestAuthRequiredAfterARestore(t *testing.T) {
 
 	// A node without the setting disables authentication.
 	disable := &logv1.Command{Body: &logv1.Command_DisableAuth{DisableAuth: &logv1.DisableAuth{}}}
-	testkit.Must(t, rights.NewGuard(s.node.Cluster(), rights.Config{}).Change(rights.Node(ctx), "disable", disable))
+	testkit.Must(t, auth.NewGuard(s.node.Cluster(), auth.Config{}).Change(auth.Node(ctx), "disable", disable))
 	for check("after that"); s.must("AuthService/GetAuth", `{}`).text("enabled") != "true"; testkit.Must(t, ctx.Err()) {
 		check("until it has enabled authentication again")
 	}
@@ -86,7 +86,7 @@ func TestAuthRequiredAfterARestore(t *testing.T) {
 // A node passes this state too quickly for a test, so here nothing enables authentication.
 func TestClosedUntilEnabled(t *testing.T) {
 	ctx, c := slow(t), newSite(t).node.Cluster()
-	g := rights.NewGuard(c, rights.Config{Required: true})
+	g := auth.NewGuard(c, auth.Config{Required: true})
 	where, err := c.Namespace(ctx, "default")
 	testkit.Must(t, err)
 	for token, want := range map[string]logv1.Reason{"": logv1.Reason_REASON_NOT_LOGGED_IN, basicRoot: logv1.Reason_REASON_STALE_RIGHTS} {

@@ -20,7 +20,7 @@ var scripted = []Plant{
 	{
 		Name: "mutant_153", Bug: "a JWT outlasts a logout",
 		Fault: "F43", Workloads: "harness", Checker: "A2",
-		Package: "./rights", Test: "TestForeignJWTs",
+		Package: "./rpc/auth", Test: "TestForeignJWTs",
 	},
 	{
 		Name: "mutant_154", Bug: "the numbers of a forced cluster do not jump to the time",

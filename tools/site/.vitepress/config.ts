@@ -47,7 +47,7 @@ export default defineConfig({
     search: { provider: "local", options: search(summaries) },
   },
   vite: {
-    publicDir: join(root, "console/public"),
+    publicDir: join(root, "rpc/console/public"),
     plugins: [externalVue],
     build: { chunkSizeWarningLimit: 2000 }, // the search index is loaded only for a search
   },

@@ -120,7 +120,7 @@ test("braces stay text", async (t) => {
 /** Returns the pages and headings that the product's messages and alerts name, now and in each release. */
 function productLinks() {
   const releases = readFileSync(join(root, "test/rig/launch/releases.txt"), "utf8").trim().split("\n");
-  const files = ["*.go", "clients/*/src/*", "console/src", "deploy", ":!*_test.go", ":!test", ":!benchmarks", ":!proto"];
+  const files = ["*.go", "clients/*/src/*", "rpc/console/src", "deploy", ":!*_test.go", ":!test", ":!benchmarks", ":!proto"];
   const text = [[], releases].map((commits) => execFileSync("git", ["grep", "-hI", "docs/", ...commits, "--", ...files], { cwd: root, encoding: "utf8" })).join("");
   const withoutComments = text.replace(/^\s*(\/\/|#|\/?\*).*/gm, "");
   const links = withoutComments.matchAll(/(?:"([^"\\]+)\\?" in )?(docs\/[\w/-]+)\.md(#[\w-]+)?/g);

@@ -16,7 +16,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/cmd/conclave/internal/conversion"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdimport/conversion"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/profiles"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/restart"

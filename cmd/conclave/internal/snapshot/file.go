@@ -9,7 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/capacity"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdimport/migrate"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"
 	"github.com/conclavehq/conclave/internal/etcd/etcdauth"

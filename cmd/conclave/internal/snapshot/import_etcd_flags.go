@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdsource"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdimport/etcdsource"
 	"github.com/conclavehq/conclave/internal/security/secure"
 )
 

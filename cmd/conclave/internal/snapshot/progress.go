@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdimport/migrate"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 	conclave "github.com/conclavehq/conclave/sdk"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdimport/migrate"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 )
 

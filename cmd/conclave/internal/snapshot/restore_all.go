@@ -14,7 +14,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/cmd/conclave/internal/conversion"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdimport/conversion"
 	"github.com/conclavehq/conclave/internal/api/relays"
 	"github.com/conclavehq/conclave/internal/config"
 	"github.com/conclavehq/conclave/internal/etcd/boltfile"

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
-	"github.com/conclavehq/conclave/cmd/conclave/internal/migrate"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/etcdimport/migrate"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/output"
 )
 
