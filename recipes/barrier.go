@@ -47,7 +47,7 @@ func EnterBarrier(tx Tx, cmd *logv1.EnterBarrier) (*logv1.EnterBarrierResult, *l
 		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT,
 			"others are at the barrier who want to %s, not to %s", onLoss(r.GetOnLoss()), onLoss(cmd.GetOnLoss()))
 	}
-	if ticket := placeEntering.ticketOf(tx, name, leaseID, r.GetRound()); ticket != 0 {
+	if ticket := waitEntering.ticketOf(tx, name, leaseID, r.GetRound()); ticket != 0 {
 		return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_ALREADY_WAITING, Token: ticket}
 	}
 
@@ -66,7 +66,7 @@ func EnterBarrier(tx Tx, cmd *logv1.EnterBarrier) (*logv1.EnterBarrierResult, *l
 		return &logv1.EnterBarrierResult{Round: r.GetRound()}, nil
 	}
 	b.save(tx)
-	return &logv1.EnterBarrierResult{Ticket: placeEntering.join(tx, name, r.GetRound(), &storagev1.PlaceRecord{
+	return &logv1.EnterBarrierResult{Ticket: waitEntering.join(tx, name, r.GetRound(), &storagev1.PlaceRecord{
 		LeaseId: leaseID, Card: card, UntilMs: waitUntil(tx, cmd.GetWaitMs()),
 	})}, nil
 }
@@ -96,7 +96,7 @@ func LeaveBarrier(tx Tx, cmd *logv1.LeaveBarrier) (*logv1.LeaveBarrierResult, *l
 	}
 	r.Leaving++
 	b.save(tx)
-	return &logv1.LeaveBarrierResult{Ticket: placeLeaving.join(tx, name, r.GetRound(), &storagev1.PlaceRecord{
+	return &logv1.LeaveBarrierResult{Ticket: waitLeaving.join(tx, name, r.GetRound(), &storagev1.PlaceRecord{
 		LeaseId: leaseID, Card: party.GetCard(), UntilMs: waitUntil(tx, cmd.GetWaitMs()),
 	})}, nil
 }
@@ -113,14 +113,14 @@ func CancelBarrier(tx Tx, cmd *logv1.CancelBarrier) (*logv1.CancelBarrierResult,
 	if ticket == 0 || !ticketKnown(tx, ticket) {
 		return nil, refuse(logv1.Reason_REASON_TICKET_NOT_FOUND, "the session does not wait at the barrier")
 	}
-	dropPlace(tx, name, ticket, logv1.TicketOutcome_TICKET_OUTCOME_CANCELED, "")
+	dropOrderedWait(tx, name, ticket, logv1.TicketOutcome_TICKET_OUTCOME_CANCELED, "")
 	return &logv1.CancelBarrierResult{}, nil
 }
 
 // barrierTicket returns the ticket of a session's first wait at a barrier, 0 if it has none.
 func barrierTicket(r Reader, name string, leaseID int64) int64 {
 	for _, round := range loadBarrier(r, name).GetRounds() {
-		for _, kind := range barrierPlaces {
+		for _, kind := range barrierWaitKinds {
 			if ticket := kind.ticketOf(r, name, leaseID, round.GetRound()); ticket != 0 {
 				return ticket
 			}
@@ -149,11 +149,11 @@ func GetBarrier(r Reader, q *queryv1.GetBarrier) (*queryv1.GetBarrierResult, *lo
 	b := loadBarrier(r, q.GetName())
 	info, page := b.info(), newPage(q.GetParties())
 	for _, round := range info.GetRounds() {
-		for _, kind := range barrierPlaces {
+		for _, kind := range barrierWaitKinds {
 			for _, at := range kind.at(r, b.name, round.GetRound()) {
 				if page.reserve() {
 					round.Who = append(round.Who, &queryv1.BarrierParty{
-						LeaseId: at.waiter.GetLeaseId(), Card: at.waiter.GetCard(), Leaving: kind == placeLeaving,
+						LeaseId: at.waiter.GetLeaseId(), Card: at.waiter.GetCard(), Leaving: kind == waitLeaving,
 					})
 				}
 			}

@@ -11,7 +11,7 @@ import (
 // session expired. Parties are recognized by their identity.
 
 // markAbsent records a waiter that a round is about to shrink for.
-func (b *barrier) markAbsent(tx Tx, r *storagev1.BarrierRound, at spot) {
+func (b *barrier) markAbsent(tx Tx, r *storagev1.BarrierRound, at orderedWait) {
 	if !since(tx, format7) || r.GetOnLoss() != logv1.OnLoss_ON_LOSS_SHRINK {
 		return
 	}
@@ -25,7 +25,7 @@ func (b *barrier) markAbsent(tx Tx, r *storagev1.BarrierRound, at spot) {
 
 // unmarkPrevious undoes the shrinking for the previous sessions of a waiter that is lost before
 // readmit has recognized it, so that a party that keeps crashing counts once.
-func (b *barrier) unmarkPrevious(r Reader, round *storagev1.BarrierRound, lost spot) {
+func (b *barrier) unmarkPrevious(r Reader, round *storagev1.BarrierRound, lost orderedWait) {
 	identity := lost.waiter.GetCard().GetIdentity()
 	previous := func(p *storagev1.AbsentParty) bool {
 		return p.GetIdentity() == identity && p.GetAfterTicket() < lost.ticket
@@ -34,7 +34,7 @@ func (b *barrier) unmarkPrevious(r Reader, round *storagev1.BarrierRound, lost s
 		return
 	}
 	shared := false
-	placeEntering.between(r, b.name, round.GetRound(), round.GetRound(), func(at spot) bool {
+	waitEntering.between(r, b.name, round.GetRound(), round.GetRound(), func(at orderedWait) bool {
 		shared = at.waiter.GetCard().GetIdentity() == identity
 		return !shared
 	})
@@ -58,7 +58,7 @@ func (b *barrier) readmit(r Reader, round *storagev1.BarrierRound, entering *log
 		return
 	}
 	tickets := make(map[string][]int64)
-	for _, at := range placeEntering.at(r, b.name, round.GetRound()) {
+	for _, at := range waitEntering.at(r, b.name, round.GetRound()) {
 		identity := at.waiter.GetCard().GetIdentity()
 		tickets[identity] = append(tickets[identity], at.ticket)
 	}
@@ -83,8 +83,8 @@ func (b *barrier) replace(tx Tx, r *storagev1.BarrierRound, lost *logv1.Card) bo
 	if !since(tx, format7) || r.GetOnLoss() != logv1.OnLoss_ON_LOSS_UNSPECIFIED || next == nil || alone {
 		return false
 	}
-	var successor spot
-	placeEntering.between(tx, b.name, next.GetRound(), next.GetRound(), func(at spot) bool {
+	var successor orderedWait
+	waitEntering.between(tx, b.name, next.GetRound(), next.GetRound(), func(at orderedWait) bool {
 		id := at.waiter.GetLeaseId()
 		if at.waiter.GetCard().GetIdentity() == lost.GetIdentity() && leaseExists(tx, id) && tx.Get(partyKey(tx, b.name, r.GetRound(), id)) == nil {
 			successor = at

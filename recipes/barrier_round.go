@@ -16,8 +16,8 @@ type barrier struct {
 	name string
 }
 
-// barrierPlaces are the waits at a barrier. Their order is the round.
-var barrierPlaces = [...]placeKind{placeEntering, placeLeaving}
+// barrierWaitKinds are the waits at a barrier. Their order is the round.
+var barrierWaitKinds = [...]waitKind{waitEntering, waitLeaving}
 
 func barrierKey(r Reader, name string) []byte {
 	return keys.Name(keys.Prefix(r.Namespace(), keys.Barrier), name)
@@ -76,14 +76,14 @@ func over(r *storagev1.BarrierRound) bool {
 // begin lets in everybody who waits for a round.
 func (b *barrier) begin(tx Tx, r *storagev1.BarrierRound) {
 	r.Begun, r.Absent = true, nil
-	for _, at := range placeEntering.at(tx, b.name, r.GetRound()) {
+	for _, at := range waitEntering.at(tx, b.name, r.GetRound()) {
 		b.grant(tx, r, at)
 	}
 }
 
 // grant ends a wait to enter, and admits the waiter to a round.
-func (b *barrier) grant(tx Tx, r *storagev1.BarrierRound, at spot) {
-	placeEntering.leave(tx, b.name, at, &storagev1.TicketRecord{
+func (b *barrier) grant(tx Tx, r *storagev1.BarrierRound, at orderedWait) {
+	waitEntering.leave(tx, b.name, at, &storagev1.TicketRecord{
 		Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED, Token: r.GetRound(),
 	})
 	b.admit(tx, r, at.waiter.GetLeaseId(), &storagev1.BarrierPartyRecord{Card: at.waiter.GetCard(), Ticket: at.ticket})
@@ -123,15 +123,15 @@ func (b *barrier) lose(tx Tx, r *storagev1.BarrierRound, card *logv1.Card, why s
 
 // settle begins a round that is complete, or lets those go who have left one that is over.
 func (b *barrier) settle(tx Tx, r *storagev1.BarrierRound) {
-	lapsed := func(at spot) bool { return !leaseExists(tx, at.waiter.GetLeaseId()) }
+	lapsed := func(at orderedWait) bool { return !leaseExists(tx, at.waiter.GetLeaseId()) }
 	b.readmit(tx, r, nil)
 	// Whoever has lapsed is about to be lost, and then the round is settled again.
-	if complete(r) && !slices.ContainsFunc(placeEntering.at(tx, b.name, r.GetRound()), lapsed) {
+	if complete(r) && !slices.ContainsFunc(waitEntering.at(tx, b.name, r.GetRound()), lapsed) {
 		b.begin(tx, r)
 	}
 	if over(r) {
-		for _, at := range placeLeaving.at(tx, b.name, r.GetRound()) {
-			placeLeaving.leave(tx, b.name, at, &storagev1.TicketRecord{
+		for _, at := range waitLeaving.at(tx, b.name, r.GetRound()) {
+			waitLeaving.leave(tx, b.name, at, &storagev1.TicketRecord{
 				Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED, Token: r.GetRound(),
 			})
 			retireTicket(tx, at.ticket)
@@ -144,7 +144,7 @@ func (b *barrier) settle(tx Tx, r *storagev1.BarrierRound) {
 // end ends a round for everybody, and tells them why. The caller saves the barrier.
 func (b *barrier) end(tx Tx, r *storagev1.BarrierRound, reason, actor string) {
 	detail := "the barrier was broken: " + reason
-	for _, kind := range barrierPlaces {
+	for _, kind := range barrierWaitKinds {
 		for _, at := range kind.at(tx, b.name, r.GetRound()) {
 			kind.leave(tx, b.name, at, &storagev1.TicketRecord{Outcome: logv1.TicketOutcome_TICKET_OUTCOME_CANCELED, Detail: detail})
 		}
@@ -177,7 +177,7 @@ func (b *barrier) eachParty(r Reader, round int64, visit func(leaseID int64, par
 }
 
 // loseParty ends the part of a session that has ended.
-func loseParty(tx Tx, p possession, end sessionEnd) {
+func loseParty(tx Tx, p ownedItem, end sessionEnd) {
 	b := loadBarrier(tx, p.name)
 	r := b.round(p.ticket)
 	if party := b.dismiss(tx, r, end.leaseID); party != nil && !b.replace(tx, r, party.GetCard()) {
@@ -186,10 +186,10 @@ func loseParty(tx Tx, p possession, end sessionEnd) {
 }
 
 // leftBarrier takes out whoever has just given up a place at a barrier.
-func leftBarrier(tx Tx, kind placeKind, name string, at spot) {
+func leftBarrier(tx Tx, kind waitKind, name string, at orderedWait) {
 	b := loadBarrier(tx, name)
 	r := b.round(at.order)
-	if kind == placeEntering {
+	if kind == waitEntering {
 		b.markAbsent(tx, r, at)
 		b.lose(tx, r, at.waiter.GetCard(), "does not wait any more")
 		return
@@ -205,9 +205,9 @@ func dropLapsed(tx Tx, name string) {
 	if r == nil || r.GetInside()+1 < r.GetParties()-r.GetWithout() {
 		return
 	}
-	for _, at := range placeEntering.at(tx, name, r.GetRound()) {
+	for _, at := range waitEntering.at(tx, name, r.GetRound()) {
 		if !leaseExists(tx, at.waiter.GetLeaseId()) {
-			dropPlace(tx, name, at.ticket, logv1.TicketOutcome_TICKET_OUTCOME_SESSION_LOST, "session expired")
+			dropOrderedWait(tx, name, at.ticket, logv1.TicketOutcome_TICKET_OUTCOME_SESSION_LOST, "session expired")
 		}
 	}
 }

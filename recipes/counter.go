@@ -142,10 +142,10 @@ func AwaitCounter(tx Tx, cmd *logv1.AwaitCounter) (*logv1.AwaitCounterResult, *l
 	if cmd.GetWaitMs() == 0 {
 		return nil, c.refuse(logv1.Reason_REASON_OUT_OF_BOUNDS, "the counter is at %d, below %d", c.GetValue(), cmd.GetAtLeast())
 	}
-	if ticket := placeCounter.ticketOf(tx, name, leaseID, cmd.GetAtLeast()); ticket != 0 {
+	if ticket := waitCounter.ticketOf(tx, name, leaseID, cmd.GetAtLeast()); ticket != 0 {
 		return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_ALREADY_WAITING, Token: ticket}
 	}
-	ticket := placeCounter.join(tx, name, cmd.GetAtLeast(), &storagev1.PlaceRecord{
+	ticket := waitCounter.join(tx, name, cmd.GetAtLeast(), &storagev1.PlaceRecord{
 		LeaseId: leaseID, Card: sessionCard(tx, leaseID, cmd.GetCard()), UntilMs: waitUntil(tx, cmd.GetWaitMs()),
 	})
 	return &logv1.AwaitCounterResult{Ticket: ticket}, nil
@@ -158,12 +158,12 @@ func CancelAwait(tx Tx, cmd *logv1.CancelAwait) (*logv1.CancelAwaitResult, *logv
 	}
 	ticket := cmd.GetTicket()
 	if ticket == 0 {
-		ticket = placeCounter.ticketOf(tx, cmd.GetName(), cmd.GetLeaseId(), cmd.GetAtLeast())
+		ticket = waitCounter.ticketOf(tx, cmd.GetName(), cmd.GetLeaseId(), cmd.GetAtLeast())
 	}
 	if ticket == 0 || !ticketKnown(tx, ticket) {
 		return nil, refuse(logv1.Reason_REASON_TICKET_NOT_FOUND, "there is no such wait for the counter")
 	}
-	dropPlace(tx, cmd.GetName(), ticket, logv1.TicketOutcome_TICKET_OUTCOME_CANCELED, "")
+	dropOrderedWait(tx, cmd.GetName(), ticket, logv1.TicketOutcome_TICKET_OUTCOME_CANCELED, "")
 	return &logv1.CancelAwaitResult{}, nil
 }
 
@@ -202,15 +202,15 @@ func (c *counter) set(tx Tx, value int64) {
 	if !grew {
 		return
 	}
-	var reached []spot
-	placeCounter.between(tx, c.name, math.MinInt64, value, func(at spot) bool {
+	var reached []orderedWait
+	waitCounter.between(tx, c.name, math.MinInt64, value, func(at orderedWait) bool {
 		if leaseExists(tx, at.waiter.GetLeaseId()) {
 			reached = append(reached, at)
 		}
 		return true
 	})
 	for _, at := range reached {
-		placeCounter.leave(tx, c.name, at, &storagev1.TicketRecord{Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED, Token: value})
+		waitCounter.leave(tx, c.name, at, &storagev1.TicketRecord{Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED, Token: value})
 		retireTicket(tx, at.ticket)
 	}
 }
@@ -222,7 +222,7 @@ func GetCounter(r Reader, q *queryv1.GetCounter) (*queryv1.GetCounterResult, *lo
 		return &queryv1.GetCounterResult{Counter: info}, nil
 	}
 	page := newPage(q.GetWaiters())
-	placeCounter.between(r, q.GetName(), math.MinInt64, math.MaxInt64, func(at spot) bool {
+	waitCounter.between(r, q.GetName(), math.MinInt64, math.MaxInt64, func(at orderedWait) bool {
 		if !page.reserve() {
 			return false
 		}

@@ -20,7 +20,7 @@ func lastRestore(tx Tx) *storagev1.RefoundRecord {
 	if !since(tx, format8) {
 		return nil
 	}
-	return loadRefound(tx)
+	return loadRecovery(tx)
 }
 
 // lastID returns the greatest ID that may have been given, here or before the restore.
@@ -50,8 +50,8 @@ func (c *counter) checkPace(tx Tx, restore *storagev1.RefoundRecord, last, count
 		"a restored counter gives at most 1,000,000,000 IDs per second; retry in %d ms", (last+count-now-1)/idsPerMillisecond+1)
 }
 
-// refoundCounters skips IDs for a Refound without a floor.
-func refoundCounters(tx Tx) {
+// recoverCounters skips IDs for a Refound without a floor.
+func recoverCounters(tx Tx) {
 	var given []*counter
 	scanNames(tx, keys.Counter, "", "", func(name string, key, value []byte) bool {
 		c := &counter{name: name}

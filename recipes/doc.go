@@ -15,11 +15,11 @@
 //
 // A session is a lease that its client renews. Everything that a session holds, waits
 // for, has claimed or has registered is listed under it (owned.go). So when a session
-// ends, the same commit releases everything and grants it to the next in line.
+// ends, the same commit releases everything and grants it to the first waiter.
 //
 // # Waits
 //
-// A wait is a ticket (ticket.go): a place in a line, numbered by the revision that
+// A wait is a ticket (ticket.go): a position in a wait queue, numbered by the revision that
 // created it. It ends with exactly one TicketEvent.
 //
 //	            granted

@@ -25,7 +25,7 @@ func Campaign(tx Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Refusal
 			Token:  e.Term,
 		}
 	}
-	if ticket := electionLine.ticketOf(tx, name, leaseID); ticket != 0 {
+	if ticket := candidates.ticketOf(tx, name, leaseID); ticket != 0 {
 		return nil, &logv1.Refusal{
 			Reason: logv1.Reason_REASON_ALREADY_WAITING,
 			Detail: "this session is a candidate already",
@@ -60,7 +60,7 @@ func Campaign(tx Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Refusal
 		}
 	default:
 		who.UntilMs = waitUntil(tx, cmd.GetWaitMs())
-		c := electionLine.join(tx, name, cmd.GetPriority(), who)
+		c := candidates.join(tx, name, cmd.GetPriority(), who)
 		e.Waiting++
 		saveElection(tx, name, e)
 		return &logv1.CampaignResult{Ticket: c.ticket, Position: candidatePosition(tx, name, e, c)}, nil
@@ -116,7 +116,7 @@ func CancelCampaign(tx Tx, cmd *logv1.CancelCampaign) (*logv1.CancelCampaignResu
 	}
 	e := loadElection(tx, name)
 	if ticket == 0 {
-		ticket = electionLine.ticketOf(tx, name, cmd.GetLeaseId())
+		ticket = candidates.ticketOf(tx, name, cmd.GetLeaseId())
 	}
 	if ticket == 0 && e.LeaseId == cmd.GetLeaseId() {
 		ticket = e.Ticket

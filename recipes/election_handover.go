@@ -67,11 +67,11 @@ func chosenCandidate(tx Tx, e *storagev1.ElectionRecord, cmd *logv1.HandOver) (*
 
 // candidateOf returns the candidacy of a session that is alive, or nil.
 func candidateOf(r Reader, name string, leaseID int64) *candidate {
-	ticket := electionLine.ticketOf(r, name, leaseID)
+	ticket := candidates.ticketOf(r, name, leaseID)
 	if ticket == 0 || !leaseExists(r, leaseID) {
 		return nil
 	}
-	return electionLine.find(r, name, ticket)
+	return candidates.find(r, name, ticket)
 }
 
 // hurryHandOver takes a handover while an earlier one waits for the former leader.
@@ -108,7 +108,7 @@ func finishHandOver(tx Tx, name string, e *storagev1.ElectionRecord) {
 }
 
 // loseBrokenTerm finishes a handover when the former leader's session ends, as that would have ended its term.
-func loseBrokenTerm(tx Tx, p possession, _ sessionEnd) {
+func loseBrokenTerm(tx Tx, p ownedItem, _ sessionEnd) {
 	finishHandOver(tx, p.name, loadElection(tx, p.name))
 }
 

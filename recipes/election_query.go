@@ -15,7 +15,7 @@ func GetElection(r Reader, q *queryv1.GetElection) (*queryv1.GetElectionResult, 
 		return &queryv1.GetElectionResult{Election: info}, nil
 	}
 	page := newPage(q.GetCandidates())
-	electionLine.scan(r, q.GetName(), func(c *candidate) bool {
+	candidates.scan(r, q.GetName(), func(c *candidate) bool {
 		if !page.reserve() {
 			return false
 		}

@@ -104,7 +104,7 @@ func listGrants(r Reader, leaseID int64, from []byte) (grants []*queryv1.Grant, 
 			if !kind.known() || ownedKinds[kind].grant == 0 {
 				continue
 			}
-			p := readPossession(entry)
+			p := readOwnedItem(entry)
 			g := &queryv1.Grant{Thing: ownedKinds[kind].grant, Name: p.name, Token: p.ticket, JobId: p.job, Slot: p.slot}
 			g.Token = heldToken(r, leaseID, g)
 			if g.Token != 0 || kind != ownedMember { // a broken membership is no grant

@@ -232,7 +232,7 @@ func ListLeases(r Reader, q *queryv1.ListLeases) (*queryv1.ListLeasesResult, *lo
 		leaseID, _, _ := keys.ReadI64(key[len(prefix):])
 		info := leaseInfo(r, leaseID, !q.GetBrief())
 		if q.GetCounts() {
-			info.Counts = countPossessions(r, leaseID)
+			info.Counts = countOwnedItems(r, leaseID)
 		}
 		result.Leases = append(result.Leases, info)
 		return true
@@ -271,7 +271,7 @@ func leaseInfo(r Reader, leaseID int64, owns bool) *queryv1.LeaseInfo {
 		return info
 	}
 	for _, entry := range ownedBy(r, leaseID, ownsShown) {
-		info.Owns = append(info.Owns, describePossession(entry))
+		info.Owns = append(info.Owns, describeOwnedItem(entry))
 	}
 	return info
 }

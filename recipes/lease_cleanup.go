@@ -96,7 +96,7 @@ func nextCleanupStep(r Reader, leaseID int64) (entries [][]byte) {
 		prefix := ownedKey(r, leaseID, kind, nil)
 		r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
 			entry := key[len(prefix)-1:]
-			entries, work = append(entries, entry), work+possessionWork(r, entry)
+			entries, work = append(entries, entry), work+ownedItemWork(r, entry)
 			return work < stepWork
 		})
 		if work >= stepWork {
@@ -109,7 +109,7 @@ func nextCleanupStep(r Reader, leaseID int64) (entries [][]byte) {
 // release ends one possession of a session that is ending. It returns false if the end of another
 // one has removed it already.
 func release(tx Tx, entry []byte, end sessionEnd) bool {
-	p := readPossession(entry)
+	p := readOwnedItem(entry)
 	if tx.Get(ownedKey(tx, end.leaseID, p.kind, entry[1:])) == nil {
 		return false
 	}
@@ -140,7 +140,7 @@ func releaseEarly(tx Tx, leaseID int64, kind ownedKind, columns []byte) bool {
 
 // releaseMutexEarly is releaseEarly for an exclusive hold that nobody waits for.
 func releaseMutexEarly(tx Tx, name string, m *storagev1.MutexRecord) bool {
-	return m.LeaseId != 0 && sessionEnding(tx, m.LeaseId) && mutexLine.first(tx, name) == nil &&
+	return m.LeaseId != 0 && sessionEnding(tx, m.LeaseId) && mutexWaiters.first(tx, name) == nil &&
 		releaseEarly(tx, m.LeaseId, ownedMutex, nameColumn(name))
 }
 

@@ -16,7 +16,7 @@ func linger(tx Tx, leaseID int64, until Clock) {
 	setTimer(tx, until, timerCleanup, keys.I64(nil, leaseID))
 	// A worker may have extended its claims after the backup, so they must not time out first.
 	for _, entry := range ownedBy(tx, leaseID, 0) {
-		if p := readPossession(entry); p.kind == ownedClaim {
+		if p := readOwnedItem(entry); p.kind == ownedClaim {
 			if j, found := findJob(tx, p.name, p.job); found && j.rec.LeaseId == leaseID && Clock(j.rec.DueMs) <= until {
 				j.claimUntil(tx, p.name, until+1)
 			}

@@ -9,16 +9,16 @@ import (
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
-// lines has what the waits of sessions are for.
-var lines = map[ownedKind]logv1.Thing{
+// awaitedThings has what the waits of sessions are for.
+var awaitedThings = map[ownedKind]logv1.Thing{
 	ownedMutexWait: logv1.Thing_THING_MUTEX,
 	ownedAsk:       logv1.Thing_THING_MUTEX,
 	ownedCandidacy: logv1.Thing_THING_ELECTION,
 	ownedQueueWait: logv1.Thing_THING_QUEUE,
 }
 
-// ListWaits returns the places in line of all sessions of a namespace. A page ends after so
-// many possessions, whether they are waits or not.
+// ListWaits returns the waits of all sessions of a namespace. A page ends after so
+// many owned items, whether they are waits or not.
 func ListWaits(r Reader, q *queryv1.ListWaits) (*queryv1.ListWaitsResult, *logv1.Refusal) {
 	prefix := keys.Prefix(r.Namespace(), keys.LeaseOwns)
 	from := slices.Concat(prefix, q.GetFrom())
@@ -29,10 +29,10 @@ func ListWaits(r Reader, q *queryv1.ListWaits) (*queryv1.ListWaitsResult, *logv1
 			return false
 		}
 		leaseID, entry, _ := keys.ReadI64(key[len(prefix):])
-		thing, p := lines[ownedKind(entry[0])], possession{}
+		thing, p := awaitedThings[ownedKind(entry[0])], ownedItem{}
 		if thing != 0 || ownedKind(entry[0]) == ownedWait {
-			if p = readPossession(entry); p.place != 0 {
-				thing = placeKinds[p.place].thing
+			if p = readOwnedItem(entry); p.awaits != 0 {
+				thing = waitKinds[p.awaits].thing
 			}
 			result.Waits = append(result.Waits, &queryv1.Wait{Thing: thing, Name: p.name, Ticket: p.ticket, LeaseId: leaseID, Ask: p.ask})
 		}
@@ -41,7 +41,7 @@ func ListWaits(r Reader, q *queryv1.ListWaits) (*queryv1.ListWaitsResult, *logv1
 	result.Waits = slices.DeleteFunc(result.Waits, func(wait *queryv1.Wait) bool { return sessionEnding(r, wait.GetLeaseId()) })
 	for _, wait := range result.Waits {
 		if wait.GetAsk() != 0 {
-			wait.Names = wantedBy(mutexLine.find(r, wait.GetName(), wait.GetTicket()).waiter, wait.GetName())
+			wait.Names = wantedBy(mutexWaiters.find(r, wait.GetName(), wait.GetTicket()).waiter, wait.GetName())
 		}
 		var session storagev1.LeaseRecord
 		load(r, leaseKey(r, wait.GetLeaseId()), &session)

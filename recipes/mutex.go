@@ -1,21 +1,31 @@
 package recipes
 
 import (
-	"cmp"
-
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
-// breakMemory is how long a forced break stays on record.
-const breakMemory Clock = 24 * 60 * 60 * 1000
+// A lock's life is in these files. Each uses only those below it.
+//
+//	mutex.go           acquiring
+//	mutex_change.go    upgrading, downgrading, and an administrator's limit
+//	mutex_release.go   releasing, canceling, and losing with the session
+//	mutex_break.go     breaking by force, and the delay until the holder stops
+//	mutex_waits.go     the query for who waits for whom
+//	mutex_query.go     the queries for holders and waiters
+//	mutex_queue.go     the wait queue, and the next holder
+//	mutex_deadlock.go  rejecting a wait that could never end
+//	mutex_hold.go      beginning and ending one hold or share
+//	mutex_report.go    holds in results, events and rejections
+//	mutex_capacity.go  whether a request can be granted
+//	mutex_record.go    the stored records
 
-// AcquireMutex takes a mutex for a session, or a place in its line.
+// AcquireMutex takes a mutex for a session, or a position in its wait queue.
 //
 //	          grant                     release, clean end
 //	FREE ───────────────▶ HELD ──────────────────────────────▶ FREE, or HELD
-//	  ▲                     │ unclean end or break,             by the next in
-//	  │ delay passed,       ▼ with a lock-delay                 line, in the
+//	  ▲                     │ unclean end or break,             by the first in the
+//	  │ delay passed,       ▼ with a lock-delay                 queue, in the
 //	  └─ nobody waits ── DELAYED ── delay passed ─▶ HELD        same commit
 func AcquireMutex(tx Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResult, *logv1.Refusal) {
 	name, leaseID := cmd.GetName(), cmd.GetLeaseId()
@@ -29,7 +39,7 @@ func AcquireMutex(tx Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResult, *l
 	if m.LeaseId == leaseID {
 		return reenterMutex(tx, name, m, cmd.GetReentrant())
 	}
-	if ticket := mutexLine.ticketOf(tx, name, leaseID); ticket != 0 {
+	if ticket := mutexWaiters.ticketOf(tx, name, leaseID); ticket != 0 {
 		return nil, &logv1.Refusal{
 			Reason: logv1.Reason_REASON_ALREADY_WAITING,
 			Detail: "this session waits for the mutex already",
@@ -59,97 +69,6 @@ func AcquireMutex(tx Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResult, *l
 	return &logv1.AcquireMutexResult{Ticket: ticket, Position: m.Waiting}, nil
 }
 
-// ReleaseMutex releases one count; the last one hands the mutex on.
-func ReleaseMutex(tx Tx, cmd *logv1.ReleaseMutex) (*logv1.ReleaseMutexResult, *logv1.Refusal) {
-	name := cmd.GetName()
-	m := loadMutex(tx, name)
-	if sessionEnding(tx, m.LeaseId) {
-		m = &storagev1.MutexRecord{} // rejected as after its step
-	}
-	if refusal := checkMutexToken(m, cmd.GetToken()); refusal != nil {
-		if m.Broken != nil && releaseBroken(tx, m, &logv1.HoldRef{Name: name, Token: cmd.GetToken()}) {
-			return &logv1.ReleaseMutexResult{NextToken: m.Token, Refusal: refusal}, nil
-		}
-		return nil, refusal
-	}
-	if refusal := checkHolder(tx, m.LeaseId); refusal != nil {
-		return nil, refusal
-	}
-	if m.Count > 1 {
-		m.Count--
-		saveMutex(tx, name, m)
-		return &logv1.ReleaseMutexResult{Count: m.Count}, nil
-	}
-	endHold(tx, name, m, true)
-	return &logv1.ReleaseMutexResult{NextToken: m.Token}, nil
-}
-
-// CancelAcquire leaves the line. If the wait has become a hold meanwhile, it releases
-// the hold, so afterwards the caller neither waits nor holds. Canceling a wait that
-// ended otherwise has no effect, as long as its ticket is remembered.
-func CancelAcquire(tx Tx, cmd *logv1.CancelAcquire) (*logv1.CancelAcquireResult, *logv1.Refusal) {
-	name, ticket := cmd.GetName(), cmd.GetTicket()
-	if refusal := checkHolder(tx, cmd.GetLeaseId()); refusal != nil {
-		return nil, refusal
-	}
-	m := loadMutex(tx, name)
-	if ticket == 0 {
-		ticket = mutexLine.ticketOf(tx, name, cmd.GetLeaseId())
-	}
-	if ticket == 0 && m.LeaseId == cmd.GetLeaseId() {
-		ticket = m.Ticket
-	}
-	if ticket == 0 || !ticketKnown(tx, ticket) {
-		return nil, refuse(logv1.Reason_REASON_TICKET_NOT_FOUND, "there is no such wait for the mutex")
-	}
-	if m.Ticket == ticket {
-		endHold(tx, name, m, true)
-		return &logv1.CancelAcquireResult{Released: true}, nil
-	}
-	dropMutexWaiter(tx, name, ticket, logv1.TicketOutcome_TICKET_OUTCOME_CANCELED, "")
-	return &logv1.CancelAcquireResult{}, nil
-}
-
-// BreakMutex takes a mutex from its holder, or from those who share it, by force. The next holder
-// waits for their release, or with Now only for their lock-delay. Breaking a mutex that is free in
-// its lock-delay ends the delay.
-func BreakMutex(tx Tx, cmd *logv1.BreakMutex) (*logv1.BreakMutexResult, *logv1.Refusal) {
-	name := cmd.GetName()
-	m := loadMutex(tx, name)
-	if m.Used > 0 {
-		return breakShares(tx, cmd, m)
-	}
-	if m.Broken != nil && (cmd.GetToken() == 0 || cmd.GetToken() == m.Broken.Token) {
-		if !cmd.GetNow() {
-			return nil, stillStopping()
-		}
-		tx.NextRevision()
-		endDelay(tx, name, m)
-		return &logv1.BreakMutexResult{NextToken: m.Token}, nil
-	}
-	if mutexIsFree(m) && m.DelayedUntilMs != 0 && cmd.GetToken() == 0 {
-		recordBreak(tx, name, m, cmd, m.Token, m.Card)
-		endDelay(tx, name, m)
-		return &logv1.BreakMutexResult{NextToken: m.Token}, nil
-	}
-	token := cmd.GetToken()
-	if token == 0 {
-		token = m.Token
-	}
-	if refusal := checkMutexToken(m, token); refusal != nil {
-		return nil, refusal
-	}
-
-	victim := m.Card
-	recordBreak(tx, name, m, cmd, m.Token, m.Card)
-	emitLostMutex(tx, name, mutexHold(tx, m), "broken", cmd.GetReason(), cmd.GetActor())
-	if awaitsRelease(tx, m.LeaseId, cmd.GetNow()) {
-		delayHold(tx, name, m)
-	}
-	endHold(tx, name, m, false)
-	return &logv1.BreakMutexResult{BrokenToken: token, Holder: victim, NextToken: m.Token}, nil
-}
-
 // reenterMutex answers a session that already holds the mutex.
 func reenterMutex(tx Tx, name string, m *storagev1.MutexRecord, counted bool) (*logv1.AcquireMutexResult, *logv1.Refusal) {
 	if !counted {
@@ -164,125 +83,78 @@ func reenterMutex(tx Tx, name string, m *storagev1.MutexRecord, counted bool) (*
 	return &logv1.AcquireMutexResult{Token: m.Token, Count: m.Count}, nil
 }
 
-// breakShares takes a mutex from all who share it, or from those with a token and a slot.
-func breakShares(tx Tx, cmd *logv1.BreakMutex, m *storagev1.MutexRecord) (*logv1.BreakMutexResult, *logv1.Refusal) {
-	name, result := cmd.GetName(), &logv1.BreakMutexResult{}
-	slots, shares := []uint32{}, []*storagev1.MutexShareRecord{}
-	stopping := false
-	scanShares(tx, name, func(slot uint32, share *storagev1.MutexShareRecord) bool {
-		token := cmp.Or(share.Token, share.GetBroken().GetToken())
+// AcquireLocks takes several mutexes, or parts of them, in one commit, or waits in the queue of
+// one that it does not fit. The waiter moves from queue to queue, always where its ticket
+// belongs, and holds nothing meanwhile.
+func AcquireLocks(tx Tx, cmd *logv1.AcquireLocks) (*logv1.AcquireLocksResult, *logv1.Refusal) {
+	if refusal := checkSession(tx, cmd.GetLeaseId()); refusal != nil {
+		return nil, refusal
+	}
+	if refusal := checkParts(tx, cmd); refusal != nil {
+		return nil, refusal
+	}
+	for _, part := range cmd.GetParts() {
+		releaseMutexEarly(tx, part.GetName(), loadMutex(tx, part.GetName()))
+	}
+	w := &storagev1.MutexWaiterRecord{
+		LeaseId:     cmd.GetLeaseId(),
+		Card:        sessionCard(tx, cmd.GetLeaseId(), cmd.GetCard()),
+		LockDelayMs: cmd.GetLockDelayMs(),
+		Parts:       cmd.GetParts(),
+		Ask:         cmd.GetAsk(),
+		Keeps:       ownHolds(tx, cmd.GetKeeps()),
+	}
+	busy := busyPart(tx, w, newest, "")
+	if busy == "" {
+		at := cmd.GetParts()[0].GetName()
+		m := loadMutex(tx, at)
+		slots, more := takeParts(tx, w, 0, at, m)
+		saveMutex(tx, at, m)
+		if m.LeaseId != 0 {
+			emitMutex(tx, at, m)
+		}
+		handOn(tx, more...)
+		return &logv1.AcquireLocksResult{Token: int64(tx.NextRevision()), Slots: slots}, nil
+	}
+	m := loadMutex(tx, busy)
+	if cmd.GetWaitMs() == 0 {
+		return nil, mutexIsTaken(tx, busy, m)
+	}
+	ticket, refusal := waitForMutex(tx, busy, m, w, cmd.GetWaitMs())
+	if refusal != nil {
+		return nil, refusal
+	}
+	return &logv1.AcquireLocksResult{Ticket: ticket, Position: m.Waiting}, nil
+}
+
+// checkParts refuses a request that can never be granted.
+func checkParts(r Reader, cmd *logv1.AcquireLocks) *logv1.Refusal {
+	parts, seen := cmd.GetParts(), make(map[string]bool, len(cmd.GetParts()))
+	if len(parts) == 0 || len(parts) > maxParts {
+		return refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "a request is for 1 to %d mutexes, not %d", maxParts, len(parts))
+	}
+	if cmd.GetAsk() == 0 {
+		return refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "a request for mutexes has a number above 0")
+	}
+	for _, part := range parts {
+		name, units, capacity := part.GetName(), part.GetUnits(), part.GetRoom()
 		switch {
-		case cmd.GetToken() != 0 && cmd.GetToken() != token, cmd.Slot != nil && cmd.GetSlot() != slot:
-		case share.Broken != nil && !cmd.GetNow():
-			stopping = true
-		default:
-			slots, shares = append(slots, slot), append(shares, share)
+		case name == "" || seen[name]:
+			return refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "mutex %q is asked for twice", name)
+		case units < 0 || capacity < 0 || units > maxUsed || capacity > maxUsed || capacity > 0 && units > capacity:
+			return refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "%d units of mutex %q never fit into %d", units, name, min(capacity, maxUsed))
+		case part.GetUpgradable() && units != 1:
+			return refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "an upgradable reader of mutex %q takes 1 unit", name)
 		}
-		return true
-	})
-	if len(shares) == 0 && stopping {
-		return nil, stillStopping()
-	}
-	if len(shares) == 0 {
-		return nil, refuse(logv1.Reason_REASON_NOT_HELD, "nobody shares the mutex with that token and slot")
-	}
-	recordBreak(tx, name, m, cmd, shares[0].Token, shares[0].Card)
-	result.BrokenToken, result.Holder = shares[0].Token, shares[0].Card
-	for i, share := range shares {
-		if share.LeaseId == 0 {
-			stopShareDelay(tx, name, m, slots[i], share)
-			continue
-		}
-		emitLostMutex(tx, name, shareHold(tx, slots[i], share), "broken", cmd.GetReason(), cmd.GetActor())
-		if awaitsRelease(tx, share.LeaseId, cmd.GetNow()) {
-			delayShare(tx, name, slots[i], share)
-		}
-		freeShare(tx, name, m, slots[i], share, false)
-	}
-	handOn(tx, handOver(tx, name, m)...)
-	return result, nil
-}
-
-// mutexIsTaken returns the refusal for a caller that does not wait.
-func mutexIsTaken(r Reader, name string, m *storagev1.MutexRecord) *logv1.Refusal {
-	if m.Limited && m.Limit == 0 {
-		return refuse(logv1.Reason_REASON_HELD, "an administrator's limit lets nobody have the mutex")
-	}
-	if m.KeptFor != 0 {
-		return &logv1.Refusal{
-			Reason:       logv1.Reason_REASON_LOCK_DELAY,
-			Detail:       "the mutex is kept for a moment for a request that waits for others, too",
-			RetryAfterMs: max(0, m.DelayedUntilMs-int64(r.Clock())),
+		seen[name] = true
+		m := loadMutex(r, name)
+		if m.LeaseId == cmd.GetLeaseId() && units == 0 {
+			return &logv1.Refusal{
+				Reason: logv1.Reason_REASON_ALREADY_HELD,
+				Detail: "this session holds the mutex already",
+				Token:  m.Token,
+			}
 		}
 	}
-	if m.Used > 0 {
-		refusal := refuse(logv1.Reason_REASON_HELD, "others share the mutex, and there is no room for this request")
-		if slot, share := firstShare(r, name); share != nil {
-			hold := shareHold(r, slot, share)
-			refusal.Token, refusal.Holder, refusal.RetryAfterMs = hold.Token, hold.Card, hold.ExpiresInMs
-		}
-		return refusal
-	}
-	if m.Broken != nil {
-		return &logv1.Refusal{
-			Reason:       logv1.Reason_REASON_LOCK_DELAY,
-			Detail:       "the last hold was broken, and its holder has not released it yet",
-			RetryAfterMs: max(0, m.DelayedUntilMs-int64(r.Clock())),
-		}
-	}
-	if mutexIsFree(m) {
-		return &logv1.Refusal{
-			Reason:       logv1.Reason_REASON_LOCK_DELAY,
-			Detail:       "the last holder was lost, and its lock-delay has not passed",
-			RetryAfterMs: max(0, m.DelayedUntilMs-int64(r.Clock())),
-		}
-	}
-	return &logv1.Refusal{
-		Reason:       logv1.Reason_REASON_HELD,
-		Detail:       "somebody else holds the mutex",
-		Token:        m.Token,
-		Holder:       m.Card,
-		RetryAfterMs: expiresIn(r, m.LeaseId),
-	}
-}
-
-// checkMutexToken refuses a token that is not that of the current hold. The name alone
-// never releases anything.
-func checkMutexToken(m *storagev1.MutexRecord, token int64) *logv1.Refusal {
-	if mutexIsFree(m) {
-		return refuse(logv1.Reason_REASON_NOT_HELD, "nobody holds the mutex")
-	}
-	if m.Token != token {
-		refusal := refuse(logv1.Reason_REASON_STALE_TOKEN, "the mutex is held with another token")
-		refusal.Token = m.Token
-		return refusal
-	}
-	return nil
-}
-
-// recordBreak keeps who broke a mutex, why, and from whom (promise R6).
-func recordBreak(tx Tx, name string, m *storagev1.MutexRecord, cmd *logv1.BreakMutex, token int64, victim *logv1.Card) {
-	if m.LastBreak != nil {
-		clearTimer(tx, Clock(m.BreakForgetMs), timerMutexBreak, nameColumn(name))
-	}
-	m.LastBreak = &logv1.MutexBreak{
-		Token:  token,
-		Actor:  cmd.GetActor(),
-		User:   tx.Caller().Name,
-		Reason: cmd.GetReason(),
-		AtMs:   tx.WallMS(),
-		Holder: victim,
-	}
-	m.BreakForgetMs = int64(tx.Clock() + breakMemory)
-	setTimer(tx, Clock(m.BreakForgetMs), timerMutexBreak, nameColumn(name))
-}
-
-// forgetBreak drops the record of a break that is a day old.
-func forgetBreak(tx Tx, name string, due Clock) {
-	m := loadMutex(tx, name)
-	if m.LastBreak == nil || Clock(m.BreakForgetMs) != due {
-		return
-	}
-	m.LastBreak, m.BreakForgetMs = nil, 0
-	saveMutex(tx, name, m)
+	return overLimit(r, parts, "", nil)
 }

@@ -8,7 +8,7 @@ import (
 // ChangeLock makes a session that shares a mutex alone in it, or lets others share the mutex
 // that a session has alone. There is no moment between in which somebody else could have it.
 //
-// Who wants to be alone waits for those who share the mutex, before everybody in line. Two who
+// Who wants to be alone waits for those who share the mutex, before all waiters. Two who
 // did that would wait for each other, so only the one upgradable reader may.
 func ChangeLock(tx Tx, cmd *logv1.ChangeLock) (*logv1.ChangeLockResult, *logv1.Refusal) {
 	hold := cmd.GetHold()
@@ -62,39 +62,6 @@ func upgrade(tx Tx, cmd *logv1.ChangeLock, m *storagev1.MutexRecord) (*logv1.Cha
 	m.Upgrade = ticket
 	saveMutex(tx, name, m)
 	return &logv1.ChangeLockResult{Ticket: ticket}, nil
-}
-
-// grantUpgrade makes the waiting reader alone if nobody else shares the mutex any more.
-func grantUpgrade(tx Tx, name string, m *storagev1.MutexRecord) bool {
-	p := mutexLine.find(tx, name, m.Upgrade)
-	slot := p.waiter.Upgrades - 1
-	share := loadShare(tx, name, slot)
-	if m.Used != share.Units || !leaseExists(tx, share.LeaseId) {
-		return false
-	}
-	mutexLine.remove(tx, name, p)
-	forgetKeeps(tx, p)
-	m.Waiting--
-	m.Upgrade = 0
-	becomeAlone(tx, name, m, slot, share, p.ticket)
-	closeTicket(tx, p.ticket, &storagev1.TicketRecord{Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED, Token: m.Token})
-	return true
-}
-
-// becomeAlone makes the only share of a mutex a hold of all of it, with a new token: others may
-// have shared it, and left, since the share was granted.
-func becomeAlone(tx Tx, name string, m *storagev1.MutexRecord, slot uint32, share *storagev1.MutexShareRecord, ticket int64) {
-	upgradable := m.Upgradable == slot+1
-	disown(tx, share.LeaseId, ownedShare, askColumns(name, share.Ask, int64(slot)))
-	removeShare(tx, name, m, slot, share.Units)
-	retireTicket(tx, share.Ticket)
-	stopDelay(tx, name, m) // it may be kept for a request that waits for others, too
-	holdMutex(tx, name, m, &storagev1.MutexWaiterRecord{
-		LeaseId: share.LeaseId, Card: share.Card, LockDelayMs: share.LockDelayMs, Ask: share.Ask,
-	}, ticket)
-	if upgradable {
-		m.Upgradable = 1
-	}
 }
 
 // downgrade lets others share a mutex with its holder, who keeps the token.

@@ -1,9 +1,7 @@
 package recipes
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -19,7 +17,7 @@ func GetMutex(r Reader, q *queryv1.GetMutex) (*queryv1.GetMutexResult, *logv1.Re
 		return &queryv1.GetMutexResult{Mutex: info}, nil
 	}
 	page := newPage(q.GetWaiters())
-	mutexLine.scan(r, q.GetName(), func(p *place[*storagev1.MutexWaiterRecord]) bool {
+	mutexWaiters.scan(r, q.GetName(), func(p *queued[*storagev1.MutexWaiterRecord]) bool {
 		if !page.reserve() {
 			return false
 		}
@@ -104,85 +102,30 @@ func mutexInfo(r Reader, name string, m *storagev1.MutexRecord) *queryv1.MutexIn
 	return info
 }
 
-// mutexHold returns the hold of who is alone in a mutex, nil if nobody is.
-func mutexHold(r Reader, m *storagev1.MutexRecord) *queryv1.MutexHold {
-	if m.LeaseId == 0 {
-		return nil
-	}
-	return &queryv1.MutexHold{
-		Token:       m.Token,
-		LeaseId:     m.LeaseId,
-		Count:       m.Count,
-		Card:        m.Card,
-		ExpiresInMs: expiresIn(r, m.LeaseId),
-		LockDelayMs: m.LockDelayMs,
-	}
-}
-
-// shareHold returns the hold of one who shares a mutex.
-func shareHold(r Reader, slot uint32, share *storagev1.MutexShareRecord) *queryv1.MutexHold {
-	hold := &queryv1.MutexHold{
-		Token:       share.Token,
-		LeaseId:     share.LeaseId,
-		Card:        share.Card,
-		LockDelayMs: share.LockDelayMs,
-		Units:       share.Units,
-		Slot:        slot,
-	}
-	if share.LeaseId == 0 {
-		hold.DelayedForMs = max(1, share.DelayedUntilMs-int64(r.Clock()))
-		return hold
-	}
-	hold.Count, hold.ExpiresInMs = 1, expiresIn(r, share.LeaseId)
-	return hold
-}
-
-// emitMutex emits who is alone in a mutex, or that nobody has any of it.
-func emitMutex(tx Tx, name string, m *storagev1.MutexRecord) { emitHold(tx, name, mutexHold(tx, m)) }
-
-func emitHold(tx Tx, name string, hold *queryv1.MutexHold) {
-	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Mutex{Mutex: &queryv1.MutexEvent{Name: name, Hold: hold}}})
-}
-
-// emitEnded emits the end of a hold.
-func emitEnded(tx Tx, hold *queryv1.EndedHold) {
-	hold.EndedMs = tx.WallMS()
-	tx.Emit(&queryv1.Event{Body: &queryv1.Event_HoldEnded{HoldEnded: hold}})
-}
-
-// emitLostMutex notifies a holder that it has lost its hold.
-func emitLostMutex(tx Tx, name string, hold *queryv1.MutexHold, cause, reason, actor string) {
-	emitLost(tx, &queryv1.LostEvent{
-		Kind:    queryv1.LostEvent_KIND_MUTEX,
-		Name:    name,
-		Token:   hold.Token,
-		Slot:    hold.Slot,
-		LeaseId: hold.LeaseId,
-		Cause:   cause,
-		Reason:  reason,
-		Actor:   actor,
+// scanKept visits the waits that keep a hold of a mutex.
+func scanKept(r Reader, name string, visit func(*blocked) bool) {
+	scanKeptTickets(r, name, func(ticket int64, at string) bool {
+		return visit(&blocked{mutexWaiters.find(r, at, ticket), at})
 	})
 }
 
-// scanNames visits the records of a table keyed by name whose names start with prefix
-// and, unless after is empty, come after it.
-func scanNames(r Reader, table keys.Table, prefix, after string, visit func(name string, key, value []byte) bool) {
-	listNames(r, table, prefix, after, nil, visit)
-}
-
-// listNames does so for visible names alone.
-func listNames(r Reader, table keys.Table, prefix, after string, visible *queryv1.Visible, visit func(name string, key, value []byte) bool) {
-	header := keys.Prefix(r.Namespace(), table)
-	start := append(keys.Prefix(r.Namespace(), table), prefix...)
-	end := keys.After(start)
-	if after != "" && after >= prefix {
-		start = keys.After(keys.Name(keys.Prefix(r.Namespace(), table), after))
+// anyOf returns MutexInfo.any_of. It stops counting just above the number of holders whose waits a
+// graph has.
+func anyOf(r Reader, m *queryv1.MutexInfo) int32 {
+	if m.Used == 0 || m.Waiting == 0 {
+		return 0
 	}
-	scanVisible(r, visible, start, end, func(key, value []byte) bool {
-		name, _, err := keys.ReadName(key[len(header):])
-		if err != nil || !strings.HasPrefix(name, prefix) {
-			panic(fmt.Sprintf("recipes: key %x is not that of a name: %v", key, err))
-		}
-		return visit(name, key, value)
+	if head := mutexWaiters.head(r, m.Name); head == nil || partOf(m.Name, head.waiter).GetUnits() == 0 {
+		return 0
+	}
+	sessions, read := map[int64]bool{}, 0
+	scanShares(r, m.Name, func(_ uint32, share *storagev1.MutexShareRecord) bool {
+		sessions[share.LeaseId] = true // 0 is a lock delay, which ends by itself
+		read++
+		return read <= maxGraphFanOut
 	})
+	if read > maxGraphFanOut {
+		return int32(read)
+	}
+	return int32(len(sessions))
 }

@@ -17,7 +17,7 @@ const (
 	// waits of one session.
 	maxGraphFanOut = 100
 	maxGraphWaits  = 5000
-	// maxGraphSteps limits the holders, waiters and possessions that are read in all.
+	// maxGraphSteps limits the holders, waiters and owned items that are read in all.
 	maxGraphSteps = 50_000
 )
 
@@ -74,7 +74,7 @@ func (g *graphReader) addContended() {
 		if name == "" || !g.add(name) {
 			return
 		}
-		from = keys.After(mutexLine.prefix(g.r, name))
+		from = keys.After(mutexWaiters.prefix(g.r, name))
 	}
 }
 
@@ -101,34 +101,13 @@ func (g *graphReader) add(name string) bool {
 	}
 	node := &queryv1.WaitGraphMutex{Mutex: mutexInfo(g.r, name, loadMutex(g.r, name))}
 	if node.Mutex.Waiting > 0 {
-		if head := mutexLine.head(g.r, name); head != nil {
+		if head := mutexWaiters.head(g.r, name); head != nil {
 			node.WaitedSinceMs = head.waiter.GetCard().GetSinceMs()
 		}
 		node.Mutex.AnyOf = anyOf(g.r, node.Mutex)
 	}
 	g.added[name], g.result.Mutexes = true, append(g.result.Mutexes, node)
 	return true
-}
-
-// anyOf returns MutexInfo.any_of. It stops counting just above the number of holders whose waits a
-// graph has.
-func anyOf(r Reader, m *queryv1.MutexInfo) int32 {
-	if m.Used == 0 || m.Waiting == 0 {
-		return 0
-	}
-	if head := mutexLine.head(r, m.Name); head == nil || partOf(m.Name, head.waiter).GetUnits() == 0 {
-		return 0
-	}
-	sessions, read := map[int64]bool{}, 0
-	scanShares(r, m.Name, func(_ uint32, share *storagev1.MutexShareRecord) bool {
-		sessions[share.LeaseId] = true // 0 is a lock delay, which ends by itself
-		read++
-		return read <= maxGraphFanOut
-	})
-	if read > maxGraphFanOut {
-		return int32(read)
-	}
-	return int32(len(sessions))
 }
 
 // step reports whether one more entry of a list may be read, of which *read have been.
@@ -142,7 +121,7 @@ func (g *graphReader) step(read *int) bool {
 }
 
 // connect adds an edge, and returns false if it is hidden or the graph is full.
-func (g *graphReader) connect(holds, waitsFor string, p *place[*storagev1.MutexWaiterRecord]) bool {
+func (g *graphReader) connect(holds, waitsFor string, p *queued[*storagev1.MutexWaiterRecord]) bool {
 	// A holder that waits for its own mutex is upgrading, or asks for another share.
 	if p == nil || holds == waitsFor || !isVisible(g.visible, holds) || !isVisible(g.visible, waitsFor) {
 		return false
@@ -161,7 +140,7 @@ func (g *graphReader) connect(holds, waitsFor string, p *place[*storagev1.MutexW
 // waitsOfHolders adds the edges from a mutex, and returns where they lead.
 func (g *graphReader) waitsOfHolders(name string) (targets []string) {
 	wait := func(at string, ticket int64) {
-		if g.connect(name, at, mutexLine.find(g.r, at, ticket)) {
+		if g.connect(name, at, mutexWaiters.find(g.r, at, ticket)) {
 			targets = append(targets, at)
 		}
 	}
@@ -177,7 +156,7 @@ func (g *graphReader) waitsOfHolders(name string) (targets []string) {
 		})
 	}
 	for _, leaseID := range holders {
-		for _, p := range g.possessions(leaseID, ownedMutexWait, ownedAsk) {
+		for _, p := range g.ownedItems(leaseID, ownedMutexWait, ownedAsk) {
 			wait(p.name, p.ticket)
 		}
 	}
@@ -192,12 +171,12 @@ func (g *graphReader) waitsOfHolders(name string) (targets []string) {
 // holdsOfWaiters adds the edges to a mutex, and returns those of their sources that have waiters.
 func (g *graphReader) holdsOfWaiters(name string) (sources []string) {
 	waiters := 0
-	mutexLine.scan(g.r, name, func(w *place[*storagev1.MutexWaiterRecord]) bool {
+	mutexWaiters.scan(g.r, name, func(w *queued[*storagev1.MutexWaiterRecord]) bool {
 		if !g.step(&waiters) {
 			return false
 		}
 		var holds []string
-		for _, p := range g.possessions(w.waiter.LeaseId, ownedMutex, ownedShare) {
+		for _, p := range g.ownedItems(w.waiter.LeaseId, ownedMutex, ownedShare) {
 			holds = append(holds, p.name)
 		}
 		for _, kept := range w.waiter.GetKeeps() {
@@ -215,8 +194,8 @@ func (g *graphReader) holdsOfWaiters(name string) (sources []string) {
 	return sources
 }
 
-// possessions returns the first possessions of some kinds of a session.
-func (g *graphReader) possessions(leaseID int64, kinds ...ownedKind) (found []possession) {
+// ownedItems returns the first owned items of some kinds of a session.
+func (g *graphReader) ownedItems(leaseID int64, kinds ...ownedKind) (found []ownedItem) {
 	read := 0
 	for _, kind := range kinds {
 		prefix := ownedKey(g.r, leaseID, kind, nil)
@@ -224,7 +203,7 @@ func (g *graphReader) possessions(leaseID int64, kinds ...ownedKind) (found []po
 			if !g.step(&read) {
 				return false
 			}
-			found = append(found, readPossession(key[len(prefix)-1:]))
+			found = append(found, readOwnedItem(key[len(prefix)-1:]))
 			return true
 		})
 	}

@@ -8,7 +8,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// ownedKind is the kind of a possession. The numbers are on disk, and define the order
+// ownedKind is the kind of an owned item. The numbers are on disk, and define the order
 // in which holds are released when a session ends: locks first.
 type ownedKind byte
 
@@ -36,10 +36,10 @@ const (
 // lost.
 var ownedKinds = [...]struct {
 	column ownedColumn
-	called string // a format of name, job, id and kind of place
+	called string // a format of name, job, id and kind of wait
 	drop   func(tx Tx, name string, ticket int64, outcome logv1.TicketOutcome, detail string)
-	lose   func(tx Tx, p possession, end sessionEnd)
-	grant  logv1.Thing // the resource type, if the possession is a grant
+	lose   func(tx Tx, p ownedItem, end sessionEnd)
+	grant  logv1.Thing // the resource type, if the owned item is a grant
 	broken bool        // it is no grant any more, but others wait for its release
 }{
 	ownedMutex:     {called: "mutex/%[1]s", lose: loseMutex, grant: logv1.Thing_THING_MUTEX},
@@ -49,7 +49,7 @@ var ownedKinds = [...]struct {
 	ownedMutexWait: {column: ticketColumn, called: "waits for mutex/%[1]s", drop: dropMutexWaiter},
 	ownedCandidacy: {column: ticketColumn, called: "waits for election/%[1]s", drop: dropCandidate},
 	ownedQueueWait: {column: ticketColumn, called: "waits for queue/%[1]s", drop: dropQueueWaiter},
-	ownedWait:      {column: placeColumn, called: "waits for %[4]s/%[1]s", drop: dropPlace},
+	ownedWait:      {column: waitKindColumn, called: "waits for %[4]s/%[1]s", drop: dropOrderedWait},
 	ownedParty:     {column: ticketColumn, called: "barrier/%[1]s", lose: loseParty, grant: logv1.Thing_THING_BARRIER},
 	ownedInstance:  {column: idColumn, called: "service/%[1]s/%[3]s", lose: loseInstance},
 	ownedMember:    {called: "member of partitions/%[1]s", lose: loseMembership, grant: logv1.Thing_THING_PARTITION},
@@ -61,7 +61,7 @@ var ownedKinds = [...]struct {
 	ownedBrokenTerm:  {called: "has not resigned from election/%[1]s", lose: loseBrokenTerm, broken: true},
 }
 
-// ownedColumn is the column after the name in the key of a possession.
+// ownedColumn is the column after the name in the key of an owned item.
 type ownedColumn byte
 
 const (
@@ -69,13 +69,13 @@ const (
 	ticketColumn
 	jobColumn
 	idColumn
-	askColumn   // the number of a request, and a ticket or a slot
-	placeColumn // the ticket, and the kind of the place
+	askColumn      // the number of a request, and a ticket or a slot
+	waitKindColumn // the ticket, and the kind of the wait
 	claimSetColumns
 )
 
-// A possession is an entry of the list of what a session owns.
-type possession struct {
+// A ownedItem is an entry of the list of what a session owns.
+type ownedItem struct {
 	kind   ownedKind
 	name   string
 	ticket int64
@@ -83,7 +83,7 @@ type possession struct {
 	id     string
 	ask    uint64
 	slot   uint32
-	place  placeKind
+	awaits waitKind
 	// columns are those of a claim set.
 	columns []byte
 }
@@ -111,18 +111,18 @@ const (
 	causeClosed  = "session closed"
 )
 
-// ownedKey returns the key of a possession. columns are the kind's encoded columns.
+// ownedKey returns the key of an owned item. columns are the kind's encoded columns.
 func ownedKey(r Reader, leaseID int64, kind ownedKind, columns []byte) []byte {
 	key := keys.I64(keys.Prefix(r.Namespace(), keys.LeaseOwns), leaseID)
 	return append(keys.U8(key, byte(kind)), columns...)
 }
 
-// own lists a possession under its session.
+// own lists an owned item under its session.
 func own(tx Tx, leaseID int64, kind ownedKind, columns []byte) {
 	tx.Set(ownedKey(tx, leaseID, kind, columns), []byte{})
 }
 
-// disown removes a possession from its session's list.
+// disown removes an owned item from its session's list.
 func disown(tx Tx, leaseID int64, kind ownedKind, columns []byte) {
 	tx.Delete(ownedKey(tx, leaseID, kind, columns))
 }
@@ -145,15 +145,15 @@ func instanceColumns(service, id string) []byte {
 	return keys.Name(keys.Name(nil, service), id)
 }
 
-// askColumns encodes the columns of what a request for several mutexes has: a place, by its
+// askColumns encodes the columns of what a request for several mutexes has: a wait, by its
 // ticket, or a share, by its slot.
 func askColumns(name string, ask uint64, number int64) []byte {
 	return keys.I64(keys.U64(keys.Name(nil, name), ask), number)
 }
 
-// readPossession decodes an entry of a session's list.
-func readPossession(entry []byte) possession {
-	p := possession{kind: ownedKind(entry[0])}
+// readOwnedItem decodes an entry of a session's list.
+func readOwnedItem(entry []byte) ownedItem {
+	p := ownedItem{kind: ownedKind(entry[0])}
 	if !p.kind.known() {
 		panic(fmt.Sprintf("recipes: possession %x is of an unknown kind", entry))
 	}
@@ -174,9 +174,9 @@ func readPossession(entry []byte) possession {
 				p.ticket, _, err = keys.ReadI64(rest)
 				p.slot = uint32(p.ticket)
 			}
-		case placeColumn:
+		case waitKindColumn:
 			if p.ticket, rest, err = keys.ReadI64(rest); err == nil {
-				p.place = placeKind(rest[0])
+				p.awaits = waitKind(rest[0])
 			}
 		}
 	}
@@ -190,15 +190,15 @@ func (k ownedKind) known() bool {
 	return int(k) < len(ownedKinds) && ownedKinds[k].called != ""
 }
 
-// describePossession names an entry of a session's list for people, e.g. "mutex/invoice".
+// describeOwnedItem names an entry of a session's list for people, e.g. "mutex/invoice".
 // A read must not panic about an entry of a newer program.
-func describePossession(entry []byte) string {
+func describeOwnedItem(entry []byte) string {
 	kind := ownedKind(entry[0])
 	if !kind.known() {
 		return fmt.Sprintf("unknown kind %d", kind)
 	}
-	p := readPossession(entry)
-	return fmt.Sprintf(ownedKinds[kind].called, p.name, p.job, p.id, p.place)
+	p := readOwnedItem(entry)
+	return fmt.Sprintf(ownedKinds[kind].called, p.name, p.job, p.id, p.awaits)
 }
 
 // ownedBy returns the list of what a lease owns, at most limit entries if limit is
@@ -217,13 +217,13 @@ func ownedBy(r Reader, leaseID int64, limit int) [][]byte {
 }
 
 // releaseOwned releases everything that a session owns and returns the number of
-// possessions. The session's waits end first, then its holds, in the order of their
+// owned items. The session's waits end first, then its holds, in the order of their
 // kinds.
 func releaseOwned(tx Tx, end sessionEnd) int64 {
 	waits := dropWaits(tx, end.leaseID, end.cause)
 	holds := ownedBy(tx, end.leaseID, 0)
 	for _, entry := range holds {
-		p := readPossession(entry)
+		p := readOwnedItem(entry)
 		disown(tx, end.leaseID, p.kind, entry[1:])
 		ownedKinds[p.kind].lose(tx, p, end)
 	}
@@ -233,7 +233,7 @@ func releaseOwned(tx Tx, end sessionEnd) int64 {
 // dropWaits ends every wait of a session and returns how many there were.
 func dropWaits(tx Tx, leaseID int64, cause string) (dropped int64) {
 	for _, entry := range ownedBy(tx, leaseID, 0) {
-		p := readPossession(entry)
+		p := readOwnedItem(entry)
 		if drop := ownedKinds[p.kind].drop; drop != nil {
 			disown(tx, leaseID, p.kind, entry[1:])
 			drop(tx, p.name, p.ticket, logv1.TicketOutcome_TICKET_OUTCOME_SESSION_LOST, cause)

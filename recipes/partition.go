@@ -128,7 +128,7 @@ func BreakMembership(tx Tx, cmd *logv1.BreakMembership) (*logv1.BreakMembershipR
 
 // loseMembership ends the membership of a session that ends. A timer gives its partitions to
 // others, because many sessions may end in one command.
-func loseMembership(tx Tx, p possession, end sessionEnd) {
+func loseMembership(tx Tx, p ownedItem, end sessionEnd) {
 	g := loadGroup(tx, p.name)
 	g.remove(tx, end.leaseID)
 	if !g.postpone(tx) {

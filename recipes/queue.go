@@ -87,7 +87,7 @@ func Enqueue(tx Tx, cmd *logv1.Enqueue) (*logv1.EnqueueResult, *logv1.Refusal) {
 		return nil, refuse(logv1.Reason_REASON_QUEUE_FULL, "queue %q has %d jobs", cmd.GetQueue(), q.jobs())
 	}
 
-	if restores := loadRefound(tx); q.rec.LastJobId == 0 {
+	if restores := loadRecovery(tx); q.rec.LastJobId == 0 {
 		q.rec.LastJobId, q.rec.Skipped = restores.GetLastJobId(), restores.GetSkipped()
 	} else {
 		q.skipIDs(restores)

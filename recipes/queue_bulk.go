@@ -150,10 +150,10 @@ func DeleteQueue(tx Tx, cmd *logv1.DeleteQueue) (*logv1.DeleteQueueResult, *logv
 func (q *openQueue) drop() {
 	q.tx.NextRevision()
 	q.dropEnds()
-	floor := loadRefound(q.tx)
+	floor := loadRecovery(q.tx)
 	if q.skipIDs(floor); q.rec.LastJobId > floor.LastJobId {
 		floor.LastJobId = q.rec.LastJobId
-		save(q.tx, refoundKey(q.tx), floor)
+		save(q.tx, recoveryKey(q.tx), floor)
 	}
 	waiting := q.rec.Waiting
 	if waiting == 0 {

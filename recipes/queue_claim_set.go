@@ -125,10 +125,10 @@ func expireClaimSet(tx Tx, columns []byte, due Clock) {
 }
 
 // loseClaimSet ends the claims of a set whose session has ended.
-func loseClaimSet(tx Tx, p possession, end sessionEnd) {
+func loseClaimSet(tx Tx, p ownedItem, end sessionEnd) {
 	queue, ids := claimSetJobs(tx, p.columns)
 	for _, id := range ids {
-		loseClaim(tx, possession{kind: ownedClaim, name: queue, job: id}, end)
+		loseClaim(tx, ownedItem{kind: ownedClaim, name: queue, job: id}, end)
 	}
 }
 

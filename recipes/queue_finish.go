@@ -114,7 +114,7 @@ func expireClaim(tx Tx, queue string, jobID uint64, due Clock) {
 // loseClaim ends a claim of a session that has ended. The job may not be at fault, so
 // it is ready at once. The attempt counts, so that a job that kills its workers is dead
 // eventually.
-func loseClaim(tx Tx, p possession, end sessionEnd) {
+func loseClaim(tx Tx, p ownedItem, end sessionEnd) {
 	j, found := findJob(tx, p.name, p.job)
 	if !found || j.rec.State != logv1.JobState_JOB_STATE_CLAIMED || j.rec.LeaseId != end.leaseID {
 		return

@@ -22,7 +22,7 @@ import (
 // schedule makes a job ready, delayed until due, or blocked by another one of its group.
 func (q *openQueue) schedule(j *job, due Clock) {
 	if j.rec.Group != "" {
-		if !q.headsLine(j) {
+		if !q.headsGroup(j) {
 			q.setState(j, logv1.JobState_JOB_STATE_BLOCKED, due)
 			return
 		}
@@ -43,9 +43,9 @@ func (q *openQueue) schedule(j *job, due Clock) {
 	q.setState(j, logv1.JobState_JOB_STATE_READY, 0)
 }
 
-// headsLine reports whether no job has to be finished before j. If the line of j's group
+// headsGroup reports whether no job has to be finished before j. If the line of j's group
 // has no head, j becomes it.
-func (q *openQueue) headsLine(j *job) bool {
+func (q *openQueue) headsGroup(j *job) bool {
 	if j.rec.AnyOrder {
 		return true
 	}

@@ -59,7 +59,7 @@ func (q *openQueue) keepOutcomes() bool {
 
 // recordEnd keeps the outcome of a job that is being removed.
 func (q *openQueue) recordEnd(j *job, end jobEnd) {
-	q.skipIDs(loadRefound(q.tx)) // after a restore, that changes KnownFrom
+	q.skipIDs(loadRecovery(q.tx)) // after a restore, that changes KnownFrom
 	if !q.keepOutcomes() || end == endDone && j.id >= q.rec.KnownFrom && j.rec.DedupId == "" {
 		return
 	}

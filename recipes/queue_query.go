@@ -187,7 +187,7 @@ func countWorkers(r Reader, queues []*queryv1.QueueStats) {
 	r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
 		leaseID, entry, _ := keys.ReadI64(key[len(prefix):])
 		if kind := ownedKind(entry[0]); kind == ownedClaim || kind == ownedClaimSet || kind == ownedQueueWait {
-			if c := busy[readPossession(entry).name]; c != nil && c.last != leaseID {
+			if c := busy[readOwnedItem(entry).name]; c != nil && c.last != leaseID {
 				c.Workers, c.last = c.Workers+1, leaseID
 			}
 		}

@@ -164,7 +164,7 @@ func ListWorkers(r Reader, q *queryv1.ListWorkers) (*queryv1.ListWorkersResult, 
 		}
 	}
 	waits := newPage(maxExaminedJobs)
-	queueLine.scan(r, q.GetQueue(), func(p *place[*storagev1.QueueWaiterRecord]) bool {
+	claimWaiters.scan(r, q.GetQueue(), func(p *queued[*storagev1.QueueWaiterRecord]) bool {
 		worker(p.waiter.LeaseId, p.waiter.Card).Waiting = true
 		return waits.reserve()
 	})

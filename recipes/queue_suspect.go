@@ -115,9 +115,9 @@ func (q *openQueue) postpone(j *job) {
 }
 
 // otherWaiter returns a waiting worker that can take a suspect, or nil.
-func (q *openQueue) otherWaiter() (found *place[*storagev1.QueueWaiterRecord]) {
+func (q *openQueue) otherWaiter() (found *queued[*storagev1.QueueWaiterRecord]) {
 	examined := 0
-	queueLine.scan(q.tx, q.name, func(p *place[*storagev1.QueueWaiterRecord]) bool {
+	claimWaiters.scan(q.tx, q.name, func(p *queued[*storagev1.QueueWaiterRecord]) bool {
 		if leaseExists(q.tx, p.waiter.GetLeaseId()) && !runsSuspect(q.tx, p.waiter) {
 			found = p
 		}

@@ -6,12 +6,12 @@ import (
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
-var queueLine = line[*storagev1.QueueWaiterRecord]{
-	places: keys.QueueWaiter,
-	wait:   ownedQueueWait,
-	bound:  timerQueueWait,
-	blank:  func() *storagev1.QueueWaiterRecord { return &storagev1.QueueWaiterRecord{} },
-	until:  (*storagev1.QueueWaiterRecord).GetDueMs,
+var claimWaiters = waitQueue[*storagev1.QueueWaiterRecord]{
+	table: keys.QueueWaiter,
+	wait:  ownedQueueWait,
+	bound: timerQueueWait,
+	blank: func() *storagev1.QueueWaiterRecord { return &storagev1.QueueWaiterRecord{} },
+	until: (*storagev1.QueueWaiterRecord).GetDueMs,
 }
 
 // await adds a worker to the wait queue for the next job.
@@ -20,7 +20,7 @@ func (q *openQueue) await(worker *storagev1.QueueWaiterRecord, waitMS int64) (*l
 		return nil, refuse(logv1.Reason_REASON_TOO_MANY, "%d workers wait for queue %q", q.rec.Waiting, q.name)
 	}
 	worker.DueMs = waitUntil(q.tx, waitMS)
-	ticket := queueLine.join(q.tx, q.name, 0, worker).ticket
+	ticket := claimWaiters.join(q.tx, q.name, 0, worker).ticket
 	q.rec.Waiting++
 	q.close()
 	return &logv1.ClaimJobsResult{Ticket: ticket}, nil
@@ -35,7 +35,7 @@ func (q *openQueue) serve() (more bool) {
 		if q.unblocked && (jobs >= maxJobsPerCall || bytes >= maxBytesPerCall) {
 			return true
 		}
-		next, dropped := queueLine.next(q.tx, q.name)
+		next, dropped := claimWaiters.next(q.tx, q.name)
 		q.rec.Waiting -= int64(len(dropped))
 		if next == nil {
 			break
@@ -47,7 +47,7 @@ func (q *openQueue) serve() (more bool) {
 				continue
 			}
 		}
-		queueLine.remove(q.tx, q.name, next)
+		claimWaiters.remove(q.tx, q.name, next)
 		q.rec.Waiting--
 		next.waiter.Card = stamped(q.tx, next.waiter.Card)
 		granted := &storagev1.TicketRecord{
@@ -67,7 +67,7 @@ func (q *openQueue) serve() (more bool) {
 
 // dropQueueWaiter ends a wait without a job. It does nothing if the wait has ended.
 func dropQueueWaiter(tx Tx, queue string, ticket int64, outcome logv1.TicketOutcome, detail string) {
-	if queueLine.drop(tx, queue, ticket, outcome, detail) != nil {
+	if claimWaiters.drop(tx, queue, ticket, outcome, detail) != nil {
 		q := open(tx, queue)
 		q.rec.Waiting--
 		// No live worker waits while a job is claimable, so there is nobody to serve. Looking for one
@@ -88,7 +88,7 @@ func CancelClaim(tx Tx, cmd *logv1.CancelClaim) (*logv1.CancelClaimResult, *logv
 	}
 	canceled := logv1.TicketOutcome_TICKET_OUTCOME_CANCELED
 	if cmd.GetTicket() == 0 {
-		tickets := queueLine.ticketsOf(tx, cmd.GetQueue(), cmd.GetLeaseId())
+		tickets := claimWaiters.ticketsOf(tx, cmd.GetQueue(), cmd.GetLeaseId())
 		for _, ticket := range tickets {
 			dropQueueWaiter(tx, cmd.GetQueue(), ticket, canceled, "")
 		}
@@ -97,7 +97,7 @@ func CancelClaim(tx Tx, cmd *logv1.CancelClaim) (*logv1.CancelClaimResult, *logv
 		}
 		return &logv1.CancelClaimResult{}, nil
 	}
-	if tx.Get(queueLine.key(tx, cmd.GetQueue(), 0, cmd.GetTicket())) != nil {
+	if tx.Get(claimWaiters.key(tx, cmd.GetQueue(), 0, cmd.GetTicket())) != nil {
 		dropQueueWaiter(tx, cmd.GetQueue(), cmd.GetTicket(), canceled, "")
 		return &logv1.CancelClaimResult{}, nil
 	}

@@ -160,7 +160,7 @@ func DeregisterInstance(tx Tx, cmd *logv1.DeregisterInstance) (*logv1.Deregister
 
 // loseInstance removes an instance in the commit that ends its session (promise T4), so
 // that no client is sent to a dead instance afterwards.
-func loseInstance(tx Tx, p possession, end sessionEnd) {
+func loseInstance(tx Tx, p ownedItem, end sessionEnd) {
 	rec := &storagev1.InstanceRecord{}
 	if !load(tx, instanceKey(tx, p.name, p.id), rec) || rec.GetLeaseId() != end.leaseID {
 		panic(fmt.Sprintf("recipes: lease %d owns instance %q of %q, which lease %d registered", end.leaseID, p.id, p.name, rec.GetLeaseId()))

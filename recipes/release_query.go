@@ -123,7 +123,7 @@ func canceledWait(r Reader, cmd *logv1.Command) (leaseID int64, waits bool) {
 		return c.GetLeaseId(), has(c.GetLeaseId(), ownedQueueWait, nameColumn(c.GetQueue()))
 	}
 	if c := cmd.GetCancelAwait(); c != nil && c.GetTicket() == 0 {
-		return c.GetLeaseId(), placeCounter.ticketOf(r, c.GetName(), c.GetLeaseId(), c.GetAtLeast()) != 0
+		return c.GetLeaseId(), waitCounter.ticketOf(r, c.GetName(), c.GetLeaseId(), c.GetAtLeast()) != 0
 	}
 	if c := cmd.GetCancelBarrier(); c != nil && c.GetTicket() == 0 {
 		return c.GetLeaseId(), barrierTicket(r, c.GetName(), c.GetLeaseId()) != 0

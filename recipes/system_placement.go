@@ -80,9 +80,9 @@ func GetPlacement(r Reader, _ *queryv1.GetPlacement) (*queryv1.GetPlacementResul
 	return &queryv1.GetPlacementResult{Placement: numbers.GetPlacement(), Shards: loadShards(r), LastShardId: numbers.GetLastShardId()}, nil
 }
 
-// refoundShards assigns the shards of a new cluster to its nodes in turn, with the nodes' replica
+// recoverShards assigns the shards of a new cluster to its nodes in turn, with the nodes' replica
 // IDs. Shards that were still being created are deleted, because a backup does not have them.
-func refoundShards(tx Tx, nodes []*logv1.Node) {
+func recoverShards(tx Tx, nodes []*logv1.Node) {
 	numbers := loadNumbers(tx)
 	if numbers.GetPlacement() == nil {
 		return

@@ -70,8 +70,8 @@ func Begin(tx Tx, cmd *logv1.Command) Revision {
 	}
 	// The revision does not show whether this was done: a failed restore keeps it, but removes all records.
 	frequent := cmd.GetPut() != nil || cmd.GetRenewLease() != nil // and creates no job
-	if !frequent && loadRefound(tx).GetLastJobId() < uint64(first) {
-		refoundQueues(tx, &logv1.Refound{Floor: first})
+	if !frequent && loadRecovery(tx).GetLastJobId() < uint64(first) {
+		recoverQueues(tx, &logv1.Refound{Floor: first})
 	}
 	return Revision(first)
 }

@@ -15,7 +15,7 @@ func ticketKey(r Reader, ticket int64) []byte {
 }
 
 // openTicket creates the record of a new wait and returns its number: the command's
-// revision. The priority is needed to find the place in a ranked line.
+// revision. The priority is needed to find the waiter in a ranked queue.
 func openTicket(tx Tx, priority int32) int64 {
 	ticket := int64(tx.NextRevision())
 	save(tx, ticketKey(tx, ticket), &storagev1.TicketRecord{

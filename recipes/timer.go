@@ -29,7 +29,7 @@ const (
 	timerClaimSet     timerKind = 15 // the columns of a claimSet: its claims end
 	timerBrokenMember timerKind = 35 // name, lease i64: a break stops waiting for the member
 	timerCleanup      timerKind = 31 // lease i64: a session that has ended still owns something
-	timerPlace        timerKind = 33 // name, ticket i64
+	timerOrderedWait  timerKind = 33 // name, ticket i64
 	timerSettle       timerKind = 34 // name: members of a group have come or gone
 	timerSweep        timerKind = 48 // a compaction has history left to remove
 )
@@ -208,8 +208,8 @@ func fire(tx Tx, timer dueTimer) {
 	case timerBrokenMember:
 		name, leaseID := timerNumber(columns)
 		loadGroup(tx, name).dismiss(tx, leaseID)
-	case timerPlace:
-		timeOut(tx, columns, dropPlace)
+	case timerOrderedWait:
+		timeOut(tx, columns, dropOrderedWait)
 	case timerSettle:
 		settleGroup(tx, timerName(columns))
 	case timerSweep:

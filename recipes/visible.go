@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -48,4 +49,27 @@ func scanVisible(r Reader, visible *queryv1.Visible, from, to []byte, visit func
 // isVisible reports whether a name is visible.
 func isVisible(visible *queryv1.Visible, name string) bool {
 	return visible == nil || slices.ContainsFunc(visible.GetNames(), func(in *logv1.KeyRange) bool { return contains(in, []byte(name)) })
+}
+
+// scanNames visits the records of a table keyed by name whose names start with prefix
+// and, unless after is empty, come after it.
+func scanNames(r Reader, table keys.Table, prefix, after string, visit func(name string, key, value []byte) bool) {
+	listNames(r, table, prefix, after, nil, visit)
+}
+
+// listNames does so for visible names alone.
+func listNames(r Reader, table keys.Table, prefix, after string, visible *queryv1.Visible, visit func(name string, key, value []byte) bool) {
+	header := keys.Prefix(r.Namespace(), table)
+	start := append(keys.Prefix(r.Namespace(), table), prefix...)
+	end := keys.After(start)
+	if after != "" && after >= prefix {
+		start = keys.After(keys.Name(keys.Prefix(r.Namespace(), table), after))
+	}
+	scanVisible(r, visible, start, end, func(key, value []byte) bool {
+		name, _, err := keys.ReadName(key[len(header):])
+		if err != nil || !strings.HasPrefix(name, prefix) {
+			panic(fmt.Sprintf("recipes: key %x is not that of a name: %v", key, err))
+		}
+		return visit(name, key, value)
+	})
 }

@@ -21,22 +21,22 @@ const (
 func ownedWork(r Reader, leaseID int64) (work int) {
 	prefix := keys.I64(keys.Prefix(r.Namespace(), keys.LeaseOwns), leaseID)
 	r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
-		work += possessionWork(r, key[len(prefix):])
+		work += ownedItemWork(r, key[len(prefix):])
 		return work <= stepWork
 	})
 	return work
 }
 
-// possessionWork returns the work of releasing an entry of a session's list.
-func possessionWork(r Reader, entry []byte) int {
+// ownedItemWork returns the work of releasing an entry of a session's list.
+func ownedItemWork(r Reader, entry []byte) int {
 	switch ownedKind(entry[0]) {
 	case ownedClaimSet:
 		return len(itemized(r, entry))
 	case ownedMember:
-		g := loadGroup(r, readPossession(entry).name) // the last member deletes the partitions
+		g := loadGroup(r, readOwnedItem(entry).name) // the last member deletes the partitions
 		return 1 + int(int64(g.GetOf())/max(g.GetMembers(), 1))/recordsPerUnit
 	case ownedParty, ownedWait:
-		if p := readPossession(entry); p.place != placeCounter {
+		if p := readOwnedItem(entry); p.awaits != waitCounter {
 			return barrierWork(r, p.name)
 		}
 	}
@@ -93,7 +93,7 @@ func fireCounted(tx Tx, timer dueTimer) int {
 	case timerSettle:
 		g := loadGroup(tx, timerName(columns))
 		work += int(g.GetMembers()) + int(g.GetOf())/recordsPerUnit
-	case timerPlace:
+	case timerOrderedWait:
 		work = barrierWork(tx, timerName(columns))
 	case timerDedupeClient:
 		work += int(openDedupeClient(tx, timerName(columns)).Stored) / recordsPerUnit

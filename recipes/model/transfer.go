@@ -73,19 +73,19 @@ func (tx *Tx) Export(q *queryv1.ExportKeys) (*queryv1.ExportKeysResult, *logv1.R
 	if result.Revision <= 0 {
 		result.Revision = int64(tx.space.revision)
 	}
-	limit, room := 1000, 1<<20
+	limit, budget := 1000, 1<<20
 	if q.GetLimit() > 0 {
 		limit = int(q.GetLimit())
 	}
 	if q.GetLimitBytes() > 0 {
-		room = int(q.GetLimitBytes())
+		budget = int(q.GetLimitBytes())
 	}
 	for _, kv := range all.GetKvs() {
 		if q.GetKeysOnly() {
 			kv.Value = nil
 		}
-		room -= len(kv.GetKey()) + len(kv.GetValue())
-		if len(result.Kvs) > 0 && (len(result.Kvs) == limit || room < 0) {
+		budget -= len(kv.GetKey()) + len(kv.GetValue())
+		if len(result.Kvs) > 0 && (len(result.Kvs) == limit || budget < 0) {
 			result.More = true
 			break
 		}

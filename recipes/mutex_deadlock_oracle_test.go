@@ -8,15 +8,15 @@ import (
 )
 
 // This file has the deadlock detection of the releases, which takes cubic time. Its results are
-// replicated state, so checkCircle must return the same ones.
+// replicated state, so checkCycle must return the same ones.
 
 // CheckCircle and PlainCheckCircle let the external tests compare the two.
-var CheckCircle, PlainCheckCircle = checkCircle, plainCheckCircle
+var CheckCircle, PlainCheckCircle = checkCycle, plainCheckCircle
 
 // plainCheckCircle refuses a request that would wait in the line of a mutex for ever, because whoever
 // it waits for waits for a hold that it keeps.
 func plainCheckCircle(r Tx, at string, w *storagev1.MutexWaiterRecord) *logv1.Refusal {
-	caller := &blocked{&place[*storagev1.MutexWaiterRecord]{ticket: newest, waiter: w}, at}
+	caller := &blocked{&queued[*storagev1.MutexWaiterRecord]{ticket: newest, waiter: w}, at}
 	// From format 15 on, no shortcut may change the result for a request that keeps a hold.
 	if (len(w.GetKeeps()) == 0 || !since(r, format15)) && !slices.ContainsFunc(w.GetKeeps(), func(hold *logv1.HoldRef) bool {
 		return slices.Contains(caller.wants(), hold.GetName()) || loadMutex(r, hold.GetName()).Waiting > 0
@@ -35,11 +35,11 @@ func plainCheckCircle(r Tx, at string, w *storagev1.MutexWaiterRecord) *logv1.Re
 	if !slices.Contains(stuck, caller) {
 		return nil
 	}
-	circle := plainWayBack(r, caller, stuck)
-	if circle == nil && since(r, format15) {
+	cycle := plainWayBack(r, caller, stuck)
+	if cycle == nil && since(r, format15) {
 		return nil
 	}
-	return &logv1.Refusal{Reason: logv1.Reason_REASON_DEADLOCK, Detail: describeCircle(circle), Circle: circle}
+	return &logv1.Refusal{Reason: logv1.Reason_REASON_DEADLOCK, Detail: describeCycle(cycle), Circle: cycle}
 }
 
 // plainUnbounded reports whether only a grant ends a wait.
@@ -67,7 +67,7 @@ func plainBlockedWith(r Tx, caller *blocked) []*blocked {
 					!slices.ContainsFunc(known, func(other *blocked) bool { return other.ticket == b.ticket }) {
 					known = append(known, b)
 				}
-				return len(known) < maxCircle
+				return len(known) < maxCycle
 			})
 		}
 	}
@@ -89,7 +89,7 @@ func plainEndsWithout(r Tx, b *blocked, stuck []*blocked) bool {
 			continue
 		}
 		stops, before := false, 0
-		mutexLine.scan(r, name, func(p *place[*storagev1.MutexWaiterRecord]) bool {
+		mutexWaiters.scan(r, name, func(p *queued[*storagev1.MutexWaiterRecord]) bool {
 			if before++; p.ticket >= b.ticket || before > maxBefore {
 				return false
 			}
@@ -145,18 +145,18 @@ func plainWayBack(r Reader, caller *blocked, stuck []*blocked) []*logv1.Blocked 
 	for i := 0; i < len(steps); i++ {
 		for _, name := range steps[i].wants() {
 			if caller.keeping(name) != nil {
-				circle := []*logv1.Blocked{}
+				cycle := []*logv1.Blocked{}
 				waits := name
 				for s := steps[i]; s != nil; s = s.from {
 					holds := s.by
 					if s.from == nil {
 						holds = name
 					}
-					circle = append(circle, &logv1.Blocked{Card: s.waiter.Card, LeaseId: s.waiter.LeaseId, Holds: holds, WaitsFor: waits})
+					cycle = append(cycle, &logv1.Blocked{Card: s.waiter.Card, LeaseId: s.waiter.LeaseId, Holds: holds, WaitsFor: waits})
 					waits = s.by
 				}
-				slices.Reverse(circle)
-				return circle
+				slices.Reverse(cycle)
+				return cycle
 			}
 			for _, b := range stuck {
 				if !seen[b] && b.keeping(name) != nil {

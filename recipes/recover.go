@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// metaRefound is the field of keys.Meta that holds the RefoundRecord.
-	metaRefound = 0x13
+	// metaRecovery is the field of keys.Meta that holds the RefoundRecord.
+	metaRecovery = 0x13
 
 	// skipped is how many nodes, namespaces and users the cluster before may have got since.
 	skipped = 1000
@@ -25,9 +25,9 @@ func Refound(tx Tx, cmd *logv1.Refound) (*logv1.RefoundResult, *logv1.Refusal) {
 		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "revisions cannot go on %d above %d", next-revision, revision)
 	}
 	if len(cmd.GetNodes()) > 0 { // the system's namespace
-		refoundNodes(tx, cmd.GetNodes())
-		refoundShards(tx, cmd.GetNodes())
-		refoundRights(tx, cmd)
+		recoverNodes(tx, cmd.GetNodes())
+		recoverShards(tx, cmd.GetNodes())
+		recoverPermissions(tx, cmd)
 		return &logv1.RefoundResult{}, nil
 	}
 	begin := tx.Restart
@@ -35,13 +35,13 @@ func Refound(tx Tx, cmd *logv1.Refound) (*logv1.RefoundResult, *logv1.Refusal) {
 		begin = tx.Skip
 	}
 	begin(Revision(next))
-	refoundQueues(tx, cmd)
+	recoverQueues(tx, cmd)
 	if cmd.GetFloor() == 0 {
-		refoundCounters(tx)
+		recoverCounters(tx)
 	} else {
 		raiseIDs(tx, cmd.GetFloor())
 	}
-	return &logv1.RefoundResult{Ended: refoundLeases(tx, cmd)}, nil
+	return &logv1.RefoundResult{Ended: recoverLeases(tx, cmd)}, nil
 }
 
 // raised returns where a sequence continues whose last known number is last.
@@ -52,16 +52,16 @@ func raised(cmd *logv1.Refound, last uint64) uint64 {
 // raiseIDs makes the IDs of counters, and those of the jobs of new queues, continue at the floor
 // of a restore. Each counter follows when it next gives IDs.
 func raiseIDs(tx Tx, floor int64) {
-	rec := loadRefound(tx)
+	rec := loadRecovery(tx)
 	rec.LastJobId = max(rec.GetLastJobId(), uint64(floor))
 	rec.Floor, rec.FloorClockMs = floor, int64(tx.Clock())
-	save(tx, refoundKey(tx), rec)
+	save(tx, recoveryKey(tx), rec)
 }
 
-// refoundLeases gives all leases their full TTL again, because their clients need time to find
+// recoverLeases gives all leases their full TTL again, because their clients need time to find
 // the new cluster. With end_sessions, those that own anything are due now instead. All are before the
 // first of them ends, so that nothing is granted to the others.
-func refoundLeases(tx Tx, cmd *logv1.Refound) (due int64) {
+func recoverLeases(tx Tx, cmd *logv1.Refound) (due int64) {
 	prefix := keys.Prefix(tx.Namespace(), keys.LeaseDeadline)
 	var leases []int64
 	tx.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
@@ -94,14 +94,14 @@ func refoundLeases(tx Tx, cmd *logv1.Refound) (due int64) {
 	return due
 }
 
-// refoundQueues has the IDs of jobs go on above those that the cluster before may have given
+// recoverQueues has the IDs of jobs go on above those that the cluster before may have given
 // out, also in queues that this state does not know.
-func refoundQueues(tx Tx, cmd *logv1.Refound) {
-	refound := loadRefound(tx)
-	refound.LastJobId = raised(cmd, refound.GetLastJobId())
+func recoverQueues(tx Tx, cmd *logv1.Refound) {
+	recovery := loadRecovery(tx)
+	recovery.LastJobId = raised(cmd, recovery.GetLastJobId())
 	if since(tx, format16) { // there may be millions of queues, so each one follows in skipIDs
-		refound.Skipped, refound.JobFloor = refound.Skipped+uint64(cmd.GetSkip()), raised(cmd, refound.JobFloor)
-		save(tx, refoundKey(tx), refound)
+		recovery.Skipped, recovery.JobFloor = recovery.Skipped+uint64(cmd.GetSkip()), raised(cmd, recovery.JobFloor)
+		save(tx, recoveryKey(tx), recovery)
 		return
 	}
 	queues := make(map[string]*storagev1.QueueRecord)
@@ -118,7 +118,7 @@ func refoundQueues(tx Tx, cmd *logv1.Refound) {
 			save(tx, queueKey(tx, name), rec)
 		}
 	}
-	save(tx, refoundKey(tx), refound)
+	save(tx, recoveryKey(tx), recovery)
 }
 
 // skipIDs applies the restores since the queue's last job to its IDs.
@@ -138,18 +138,18 @@ func skipTo(rec *storagev1.QueueRecord, last uint64) {
 	}
 }
 
-func refoundKey(r Reader) []byte {
-	return keys.U8(keys.Prefix(r.Namespace(), keys.Meta), metaRefound)
+func recoveryKey(r Reader) []byte {
+	return keys.U8(keys.Prefix(r.Namespace(), keys.Meta), metaRecovery)
 }
 
-func loadRefound(r Reader) *storagev1.RefoundRecord {
+func loadRecovery(r Reader) *storagev1.RefoundRecord {
 	rec := &storagev1.RefoundRecord{}
-	load(r, refoundKey(r), rec)
+	load(r, recoveryKey(r), rec)
 	return rec
 }
 
-// refoundNodes makes the given nodes the members. The others stay on record as removed.
-func refoundNodes(tx Tx, nodes []*logv1.Node) {
+// recoverNodes makes the given nodes the members. The others stay on record as removed.
+func recoverNodes(tx Tx, nodes []*logv1.Node) {
 	former := make(map[string]*storagev1.NodeRecord)
 	var names []string
 	scanNodes(tx, func(name string, rec *storagev1.NodeRecord) bool {
@@ -173,9 +173,9 @@ func refoundNodes(tx Tx, nodes []*logv1.Node) {
 	saveNumbers(tx, numbers)
 }
 
-// refoundRights ends all tokens: a password may have been changed since. The revision passes
+// recoverPermissions ends all tokens: a password may have been changed since. The revision passes
 // all that the data shards may have heard of.
-func refoundRights(tx Tx, cmd *logv1.Refound) {
+func recoverPermissions(tx Tx, cmd *logv1.Refound) {
 	rights := loadRights(tx)
 	rights.Revision = raised(cmd, rights.GetRevision())
 	rights.LastUserId += skipped

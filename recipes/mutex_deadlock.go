@@ -1,12 +1,82 @@
 package recipes
 
 import (
+	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
+
+// This file finds waits that could never end. A cycle of sessions that wait for each other is not yet
+// a deadlock: one session may serve many tasks at a time, each with locks of its own. So a request
+// says which holds last until its wait has ended, and only those count.
+
+// A wait with a timeout ends by itself, and one that was not read counts as such. So no wait is rejected
+// that could have ended, and a cycle may be missed where more waits than these are connected.
+const (
+	maxCycle  = 1000 // waits
+	maxBefore = 100  // in the same queue
+	// maxCycleSteps limits how many waiters one request examines, from format 9 on.
+	maxCycleSteps = 10_000
+)
+
+// checkCycle refuses a request that would wait in the queue of a mutex forever, because whoever
+// it waits for waits for a hold that it keeps.
+func checkCycle(tx Tx, at string, w *storagev1.MutexWaiterRecord) *logv1.Refusal {
+	caller := &blocked{&queued[*storagev1.MutexWaiterRecord]{ticket: newest, waiter: w}, at}
+	if !mayCloseCycle(tx, caller) {
+		return nil
+	}
+	g := readWaitGraph(tx, caller)
+	if g.reduce(); g.waits[0].ends {
+		return nil
+	}
+	cycle := g.shortestCycle()
+	if cycle == nil && since(tx, format15) { // the caller waits for a deadlock of others
+		return nil
+	}
+	return &logv1.Refusal{Reason: logv1.Reason_REASON_DEADLOCK, Detail: describeCycle(cycle), Circle: cycle}
+}
+
+// mayCloseCycle rules out most requests without reading their wait-for graph.
+func mayCloseCycle(tx Tx, caller *blocked) bool {
+	keeps := caller.waiter.GetKeeps()
+	if slices.ContainsFunc(keeps, func(hold *logv1.HoldRef) bool {
+		return slices.Contains(caller.wants(), hold.GetName()) || loadMutex(tx, hold.GetName()).Waiting > 0
+	}) {
+		return true
+	}
+	// A multi-lock is queued at only one of its mutexes, so it may need a kept one that has no waiters.
+	return len(keeps) > 0 && since(tx, format15) && slices.ContainsFunc(caller.wants(), func(name string) (kept bool) {
+		scanKeptTickets(tx, name, func(int64, string) bool {
+			kept = true
+			return false
+		})
+		return kept
+	})
+}
+
+// A blocked wait, and the mutex in whose queue it waits.
+type blocked struct {
+	*queued[*storagev1.MutexWaiterRecord]
+	at string
+}
+
+// wants returns the mutexes that a wait needs before it ends.
+func (b *blocked) wants() []string { return wantedBy(b.waiter, b.at) }
+
+// keeping returns the first hold of a mutex that lasts until the wait has ended, nil if there is none.
+func (b *blocked) keeping(name string) *logv1.HoldRef {
+	for _, hold := range b.waiter.GetKeeps() {
+		if hold.GetName() == name {
+			return hold
+		}
+	}
+	return nil
+}
 
 // waitGraph is the wait-for graph of one request. It starts from the state in which all holds
 // have ended except those that its waits keep. A wait that can be granted then ends, and releases
@@ -75,7 +145,7 @@ type graphDemand struct {
 func readWaitGraph(tx Tx, caller *blocked) *waitGraph {
 	g := &waitGraph{r: tx, waits: []*graphWait{{blocked: caller}}, mutexes: map[string]*graphMutex{}, limits: map[string]int64{}, steps: math.MaxInt}
 	if since(tx, format9) {
-		g.steps = maxCircleSteps
+		g.steps = maxCycleSteps
 	}
 	seen := map[int64]bool{}
 	for i := 0; i < len(g.waits); i++ {
@@ -85,7 +155,7 @@ func readWaitGraph(tx Tx, caller *blocked) *waitGraph {
 				g.addMutex(name)
 				g.addKeepers(name, seen)
 			}
-			m, d := g.mutexes[name], g.demand(name, w.place)
+			m, d := g.mutexes[name], g.demand(name, w.queued)
 			if d.canceled && name != w.at {
 				continue // it gets its turn where it is queued
 			}
@@ -120,11 +190,11 @@ func (g *waitGraph) addKeepers(name string, seen map[int64]bool) {
 		}
 		if !seen[ticket] {
 			seen[ticket] = true
-			if p := mutexLine.find(g.r, at, ticket); g.unbounded(p) {
+			if p := mutexWaiters.find(g.r, at, ticket); g.unbounded(p) {
 				g.waits = append(g.waits, &graphWait{blocked: &blocked{p, at}})
 			}
 		}
-		return len(g.waits) < maxCircle
+		return len(g.waits) < maxCycle
 	})
 }
 
@@ -135,7 +205,7 @@ func (g *waitGraph) step() bool {
 }
 
 // unbounded reports whether only a grant ends a wait.
-func (g *waitGraph) unbounded(p *place[*storagev1.MutexWaiterRecord]) bool {
+func (g *waitGraph) unbounded(p *queued[*storagev1.MutexWaiterRecord]) bool {
 	return p.waiter.UntilMs == 0 && leaseExists(g.r, p.waiter.LeaseId)
 }
 
@@ -154,7 +224,7 @@ func (g *waitGraph) awaitsCancel(w *storagev1.MutexWaiterRecord) bool {
 	})
 }
 
-func (g *waitGraph) demand(name string, p *place[*storagev1.MutexWaiterRecord]) *graphDemand {
+func (g *waitGraph) demand(name string, p *queued[*storagev1.MutexWaiterRecord]) *graphDemand {
 	d := &graphDemand{ticket: p.ticket, part: partOf(name, p.waiter), upgrades: p.waiter.GetUpgrades(), canceled: g.awaitsCancel(p.waiter)}
 	if d.upgrades != 0 {
 		d.own = loadShare(g.r, name, d.upgrades-1).GetUnits()
@@ -223,7 +293,7 @@ func (g *waitGraph) end(w *graphWait) {
 	}
 }
 
-// fits reports whether the holds that are still kept leave room for a waiter. An upgrade needs
+// fits reports whether the holds that are still kept leave capacity for a waiter. An upgrade needs
 // all holds but its own to end. No waiter gets a turn during an exclusive hold, even to be canceled.
 func (m *graphMutex) fits(d *graphDemand) bool {
 	if d.canceled {
@@ -244,7 +314,7 @@ func (g *waitGraph) blockedAhead(m *graphMutex, ticket int64) bool {
 	if !m.aheadRead {
 		m.aheadRead = true
 		before := 0
-		mutexLine.scan(g.r, m.name, func(p *place[*storagev1.MutexWaiterRecord]) bool {
+		mutexWaiters.scan(g.r, m.name, func(p *queued[*storagev1.MutexWaiterRecord]) bool {
 			if before++; p.ticket >= m.lastTicket || before > maxBefore || !g.step() {
 				return false
 			}
@@ -258,4 +328,64 @@ func (g *waitGraph) blockedAhead(m *graphMutex, ticket int64) bool {
 		m.ahead = m.ahead[1:]
 	}
 	return len(m.ahead) > 0 && m.ahead[0].ticket < ticket
+}
+
+// shortestCycle returns the shortest cycle of stuck waits through the caller's.
+func (g *waitGraph) shortestCycle() []*logv1.Blocked {
+	type step struct {
+		*graphWait
+		from *step
+		by   string // what the one before waits for
+	}
+	caller := g.waits[0]
+	steps, seen, asked := []*step{{graphWait: caller}}, map[*graphWait]bool{}, map[string]bool{}
+	for i := 0; i < len(steps); i++ {
+		for _, name := range steps[i].wants() {
+			if asked[name] {
+				continue
+			}
+			asked[name] = true
+			if caller.keeping(name) != nil {
+				cycle := []*logv1.Blocked{}
+				waits := name
+				for s := steps[i]; s != nil; s = s.from {
+					holds := s.by
+					if s.from == nil {
+						holds = name
+					}
+					cycle = append(cycle, &logv1.Blocked{Card: s.waiter.Card, LeaseId: s.waiter.LeaseId, Holds: holds, WaitsFor: waits})
+					waits = s.by
+				}
+				slices.Reverse(cycle)
+				return cycle
+			}
+			for _, w := range g.mutexes[name].keepers {
+				if !w.ends && !seen[w] {
+					seen[w] = true
+					steps = append(steps, &step{w, steps[i], name})
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// describeCycle names the first few of a cycle.
+func describeCycle(cycle []*logv1.Blocked) string {
+	var parts []string
+	for i, b := range cycle {
+		if i == 5 {
+			parts = append(parts, fmt.Sprintf("and %d more", len(cycle)-i))
+			break
+		}
+		who := b.GetCard().GetIdentity()
+		if i == 0 {
+			who = "the caller"
+		}
+		if who == "" {
+			who = fmt.Sprintf("session %d", b.GetLeaseId())
+		}
+		parts = append(parts, fmt.Sprintf("%s holds %q and waits for %q", who, b.GetHolds(), b.GetWaitsFor()))
+	}
+	return strings.Join(parts, "; ")
 }

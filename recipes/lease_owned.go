@@ -6,8 +6,8 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
-// maxCountedPossessions limits the counts in a list of leases.
-const maxCountedPossessions = 1000
+// maxCountedItems limits the counts in a list of leases.
+const maxCountedItems = 1000
 
 // ListPossessions returns a page of what a session owns, followed by its keys.
 func ListPossessions(r Reader, q *queryv1.ListPossessions) (*queryv1.ListPossessionsResult, *logv1.Refusal) {
@@ -17,7 +17,7 @@ func ListPossessions(r Reader, q *queryv1.ListPossessions) (*queryv1.ListPossess
 	}
 	page, result := newPage(q.GetLimit()), &queryv1.ListPossessionsResult{Lease: leaseInfo(r, leaseID, false)}
 	own, position := result.Lease.Owner == q.GetViewer(), int32(0)
-	add := func(thing logv1.Thing, name string, possession func() *queryv1.Possession) bool {
+	add := func(thing logv1.Thing, name string, ownedItem func() *queryv1.Possession) bool {
 		if (!own || thing == logv1.Thing_THING_KEY) && !isVisible(q.GetVisible()[int32(thing)], name) {
 			return true
 		}
@@ -25,7 +25,7 @@ func ListPossessions(r Reader, q *queryv1.ListPossessions) (*queryv1.ListPossess
 			return true
 		}
 		if result.More = !page.reserve(); !result.More {
-			result.Possessions = append(result.Possessions, possession())
+			result.Possessions = append(result.Possessions, ownedItem())
 		}
 		return !result.More
 	}
@@ -35,7 +35,7 @@ func ListPossessions(r Reader, q *queryv1.ListPossessions) (*queryv1.ListPossess
 			return true
 		}
 		for _, entry := range itemized(r, key[len(prefix):]) {
-			if p := readPossession(entry); !add(p.thing(), p.name, func() *queryv1.Possession { return p.info(r, leaseID) }) {
+			if p := readOwnedItem(entry); !add(p.thing(), p.name, func() *queryv1.Possession { return p.info(r, leaseID) }) {
 				return false
 			}
 		}
@@ -47,22 +47,22 @@ func ListPossessions(r Reader, q *queryv1.ListPossessions) (*queryv1.ListPossess
 	return result, nil
 }
 
-// thing returns the type of a possession's resource.
-func (p possession) thing() logv1.Thing {
+// thing returns the type of an owned item's resource.
+func (p ownedItem) thing() logv1.Thing {
 	switch kind := ownedKinds[p.kind]; {
 	case p.kind == ownedInstance:
 		return logv1.Thing_THING_SERVICE
 	case p.kind == ownedWait:
-		return placeKinds[p.place].thing
+		return waitKinds[p.awaits].thing
 	case kind.drop != nil:
-		return lines[p.kind]
+		return awaitedThings[p.kind]
 	default:
 		return kind.grant
 	}
 }
 
-// info returns a possession of a session for display.
-func (p possession) info(r Reader, leaseID int64) *queryv1.Possession {
+// info returns an owned item of a session for display.
+func (p ownedItem) info(r Reader, leaseID int64) *queryv1.Possession {
 	info := &queryv1.Possession{Thing: p.thing(), Name: []byte(p.name), JobId: p.job, InstanceId: p.id, Waits: ownedKinds[p.kind].drop != nil}
 	if !info.Waits && p.kind != ownedInstance {
 		info.Slot = p.slot
@@ -71,9 +71,9 @@ func (p possession) info(r Reader, leaseID int64) *queryv1.Possession {
 	return info
 }
 
-func countPossessions(r Reader, leaseID int64) *queryv1.PossessionCounts {
+func countOwnedItems(r Reader, leaseID int64) *queryv1.PossessionCounts {
 	counts := &queryv1.PossessionCounts{}
-	for _, entry := range ownedBy(r, leaseID, maxCountedPossessions) {
+	for _, entry := range ownedBy(r, leaseID, maxCountedItems) {
 		switch kind := ownedKind(entry[0]); {
 		case !kind.known() || ownedKinds[kind].broken:
 		case kind == ownedInstance:

@@ -12,11 +12,11 @@ import (
 // position is approximate.
 const candidateSearch = 1000
 
-// A candidate is a place in the line of an election.
-type candidate = place[*storagev1.CandidateRecord]
+// A candidate is a waiter in the queue of an election.
+type candidate = queued[*storagev1.CandidateRecord]
 
-var electionLine = line[*storagev1.CandidateRecord]{
-	places: keys.ElectionCandidate,
+var candidates = waitQueue[*storagev1.CandidateRecord]{
+	table:  keys.ElectionCandidate,
 	ranked: true,
 	wait:   ownedCandidacy,
 	bound:  timerCampaignWait,
@@ -56,7 +56,7 @@ func electionTermIs(r Reader, name string, term int64) bool {
 // dropCandidate ends a candidacy without a term. It does nothing if the candidacy has
 // ended.
 func dropCandidate(tx Tx, name string, ticket int64, outcome logv1.TicketOutcome, detail string) {
-	if electionLine.drop(tx, name, ticket, outcome, detail) != nil {
+	if candidates.drop(tx, name, ticket, outcome, detail) != nil {
 		e := loadElection(tx, name)
 		e.Waiting--
 		saveElection(tx, name, e)
@@ -92,7 +92,7 @@ func endTerm(tx Tx, name string, e *storagev1.ElectionRecord, next *candidate) {
 
 // elect makes a waiting candidate the leader.
 func elect(tx Tx, name string, e *storagev1.ElectionRecord, c *candidate) {
-	electionLine.remove(tx, name, c)
+	candidates.remove(tx, name, c)
 	e.Waiting--
 	beginTerm(tx, name, e, c)
 	closeTicket(tx, c.ticket, &storagev1.TicketRecord{
@@ -102,7 +102,7 @@ func elect(tx Tx, name string, e *storagev1.ElectionRecord, c *candidate) {
 }
 
 // loseTerm ends the term of a session that ends.
-func loseTerm(tx Tx, p possession, end sessionEnd) {
+func loseTerm(tx Tx, p ownedItem, end sessionEnd) {
 	e := loadElection(tx, p.name)
 	if e.LeaseId != end.leaseID {
 		panic(fmt.Sprintf("recipes: lease %d owns the term of election %q, which lease %d leads", end.leaseID, p.name, e.LeaseId))
@@ -127,7 +127,7 @@ func successor(r Reader, name string, e *storagev1.ElectionRecord, to string) (*
 // candidatesCalled returns the first candidates with an identity, up to limit.
 func candidatesCalled(r Reader, name, identity string, limit int) (found []*candidate) {
 	left := candidateSearch
-	electionLine.scan(r, name, func(c *candidate) bool {
+	candidates.scan(r, name, func(c *candidate) bool {
 		if c.waiter.Card.GetIdentity() == identity && leaseExists(r, c.waiter.LeaseId) {
 			found = append(found, c)
 		}
@@ -143,15 +143,15 @@ func firstCandidate(r Reader, name string, e *storagev1.ElectionRecord) *candida
 	if e.Waiting == 0 {
 		return nil
 	}
-	return electionLine.first(r, name)
+	return candidates.first(r, name)
 }
 
-// candidatePosition returns a new candidate's position. For the last in line, that is
+// candidatePosition returns a new candidate's position. For the last one, that is
 // the number of candidates. Otherwise it counts those ahead, up to candidateSearch.
 func candidatePosition(r Reader, name string, e *storagev1.ElectionRecord, c *candidate) int64 {
-	line, own := electionLine.prefix(r, name), electionLine.key(r, name, c.priority, c.ticket)
+	prefix, own := candidates.prefix(r, name), candidates.key(r, name, c.priority, c.ticket)
 	behind := false
-	r.Scan(keys.After(own), keys.After(line), func(_, _ []byte) bool {
+	r.Scan(keys.After(own), keys.After(prefix), func(_, _ []byte) bool {
 		behind = true
 		return false
 	})
@@ -159,7 +159,7 @@ func candidatePosition(r Reader, name string, e *storagev1.ElectionRecord, c *ca
 		return e.Waiting
 	}
 	position := int64(1)
-	r.Scan(line, own, func(_, _ []byte) bool {
+	r.Scan(prefix, own, func(_, _ []byte) bool {
 		position++
 		return position < candidateSearch
 	})

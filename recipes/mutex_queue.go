@@ -1,0 +1,245 @@
+package recipes
+
+import (
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
+)
+
+// This file has the wait queue of a mutex, and moves the mutex from one holder to the next. The cost does
+// not depend on the number of waiters: finding the first one is one seek, each is one record, and the
+// mutex's own record has their number.
+
+// waitForMutex adds a request to the wait queue, unless its wait could not end.
+func waitForMutex(tx Tx, name string, m *storagev1.MutexRecord, w *storagev1.MutexWaiterRecord, waitMS int64) (int64, *logv1.Refusal) {
+	if refusal := checkCycle(tx, name, w); refusal != nil {
+		return 0, refusal
+	}
+	w.UntilMs = waitUntil(tx, waitMS)
+	p := mutexWaiters.join(tx, name, 0, w)
+	rememberKeeps(tx, name, p)
+	m.Waiting++
+	saveMutex(tx, name, m)
+	return p.ticket, nil
+}
+
+// dropMutexWaiter ends a wait without a grant. It does nothing if the wait has ended.
+func dropMutexWaiter(tx Tx, name string, ticket int64, outcome logv1.TicketOutcome, detail string) {
+	p := mutexWaiters.drop(tx, name, ticket, outcome, detail)
+	if p == nil {
+		return
+	}
+	forgetKeeps(tx, p)
+	m := loadMutex(tx, name)
+	m.Waiting--
+	if m.Upgrade == ticket {
+		m.Upgrade = 0
+	}
+	saveMutex(tx, name, m)
+	if m.Used > 0 && headIsAlive(tx, name, m) {
+		handOn(tx, name) // it may have stood before others that fit
+	}
+	handOn(tx, stopKeeping(tx, p, name)...)
+}
+
+// headIsAlive reports whether the first waiter has a live session. If it is
+// not, the end of that session, which follows, looks again: so a thousand dead waiters are
+// not passed a thousand times.
+func headIsAlive(r Reader, name string, m *storagev1.MutexRecord) bool {
+	if m.Waiting == 0 {
+		return false
+	}
+	head := mutexWaiters.head(r, name)
+	return head != nil && leaseExists(r, head.waiter.LeaseId)
+}
+
+// handOn grants mutexes to the waiters that fit them, and so on with the mutexes
+// in which this freed capacity for others.
+func handOn(tx Tx, names ...string) {
+	for len(names) > 0 {
+		names = append(names[1:], handOver(tx, names[0], loadMutex(tx, names[0]))...)
+	}
+}
+
+// handOver does so for one mutex, saves it, and returns those to go on with.
+func handOver(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
+	had := m.LeaseId
+	more = serve(tx, name, m)
+	more = append(more, serveSharers(tx, name, m)...)
+	saveMutex(tx, name, m)
+	if had == 0 && m.LeaseId != 0 {
+		emitMutex(tx, name, m)
+	}
+	return more
+}
+
+// serve grants a mutex to its waiters, in their order, until the next one does not fit.
+// Nobody passes another. It returns the other mutexes of which a part was granted: there may be
+// capacity now for more who share them.
+func serve(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
+	for m.Waiting > 0 && m.LeaseId == 0 && (m.DelayedUntilMs == 0 || m.KeptFor != 0) {
+		if m.Upgrade != 0 {
+			if !grantUpgrade(tx, name, m) {
+				return more
+			}
+			continue
+		}
+		next, dropped := mutexWaiters.next(tx, name)
+		for _, p := range dropped {
+			m.Waiting--
+			forgetKeeps(tx, p)
+			more = append(more, stopKeeping(tx, p, name)...)
+		}
+		if next == nil || m.KeptFor != 0 && m.KeptFor < next.ticket {
+			return more
+		}
+		switch refusal := overLimit(tx, next.waiter.GetParts(), name, m); {
+		case refusal != nil:
+			m.Waiting--
+			forgetKeeps(tx, next)
+			mutexWaiters.drop(tx, name, next.ticket, logv1.TicketOutcome_TICKET_OUTCOME_CANCELED, refusal.GetDetail())
+			more = append(more, stopKeeping(tx, next, name)...)
+		case !fits(m, partOf(name, next.waiter)):
+			return more
+		default:
+			others, granted := giveTurn(tx, name, m, next)
+			if more = append(more, others...); !granted {
+				return more
+			}
+		}
+	}
+	return more
+}
+
+// The limits of serveSharers are low, because one command can hand a mutex over many times.
+const (
+	maxKeepers        = 100 // waits that keep a hold of the mutex, in any queue
+	maxBlockedSharers = 10  // those in its own queue that cannot pass
+)
+
+// serveSharers grants a mutex to the waiters that keep a share of it and fit. They pass the others,
+// who may be waiting for that share to end (M15).
+func serveSharers(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
+	if m.Waiting == 0 || m.Used == 0 || !since(tx, format15) {
+		return nil
+	}
+	var tickets []int64
+	examined := 0
+	scanKeptTickets(tx, name, func(ticket int64, at string) bool {
+		if at == name {
+			tickets = append(tickets, ticket)
+		}
+		examined++
+		return examined < maxKeepers
+	})
+	blocked := 0
+	for _, ticket := range tickets {
+		p := mutexWaiters.find(tx, name, ticket)
+		w := p.waiter
+		if partOf(name, w).GetUnits() > 0 && mayHave(tx, name, m, w, ticket) && sharesAlready(tx, name, w) &&
+			leaseExists(tx, w.LeaseId) && overLimit(tx, w.GetParts(), name, m) == nil {
+			others, _ := giveTurn(tx, name, m, p)
+			more = append(more, others...)
+		} else if blocked++; blocked == maxBlockedSharers {
+			break
+		}
+	}
+	return more
+}
+
+// giveTurn grants the request of a waiter that fits a mutex, or moves it to the queue of another of
+// its mutexes that is busy. more is as for serve.
+func giveTurn(tx Tx, name string, m *storagev1.MutexRecord, p *queued[*storagev1.MutexWaiterRecord]) (more []string, granted bool) {
+	if busy := busyPart(tx, p.waiter, p.ticket, name); busy != "" {
+		keepWhileWaiting(tx, name, m, p, busy)
+		return nil, false
+	}
+	mutexWaiters.remove(tx, name, p)
+	forgetKeeps(tx, p)
+	m.Waiting--
+	slots, more := takeParts(tx, p.waiter, p.ticket, name, m)
+	closeTicket(tx, p.ticket, &storagev1.TicketRecord{
+		Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED,
+		Token:   int64(tx.NextRevision()),
+		Slots:   slots,
+	})
+	return more, true
+}
+
+// grantUpgrade makes the waiting reader alone if nobody else shares the mutex any more.
+func grantUpgrade(tx Tx, name string, m *storagev1.MutexRecord) bool {
+	p := mutexWaiters.find(tx, name, m.Upgrade)
+	slot := p.waiter.Upgrades - 1
+	share := loadShare(tx, name, slot)
+	if m.Used != share.Units || !leaseExists(tx, share.LeaseId) {
+		return false
+	}
+	mutexWaiters.remove(tx, name, p)
+	forgetKeeps(tx, p)
+	m.Waiting--
+	m.Upgrade = 0
+	becomeAlone(tx, name, m, slot, share, p.ticket)
+	closeTicket(tx, p.ticket, &storagev1.TicketRecord{Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED, Token: m.Token})
+	return true
+}
+
+// A mutex is kept for a request that waits for others, too: this long at first, and twice
+// as long each time. Without an end, a program that locks one after the other could wait
+// for the request that waits for it.
+const (
+	firstKeepMS = 100
+	maxKeepMS   = 60_000
+)
+
+// keepWhileWaiting keeps a mutex for a request that fits it, but not yet another one,
+// and moves it to the queue of that one.
+func keepWhileWaiting(tx Tx, name string, m *storagev1.MutexRecord, p *queued[*storagev1.MutexWaiterRecord], busy string) {
+	mutexWaiters.remove(tx, name, p)
+	m.Waiting--
+	p.waiter.PatienceMs = min(max(2*p.waiter.PatienceMs, firstKeepMS), maxKeepMS)
+	stopDelay(tx, name, m)
+	m.KeptFor = p.ticket
+	m.DelayedUntilMs = int64(later(tx, p.waiter.PatienceMs))
+	setTimer(tx, Clock(m.DelayedUntilMs), timerMutexDelay, nameColumn(name))
+
+	mutexWaiters.insert(tx, busy, p)
+	rememberKeeps(tx, busy, p)
+	other := loadMutex(tx, busy)
+	other.Waiting++
+	saveMutex(tx, busy, other)
+}
+
+// stopKeeping frees the mutexes, apart from the one called at, that were kept for a request which
+// does not wait any more, and returns them.
+func stopKeeping(tx Tx, p *queued[*storagev1.MutexWaiterRecord], at string) (free []string) {
+	if len(p.waiter.GetParts()) < 2 {
+		return nil
+	}
+	for _, part := range p.waiter.GetParts() {
+		name := part.GetName()
+		if name == at {
+			continue
+		}
+		if m := loadMutex(tx, name); m.KeptFor == p.ticket {
+			stopDelay(tx, name, m)
+			saveMutex(tx, name, m)
+			free = append(free, name)
+		}
+	}
+	return free
+}
+
+// endHold frees a mutex and hands it on in the same commit (promise R1). If the hold did not
+// end cleanly and has a lock-delay, the mutex stays free for that time instead.
+func endHold(tx Tx, name string, m *storagev1.MutexRecord, clean bool) {
+	freeHold(tx, name, m, clean)
+	more := handOver(tx, name, m)
+	if mutexIsFree(m) {
+		emitMutex(tx, name, m)
+	}
+	handOn(tx, more...)
+}
+
+func endDelay(tx Tx, name string, m *storagev1.MutexRecord) {
+	stopDelay(tx, name, m)
+	handOn(tx, handOver(tx, name, m)...)
+}
