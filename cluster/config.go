@@ -140,14 +140,14 @@ type Config struct {
 	// Clock is one that tests can move; nil is the machine's.
 	Clock *Clock
 
-	// LeastRoom returns how many bytes must stay free on the disk of Dir, given its
+	// LeastDiskSpace returns how many bytes must stay free on the disk of Dir, given its
 	// total size. If any node has less, the cluster rejects writes that make its state
 	// larger. If nil, this node does not watch its disk.
-	LeastRoom func(total int64) int64
+	LeastDiskSpace func(total int64) int64
 
 	// Quota is how large the state may be on this node's disk; with more, the cluster
 	// rejects writes as if the disk were nearly full. Zero or less means no limit. It needs
-	// LeastRoom.
+	// LeastDiskSpace.
 	Quota int64
 
 	// HistoryBounded is set if the key history has a short retention. The node then
@@ -163,9 +163,9 @@ type Config struct {
 	// enabled. It is called before the peer port serves any data.
 	CheckAuthenticated func() error
 
-	// DiskRoom returns the free and total bytes of a directory's disk. Nil asks the
+	// DiskSpace returns the free and total bytes of a directory's disk. Nil asks the
 	// operating system.
-	DiskRoom func(dir string) (free, total int64, err error)
+	DiskSpace func(dir string) (free, total int64, err error)
 
 	// Dial opens connections to other nodes' peer ports, without TLS. Nil dials TCP. Tests
 	// use it to partition the network.
@@ -210,8 +210,8 @@ func (c Config) withDefaults() (Config, error) {
 	c.SnapshotBytesPerSecond = cmp.Or(c.SnapshotBytesPerSecond, 64<<20)
 	c.MaxQueuedOps = cmp.Or(c.MaxQueuedOps, 50_000)
 	c.MaxQueuedBytes = cmp.Or(c.MaxQueuedBytes, 64<<20)
-	if c.DiskRoom == nil {
-		c.DiskRoom = fileutil.DiskSpace
+	if c.DiskSpace == nil {
+		c.DiskSpace = fileutil.DiskSpace
 	}
 	if c.DataShards < 1 || c.DataShards > datadir.MaxDataShards {
 		return c, fmt.Errorf("the number of data shards must be 1 to %d, not %d", datadir.MaxDataShards, c.DataShards)

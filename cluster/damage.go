@@ -87,7 +87,7 @@ func (c *Cluster) rebuild(ctx context.Context, startup repair.Startup) (err erro
 	if err := c.guard.Await(ctx, c.id, false); err != nil {
 		return err
 	}
-	return cfg.dir().PlaceLog(cfg.WALDir, c.id, cfg.Log)
+	return cfg.dir().AttachLog(cfg.WALDir, c.id, cfg.Log)
 }
 
 func (c *Config) knownPeers(id datadir.Identity) []api.Peer {

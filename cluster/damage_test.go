@@ -103,8 +103,8 @@ func TestDamagedFilesYieldToNewReplicas(t *testing.T) {
 			r := test.start(t, 3, func(c *cluster.Config) {
 				dir := c.Dir
 				c.SnapshotEntries, c.CompactionOverhead = 20, 5
-				c.LeastRoom = func(int64) int64 { return 1 << 20 }
-				c.DiskRoom = func(string) (int64, int64, error) {
+				c.LeastDiskSpace = func(int64) int64 { return 1 << 20 }
+				c.DiskSpace = func(string) (int64, int64, error) {
 					if kept, _ := filepath.Glob(filepath.Join(dir, "damaged/0-*/sm")); len(kept) > 0 {
 						return 8 << 20, 1 << 50, nil
 					}

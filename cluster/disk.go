@@ -8,8 +8,8 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/raft/logfile"
 )
 
-// DiskRoom returns the space on this node's disk as of the last check.
-func (c *Cluster) DiskRoom() DiskRoom {
+// DiskSpace returns the space on this node's disk as of the last check.
+func (c *Cluster) DiskSpace() DiskSpace {
 	return c.disk.Usage()
 }
 

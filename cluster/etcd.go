@@ -6,8 +6,8 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// Standing is what the header of every etcd response says about the node that sent it.
-type Standing struct {
+// RaftView is what the header of every etcd response says about the node that sent it.
+type RaftView struct {
 	ClusterID uint64
 	// MemberID is this node's; LeaderID is the leader's, 0 if unknown.
 	MemberID, LeaderID uint64
@@ -29,16 +29,16 @@ func MemberID(cluster, replicaID uint64) uint64 {
 	return max(1, id^id>>31)
 }
 
-// Standing returns this node's standing in a shard, without asking other nodes.
-func (c *Cluster) Standing(shard uint64) Standing {
-	standing := Standing{ClusterID: c.id.ClusterID, MemberID: MemberID(c.id.ClusterID, c.id.ReplicaID)}
+// RaftView returns this node's standing in a shard, without asking other nodes.
+func (c *Cluster) RaftView(shard uint64) RaftView {
+	view := RaftView{ClusterID: c.id.ClusterID, MemberID: MemberID(c.id.ClusterID, c.id.ReplicaID)}
 	leader := c.locator.Leader(shard)
-	standing.LeaderID, standing.Term = MemberID(c.id.ClusterID, leader.NodeID), leader.Term
+	view.LeaderID, view.Term = MemberID(c.id.ClusterID, leader.NodeID), leader.Term
 	if leader.Reported {
 		seen, _ := c.reader.Position(shard)
-		standing.RemoteIndex = seen.Index
+		view.RemoteIndex = seen.Index
 	}
-	return standing
+	return view
 }
 
 // EtcdURLs returns the URLs of a node for etcd clients: those of its port for them, if this node

@@ -42,7 +42,7 @@ func (c *Cluster) enroll(ctx context.Context) (datadir.Identity, error) {
 	founder := c.cfg.recovery().NewIdentity()
 	client := c.cfg.startupClient(founder)
 	defer client.Close()
-	id, err := bootstrap.FindPlace(ctx, c.cfg.bootstrap(), founder, client)
+	id, err := bootstrap.FindRole(ctx, c.cfg.bootstrap(), founder, client)
 	if err != nil {
 		return id, err
 	}
@@ -52,7 +52,7 @@ func (c *Cluster) enroll(ctx context.Context) (datadir.Identity, error) {
 	if err := c.cfg.dir().SaveIdentity(id); err != nil {
 		return id, err
 	}
-	return id, c.cfg.dir().PlaceLog(c.cfg.WALDir, id, c.cfg.Log)
+	return id, c.cfg.dir().AttachLog(c.cfg.WALDir, id, c.cfg.Log)
 }
 
 // resume checks a stored identity against the configuration and the peers. It returns a new
@@ -70,7 +70,7 @@ func (c *Cluster) resume(ctx context.Context, stored datadir.Identity) (datadir.
 	if err := bootstrap.CheckVersions(ctx, c.cfg.bootstrap(), stored, client); err != nil {
 		return stored, err
 	}
-	if err := c.cfg.dir().PlaceLog(c.cfg.WALDir, stored, c.cfg.Log); err != nil {
+	if err := c.cfg.dir().AttachLog(c.cfg.WALDir, stored, c.cfg.Log); err != nil {
 		return stored, err
 	}
 	id, err := recovery.Force(ctx, c.cfg.recovery(), stored, client)

@@ -51,7 +51,7 @@ func TestFailedRestoreIsAbandonedAtALimit(t *testing.T) {
 		c.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
 			return tracedMachine{newMachine(c).(*statemachine.Machine), func() {
 				if n := armed.Load(); n != nil && c.Shard != api.SystemShard {
-					for free["a"].Store(least - 1); !n.DiskRoom().Short && pause.For(t.Context(), 10*time.Millisecond); {
+					for free["a"].Store(least - 1); !n.DiskSpace().Short && pause.For(t.Context(), 10*time.Millisecond); {
 					}
 				}
 			}, func(*queryv1.Query) {}}

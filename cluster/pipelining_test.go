@@ -61,7 +61,7 @@ func TestOrderAcrossDroppedEntries(t *testing.T) {
 	network.set(refusing, ways(r.nodes[:1], r.nodes[2:])...)
 	first := n.put("k", "v").GetRevision()
 
-	var places []leader.Place
+	var places []leader.Pending
 	for i := range 300 {
 		if i == 20 {
 			if err := cluster.RequestTransfer(n.Cluster, shard, r.nodes[2].Cluster); err != nil {

@@ -18,7 +18,7 @@ func TestReadyNodeKnowsRemoteLeaders(t *testing.T) {
 	outside.stop()
 	outside.start()
 	outside.ready()
-	if standing := outside.Standing(shard); standing.LeaderID == 0 || standing.Term == 0 {
+	if standing := outside.RaftView(shard); standing.LeaderID == 0 || standing.Term == 0 {
 		t.Errorf("standing: %+v", standing)
 	}
 }

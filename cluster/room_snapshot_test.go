@@ -38,7 +38,7 @@ func TestNoRoomForASnapshot(t *testing.T) {
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch, func(c *cluster.Config) {
 		c.SnapshotEntries, c.CompactionOverhead = 20, 5
-		c.LeastRoom = func(int64) int64 { return 1 << 20 }
+		c.LeastDiskSpace = func(int64) int64 { return 1 << 20 }
 	})
 	away := r.others(r.leader(r.nodes[0], shard))[0]
 	rest := r.others(away)
@@ -83,7 +83,7 @@ func TestNoRoomForASnapshotOnANewNode(t *testing.T) {
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch, func(c *cluster.Config) {
 		c.SnapshotEntries, c.CompactionOverhead = 100, 5 // the system shard keeps its log
-		c.LeastRoom = func(int64) int64 { return 1 << 20 }
+		c.LeastDiskSpace = func(int64) int64 { return 1 << 20 }
 	})
 	n, large := r.node("c"), strings.Repeat("v", 64<<10)
 	for i := range 200 {

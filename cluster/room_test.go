@@ -30,8 +30,8 @@ func watched(names ...string) (disks, func(*cluster.Config)) {
 	}
 	return d, func(c *cluster.Config) {
 		free := d[c.Name]
-		c.LeastRoom = func(int64) int64 { return least }
-		c.DiskRoom = func(string) (int64, int64, error) { return free.Load(), 1 << 50, nil }
+		c.LeastDiskSpace = func(int64) int64 { return least }
+		c.DiskSpace = func(string) (int64, int64, error) { return free.Load(), 1 << 50, nil }
 	}
 }
 
@@ -142,7 +142,7 @@ func TestNoSpaceForSomeOfMany(t *testing.T) {
 	r := newRig(t, 1, watch)
 	free["a"].Store(0)
 	r.wantShort("a")
-	if got := r.nodes[0].DiskRoom().Free; got != 0 { // whatever waits in memory
+	if got := r.nodes[0].DiskSpace().Free; got != 0 { // whatever waits in memory
 		t.Errorf("%d bytes are free on a full disk", got)
 	}
 	cmds := slices.Concat(growing(), harmless(), growing())

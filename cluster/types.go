@@ -19,8 +19,8 @@ type (
 
 	// RaftMemory has the buffer sizes of the Raft engine.
 	RaftMemory = replica.Memory
-	// DiskRoom is the space on this node's disk.
-	DiskRoom = diskspace.Usage
+	// DiskSpace is the space on this node's disk.
+	DiskSpace = diskspace.Usage
 	// KeyHistory is the disk space of the keys and of their history.
 	KeyHistory = diskspace.KeyHistory
 

@@ -176,7 +176,7 @@ func (c *Config) network() peers.Network {
 
 func (c *Config) diskspace(stopping context.Context) diskspace.Options {
 	return diskspace.Options{
-		Name: c.Name, Dir: c.dir(), WALDir: c.WALDir, MinFree: c.LeastRoom, Stat: c.DiskRoom,
+		Name: c.Name, Dir: c.dir(), WALDir: c.WALDir, MinFree: c.LeastDiskSpace, Stat: c.DiskSpace,
 		Quota: c.Quota, HistoryBounded: c.HistoryBounded, RetentionIsSet: c.RetentionIsSet, Stopping: stopping, Log: c.Log,
 	}
 }
@@ -193,6 +193,6 @@ func (c *Config) recovery() *recovery.Options {
 		Name: c.Name, Dir: c.dir(), WALDir: c.WALDir, AdvertisePeerURL: c.AdvertisePeerURL,
 		InitialCluster: c.InitialCluster, ClusterToken: c.ClusterToken, DataShards: c.DataShards,
 		ForceNewCluster: c.ForceNewCluster, AcceptDataLoss: c.AcceptDataLoss, Tick: c.Tick, NewMachine: c.NewMachine,
-		Stat: c.DiskRoom, Network: c.network(), Log: c.Log,
+		Stat: c.DiskSpace, Network: c.network(), Log: c.Log,
 	}
 }

@@ -55,7 +55,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		Quota:              settings.QuotaBackendBytes,
 		HistoryBounded:     settings.Retention().For > 0 && settings.Retention().For <= compactEvery,
 		RetentionIsSet:     settings.RetentionIsSet,
-		LeastRoom:          settings.LeastRoom(),
+		LeastDiskSpace:     settings.LeastRoom(),
 		ScrubInterval:      settings.ScrubInterval(),
 		KeepHistory:        settings.Retention() == config.Retention{},
 		OpenPorts:          n.open.OpenPorts,

@@ -96,9 +96,9 @@ func (m shardMetrics) Describe(descs chan<- *prometheus.Desc) {
 // Collect sends the current values.
 func (m shardMetrics) Collect(metrics chan<- prometheus.Metric) {
 	status := m.cluster.Status()
-	if room := m.cluster.DiskRoom(); room.Least > 0 {
-		metrics <- prometheus.MustNewConstMetric(diskFreeDesc, prometheus.GaugeValue, float64(room.Free))
-		metrics <- prometheus.MustNewConstMetric(diskLeastDesc, prometheus.GaugeValue, float64(room.Least))
+	if space := m.cluster.DiskSpace(); space.Least > 0 {
+		metrics <- prometheus.MustNewConstMetric(diskFreeDesc, prometheus.GaugeValue, float64(space.Free))
+		metrics <- prometheus.MustNewConstMetric(diskLeastDesc, prometheus.GaugeValue, float64(space.Least))
 	}
 	metrics <- prometheus.MustNewConstMetric(successorDesc, prometheus.GaugeValue, truth(status.Successor != 0))
 	metrics <- prometheus.MustNewConstMetric(conflictsDesc, prometheus.GaugeValue, float64(len(status.Conflicts)))

@@ -130,6 +130,6 @@ func (m etcdMetrics) quota(size int64) (bytes int64, ok bool) {
 	if m.settings.QuotaBackendBytes > 0 {
 		return m.settings.QuotaBackendBytes, true
 	}
-	room := m.node.cluster.DiskRoom()
-	return max(1, size+max(0, room.Free-room.Least)), room.Least > 0
+	space := m.node.cluster.DiskSpace()
+	return max(1, size+max(0, space.Free-space.Least)), space.Least > 0
 }

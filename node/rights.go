@@ -85,7 +85,7 @@ func (n *Node) follow(opts Options, dir string, peers *secure.Port) {
 	following, end := context.WithCancel(context.Background())
 	n.rights.end = end
 	n.serving.Go(func() { n.rights.Follow(following) })
-	n.serving.Go(func() { n.rights.KeepLines(following) })
+	n.serving.Go(func() { n.rights.CancelDeniedWaits(following) })
 	n.serving.Go(func() { n.serveRootResets(following, dir) })
 	for _, issuer := range n.rights.cfg.Issuers {
 		n.serving.Go(func() { issuer.Run(following) })

@@ -27,7 +27,7 @@ func openScratch(s *config.Server) (scratch, error) {
 // nearly full.
 func (s scratch) make(n *Node, bytes int64) (string, error) {
 	// The copy is sorted before it is written, so it takes its room twice.
-	if room := n.cluster.DiskRoom(); room.Least > 0 && room.Free-room.Least < 2*bytes {
+	if space := n.cluster.DiskSpace(); space.Least > 0 && space.Free-space.Least < 2*bytes {
 		return "", fmt.Errorf("not enough disk space for the snapshot's temporary file: %d MiB are needed; use `conclave snapshot save`, which needs no space on the node", 2*bytes>>20)
 	}
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {

@@ -110,11 +110,11 @@ func (f *fake) Watch(_ context.Context, _ uint64, req feed.WatchRequest) (*feed.
 	return f.feed.Watch(f, req)
 }
 
-func (f *fake) Standing(uint64) cluster.Standing {
+func (f *fake) RaftView(uint64) cluster.RaftView {
 	if f.Status().Shards[0].Leader == "" {
-		return cluster.Standing{}
+		return cluster.RaftView{}
 	}
-	return cluster.Standing{LeaderID: 1}
+	return cluster.RaftView{LeaderID: 1}
 }
 
 func (f *fake) Status() cluster.Status {

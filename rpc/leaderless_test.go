@@ -34,7 +34,7 @@ func TestLeaderless(t *testing.T) {
 			<-time.After(d)
 			synctest.Wait()
 		}
-		lose(leaders.Patience - leaders.Check)
+		lose(leaders.NoLeaderTimeout - leaders.Check)
 		l.set(ledBy("c"))
 		<-time.After(time.Minute)
 		select {
@@ -42,7 +42,7 @@ func TestLeaderless(t *testing.T) {
 			t.Fatalf("ended by an election: %v", got.err)
 		default:
 		}
-		lose(leaders.Patience + 2*leaders.Check)
+		lose(leaders.NoLeaderTimeout + 2*leaders.Check)
 		if got := reasonOf((<-done).err); got != "NO_QUORUM" {
 			t.Errorf("the wait ended with %s", got)
 		}

@@ -37,8 +37,8 @@ type Store interface {
 	Stale(shard uint64) bool
 	// HistoryID identifies the revision history of a namespace.
 	HistoryID(namespace uint32) uint64
-	// Standing returns this node's view of a shard.
-	Standing(shard uint64) cluster.Standing
+	// RaftView returns this node's view of a shard.
+	RaftView(shard uint64) cluster.RaftView
 	// Query queries a shard, on this node or another.
 	Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
 	// QueryAll runs queries in order. An error is that of all queries without an answer.

@@ -134,7 +134,7 @@ func (h targetsHandler) admit(ctx context.Context, req targetsRequest) (where ap
 		_, err := h.ask(ctx, where, read, instancesAfter(req.service, nil, 1))
 		return err
 	}
-	leaderless := func() bool { return h.cluster.Standing(where.Shard).LeaderID == 0 }
+	leaderless := func() bool { return h.cluster.RaftView(where.Shard).LeaderID == 0 }
 	if !leaderless() {
 		err := try(linearizable)
 		if _, rejected := errors.AsType[*api.RefusedError](err); err == nil || rejected || !leaderless() {

@@ -42,8 +42,8 @@ func (g *Guard) HasReplica(shard uint64) bool { return g.cluster.HasReplica(shar
 // EtcdURLs returns the URLs of a node for etcd's clients.
 func (g *Guard) EtcdURLs(node *logv1.Node) []string { return g.cluster.EtcdURLs(node) }
 
-// Standing returns this node's view of a shard.
-func (g *Guard) Standing(shard uint64) cluster.Standing { return g.cluster.Standing(shard) }
+// RaftView returns this node's view of a shard.
+func (g *Guard) RaftView(shard uint64) cluster.RaftView { return g.cluster.RaftView(shard) }
 
 // Stale reports whether this node cannot confirm that its replica of a shard is current.
 func (g *Guard) Stale(shard uint64) bool { return g.cluster.Stale(shard) }

@@ -152,22 +152,22 @@ func (p *proposal) admit(ctx context.Context, cmds []*logv1.Command, indexes []i
 		return cmds, indexes
 	}
 	var refused []api.Outcome
-	admitted, places := make([]*logv1.Command, 0, len(cmds)), make([]int, 0, len(cmds))
+	admitted, positions := make([]*logv1.Command, 0, len(cmds)), make([]int, 0, len(cmds))
 	for i, cmd := range cmds {
-		place := i
+		position := i
 		if indexes != nil {
-			place = indexes[i]
+			position = indexes[i]
 		}
 		if result, err := p.admitOne(ctx, cmd); result != nil || err != nil {
-			refused = append(refused, api.Outcome{Index: place, Result: result, Err: err})
+			refused = append(refused, api.Outcome{Index: position, Result: result, Err: err})
 			continue
 		}
-		admitted, places = append(admitted, cmd), append(places, place)
+		admitted, positions = append(admitted, cmd), append(positions, position)
 	}
 	if len(refused) > 0 {
 		p.decided(refused)
 	}
-	return admitted, places
+	return admitted, positions
 }
 
 // admitOne stamps a command. It returns nil if the command may be proposed, and otherwise its result.

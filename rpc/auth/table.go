@@ -36,21 +36,21 @@ func newTable(rights *queryv1.Rights) *table {
 
 // after returns the table after changes. It shares what did not change, so the cost is that of the
 // changes; one of a role costs a look at each user. Calls must not overlap.
-func (t *table) after(news *queryv1.Rights) *table {
+func (t *table) after(changes *queryv1.Rights) *table {
 	next := &table{
 		Rights: &queryv1.Rights{
-			Revision: news.GetRevision(), Enabled: news.GetEnabled(), Floor: news.GetFloor(), TokenKey: news.GetTokenKey(),
-			EtcdCertificates: news.GetEtcdCertificates(), FromEtcd: news.GetFromEtcd(),
+			Revision: changes.GetRevision(), Enabled: changes.GetEnabled(), Floor: changes.GetFloor(), TokenKey: changes.GetTokenKey(),
+			EtcdCertificates: changes.GetEtcdCertificates(), FromEtcd: changes.GetFromEtcd(),
 		},
 		users: t.users.Copy(), ids: t.ids.Copy(), roles: t.roles.Copy(), tenants: t.tenants.Copy(),
 		replaced: make(chan struct{}),
 	}
 	changed := make(map[string]bool)
-	for _, name := range news.GetGoneRoles() {
+	for _, name := range changes.GetGoneRoles() {
 		next.roles.Delete(name)
 		changed[name] = true
 	}
-	for _, role := range news.GetRoles() {
+	for _, role := range changes.GetRoles() {
 		next.roles.Set(role.GetName(), role)
 		changed[role.GetName()] = true
 	}
@@ -62,10 +62,10 @@ func (t *table) after(news *queryv1.Rights) *table {
 			return true
 		})
 	}
-	for _, name := range news.GetGoneUsers() {
+	for _, name := range changes.GetGoneUsers() {
 		next.remove(name)
 	}
-	for _, record := range news.GetUsers() {
+	for _, record := range changes.GetUsers() {
 		next.remove(record.GetName()) // who had the name before
 		next.set(record)
 	}

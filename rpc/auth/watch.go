@@ -12,9 +12,9 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// patience is how long changes wait for the table when their shard has heard of later rights.
+// readTimeout is how long changes wait for the table when their shard has heard of later rights.
 // The node is cut off from the system shard if that takes longer.
-const patience = 2 * time.Second
+const readTimeout = 2 * time.Second
 
 // Watch begins a watch of keys that the caller may read. When rights change, it is decided
 // anew before the next change is told.
@@ -82,7 +82,7 @@ func (g *Guard) follow(ctx context.Context, shard uint64, namespace uint32, need
 		}
 		now := g.table.Load()
 		if now.behind(floor) {
-			waiting, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+			waiting, cancel := context.WithTimeout(context.WithoutCancel(ctx), readTimeout)
 			defer cancel()
 			var err error
 			if now, err = g.latest(waiting); err != nil {

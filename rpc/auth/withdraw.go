@@ -14,7 +14,7 @@ import (
 const withdrawTimeout = 5 * time.Second
 
 // Withdraw ends the wait of a command whose user has lost the permission for it, and releases what
-// was granted meanwhile: the user is not told of that grant, and so would never release it. KeepLines misses
+// was granted meanwhile: the user is not told of that grant, and so would never release it. CancelDeniedWaits misses
 // such a grant, because it is no longer a wait. The permission is not checked again: the call fails
 // even if the user has regained it.
 func (g *Guard) Withdraw(ctx context.Context, shard uint64, cmd *logv1.Command, ticket int64) error {

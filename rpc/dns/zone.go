@@ -49,7 +49,7 @@ func (z zone) answerApex(response *dns.Msg) {
 // answer adds the records that the question asks for, in random order. If they exceed size, it adds the
 // first that fit and sets TC. HAProxy does not retry over TCP, and needs the same subset each time.
 func (z zone) answer(response *dns.Msg, r *records, size int) {
-	q, room := response.Question[0], size-response.Len()
+	q, bytesLeft := response.Question[0], size-response.Len()
 	if r.alias && (q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA || q.Qtype == dns.TypeCNAME) {
 		// A name has at most one alias, so each response draws one.
 		response.Answer = []dns.RR{&dns.CNAME{Hdr: z.header(q.Name, dns.TypeCNAME), Target: r.srv[rand.IntN(len(r.srv))].target}}
@@ -58,11 +58,11 @@ func (z zone) answer(response *dns.Msg, r *records, size int) {
 	}
 	switch q.Qtype {
 	case dns.TypeA:
-		z.answerIPs(response, r.a, room/(recordBytes+net.IPv4len))
+		z.answerIPs(response, r.a, bytesLeft/(recordBytes+net.IPv4len))
 	case dns.TypeAAAA:
-		z.answerIPs(response, r.aaaa, room/(recordBytes+net.IPv6len))
+		z.answerIPs(response, r.aaaa, bytesLeft/(recordBytes+net.IPv6len))
 	case dns.TypeSRV:
-		z.answerSRV(response, r.srv, room)
+		z.answerSRV(response, r.srv, bytesLeft)
 		// Truncate drops the additional records that do not fit. That alone must not set TC (RFC 2181).
 		response.Truncate(size)
 		response.Truncated = len(response.Answer) < len(r.srv)
@@ -81,11 +81,11 @@ func (z zone) answerIPs(response *dns.Msg, ips []net.IP, limit int) {
 }
 
 // answerSRV adds the SRV records that fit in room, and the addresses of their targets.
-func (z zone) answerSRV(response *dns.Msg, all []weighted, room int) {
+func (z zone) answerSRV(response *dns.Msg, all []weighted, bytesLeft int) {
 	var additional []dns.RR
 	seen := make(map[string]bool)
 	for _, srv := range all {
-		if room -= recordBytes + srvBytes + len(srv.target); room < 0 {
+		if bytesLeft -= recordBytes + srvBytes + len(srv.target); bytesLeft < 0 {
 			break
 		}
 		response.Answer = append(response.Answer, &dns.SRV{

@@ -23,8 +23,8 @@ type Cluster interface {
 	Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
 	// Watch begins a watch of keys on this node's replica.
 	Watch(ctx context.Context, shard uint64, req feed.WatchRequest) (*feed.Watcher, error)
-	// Standing returns this node's view of a shard. It is cheap.
-	Standing(shard uint64) cluster.Standing
+	// RaftView returns this node's view of a shard. It is cheap.
+	RaftView(shard uint64) cluster.RaftView
 	// Stale reports whether this node cannot confirm that its replica of a shard is current.
 	Stale(shard uint64) bool
 	// Status returns this node's view of the cluster.

@@ -38,10 +38,10 @@ func (f *fake) Namespace(context.Context, string) (api.Namespace, error) {
 	return api.Namespace{Name: "default", ID: 1, Shard: 2}, nil
 }
 
-func (f *fake) Standing(uint64) cluster.Standing {
+func (f *fake) RaftView(uint64) cluster.RaftView {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return cluster.Standing{ClusterID: 1, MemberID: 1, LeaderID: f.leader, Term: 3}
+	return cluster.RaftView{ClusterID: 1, MemberID: 1, LeaderID: f.leader, Term: 3}
 }
 
 func (f *fake) lead(leader uint64) {

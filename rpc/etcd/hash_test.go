@@ -43,7 +43,7 @@ func TestHashKV(t *testing.T) {
 				if got.GetHash() != want[revision].GetHash() || got.GetHashRevision() != of || got.GetCompactRevision() != compacted {
 					t.Errorf("%s at %d: %v, want %v", port, revision, got, want[revision])
 				}
-				if h := got.GetHeader(); h.GetMemberId() != s.Standing(1).MemberID || h.GetRevision() != last.GetRevision() {
+				if h := got.GetHeader(); h.GetMemberId() != s.RaftView(1).MemberID || h.GetRevision() != last.GetRevision() {
 					t.Errorf("%s at %d: header %v", port, revision, h)
 				}
 			}

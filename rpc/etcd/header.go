@@ -11,12 +11,12 @@ import (
 
 // header returns the header of a response: the node, and the revision of the namespace.
 func (s *Server) header(shard uint64, revision int64) *pb.ResponseHeader {
-	standing := s.cluster.Standing(shard)
+	view := s.cluster.RaftView(shard)
 	return &pb.ResponseHeader{
-		ClusterId: standing.ClusterID,
-		MemberId:  standing.MemberID,
+		ClusterId: view.ClusterID,
+		MemberId:  view.MemberID,
 		Revision:  revision,
-		RaftTerm:  standing.Term,
+		RaftTerm:  view.Term,
 	}
 }
 
@@ -48,6 +48,6 @@ func (s *Server) memberHeader(ctx context.Context) *pb.ResponseHeader {
 // bareHeader returns the header for a caller whose namespace is unknown. It has no term and no revision,
 // because those of another namespace could be higher than the caller's.
 func (s *Server) bareHeader() *pb.ResponseHeader {
-	standing := s.cluster.Standing(systemShard)
-	return &pb.ResponseHeader{ClusterId: standing.ClusterID, MemberId: standing.MemberID}
+	view := s.cluster.RaftView(systemShard)
+	return &pb.ResponseHeader{ClusterId: view.ClusterID, MemberId: view.MemberID}
 }

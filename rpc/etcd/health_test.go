@@ -59,7 +59,7 @@ func TestHealthPage(t *testing.T) {
 	sites[1].stop()
 	sites[2].stop()
 	testkit.Eventually(t, patience, func(context.Context) error {
-		if alone.Standing(where.Shard).LeaderID != 0 {
+		if alone.RaftView(where.Shard).LeaderID != 0 {
 			return io.ErrNoProgress
 		}
 		return nil

@@ -47,7 +47,7 @@ func (m maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	res := &pb.StatusResponse{
 		Header:           header,
 		Version:          Version,
-		Leader:           m.cluster.Standing(where.Shard).LeaderID,
+		Leader:           m.cluster.RaftView(where.Shard).LeaderID,
 		RaftIndex:        state.GetAppliedIndex(),
 		RaftAppliedIndex: state.GetAppliedIndex(),
 		RaftTerm:         header.GetRaftTerm(),
@@ -229,7 +229,7 @@ func (m maintenanceServer) MoveLeader(ctx context.Context, req *pb.MoveLeaderReq
 	if err != nil {
 		return nil, m.explain(ctx, err)
 	}
-	if standing := m.cluster.Standing(where.Shard); standing.LeaderID != standing.MemberID {
+	if view := m.cluster.RaftView(where.Shard); view.LeaderID != view.MemberID {
 		return nil, rpctypes.ErrGRPCNotLeader
 	}
 	now := m.cluster.Status()

@@ -26,7 +26,7 @@ func TestStatus(t *testing.T) {
 			t.Fatal(err)
 		}
 		checkHeader(t, port, got.GetHeader())
-		self := s.Standing(1).MemberID
+		self := s.RaftView(1).MemberID
 		if got.GetHeader().GetMemberId() != self || got.GetLeader() != self || len(got.GetErrors()) > 0 || got.GetIsLearner() ||
 			got.GetRaftTerm() == 0 || got.GetRaftAppliedIndex() == 0 || got.GetRaftIndex() < got.GetRaftAppliedIndex() ||
 			got.GetDbSize() <= 0 || got.GetDbSizeInUse() <= 0 || got.GetVersion() != etcd.Version ||
@@ -64,7 +64,7 @@ func TestStatusWithoutLeader(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if alone.Standing(where.Shard).LeaderID != 0 || got.GetLeader() != 0 {
+		if alone.RaftView(where.Shard).LeaderID != 0 || got.GetLeader() != 0 {
 			return status.Error(codes.Unknown, "there is a leader")
 		}
 		if len(got.GetErrors()) != 1 || got.GetErrors()[0] != "etcdserver: no leader" {
@@ -128,13 +128,13 @@ func TestMoveLeader(t *testing.T) {
 	sites := newSites(t, 3)
 	for range 2 {
 		leader, other := led(t, sites)
-		to := other.Standing(1).MemberID
+		to := other.RaftView(1).MemberID
 		wantError(t, "on another node", rpctypes.ErrGRPCNotLeader,
 			second(pb.NewMaintenanceClient(other.native).MoveLeader(within(t), &pb.MoveLeaderRequest{TargetID: to})))
 		upkeep := pb.NewMaintenanceClient(leader.connect)
 		wantError(t, "to nobody", rpctypes.ErrGRPCBadLeaderTransferee,
 			second(upkeep.MoveLeader(within(t), &pb.MoveLeaderRequest{TargetID: 99})))
-		if _, err := upkeep.MoveLeader(within(t), &pb.MoveLeaderRequest{TargetID: leader.Standing(1).MemberID}); err != nil {
+		if _, err := upkeep.MoveLeader(within(t), &pb.MoveLeaderRequest{TargetID: leader.RaftView(1).MemberID}); err != nil {
 			t.Errorf("to itself: %v", err)
 		}
 		moved, err := upkeep.MoveLeader(within(t), &pb.MoveLeaderRequest{TargetID: to})

@@ -162,7 +162,7 @@ func (c clusterServer) known(ctx context.Context, id uint64) (members []*pb.Memb
 }
 
 func (s *Server) idOf(node *logv1.Node) uint64 {
-	return cluster.MemberID(s.cluster.Standing(systemShard).ClusterID, node.GetReplicaId())
+	return cluster.MemberID(s.cluster.RaftView(systemShard).ClusterID, node.GetReplicaId())
 }
 
 // nodes returns the nodes as this node's replica has them.

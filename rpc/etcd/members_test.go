@@ -25,7 +25,7 @@ func TestMemberList(t *testing.T) {
 		for _, node := range status.Members {
 			if node.GetName() == status.Name {
 				want = append(want, &pb.Member{
-					ID: s.Standing(1).MemberID, Name: status.Name,
+					ID: s.RaftView(1).MemberID, Name: status.Name,
 					PeerURLs: []string{node.GetPeerUrl()}, ClientURLs: []string{"http://" + status.Name + ":2379"},
 				})
 			}
@@ -41,7 +41,7 @@ func TestMemberList(t *testing.T) {
 			if diff := cmp.Diff(want, list.GetMembers(), protocmp.Transform()); diff != "" {
 				t.Errorf("%s (-want +got):\n%s", port, diff)
 			}
-			if h := list.GetHeader(); h.GetRevision() != 0 || h.GetMemberId() != s.Standing(1).MemberID || h.GetClusterId() == 0 || h.GetRaftTerm() == 0 {
+			if h := list.GetHeader(); h.GetRevision() != 0 || h.GetMemberId() != s.RaftView(1).MemberID || h.GetClusterId() == 0 || h.GetRaftTerm() == 0 {
 				t.Errorf("%s: header %v", port, h)
 			}
 		}
@@ -59,7 +59,7 @@ func TestMemberList(t *testing.T) {
 // Who changes members wrongly is told what is wrong, as etcd does.
 func TestBadMemberChanges(t *testing.T) {
 	s := newSite(t)
-	self := s.Standing(1).MemberID
+	self := s.RaftView(1).MemberID
 	url := s.Status().Members[0].GetPeerUrl()
 	for port, conn := range s.ports() {
 		members := pb.NewClusterClient(conn)

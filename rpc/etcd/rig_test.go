@@ -159,14 +159,14 @@ func led(t *testing.T, sites []*site) (leader, other *site) {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, patience, func(context.Context) error {
-		known := sites[0].Standing(where.Shard).LeaderID
+		known := sites[0].RaftView(where.Shard).LeaderID
 		leader, other = nil, nil
 		for _, s := range sites {
-			standing := s.Standing(where.Shard)
+			view := s.RaftView(where.Shard)
 			switch {
-			case standing.LeaderID == 0 || standing.LeaderID != known:
+			case view.LeaderID == 0 || view.LeaderID != known:
 				return errors.New("the nodes know no common leader")
-			case standing.MemberID == known:
+			case view.MemberID == known:
 				leader = s
 			default:
 				other = s

@@ -83,15 +83,15 @@ func (m maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStr
 }
 
 // snapshotScope returns the users and roles for the caller's snapshot, and what it leaves out.
-func (s *Server) snapshotScope(ctx context.Context, where api.Namespace) (auth etcdauth.State, omitted []string, err error) {
+func (s *Server) snapshotScope(ctx context.Context, where api.Namespace) (state etcdauth.State, omitted []string, err error) {
 	var export auth.Export
 	if s.config.Rights != nil {
 		if export, err = s.config.Rights.ExportAuth(ctx, where, true); err != nil {
-			return auth, nil, err
+			return state, nil, err
 		}
 	}
 	if omits, err := inventory.OmitsJobs(ctx, s.cluster, where, export); omits || err != nil {
-		return auth, nil, cmp.Or(err, errOmitsJobs)
+		return state, nil, cmp.Or(err, errOmitsJobs)
 	}
 	omitted, err = inventory.Omitted(ctx, s.cluster, where, inventory.Etcd, export)
 	return export.Auth, omitted, err

@@ -63,7 +63,7 @@ func TestLeaderless(t *testing.T) {
 		wants, silent := s.watch(t.Context(), true), s.watch(t.Context(), false)
 		<-time.After(time.Minute)
 		f.lead(0)
-		<-time.After(leaders.Patience - leaders.Check)
+		<-time.After(leaders.NoLeaderTimeout - leaders.Check)
 		f.lead(2)
 		<-time.After(time.Minute)
 		select {
@@ -82,14 +82,14 @@ func TestLeaderless(t *testing.T) {
 		if err := <-silent; !errors.Is(err, rpctypes.ErrGRPCUnhealthy) {
 			t.Errorf("the other was told %v", err)
 		}
-		if took := time.Since(began); took < leaders.Patience || took > leaders.Patience+2*leaders.Check {
+		if took := time.Since(began); took < leaders.NoLeaderTimeout || took > leaders.NoLeaderTimeout+2*leaders.Check {
 			t.Errorf("they were told after %v", took)
 		}
 
 		// Who comes now has as long.
 		began = time.Now()
 		<-s.watch(t.Context(), false)
-		if took := time.Since(began); took < leaders.Patience-leaders.Check {
+		if took := time.Since(began); took < leaders.NoLeaderTimeout-leaders.Check {
 			t.Errorf("the next one was sent away after %v", took)
 		}
 		f.lead(1)
@@ -115,7 +115,7 @@ func TestStaleNodeReportsNoLeaderLater(t *testing.T) {
 			t.Errorf("the first watch ended with %v", err)
 		}
 		began := time.Now()
-		if err := <-s.watch(t.Context(), true); !errors.Is(err, rpctypes.ErrGRPCNoLeader) || time.Since(began) != leaders.Patience {
+		if err := <-s.watch(t.Context(), true); !errors.Is(err, rpctypes.ErrGRPCNoLeader) || time.Since(began) != leaders.NoLeaderTimeout {
 			t.Errorf("the second watch ended with %v after %v", err, time.Since(began))
 		}
 	})

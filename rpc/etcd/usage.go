@@ -31,7 +31,7 @@ func (s *Server) usageOf(ctx context.Context, where api.Namespace) (u usage, err
 
 // withQuotaAlarm adds an alarm of this member to those of the nodes if the namespace is full.
 func (s *Server) withQuotaAlarm(alarms []*pb.AlarmMember, where api.Namespace, u usage) []*pb.AlarmMember {
-	self := s.cluster.Standing(where.Shard).MemberID
+	self := s.cluster.RaftView(where.Shard).MemberID
 	if u.quota == 0 || u.used <= u.quota || slices.ContainsFunc(alarms, func(a *pb.AlarmMember) bool { return a.GetMemberID() == self }) {
 		return alarms
 	}

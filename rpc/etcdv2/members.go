@@ -98,13 +98,13 @@ func (s *Server) serveSelf(w http.ResponseWriter, r *http.Request) {
 	if !allowed(w, r, "GET") || !s.known(w, r) {
 		return
 	}
-	standing := s.config.Cluster.Standing(s.shard(r))
-	out := self{Name: s.config.Cluster.Status().Name, ID: hexID(standing.MemberID), State: "StateFollower", StartTime: s.started}
-	if standing.LeaderID == standing.MemberID {
+	view := s.config.Cluster.RaftView(s.shard(r))
+	out := self{Name: s.config.Cluster.Status().Name, ID: hexID(view.MemberID), State: "StateFollower", StartTime: s.started}
+	if view.LeaderID == view.MemberID {
 		out.State = "StateLeader"
 	}
-	if standing.LeaderID != 0 {
-		out.LeaderInfo.Leader = hexID(standing.LeaderID)
+	if view.LeaderID != 0 {
+		out.LeaderInfo.Leader = hexID(view.LeaderID)
 	}
 	answer(w, out)
 }
@@ -159,7 +159,7 @@ func (s *Server) idOf(n *logv1.Node) uint64 {
 
 // leader is the member that leads the shown namespace; 0 if none is known.
 func (s *Server) leader(r *http.Request) uint64 {
-	return s.config.Cluster.Standing(s.shard(r)).LeaderID
+	return s.config.Cluster.RaftView(s.shard(r)).LeaderID
 }
 
 // shard is that of the shown namespace; 0 if it is not known.

@@ -147,7 +147,7 @@ func (s *Server) do(ctx context.Context, in *space, req *request) (*event, int64
 
 // nameCluster says in the header which cluster answers.
 func (s *Server) nameCluster(w http.ResponseWriter) {
-	w.Header().Set("X-Etcd-Cluster-Id", hexID(s.config.Cluster.Standing(0).ClusterID))
+	w.Header().Set("X-Etcd-Cluster-Id", hexID(s.config.Cluster.RaftView(0).ClusterID))
 }
 
 // head says in the header what the answer shows.
@@ -157,7 +157,7 @@ func (s *Server) head(w http.ResponseWriter, in *space, index int64) {
 	h.Set("X-Etcd-Index", strconv.FormatInt(index, 10))
 	for _, shard := range s.config.Cluster.Status().Shards {
 		if shard.Shard == in.where.Shard {
-			remote := s.config.Cluster.Standing(shard.Shard).RemoteIndex
+			remote := s.config.Cluster.RaftView(shard.Shard).RemoteIndex
 			h.Set("X-Raft-Index", strconv.FormatUint(max(shard.Applied, remote, in.index), 10))
 			h.Set("X-Raft-Term", strconv.FormatUint(shard.Term, 10))
 		}
@@ -189,8 +189,8 @@ type Cluster interface {
 	Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
 	// Watch begins a watch of keys on this node's replica.
 	Watch(ctx context.Context, shard uint64, req feed.WatchRequest) (*feed.Watcher, error)
-	// Standing is how this node stands in a shard; it is cheap.
-	Standing(shard uint64) cluster.Standing
+	// RaftView is how this node stands in a shard; it is cheap.
+	RaftView(shard uint64) cluster.RaftView
 	// Stale reports whether this node cannot confirm that its replica of a shard is current.
 	Stale(shard uint64) bool
 	// Status is how this node sees itself and its shards; it asks nobody.

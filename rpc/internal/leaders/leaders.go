@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// Patience is how long a shard may be without a leader. An election takes less, and
+	// NoLeaderTimeout is how long a shard may be without a leader. An election takes less, and
 	// etcd waits as long: three of its election timeouts.
-	Patience = 3 * time.Second
+	NoLeaderTimeout = 3 * time.Second
 	// Check is how often the leaders are checked.
 	Check = 500 * time.Millisecond
 
@@ -47,7 +47,7 @@ type shard struct {
 
 // Cluster reports the leader that a node knows.
 type Cluster interface {
-	Standing(shard uint64) cluster.Standing
+	RaftView(shard uint64) cluster.RaftView
 	// Stale reports whether the node cannot confirm that its replica of a shard is current.
 	Stale(shard uint64) bool
 }
@@ -78,7 +78,7 @@ func (l *Leaders) look(now time.Time) {
 	defer l.mu.Unlock()
 	for id, s := range l.shards {
 		switch stale := l.cluster.Stale(id); {
-		case l.cluster.Standing(id).LeaderID != 0 && !stale:
+		case l.cluster.RaftView(id).LeaderID != 0 && !stale:
 			s.gone, s.graceEnd = time.Time{}, time.Time{}
 			if s.over.Err() != nil {
 				s.begin()
@@ -87,7 +87,7 @@ func (l *Leaders) look(now time.Time) {
 			s.gone = now
 		case s.gone.IsZero(): // a stale replica has already waited for Patience
 			l.end(s, now, ErrStale)
-		case now.Sub(s.gone) >= Patience:
+		case now.Sub(s.gone) >= NoLeaderTimeout:
 			l.end(s, now, nil)
 		}
 	}
@@ -112,7 +112,7 @@ func (l *Leaders) Lost(id uint64) context.Context {
 // Await reports whether a shard has a leader. Balancing and moves transfer the leadership in a healthy
 // cluster, so it waits briefly for one: in one period per outage, and for at most half of ctx's timeout.
 func (l *Leaders) Await(ctx context.Context, id uint64) bool {
-	if l.cluster.Standing(id).LeaderID != 0 {
+	if l.cluster.RaftView(id).LeaderID != 0 {
 		return true
 	}
 	l.mu.Lock()
@@ -127,7 +127,7 @@ func (l *Leaders) Await(ctx context.Context, id uint64) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	for l.cluster.Standing(id).LeaderID == 0 {
+	for l.cluster.RaftView(id).LeaderID == 0 {
 		if !pause.For(ctx, transferCheck) {
 			return false
 		}

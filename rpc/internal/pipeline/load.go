@@ -10,7 +10,7 @@ import (
 // load counts the unanswered calls of a stream.
 type load struct {
 	mu           sync.Mutex
-	room         sync.Cond
+	freed        sync.Cond
 	calls, bytes int
 	closed       bool
 	// node is what all streams share.
@@ -20,7 +20,7 @@ type load struct {
 	claims map[uint64]budget.Claim
 }
 
-func (l *load) init(node *budget.Budget) { l.room.L, l.node = &l.mu, node }
+func (l *load) init(node *budget.Budget) { l.freed.L, l.node = &l.mu, node }
 
 // add waits until the stream has room, and divides the calls into those that the node admits and the
 // others, which do not count. open is false if the stream has ended.
@@ -32,7 +32,7 @@ func (l *load) add(calls []*conclavev1.Call, procedures table) (admitted, reject
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for !l.closed && l.calls > 0 && (l.calls+len(calls) > maxCalls || l.bytes+bytes > maxBytes) {
-		l.room.Wait()
+		l.freed.Wait()
 	}
 	if l.closed {
 		return nil, nil, false
@@ -100,7 +100,7 @@ func (l *load) removeLocked(calls, bytes int) {
 	if !l.closed {
 		l.node.Release(calls, bytes)
 	}
-	l.room.Signal()
+	l.freed.Signal()
 }
 
 // lone reports whether the stream has no more than one open call, besides one whose answer may be
@@ -121,5 +121,5 @@ func (l *load) close() {
 		claim.ReleaseShare()
 	}
 	l.closed, l.claims = true, nil
-	l.room.Signal()
+	l.freed.Signal()
 }

@@ -98,7 +98,7 @@ var past = func() context.Context {
 func (p *pipe) plan(call *openCall, request []byte) (err error) {
 	defer func() { err = apierror.Recovered(recover(), err) }()
 	if call.procedure.Waits {
-		if p.standing.Load() > maxWaits || !p.Waits.MayFit(call.size) {
+		if p.waitCount.Load() > maxWaits || !p.Waits.MayFit(call.size) {
 			return api.ErrOverloaded
 		}
 		request = bytes.Clone(request) // it may be there for long, and the message is not to be

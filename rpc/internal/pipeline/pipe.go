@@ -26,8 +26,8 @@ const (
 	// maxReaders is how many idle goroutines of a stream wait for messages. More are
 	// started while more messages are being carried out.
 	maxReaders = 4
-	// drainPatience is how long calls in progress may take when the node drains.
-	drainPatience = time.Second
+	// drainTimeout is how long calls in progress may take when the node drains.
+	drainTimeout = time.Second
 )
 
 // pipe is one open stream.
@@ -49,13 +49,13 @@ type pipe struct {
 	json bool
 	// life is done when the client no longer reads answers. patience, for calls that may
 	// take long, is also done when the node drains.
-	life, patience context.Context
-	load           load
-	open           openWaits
-	windows        sync.Map // the *window of each call that is a stream, by ID
-	// standing is the number of waiting calls.
-	standing atomic.Int64
-	out      outbox
+	life, waitCtx context.Context
+	load          load
+	open          openWaits
+	windows       sync.Map // the *window of each call that is a stream, by ID
+	// waitCount is the number of waiting calls.
+	waitCount atomic.Int64
+	out       outbox
 
 	// turn holds a token for the goroutine that receives. over is closed when none will
 	// receive again. readers is how many wait for their turn; they are reused because
@@ -77,10 +77,10 @@ func (s *Server) converse(ctx context.Context, stream Stream, json bool) (over <
 	defer sendAway(nil)
 	life, die := context.WithCancel(context.WithoutCancel(ctx))
 	defer die()
-	patience, cut := context.WithCancelCause(life)
+	waitCtx, cut := context.WithCancelCause(life)
 	defer context.AfterFunc(ctx, func() { cut(context.Cause(ctx)) })()
 	p := &pipe{
-		Server: s, stream: stream, json: json, life: life, patience: patience, sendAway: sendAway,
+		Server: s, stream: stream, json: json, life: life, waitCtx: waitCtx, sendAway: sendAway,
 		turn: make(chan struct{}, 1), over: make(chan struct{}),
 	}
 	p.turn <- struct{}{}
@@ -130,11 +130,11 @@ func (p *pipe) finish(ctx context.Context, die context.CancelFunc, err error) {
 		}
 	}
 	if errors.Is(err, apierror.ErrDraining) {
-		patience := time.NewTimer(drainPatience)
-		defer patience.Stop()
+		waitCtx := time.NewTimer(drainTimeout)
+		defer waitCtx.Stop()
 		select {
 		case <-done:
-		case <-patience.C:
+		case <-waitCtx.C:
 		}
 	}
 	die()

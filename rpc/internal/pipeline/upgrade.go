@@ -17,8 +17,8 @@ import (
 	"github.com/conclavehq/conclave/rpc/apierror"
 )
 
-// peerPatience is how long an upgraded connection may send or accept nothing.
-const peerPatience = 30 * time.Second
+// peerTimeout is how long an upgraded connection may send or accept nothing.
+const peerTimeout = 30 * time.Second
 
 // lastWords is how long a caller has to read why the connection ends.
 const lastWords = time.Second
@@ -132,7 +132,7 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, protocol string
 		http.Error(w, "this connection cannot be upgraded", http.StatusInternalServerError)
 		return
 	}
-	stream := upgraded{wire.NewConn(conn, in.Reader, s.MaxReadBytes, peerPatience), s, protocol == wire.JSONProtocol}
+	stream := upgraded{wire.NewConn(conn, in.Reader, s.MaxReadBytes, peerTimeout), s, protocol == wire.JSONProtocol}
 	s.upgrades.add(stream.Conn)
 	defer s.upgrades.remove(stream.Conn)
 	_ = s.Edge.Stream(r.Context(), conclavev1connect.PipelineServicePipelineProcedure, func(ctx context.Context) error {

@@ -19,10 +19,10 @@ import (
 // outlives the call (promise R4).
 func (p *pipe) stand(began time.Time, call openCall, ticket int64, result *logv1.Result) {
 	p.load.removeWaiting(call)
-	p.standing.Add(1)
+	p.waitCount.Add(1)
 	claim := p.Waits.ForceFor(call.size, call.share)
 	p.work.Go(func() {
-		defer p.standing.Add(-1)
+		defer p.waitCount.Add(-1)
 		defer claim.Release()
 		ctx, done := p.waiting(began, call)
 		defer done()
@@ -44,12 +44,12 @@ func (p *pipe) alone(began time.Time, call openCall, request []byte) {
 	var claim budget.Claim
 	if call.procedure.Waits {
 		p.load.removeWaiting(call)
-		fits := p.standing.Add(1) <= maxWaits
+		fits := p.waitCount.Add(1) <= maxWaits
 		if fits {
 			claim, fits = p.Waits.ReserveFor(call.size, func() string { return call.procedure.share(request) })
 		}
 		if !fits {
-			p.standing.Add(-1)
+			p.waitCount.Add(-1)
 			p.answer(began, call, nil, api.ErrOverloaded)
 			return
 		}
@@ -57,7 +57,7 @@ func (p *pipe) alone(began time.Time, call openCall, request []byte) {
 	}
 	p.work.Go(func() {
 		if call.procedure.Waits {
-			defer p.standing.Add(-1)
+			defer p.waitCount.Add(-1)
 			defer claim.Release()
 		}
 		ctx, done := p.waiting(began, call)
@@ -90,7 +90,7 @@ func (p *pipe) answer(began time.Time, call openCall, response proto.Message, er
 // waiting returns the context of a call that may take long. It is done when the client
 // cancels the call, shortly before its timeout, and when the node drains.
 func (p *pipe) waiting(began time.Time, call openCall) (_ context.Context, done func()) {
-	ctx, cancel := context.WithCancel(p.patience)
+	ctx, cancel := context.WithCancel(p.waitCtx)
 	stop := cancel
 	if call.timeout > 0 {
 		ctx, stop = context.WithDeadline(ctx, began.Add(edge.LeavingTime(call.timeout)))

@@ -45,7 +45,7 @@ func waitingPipe() (*pipe, *heard) {
 			Edge:  edge.New(context.Background(), roomy(), nil, zerolog.Nop()),
 			Calls: roomy(), Waits: roomy(),
 		}),
-		stream: stream, life: context.Background(), patience: context.Background(),
+		stream: stream, life: context.Background(), waitCtx: context.Background(),
 	}
 	p.load.init(p.Calls)
 	p.out.init()
@@ -56,7 +56,7 @@ func waitingPipe() (*pipe, *heard) {
 // whatever ids they come, and the refused ones do not count.
 func TestPipelineWaitsAreBounded(t *testing.T) {
 	p, answered := waitingPipe()
-	p.standing.Store(maxWaits + 1)
+	p.waitCount.Store(maxWaits + 1)
 	calls := []*conclavev1.Call{
 		{CallId: 1, Procedure: conclavev1.Procedure_PROCEDURE_WATCH_POLL_WATCH},
 		{CallId: 1, Procedure: conclavev1.Procedure_PROCEDURE_WATCH_POLL_WATCH},
@@ -73,8 +73,8 @@ func TestPipelineWaitsAreBounded(t *testing.T) {
 			t.Errorf("an answer is %v", reply)
 		}
 	}
-	if p.standing.Load() != maxWaits+1 || p.load.calls != 0 {
-		t.Errorf("%d wait, %d are load", p.standing.Load(), p.load.calls)
+	if p.waitCount.Load() != maxWaits+1 || p.load.calls != 0 {
+		t.Errorf("%d wait, %d are load", p.waitCount.Load(), p.load.calls)
 	}
 }
 

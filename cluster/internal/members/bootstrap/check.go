@@ -30,14 +30,14 @@ type Options struct {
 	Log              zerolog.Logger
 }
 
-// FindPlace asks the peers until it is clear what a node with an empty data directory becomes, and
+// FindRole asks the peers until it is clear what a node with an empty data directory becomes, and
 // returns its identity. founder is the one that it would have in a new cluster, and that of client.
-func FindPlace(ctx context.Context, opts *Options, founder datadir.Identity, client *peers.Client) (datadir.Identity, error) {
+func FindRole(ctx context.Context, opts *Options, founder datadir.Identity, client *peers.Client) (datadir.Identity, error) {
 	waiting := opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 5 * time.Second})
 	for {
 		reports := client.Survey(ctx, opts.AdvertisePeerURL, nil)
 		client.FindEtcd(ctx, reports)
-		id, err := place(opts, founder, reports)
+		id, err := chooseRole(opts, founder, reports)
 		if _, wait := errors.AsType[waitError](err); !wait {
 			if urls := etcdURLs(reports); err == nil && urls != "" {
 				opts.Log.Warn().Msgf("etcd is running at %s: %s", urls, migrateEtcd)

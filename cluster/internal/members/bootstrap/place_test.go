@@ -22,7 +22,7 @@ func TestJoinerNeedsItsReplicaID(t *testing.T) {
 				ClusterId: 1, Known: true, MustJoin: true, Generation: 2, ReplicaId: replica, JoinsAsLearner: replica != 0,
 			}})
 		}
-		return place(&Options{JoinExisting: true}, datadir.Identity{ClusterID: 1, Name: "n3"}, reports)
+		return chooseRole(&Options{JoinExisting: true}, datadir.Identity{ClusterID: 1, Name: "n3"}, reports)
 	}
 	for _, replicas := range [][]uint64{{0, 7}, {7, 0}} {
 		if id, err := join(replicas...); err != nil || id.ReplicaID != 7 || !id.Learner {
@@ -61,7 +61,7 @@ func TestFounderBesideAnotherCluster(t *testing.T) {
 		for _, response := range test.responses {
 			reports = append(reports, peers.Report{Response: response})
 		}
-		if _, err := place(&Options{}, datadir.Identity{ClusterID: own, Name: "n3", Members: []string{"n1", "n2", "n3"}}, reports); (err == nil) != test.founds {
+		if _, err := chooseRole(&Options{}, datadir.Identity{ClusterID: own, Name: "n3", Members: []string{"n1", "n2", "n3"}}, reports); (err == nil) != test.founds {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -71,7 +71,7 @@ func TestFounderBesideAnotherCluster(t *testing.T) {
 func TestFounderWaitsForAnUndisclosedPeer(t *testing.T) {
 	for cause, waits := range map[error]bool{peers.ErrResuming: true, x509.UnknownAuthorityError{}: true, errors.New("connection refused"): false} {
 		reports := []peers.Report{{Err: connect.NewError(connect.CodeUnavailable, cause)}}
-		if _, err := place(&Options{}, datadir.Identity{Name: "n3", Members: []string{"n1", "n2", "n3"}}, reports); errors.As(err, new(waitError)) != waits {
+		if _, err := chooseRole(&Options{}, datadir.Identity{Name: "n3", Members: []string{"n1", "n2", "n3"}}, reports); errors.As(err, new(waitError)) != waits {
 			t.Errorf("%v: %v", cause, err)
 		}
 	}

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// leastPatience is the least time that an election gets before another one begins.
-	leastPatience = 100 * time.Millisecond
+	// minRequestTimeout is the least time that an election gets before another one begins.
+	minRequestTimeout = 100 * time.Millisecond
 	// maxFailed keeps the patience from overflowing.
 	maxFailed = 8
 )
@@ -40,5 +40,5 @@ func (e election) due(own *peerv1.LogPosition, follows bool, roundTrip time.Dura
 		return e.term, true
 	}
 	failed := min((e.term-min(e.term, own.GetLastTerm()))/2, maxFailed)
-	return e.term + 1, now.Sub(e.since) >= leastPatience<<(2*failed)+2*roundTrip
+	return e.term + 1, now.Sub(e.since) >= minRequestTimeout<<(2*failed)+2*roundTrip
 }

@@ -17,11 +17,11 @@ func TestDue(t *testing.T) {
 		want    uint64 // 0: not now
 	}{
 		"first election":              {5, true, 0, 5},
-		"a leader may be elected":     {6, false, leastPatience + 2*roundTrip - 1, 0},
-		"first election has failed":   {6, false, leastPatience + 2*roundTrip, 7},
+		"a leader may be elected":     {6, false, minRequestTimeout + 2*roundTrip - 1, 0},
+		"first election has failed":   {6, false, minRequestTimeout + 2*roundTrip, 7},
 		"Raft has skipped a campaign": {7, true, 0, 7},
-		"second election takes long":  {8, false, 4*leastPatience + 2*roundTrip - 1, 0},
-		"second election has failed":  {8, false, 4*leastPatience + 2*roundTrip, 9},
+		"second election takes long":  {8, false, 4*minRequestTimeout + 2*roundTrip - 1, 0},
+		"second election has failed":  {8, false, 4*minRequestTimeout + 2*roundTrip, 9},
 		"very many terms":             {1 << 40, false, time.Hour, 0},
 	} {
 		now := began.Add(test.after)

@@ -54,8 +54,8 @@ func (in *intake) next(replicas *replica.Host, disk *diskspace.Measurement, v ve
 	}
 	drop := in.exhausted > handoverSteps || in.exhausted > 0 && !slices.ContainsFunc(replicas.All(), (*replica.Replica).Leads)
 	var kept []uint64
-	if len(v.neededIn) > 0 { // those replicas need the catalog and the permissions
-		kept = append(slices.Clip(v.neededIn), api.SystemShard)
+	if len(v.neededShards) > 0 { // those replicas need the catalog and the permissions
+		kept = append(slices.Clip(v.neededShards), api.SystemShard)
 	}
 	catchingUp := slices.ContainsFunc(replicas.All(), func(r *replica.Replica) bool {
 		return stale(r.Shard()) && (!drop || slices.Contains(kept, r.Shard()))
@@ -64,12 +64,12 @@ func (in *intake) next(replicas *replica.Host, disk *diskspace.Measurement, v ve
 		in.taken = 0
 	}
 	in.behind.set(drop || catchingUp, 1, caughtUpSteps)
-	limited, bytes := in.behind.on && disk.Least > 0, allowance(disk, v.needed, catchingUp, in.taken)
+	limited, bytes := in.behind.on && disk.Least > 0, allowance(disk, v.neededForQuorum, catchingUp, in.taken)
 	if limited && catchingUp && bytes <= leastIntake {
 		in.log.Error().Int64("free_bytes", disk.Free).Msg("this node cannot catch up, because its disk is almost full: free some space")
 	}
 	in.taken += replicas.LimitEntries(limited, bytes)
-	if limited && bytes == 0 && !drop && !v.needed { // the leader would send the same entries again after each heartbeat
+	if limited && bytes == 0 && !drop && !v.neededForQuorum { // the leader would send the same entries again after each heartbeat
 		drop, kept = true, nil
 		for _, r := range replicas.All() {
 			if !stale(r.Shard()) {
@@ -81,9 +81,9 @@ func (in *intake) next(replicas *replica.Host, disk *diskspace.Measurement, v ve
 }
 
 // allowance returns how many bytes of entries a node that is behind accepts in a step.
-func allowance(disk *diskspace.Measurement, needed, stale bool, taken int64) int64 {
+func allowance(disk *diskspace.Measurement, neededForQuorum, stale bool, taken int64) int64 {
 	reserve := disk.Least / 2
-	if needed {
+	if neededForQuorum {
 		reserve = min(reserve, lastReserve)
 	}
 	share := (disk.Free - reserve - min(taken, mostUnflushed)) / spareShare

@@ -61,10 +61,10 @@ type observation struct {
 // support is what the other voters of a shard can do without this node.
 type support struct {
 	shard uint64
-	// spared is set if they have a quorum. With roomy, that also has ample disk space.
-	spared, roomy bool
-	// crowded is set if some of them run, and none has ample disk space.
-	crowded bool
+	// quorumWithout is set if they have a quorum. spaceWithout is set if that quorum also has ample disk space.
+	quorumWithout, spaceWithout bool
+	// othersLowOnDisk is set if some of them run, and none has ample disk space.
+	othersLowOnDisk bool
 }
 
 // verdict is the result of one step.
@@ -72,12 +72,12 @@ type verdict struct {
 	condition condition.Condition
 	// delay is what the node adds to a commit as a follower, and cost what a commit takes if it leads.
 	delay, cost time.Duration
-	// excused is set if the node steps aside when its disk is low.
-	excused bool
-	// neededIn has the shards that its disk limits nevertheless, and that it keeps replicating.
-	neededIn []uint64
-	// needed is set if one of its shards has no quorum without it.
-	needed bool
+	// mayStepAside is set if the node steps aside when its disk is low.
+	mayStepAside bool
+	// neededShards has the shards that its disk limits nevertheless, and that it keeps replicating.
+	neededShards []uint64
+	// neededForQuorum is set if one of its shards has no quorum without it.
+	neededForQuorum bool
 	// asideSince is when the node stepped aside, if it is aside.
 	asideSince time.Time
 }
@@ -91,7 +91,7 @@ type judge struct {
 	// recovery is the number of steps for which the node must be fast again, and well the step since which it is well.
 	recovery, well int
 	lowDisk        bool
-	neededIn       []uint64
+	neededShards   []uint64
 	// freezes has the steps of the last two freezes, the earlier first; 0 is none.
 	freezes [2]int
 }
@@ -124,11 +124,12 @@ func (j *judge) next(o observation) (v verdict) {
 		return other.cost
 	})))
 	// The replicas of idle shards stay current without their disk, but would fail at the next write.
-	v.needed = slices.ContainsFunc(o.shards, func(s support) bool { return !s.spared })
-	j.stale.set(o.stale || j.slow.on && !v.needed && o.write >= hung, staleSteps, staleSteps)
+	v.neededForQuorum = slices.ContainsFunc(o.shards, func(s support) bool { return !s.quorumWithout })
+	j.stale.set(o.stale || j.slow.on && !v.neededForQuorum && o.write >= hung, staleSteps, staleSteps)
 
-	v.excused, v.neededIn = j.excuse(o.shards)
-	switch j.lowDisk, j.neededIn = o.lowDisk && v.excused, v.neededIn; {
+	v.mayStepAside, v.neededShards = j.mayStepAside(o.shards)
+	j.lowDisk, j.neededShards = o.lowDisk && v.mayStepAside, v.neededShards
+	switch {
 	case j.lowDisk, j.stale.on && o.noSnapshot:
 		v.condition = condition.LowDisk
 	case j.stale.on:
@@ -139,20 +140,20 @@ func (j *judge) next(o observation) (v verdict) {
 	return v
 }
 
-// excuse reports whether the cluster can do without this node's disk, and in which shards it cannot. The system shard has all
+// mayStepAside reports whether the cluster can do without this node's disk, and in which shards it cannot. The system shard has all
 // voters, so it decides the former, unless the disks of a shard fill together.
-func (j *judge) excuse(shards []support) (excused bool, neededIn []uint64) {
+func (j *judge) mayStepAside(shards []support) (mayStepAside bool, neededShards []uint64) {
 	for _, s := range shards {
 		// A node that has dropped entries may lack the disk space for them, so it stays aside while the others can do without it.
-		if s.roomy || s.spared && j.lowDisk && !slices.Contains(j.neededIn, s.shard) {
+		if s.spaceWithout || s.quorumWithout && j.lowDisk && !slices.Contains(j.neededShards, s.shard) {
 			continue
 		}
-		if s.shard == api.SystemShard || s.crowded && !j.lowDisk {
+		if s.shard == api.SystemShard || s.othersLowOnDisk && !j.lowDisk {
 			return false, nil
 		}
-		neededIn = append(neededIn, s.shard)
+		neededShards = append(neededShards, s.shard)
 	}
-	return true, neededIn
+	return true, neededShards
 }
 
 func (j *judge) judgeSpeed(cause condition.Condition, slow bool) {
@@ -199,7 +200,8 @@ type latch struct {
 }
 
 func (l *latch) set(signal bool, onAfter, offAfter int) {
-	if l.differs++; signal == l.on {
+	l.differs++
+	if signal == l.on {
 		l.differs = 0
 	} else if signal && l.differs >= onAfter || !signal && l.differs >= offAfter {
 		l.on, l.differs = signal, 0

@@ -18,7 +18,7 @@ var (
 )
 
 func among(others ...voter) observation {
-	return observation{write: ms, quorum: (len(others)+1)/2 + 1, others: others, shards: []support{{shard: api.SystemShard, spared: true, roomy: true}}}
+	return observation{write: ms, quorum: (len(others)+1)/2 + 1, others: others, shards: []support{{shard: api.SystemShard, quorumWithout: true, spaceWithout: true}}}
 }
 
 func (o observation) with(change func(*observation)) observation {
@@ -64,7 +64,7 @@ func TestConditions(t *testing.T) {
 		"slow disk after a handover":     {among(fast, recovering).with(slowDisk), condition.SlowDisk},
 		"stale":                          {among(fast, fast).with(func(o *observation) { o.stale = true }), condition.Stale},
 		"low disk":                       {among(fast, fast).with(lowDisk), condition.LowDisk},
-		"low disk, and little on others": {among(fast, fast).with(func(o *observation) { o.lowDisk, o.shards[0].roomy = true, false }), condition.Well},
+		"low disk, and little on others": {among(fast, fast).with(func(o *observation) { o.lowDisk, o.shards[0].spaceWithout = true, false }), condition.Well},
 	} {
 		if got := new(judge).during(6*time.Second, test.observation); got != test.want {
 			t.Errorf("%s: %q, want %q", name, got, test.want)
@@ -103,25 +103,25 @@ func TestFullNodeReturnsOnlyWhenNeeded(t *testing.T) {
 	var j judge
 	o := among(fast, fast).with(lowDisk)
 	j.next(o)
-	if o.shards[0].roomy = false; j.next(o).condition != condition.LowDisk {
+	if o.shards[0].spaceWithout = false; j.next(o).condition != condition.LowDisk {
 		t.Error("it returned because the others have less space")
 	}
-	if o.shards[0].spared = false; j.next(o).condition != condition.Well || j.next(o).excused {
+	if o.shards[0].quorumWithout = false; j.next(o).condition != condition.Well || j.next(o).mayStepAside {
 		t.Error("it stays aside although the quorum needs it")
 	}
 }
 
 func TestFullNodeReturnsOnlyInTheShardsThatNeedIt(t *testing.T) {
 	o := among(fast, fast, fast).with(lowDisk)
-	o.shards = append(o.shards, support{shard: 2}, support{shard: 4, spared: true, roomy: true}, support{shard: 6, spared: true})
+	o.shards = append(o.shards, support{shard: 2}, support{shard: 4, quorumWithout: true, spaceWithout: true}, support{shard: 6, quorumWithout: true})
 	var j judge
 	for range 2 {
-		if v := j.next(o); v.condition != condition.LowDisk || !slices.Equal(v.neededIn, []uint64{2, 6}) {
-			t.Errorf("the node is %q, and needed in %v", v.condition, v.neededIn)
+		if v := j.next(o); v.condition != condition.LowDisk || !slices.Equal(v.neededShards, []uint64{2, 6}) {
+			t.Errorf("the node is %q, and needed in %v", v.condition, v.neededShards)
 		}
 	}
-	o.shards[3].crowded = true
-	if v := new(judge).next(o); v.excused {
+	o.shards[3].othersLowOnDisk = true
+	if v := new(judge).next(o); v.mayStepAside {
 		t.Error("it steps aside although the disks of a shard fill together")
 	}
 }

@@ -95,7 +95,7 @@ func (m *Monitor) log(before condition.Condition, v verdict) {
 // It takes no lock.
 func (m *Monitor) DiskIn(shard uint64) *diskspace.Measurement {
 	disk, v := m.opts.Disk(), m.verdict.Load()
-	if cramped(disk) && v.excused && !slices.Contains(v.neededIn, shard) {
+	if cramped(disk) && v.mayStepAside && !slices.Contains(v.neededShards, shard) {
 		return disk.QuotaOnly()
 	}
 	return disk
@@ -103,7 +103,7 @@ func (m *Monitor) DiskIn(shard uint64) *diskspace.Measurement {
 
 // Disk is DiskIn for the shard that the disk limits most.
 func (m *Monitor) Disk() *diskspace.Measurement {
-	if len(m.verdict.Load().neededIn) > 0 {
+	if len(m.verdict.Load().neededShards) > 0 {
 		return m.opts.Disk()
 	}
 	return m.DiskIn(api.SystemShard)

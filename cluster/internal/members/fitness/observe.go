@@ -45,7 +45,7 @@ func (m *Monitor) observe(late time.Duration) observation {
 		o.stale = o.stale || len(working) >= quorum && m.Stale(r.Shard())
 		running, _ := m.working(r.Shard(), reports, true)
 		o.shards = append(o.shards, support{
-			shard: r.Shard(), spared: len(working) >= quorum, roomy: countRoomy(working) >= quorum, crowded: len(running) > 0 && countRoomy(running) == 0,
+			shard: r.Shard(), quorumWithout: len(working) >= quorum, spaceWithout: countWithSpace(working) >= quorum, othersLowOnDisk: len(running) > 0 && countWithSpace(running) == 0,
 		})
 	}
 	return o
@@ -79,8 +79,8 @@ func (m *Monitor) working(shard uint64, reports map[string]*peerv1.StatusRespons
 	return working, voters/2 + 1
 }
 
-// countRoomy returns how many of the nodes have ample disk space.
-func countRoomy(nodes []*peerv1.StatusResponse) (count int) {
+// countWithSpace returns how many of the nodes have ample disk space.
+func countWithSpace(nodes []*peerv1.StatusResponse) (count int) {
 	for _, node := range nodes {
 		if api.Counts(node) && !node.GetReserveUsed() && (node.FreeBytes == nil || node.GetFreeBytes() >= ampleFactor*node.GetMinFreeBytes()) {
 			count++
@@ -105,9 +105,9 @@ func (m *Monitor) Report() *peerv1.Fitness {
 	if v.condition == condition.LowDisk || forSnapshot > 0 || (disk.LowOnDisk || disk.Least > 0 && disk.Free < disk.Least+mostUnflushed) && m.anyStale() {
 		report.LowDir, report.MissingBytes = disk.LowDir, max(disk.Missing(m.largestState()), forSnapshot)
 	}
-	if len(v.neededIn) > 0 && cramped(disk) && v.condition != condition.Stale {
+	if len(v.neededShards) > 0 && cramped(disk) && v.condition != condition.Stale {
 		report.NeededIn = &peerv1.NeededIn{
-			ShardIds: v.neededIn, NoSpace: disk.Short, NearNoSpace: disk.Near, ResultsAtLimit: disk.ResultsAtLimit, SpareBytes: disk.Spare,
+			ShardIds: v.neededShards, NoSpace: disk.Short, NearNoSpace: disk.Near, ResultsAtLimit: disk.ResultsAtLimit, SpareBytes: disk.Spare,
 		}
 	}
 	if lag, known := m.Lag(); known {
@@ -132,7 +132,7 @@ func (m *Monitor) largestState() (total int64) {
 // SnapshotReserve returns the disk space that a snapshot must leave free, given the minimum. A node that
 // a quorum needs may use almost all of that.
 func (m *Monitor) SnapshotReserve(least int64) int64 {
-	if m.verdict.Load().needed {
+	if m.verdict.Load().neededForQuorum {
 		return min(least, lastReserve)
 	}
 	return least

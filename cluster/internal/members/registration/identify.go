@@ -53,14 +53,14 @@ func (r *Registrar) Identify(ctx context.Context, req *peerv1.IdentifyRequest) *
 // nameNewcomer gives the name in a request to the node that was added without one at its
 // URL, and returns that node, nil if there is none. If several nodes try to, one succeeds.
 func (r *Registrar) nameNewcomer(ctx context.Context, req *peerv1.IdentifyRequest) *logv1.Node {
-	place := r.catalog.UnnamedAt(req.GetPeerUrl())
-	if place == "" || req.GetName() == "" || catalog.Unnamed(req.GetName()) {
+	placeholder := r.catalog.UnnamedAt(req.GetPeerUrl())
+	if placeholder == "" || req.GetName() == "" || catalog.Unnamed(req.GetName()) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, peers.IdentifyTimeout)
 	defer cancel()
 	result, _ := r.router.ProposeSystem(ctx, &logv1.Command{Body: &logv1.Command_UpdateNode{
-		UpdateNode: &logv1.UpdateNode{Name: place, NewName: req.GetName()},
+		UpdateNode: &logv1.UpdateNode{Name: placeholder, NewName: req.GetName()},
 	}})
 	if r.catalog.LoadAt(ctx, result.GetIndex()) != nil {
 		return nil

@@ -99,8 +99,8 @@ func (c *Catalog) VerifyNode(cert *x509.Certificate, name string) error {
 	}
 	c.mu.RLock()
 	hosts := []string{api.PeerHost(c.mu.nodes[name].GetPeerUrl()), api.PeerHost(c.mu.started[name]), api.PeerHost(c.configured[name])}
-	for place, node := range c.mu.nodes {
-		if c.mu.nodes[name] == nil && Unnamed(place) { // the name may become this node's
+	for placeholder, node := range c.mu.nodes {
+		if c.mu.nodes[name] == nil && Unnamed(placeholder) { // the name may become this node's
 			hosts = append(hosts, api.PeerHost(node.GetPeerUrl()))
 		}
 	}

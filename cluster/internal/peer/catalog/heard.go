@@ -22,15 +22,15 @@ func (c *Catalog) Expect(nodes map[string]*logv1.Node) {
 func (c *Catalog) Hear(nodes []*peerv1.IdentifiedNode) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	news := false
+	changed := false
 	for _, n := range nodes {
 		name := n.GetName()
 		node := &logv1.Node{Name: name, Generation: n.GetGeneration(), Incarnation: n.GetIncarnation(), PeerUrl: n.GetPeerUrl()}
 		if name != c.opts.Identity.Name && !Unnamed(name) && c.lacksLocked(node) {
-			c.mu.heard[name], news = node, true
+			c.mu.heard[name], changed = node, true
 		}
 	}
-	if news {
+	if changed {
 		c.addHeardLocked()
 		c.setTableLocked(c.Table().GetPlacementResult)
 		c.publishLocked()

@@ -66,9 +66,9 @@ func (d Dir) setAside(shard uint64, replace func() error, paths ...string) error
 }
 
 // hasSetAside reports whether an interrupted InstallIdentity has moved the link to a Raft log in --wal-dir.
-func (d Dir) hasSetAside(place string) bool {
+func (d Dir) hasSetAside(logDir string) bool {
 	target, err := os.Readlink(filepath.Join(d.Damaged(), pendingDir, raftDir))
-	return err == nil && target == place
+	return err == nil && target == logDir
 }
 
 // Rebuild is the record of a rebuild: a directory, with the damaged files until Discard.

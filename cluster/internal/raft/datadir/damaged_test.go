@@ -15,7 +15,7 @@ import (
 // Promises S2, S7.
 func TestLogThatWasSetAsideStaysAside(t *testing.T) {
 	dir, walDir, id := Dir(t.TempDir()), t.TempDir(), Identity{Incarnation: 7}
-	if err := dir.PlaceLog(walDir, id, zerolog.Nop()); err != nil {
+	if err := dir.AttachLog(walDir, id, zerolog.Nop()); err != nil {
 		t.Fatal(err)
 	}
 	store := filepath.Join(dir.RaftLog(), "host", "1", "logdb-0")
@@ -32,7 +32,7 @@ func TestLogThatWasSetAsideStaysAside(t *testing.T) {
 	if err := dir.setAside(AllShards, func() error { return crash }, dir.RaftLog()); !errors.Is(err, crash) {
 		t.Fatal(err)
 	}
-	if err := dir.PlaceLog(walDir, id, zerolog.Nop()); err != nil {
+	if err := dir.AttachLog(walDir, id, zerolog.Nop()); err != nil {
 		t.Fatal(err)
 	}
 	if damage, ok := errors.AsType[*DamageError](dir.CheckLog(id)); !ok || !damage.Log {
@@ -40,7 +40,7 @@ func TestLogThatWasSetAsideStaysAside(t *testing.T) {
 	}
 
 	next := Identity{Incarnation: 8}
-	if err := errors.Join(dir.InstallIdentity(next), dir.PlaceLog(walDir, next, zerolog.Nop())); err != nil {
+	if err := errors.Join(dir.InstallIdentity(next), dir.AttachLog(walDir, next, zerolog.Nop())); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(dir.RaftLog()); err != nil {

@@ -13,11 +13,11 @@ import (
 	"github.com/conclavehq/conclave/internal/fileutil"
 )
 
-// PlaceLog puts the Raft log in walDir, unless that is empty. Then raft in the data directory is
+// AttachLog puts the Raft log in walDir, unless that is empty. Then raft in the data directory is
 // a link to a directory there, which no other node has: so the lock on the data directory is
-// the log's as well, and the directory always knows where its log is. PlaceLog never makes a
+// the log's as well, and the directory always knows where its log is. AttachLog never makes a
 // log for a node that had one (promise S2).
-func (d Dir) PlaceLog(walDir string, id Identity, log zerolog.Logger) error {
+func (d Dir) AttachLog(walDir string, id Identity, log zerolog.Logger) error {
 	link := d.RaftLog()
 	now, err := os.Readlink(link)
 	linked := err == nil
@@ -27,41 +27,41 @@ func (d Dir) PlaceLog(walDir string, id Identity, log zerolog.Logger) error {
 		}
 		return nil
 	}
-	place, err := logPlace(walDir, id.Incarnation)
+	logDir, err := logTarget(walDir, id.Incarnation)
 	if err != nil {
 		return err
 	}
-	dir := filepath.Dir(place)
+	dir := filepath.Dir(logDir)
 	switch {
-	case linked && now == place && exists(place):
+	case linked && now == logDir && exists(logDir):
 		return nil
 	case linked && exists(now):
 		return fmt.Errorf("the Raft log of this node is in %s and not in %s: start it with --wal-dir %s, or first move that directory to %s",
 			now, dir, filepath.Dir(now), dir)
 	case !linked && exists(link):
-		log.Warn().Msgf("--wal-dir has no effect, because the Raft log of this node is in %s: to move it, stop the node and run `mv %s %s`", link, link, place)
+		log.Warn().Msgf("--wal-dir has no effect, because the Raft log of this node is in %s: to move it, stop the node and run `mv %s %s`", link, link, logDir)
 		return nil
-	case !linked && d.hasSetAside(place):
+	case !linked && d.hasSetAside(logDir):
 		return nil // CheckLog reports the log as missing, so the interrupted rebuild continues
-	case !exists(place) && id.Complete:
+	case !exists(logDir) && id.Complete:
 		return fmt.Errorf("the Raft log of this node is not in %s (--wal-dir): mount its disk or, if it was moved, move it there as %s; "+
 			"if the log is lost, this node must be replaced: see `conclave member replace`; "+
-			"if no other node has its data, remove the link %s and run `conclave snapshot save --all FILE --data-dir %s`", dir, place, link, d)
+			"if no other node has its data, remove the link %s and run `conclave snapshot save --all FILE --data-dir %s`", dir, logDir, link, d)
 	}
-	if err := fileutil.MkdirAll(place); err != nil {
+	if err := fileutil.MkdirAll(logDir); err != nil {
 		return fmt.Errorf("--wal-dir: %w", err)
 	}
 	if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("--wal-dir: %w", err)
 	}
-	if err := errors.Join(os.Symlink(place, link), fileutil.SyncDir(string(d))); err != nil {
+	if err := errors.Join(os.Symlink(logDir, link), fileutil.SyncDir(string(d))); err != nil {
 		return fmt.Errorf("--wal-dir: %w", err)
 	}
 	return nil
 }
 
-// logPlace returns the directory in walDir for the Raft log of a data directory.
-func logPlace(walDir string, incarnation uint64) (string, error) {
+// logTarget returns the directory in walDir for the Raft log of a data directory.
+func logTarget(walDir string, incarnation uint64) (string, error) {
 	return filepath.Abs(filepath.Join(walDir, fmt.Sprintf("raft-%016x", incarnation)))
 }
 
@@ -70,17 +70,17 @@ func (d Dir) LinkLog(walDir string, id Identity) error {
 	if walDir == "" {
 		return nil
 	}
-	place, err := logPlace(walDir, id.Incarnation)
+	logDir, err := logTarget(walDir, id.Incarnation)
 	if err == nil {
-		err = os.RemoveAll(place) // of an interrupted attempt
+		err = os.RemoveAll(logDir) // of an interrupted attempt
 	}
-	for _, dir := range []string{place, string(d)} {
+	for _, dir := range []string{logDir, string(d)} {
 		if err == nil {
 			err = fileutil.MkdirAll(dir)
 		}
 	}
 	if err == nil {
-		err = os.Symlink(place, d.RaftLog())
+		err = os.Symlink(logDir, d.RaftLog())
 	}
 	if err != nil {
 		return fmt.Errorf("--wal-dir: %w", err)

@@ -66,11 +66,11 @@ func (b *batch) fits(size int) bool {
 	return len(b.commands) == 0 || len(b.commands) < MaxBatchOps && b.bytes+size <= MaxBatchBytes
 }
 
-func (b *batch) add(command []byte) Place {
+func (b *batch) add(command []byte) Pending {
 	b.commands = append(b.commands, command)
 	b.bytes += len(command)
 	b.urgent = b.urgent || !entry.IsHeartbeat(command)
-	return Place{batch: b, slot: len(b.commands) - 1}
+	return Pending{batch: b, slot: len(b.commands) - 1}
 }
 
 // encode appends the batch's log entry to dst.
@@ -124,9 +124,9 @@ func countLive(commands [][]byte) int {
 }
 
 // Rejected returns the place of a command that was never queued. Its outcome is err.
-func Rejected(err error) Place {
+func Rejected(err error) Pending {
 	rejected := newBatch()
 	rejected.taken = true
 	rejected.decide(nil, err)
-	return Place{batch: rejected}
+	return Pending{batch: rejected}
 }

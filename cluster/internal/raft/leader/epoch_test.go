@@ -90,13 +90,13 @@ func TestTermsOfALeader(t *testing.T) {
 	s := newShard(t)
 	for number := range uint64(3) {
 		moved := s.elect(number + 1)
-		places := s.must(1)
+		pending := s.must(1)
 		e := <-s.proposed
 		if clock := e.Header.GetClockMs(); e.Header.GetEpoch() != number+1 || clock < 8000 || clock > 8000+time.Minute.Milliseconds() {
 			t.Errorf("the header in term %d is %v", number+1, e.Header)
 		}
 		s.apply(e)
-		s.wantResult(places[0], 1)
+		s.wantResult(pending[0], 1)
 		close(moved)
 		s.moves <- term{0, closed}
 		s.moves <- term{0, closed} // it has heard that it does not lead

@@ -70,7 +70,7 @@ func (s *shares) reset() {
 }
 
 // fillLocked adds a command to the batch of its namespace's round.
-func (l *Leader) fillLocked(command []byte) Place {
+func (l *Leader) fillLocked(command []byte) Pending {
 	queue, own := l.mu.queue, l.mu.shares.get(entry.NamespaceOf(command))
 	switch {
 	case len(queue) > 0 && own.round < queue[0].round:

@@ -83,15 +83,15 @@ func TestFullQueueRejectsByNamespace(t *testing.T) {
 	l := newFakeLog(t)
 	l.open(5)
 	l.flood(1, 1)
-	places, err := l.Submit(nil, [][]byte{numberedCommand(1, 1), numberedCommand(2, 1)}, nil)
+	pending, err := l.Submit(nil, [][]byte{numberedCommand(1, 1), numberedCommand(2, 1)}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.wantError(places[0], api.ErrOverloaded)
+	l.wantError(pending[0], api.ErrOverloaded)
 	l.serve()
 	l.apply(<-l.proposed)
 	l.apply(<-l.proposed)
-	l.wantResult(places[1], 2)
+	l.wantResult(pending[1], 2)
 }
 
 func TestReserveIsBounded(t *testing.T) {

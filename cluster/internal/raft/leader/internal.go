@@ -40,12 +40,12 @@ func (d *duty) propose(ctx context.Context, commands []*logv1.Command) (applied 
 	for i, command := range commands {
 		encoded[i] = d.leader.encodeCommand(command)
 	}
-	places, err := d.leader.Submit(nil, encoded, nil)
+	pending, err := d.leader.Submit(nil, encoded, nil)
 	if err != nil {
 		return nil // the queue is full, or the term has ended
 	}
 	var rejected []*logv1.Refusal
-	for _, p := range places {
+	for _, p := range pending {
 		select {
 		case <-p.Done():
 		case <-d.moved:

@@ -110,16 +110,16 @@ func numberedCommand(n uint32, size int) []byte {
 	}})
 }
 
-func (l *fakeLog) must(numbers ...uint32) []Place {
+func (l *fakeLog) must(numbers ...uint32) []Pending {
 	l.t.Helper()
-	var places []Place
+	var pending []Pending
 	for _, n := range numbers {
 		var err error
-		if places, err = l.Submit(places, [][]byte{numberedCommand(n, 1)}, nil); err != nil {
+		if pending, err = l.Submit(pending, [][]byte{numberedCommand(n, 1)}, nil); err != nil {
 			l.t.Fatal(err)
 		}
 	}
-	return places
+	return pending
 }
 
 func numbersOf(e entry.Entry) []uint32 {
@@ -130,7 +130,7 @@ func numbersOf(e entry.Entry) []uint32 {
 	return numbers
 }
 
-func (l *fakeLog) wantResult(p Place, n uint32) {
+func (l *fakeLog) wantResult(p Pending, n uint32) {
 	l.t.Helper()
 	result, err := l.Wait(context.Background(), p)
 	if err != nil || result.GetRevision() != int64(n) {
@@ -138,7 +138,7 @@ func (l *fakeLog) wantResult(p Place, n uint32) {
 	}
 }
 
-func (l *fakeLog) wantError(p Place, want error) {
+func (l *fakeLog) wantError(p Pending, want error) {
 	l.t.Helper()
 	if result, err := l.Wait(context.Background(), p); !errors.Is(err, want) {
 		l.t.Errorf("result %v, %v, want error %v", result, err, want)
@@ -218,10 +218,10 @@ func TestBatchLimits(t *testing.T) {
 func TestGiveUp(t *testing.T) {
 	l := newFakeLog(t)
 	l.open(5)
-	places := l.must(1, 2, 3)
+	pending := l.must(1, 2, 3)
 	over, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, err := l.Wait(over, places[1]); !errors.Is(err, ErrNotApplied) {
+	if _, err := l.Wait(over, pending[1]); !errors.Is(err, ErrNotApplied) {
 		t.Errorf("a command that was taken back: %v", err)
 	}
 	l.serve()
@@ -229,12 +229,12 @@ func TestGiveUp(t *testing.T) {
 	if diff := cmp.Diff([]uint32{1, 3}, numbersOf(e)); diff != "" {
 		t.Errorf("entry (-want +got):\n%s", diff)
 	}
-	if _, err := l.Wait(over, places[2]); !errors.Is(err, api.ErrOutcomeUnknown) {
+	if _, err := l.Wait(over, pending[2]); !errors.Is(err, api.ErrOutcomeUnknown) {
 		t.Errorf("a command in flight: %v", err)
 	}
 	l.apply(e)
-	l.wantResult(places[0], 1)
-	l.wantResult(places[2], 3)
+	l.wantResult(pending[0], 1)
+	l.wantResult(pending[2], 3)
 }
 
 // When the leader is deposed, queued commands fail, and the log decides those in
@@ -278,10 +278,10 @@ func TestStaleEpoch(t *testing.T) {
 	l := newFakeLog(t)
 	l.open(5)
 	l.serve()
-	places := l.must(1)
+	pending := l.must(1)
 	e := <-l.proposed
 	l.Applied(e.Header.GetBatchId(), []*logv1.Result{{Refusal: &logv1.Refusal{Reason: logv1.Reason_REASON_STALE_EPOCH}}})
-	l.wantError(places[0], ErrNotApplied)
+	l.wantError(pending[0], ErrNotApplied)
 }
 
 // After a snapshot that skips log entries, and after a stop, the outcome is unknown.
@@ -289,15 +289,15 @@ func TestAbandoned(t *testing.T) {
 	l := newFakeLog(t)
 	l.open(5)
 	l.serve()
-	places := l.must(1)
+	pending := l.must(1)
 	<-l.proposed
 	l.Abandon()
-	l.wantError(places[0], api.ErrOutcomeUnknown)
+	l.wantError(pending[0], api.ErrOutcomeUnknown)
 
-	places = l.must(2)
+	pending = l.must(2)
 	<-l.proposed
 	l.Stop()
-	l.wantError(places[0], api.ErrOutcomeUnknown)
+	l.wantError(pending[0], api.ErrOutcomeUnknown)
 	if _, err := l.Submit(nil, [][]byte{numberedCommand(3, 1)}, nil); !errors.Is(err, ErrNotApplied) {
 		t.Errorf("submit after the stop: %v", err)
 	}
@@ -309,9 +309,9 @@ func TestBusy(t *testing.T) {
 	l.busy = 3
 	l.open(5)
 	l.serve()
-	places := l.must(1)
+	pending := l.must(1)
 	l.apply(<-l.proposed)
-	l.wantResult(places[0], 1)
+	l.wantResult(pending[0], 1)
 }
 
 // Commands without room are decided at once; the others proceed.
@@ -319,12 +319,12 @@ func TestNoRoomForSome(t *testing.T) {
 	l := newFakeLog(t)
 	l.open(5)
 	l.serve()
-	places, err := l.Submit(nil, [][]byte{numberedCommand(1, 1), numberedCommand(2, 1), numberedCommand(3, 1)}, []bool{true, false, true})
+	pending, err := l.Submit(nil, [][]byte{numberedCommand(1, 1), numberedCommand(2, 1), numberedCommand(3, 1)}, []bool{true, false, true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.wantError(places[0], api.ErrNoSpace)
-	l.wantError(places[2], api.ErrNoSpace)
+	l.wantError(pending[0], api.ErrNoSpace)
+	l.wantError(pending[2], api.ErrNoSpace)
 	l.apply(<-l.proposed)
-	l.wantResult(places[1], 2)
+	l.wantResult(pending[1], 2)
 }

@@ -68,16 +68,16 @@ func TestBytesInFlightAreBounded(t *testing.T) {
 // IDs and a clock that does not go back.
 func TestDroppedEntryKeepsItsPlace(t *testing.T) {
 	farApart(t, func(t *testing.T, l *fakeLog) {
-		var places []Place
+		var pending []Pending
 		var flying []entry.Entry
 		for n := range uint32(4) {
 			l.dropNext = n == 1
-			places = append(places, l.must(n)...)
+			pending = append(pending, l.must(n)...)
 			flying = append(flying, l.wantNext(n))
 		}
 		l.busy = 1
 		<-time.After(lookPause + proposePause/2)
-		places = append(places, l.must(4)...)
+		pending = append(pending, l.must(4)...)
 		l.wantNext()
 		l.apply(flying[0])
 		<-time.After(2 * proposePause)
@@ -92,7 +92,7 @@ func TestDroppedEntryKeepsItsPlace(t *testing.T) {
 			before = e.Header
 			l.apply(e)
 		}
-		for n, p := range places {
+		for n, p := range pending {
 			l.wantResult(p, uint32(n))
 		}
 		if !l.Drained() {
@@ -108,19 +108,19 @@ func TestDeposedWhileRetrying(t *testing.T) {
 		l.must(0)
 		l.wantNext(0)
 		l.dropNext = true
-		places := l.must(1, 2)
+		pending := l.must(1, 2)
 		l.wantNext(1)
 		l.wantNext(2)
 		<-time.After(lookPause + proposePause/2)
 		l.shut()
-		l.wantError(places[0], ErrNotApplied)
+		l.wantError(pending[0], ErrNotApplied)
 		l.wantNext()
 		select {
-		case <-places[1].Done():
+		case <-pending[1].Done():
 			t.Error("a batch that Raft accepted was decided without the log")
 		default:
 		}
 		l.claimedBy(6)
-		l.wantError(places[1], ErrNotApplied)
+		l.wantError(pending[1], ErrNotApplied)
 	})
 }

@@ -9,28 +9,28 @@ import (
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
-// Place is a submitted command's place in its log entry. It gives access to the
+// Pending is a submitted command's place in its log entry. It gives access to the
 // outcome.
-type Place struct {
+type Pending struct {
 	batch *batch
 	slot  int
 }
 
 // Beside reports whether both commands are in the same log entry and so decided
 // together.
-func (p Place) Beside(other Place) bool { return p.batch == other.batch }
+func (p Pending) Beside(other Pending) bool { return p.batch == other.batch }
 
 // Done returns a channel that is closed when the command is decided.
-func (p Place) Done() <-chan struct{} { return p.batch.done }
+func (p Pending) Done() <-chan struct{} { return p.batch.done }
 
 // Outcome returns the result of a command that is decided.
-func (p Place) Outcome() (*logv1.Result, error) { return p.batch.outcome(p.slot) }
+func (p Pending) Outcome() (*logv1.Result, error) { return p.batch.outcome(p.slot) }
 
 // Submit queues encoded commands and appends their places to places. Those of one namespace keep
 // their order. It returns ErrNotApplied if this replica does not lead. A full queue rejects the
 // commands of the namespaces above their share: api.ErrOverloaded is their outcome, or Submit's error if
-// they are all. Commands marked in noRoom, which may be nil, are not queued; their outcome is api.ErrNoSpace.
-func (l *Leader) Submit(places []Place, commands [][]byte, noRoom []bool) ([]Place, error) {
+// they are all. Commands marked in noSpace, which may be nil, are not queued; their outcome is api.ErrNoSpace.
+func (l *Leader) Submit(pending []Pending, commands [][]byte, noSpace []bool) ([]Pending, error) {
 	size := 0
 	for _, command := range commands {
 		if len(command) > MaxCommandBytes {
@@ -38,15 +38,15 @@ func (l *Leader) Submit(places []Place, commands [][]byte, noRoom []bool) ([]Pla
 		}
 		size += len(command)
 	}
-	places, err := l.enqueue(places, commands, noRoom, size)
+	pending, err := l.enqueue(pending, commands, noSpace, size)
 	if err != nil {
 		return nil, err
 	}
 	l.flush()
-	return places, nil
+	return pending, nil
 }
 
-func (l *Leader) enqueue(places []Place, commands [][]byte, noRoom []bool, size int) ([]Place, error) {
+func (l *Leader) enqueue(pending []Pending, commands [][]byte, noSpace []bool, size int) ([]Pending, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var over map[uint32]bool
@@ -62,20 +62,20 @@ func (l *Leader) enqueue(places []Place, commands [][]byte, noRoom []bool, size 
 	}
 	for i, command := range commands {
 		switch {
-		case noRoom != nil && noRoom[i]:
-			places = append(places, withoutRoom)
+		case noSpace != nil && noSpace[i]:
+			pending = append(pending, withoutSpace)
 		case over != nil && over[entry.NamespaceOf(command)]:
-			places = append(places, overShare)
+			pending = append(pending, overShare)
 		default:
-			places = append(places, l.fillLocked(command))
+			pending = append(pending, l.fillLocked(command))
 		}
 	}
-	return places, nil
+	return pending, nil
 }
 
 // Wait waits for the outcome of a command. If ctx is done first, it returns
 // ErrNotApplied if the command could still be withdrawn, otherwise api.ErrOutcomeUnknown.
-func (l *Leader) Wait(ctx context.Context, p Place) (*logv1.Result, error) {
+func (l *Leader) Wait(ctx context.Context, p Pending) (*logv1.Result, error) {
 	select {
 	case <-p.Done():
 		return p.Outcome()
@@ -94,7 +94,7 @@ func (l *Leader) Wait(ctx context.Context, p Place) (*logv1.Result, error) {
 
 // withdraw removes a command that is not proposed yet. It returns false if it is too
 // late.
-func (l *Leader) withdraw(p Place) bool {
+func (l *Leader) withdraw(p Pending) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p.batch.taken {
@@ -109,7 +109,7 @@ func (l *Leader) withdraw(p Place) bool {
 }
 
 // The places of the commands that are not queued for lack of disk space, and because the queue is full.
-var withoutRoom, overShare = Rejected(api.ErrNoSpace), Rejected(api.ErrOverloaded)
+var withoutSpace, overShare = Rejected(api.ErrNoSpace), Rejected(api.ErrOverloaded)
 
 // ErrNotApplied is returned when this replica does not lead, or stopped leading before the command
 // was in the log. The next leader may accept it. The other errors of a command are those of package api.

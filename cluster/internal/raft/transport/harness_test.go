@@ -13,8 +13,8 @@ import (
 	"go.uber.org/goleak"
 )
 
-// patience is the timeout of every wait in these tests.
-const patience = 20 * time.Second
+// timeout is the timeout of every wait in these tests.
+const timeout = 20 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
@@ -113,7 +113,7 @@ func (p *testPeer) knows(other *testPeer) *testPeer {
 
 func (p *testPeer) dial(t *testing.T, other *testPeer) (raftio.IConnection, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	t.Cleanup(cancel)
 	return p.trans.GetConnection(ctx, other.addr)
 }
@@ -149,7 +149,7 @@ func receive[T any](t *testing.T, c <-chan T) T {
 	select {
 	case v := <-c:
 		return v
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		t.Fatal("nothing arrived")
 		panic("unreachable")
 	}
@@ -163,7 +163,7 @@ func (p *testPeer) dialRaw(t *testing.T) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(timeout))
 	return conn
 }
 

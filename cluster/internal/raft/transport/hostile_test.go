@@ -20,7 +20,7 @@ import (
 // there are many.
 func TestRegressionDragonboatHostileConnections(t *testing.T) {
 	a := startPeer(t, clusterNode("n1"), nil)
-	b := startPeer(t, clusterNode("n2"), func(m *MuxConfig, _ *Config) { m.HandshakeTimeout = patience })
+	b := startPeer(t, clusterNode("n2"), func(m *MuxConfig, _ *Config) { m.HandshakeTimeout = timeout })
 	a.knows(b)
 	serveHTTP(t, b.mux)
 
@@ -115,7 +115,7 @@ func TestRegressionDragonboatSilentConnectionLosesItsSlot(t *testing.T) {
 	silent := b.dialRaw(t)
 	mustBeClosed(t, silent)
 	a := startPeer(t, clusterNode("n1"), nil).knows(b)
-	testkit.Until(t, patience, "no handshake is left", func() bool { return b.mux.handshakes.Len() == 0 })
+	testkit.Until(t, timeout, "no handshake is left", func() bool { return b.mux.handshakes.Len() == 0 })
 	a.mustReach(t, b)
 }
 
@@ -124,12 +124,12 @@ func TestRegressionDragonboatSilentConnectionLosesItsSlot(t *testing.T) {
 func TestRegressionDragonboatHandshakesAreBounded(t *testing.T) {
 	b := startPeer(t, clusterNode("n2"), func(m *MuxConfig, _ *Config) {
 		m.MaxHandshakes = 2
-		m.HandshakeTimeout = patience
+		m.HandshakeTimeout = timeout
 	})
 	first := b.dialRaw(t)
-	testkit.Until(t, patience, "one handshake", func() bool { return b.mux.handshakes.Len() == 1 })
+	testkit.Until(t, timeout, "one handshake", func() bool { return b.mux.handshakes.Len() == 1 })
 	b.dialRaw(t)
-	testkit.Until(t, patience, "two handshakes", func() bool { return b.mux.handshakes.Len() == 2 })
+	testkit.Until(t, timeout, "two handshakes", func() bool { return b.mux.handshakes.Len() == 2 })
 	b.dialRaw(t)
 	mustBeClosed(t, first)
 	if n := b.mux.handshakes.Len(); n != 2 {
@@ -143,7 +143,7 @@ func TestRegressionDragonboatHandshakesAreBounded(t *testing.T) {
 func TestStrangersAreBounded(t *testing.T) {
 	b := startPeer(t, clusterNode("n2"), func(m *MuxConfig, _ *Config) { m.MaxStrangers, m.MaxConnections = 2, 6 })
 	server := &http.Server{
-		ReadHeaderTimeout: patience,
+		ReadHeaderTimeout: timeout,
 		ConnContext:       func(ctx context.Context, conn net.Conn) context.Context { return context.WithValue(ctx, t, conn) },
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/peer" {
@@ -175,7 +175,7 @@ func TestStrangersAreBounded(t *testing.T) {
 	}
 	startPeer(t, clusterNode("n1"), nil).knows(b).mustReach(t, b)
 	_ = known.Close()
-	testkit.Until(t, patience, "two strangers", func() bool { return b.mux.strangers.Len() == 2 })
+	testkit.Until(t, timeout, "two strangers", func() bool { return b.mux.strangers.Len() == 2 })
 }
 
 func write(t *testing.T, conn net.Conn, b []byte) {

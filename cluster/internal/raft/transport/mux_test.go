@@ -18,7 +18,7 @@ import (
 func serveHTTP(t *testing.T, m *Mux) {
 	t.Helper()
 	server := &http.Server{
-		ReadHeaderTimeout: patience,
+		ReadHeaderTimeout: timeout,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.Copy(w, r.Body)
 		}),
@@ -35,7 +35,7 @@ func serveHTTP(t *testing.T, m *Mux) {
 
 func mustPost(t *testing.T, addr string) {
 	t.Helper()
-	client := &http.Client{Timeout: patience, Transport: &http.Transport{}}
+	client := &http.Client{Timeout: timeout, Transport: &http.Transport{}}
 	defer client.CloseIdleConnections()
 	resp, err := client.Post("http://"+addr+"/echo", "text/plain", strings.NewReader("ping"))
 	if err != nil {
@@ -101,7 +101,7 @@ func TestCloseEndsEverything(t *testing.T) {
 	silent := b.dialRaw(t)
 	web := b.dialRaw(t)
 	write(t, web, []byte("GET / HTTP/1.1\r\n")) // nobody accepts it
-	testkit.Until(t, patience, "two handshakes", func() bool { return b.mux.handshakes.Len() == 2 })
+	testkit.Until(t, timeout, "two handshakes", func() bool { return b.mux.handshakes.Len() == 2 })
 	if err := b.mux.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -132,8 +132,8 @@ func (l *httpListener) Addr() net.Addr { return l.addr }
 
 // hand passes a connection to Accept. It returns false if no Accept call takes it in
 // time.
-func (l *httpListener) hand(c net.Conn, patience time.Duration) bool {
-	timer := time.NewTimer(patience)
+func (l *httpListener) hand(c net.Conn, timeout time.Duration) bool {
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case l.conns <- c:

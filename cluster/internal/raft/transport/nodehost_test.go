@@ -40,7 +40,7 @@ func TestThreeNodeHosts(t *testing.T) {
 	if got := moved.set(t, 16); got != 31 {
 		t.Fatalf("flags %b through the moved node", got)
 	}
-	testkit.Until(t, patience, "the moved node catches up", func() bool { return moved.flags() == 31 })
+	testkit.Until(t, timeout, "the moved node catches up", func() bool { return moved.flags() == 31 })
 
 	// A fourth joins after the log it needs was compacted: it gets a snapshot.
 	joinBySnapshot(t, nodes)
@@ -48,7 +48,7 @@ func TestThreeNodeHosts(t *testing.T) {
 
 func joinBySnapshot(t *testing.T, nodes []*raftNode) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	for _, n := range nodes {
 		_, err := n.host.SyncRequestSnapshot(ctx, testShard, dragonboat.SnapshotOption{
@@ -59,12 +59,12 @@ func joinBySnapshot(t *testing.T, nodes []*raftNode) {
 		}
 	}
 	fourth := newRaftNode(t, 4)
-	testkit.Until(t, patience, "the replica is added", func() bool {
+	testkit.Until(t, timeout, "the replica is added", func() bool {
 		return nodes[0].host.SyncRequestAddReplica(ctx, testShard, 4, nodeHostID(fourth.self), 0) == nil
 	})
 	fourth.start(t, nil, true)
 	introduceAll(append(nodes, fourth))
-	testkit.Until(t, patience, "the new node catches up", func() bool { return fourth.flags() == 31 })
+	testkit.Until(t, timeout, "the new node catches up", func() bool { return fourth.flags() == 31 })
 	if fourth.chunks.Load() == 0 {
 		t.Error("the new node caught up without a snapshot")
 	}

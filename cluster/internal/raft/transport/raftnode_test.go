@@ -134,7 +134,7 @@ func (n *raftNode) set(t *testing.T, v uint64) uint64 {
 	t.Helper()
 	cmd := binary.BigEndian.AppendUint64(nil, v)
 	var result dbsm.Result
-	testkit.Until(t, patience, "the proposal succeeds", func() bool {
+	testkit.Until(t, timeout, "the proposal succeeds", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		var err error

@@ -150,7 +150,7 @@ func TestConnectionsPerPeerAreBounded(t *testing.T) {
 		t.Fatalf("dial: %v, want a refusal for now", err)
 	}
 	last.Close()
-	testkit.Until(t, patience, "a connection is accepted", func() bool {
+	testkit.Until(t, timeout, "a connection is accepted", func() bool {
 		conn, err := a.dial(t, b)
 		if err == nil {
 			conn.Close()

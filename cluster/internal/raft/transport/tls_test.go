@@ -58,7 +58,7 @@ func newCA(t *testing.T) authority.Pair {
 func TestRegressionDragonboatForeignCertificates(t *testing.T) {
 	ours, theirs := newCA(t), newCA(t)
 	b := startPeer(t, clusterNode("n2"), func(m *MuxConfig, _ *Config) {
-		m.HandshakeTimeout = patience
+		m.HandshakeTimeout = timeout
 		m.Gate = secure.Gate{TLS: securePort(t, ours, "n2"), Refused: func(net.Addr, error) {}}
 	})
 	a := startPeer(t, clusterNode("n1"), func(_ *MuxConfig, c *Config) {

@@ -73,16 +73,16 @@ func (f *founding) make(ctx context.Context, shard uint64, from origin) error {
 		}
 		w.epoch, w.last = max(from.term, w.machine.Epoch())+1, max(from.last, w.machine.Applied())
 		if shard == api.SystemShard {
-			return f.refoundSystem(ctx, w)
+			return f.recoverSystem(ctx, w)
 		}
 		if f.continues {
-			return f.refound(w, nil)
+			return f.recoverShard(w, nil)
 		}
 		namespaces, err := f.existing(ctx, w.machine, f.namespaces[shard])
 		if err != nil {
 			return err
 		}
-		return f.refound(w, namespaces)
+		return f.recoverShard(w, namespaces)
 	})
 	if err != nil {
 		return fmt.Errorf("cannot build shard %d: %w", shard, err)
@@ -121,10 +121,10 @@ func (f *founding) place(ctx context.Context, system replica.Machine) error {
 	return err
 }
 
-// refoundSystem makes the nodes those of the new cluster, and learns what namespaces there are.
-func (f *founding) refoundSystem(ctx context.Context, w *offlineLog) error {
-	refound := &logv1.Command{Body: &logv1.Command_Refound{Refound: &logv1.Refound{Skip: f.skip, Floor: f.floor, Nodes: f.nodes, TokenKey: f.tokenKey}}}
-	if _, err := w.apply(slices.Concat([]*logv1.Command{w.claim()}, f.system, []*logv1.Command{refound})...); err != nil {
+// recoverSystem makes the nodes those of the new cluster, and learns what namespaces there are.
+func (f *founding) recoverSystem(ctx context.Context, w *offlineLog) error {
+	recovered := &logv1.Command{Body: &logv1.Command_Refound{Refound: &logv1.Refound{Skip: f.skip, Floor: f.floor, Nodes: f.nodes, TokenKey: f.tokenKey}}}
+	if _, err := w.apply(slices.Concat([]*logv1.Command{w.claim()}, f.system, []*logv1.Command{recovered})...); err != nil {
 		return err
 	}
 	answer, err := w.machine.Query(ctx, &queryv1.Query{Body: &queryv1.Query_ListNamespaces{ListNamespaces: &queryv1.ListNamespaces{}}})
@@ -157,8 +157,8 @@ func (f *founding) existing(ctx context.Context, data replica.Machine, namespace
 	return ids, nil
 }
 
-// refound takes the namespaces of a data shard into the new cluster.
-func (f *founding) refound(w *offlineLog, namespaces []uint32) error {
+// recoverShard takes the namespaces of a data shard into the new cluster.
+func (f *founding) recoverShard(w *offlineLog, namespaces []uint32) error {
 	commands := []*logv1.Command{w.claim()}
 	for _, ns := range slices.Sorted(slices.Values(namespaces)) {
 		commands = append(commands, &logv1.Command{NamespaceId: ns, Body: &logv1.Command_Refound{

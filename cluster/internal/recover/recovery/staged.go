@@ -114,7 +114,7 @@ func (s *Staged) Refound(skip, floor int64) (err error) {
 	}()
 	s.log.epoch, s.log.last = s.log.machine.Epoch()+1, s.log.machine.Applied()
 	f := &founding{skip: skip, floor: floor, endSessions: true}
-	return f.refound(&s.log, []uint32{s.id})
+	return f.recoverShard(&s.log, []uint32{s.id})
 }
 
 // badRecord matches the panics with which the rules and the decoders reject a record.

@@ -24,7 +24,7 @@ func (l *Local) copyState(ctx context.Context, shard uint64, from api.Peer, stal
 		return 0, err
 	}
 	if from.URL != "" {
-		if err := l.makeRoom(ctx, shard, from); err != nil {
+		if err := l.freeSpace(ctx, shard, from); err != nil {
 			return 0, err
 		}
 	}
@@ -47,18 +47,18 @@ func checkCopy(index, minIndex uint64) error {
 	return nil
 }
 
-// makeRoom returns an error unless the copy fits on the disk, if necessary in place of earlier damaged files.
-func (l *Local) makeRoom(ctx context.Context, shard uint64, from api.Peer) error {
+// freeSpace returns an error unless the copy fits on the disk, if necessary in place of earlier damaged files.
+func (l *Local) freeSpace(ctx context.Context, shard uint64, from api.Peer) error {
 	size, err := l.Client.SnapshotBytes(ctx, from.URL, shard)
 	if err != nil {
 		return fmt.Errorf("node %s does not respond: %w", from.Name, err)
 	}
-	if free, need := l.Space.RoomFor(size); free < need {
+	if free, need := l.Space.SpaceFor(size); free < need {
 		if _, err := l.discard(true); err != nil {
 			return err
 		}
 	}
-	if free, need := l.Space.RoomFor(size); free < need {
+	if free, need := l.Space.SpaceFor(size); free < need {
 		return fmt.Errorf("the copy needs %d MiB of disk space, and %d MiB are free: free some", need>>20, free>>20)
 	}
 	return nil

@@ -59,12 +59,12 @@ func (l *Local) discard(all bool) (kept []datadir.Rebuild, err error) {
 
 // prune deletes what rebuilds have left and is not kept, and reports whether any record remains.
 func (r *Repairer) prune() bool {
-	free, least := r.Space.RoomFor(0)
+	free, least := r.Space.SpaceFor(0)
 	low := free < 2*least // before they cause a rejected write
-	if _, need := r.Space.RoomFor(2 * r.awaitedBytes()); free < need {
+	if _, need := r.Space.SpaceFor(2 * r.awaitedBytes()); free < need {
 		low = true
 	}
-	kept, err := r.discard(r.needsRoom.Swap(false) || low)
+	kept, err := r.discard(r.needsSpace.Swap(false) || low)
 	if err := errors.Join(err, os.RemoveAll(r.Dir.Rebuilding())); err != nil {
 		r.Log.Warn().Err(err).Msg("cannot delete damaged files")
 	}
@@ -93,6 +93,6 @@ func (r *Repairer) awaitedBytes() (largest int64) {
 
 // FreeSpace has the damaged files deleted soon, because a snapshot does not fit. It does not block.
 func (r *Repairer) FreeSpace() {
-	r.needsRoom.Store(true)
+	r.needsSpace.Store(true)
 	signal(r.suspended)
 }

@@ -78,7 +78,7 @@ func (r *Repairer) chooseSource(ctx context.Context, s *replica.Replica, damage 
 	// This precedes the comparison, for which the intact replicas would read their whole state at each attempt.
 	from, err := r.anyOf(nodes)
 	if err == nil && s.HasLog() {
-		err = r.makeRoom(ctx, s.Shard(), from)
+		err = r.freeSpace(ctx, s.Shard(), from)
 	}
 	if err != nil {
 		return none, err

@@ -74,8 +74,8 @@ type Repairer struct {
 	suspended, disputed                    chan struct{}
 	notes                                  notes
 	mismatches, recentRebuilds, scrubbedMS atomic.Int64
-	// needsRoom is set from FreeSpace until the damaged files are deleted.
-	needsRoom atomic.Bool
+	// needsSpace is set from FreeSpace until the damaged files are deleted.
+	needsSpace atomic.Bool
 	// verifyingLog is held by verifyLog.
 	verifyingLog sync.Mutex
 }

@@ -82,7 +82,7 @@ func New(opts Options) *Gate {
 
 // Submit has a replica propose encoded commands, as leader.Leader.Submit does. Those that a limit rejects
 // have the outcome api.ErrNoSpace, *api.MemoryError or *api.QuotaError.
-func (g *Gate) Submit(to Shard, places []leader.Place, commands [][]byte) ([]leader.Place, error) {
+func (g *Gate) Submit(to Shard, pending []leader.Pending, commands [][]byte) ([]leader.Pending, error) {
 	b := batch{gate: g, to: to, nodes: g.nodesOf(to.Shard())}
 	var rejections []error // nil until a command is rejected or trimmed
 	admitted := commands
@@ -100,22 +100,22 @@ func (g *Gate) Submit(to Shard, places []leader.Place, commands [][]byte) ([]lea
 		}
 	}
 	// Even without commands, this fails on a replica that does not lead, and whose view is not binding.
-	all, err := to.Leader().Submit(places, admitted, nil)
+	all, err := to.Leader().Submit(pending, admitted, nil)
 	if err != nil {
 		b.refund()
 	}
 	if err != nil || rejections == nil {
 		return all, err
 	}
-	queued := slices.Clone(all[len(places):])
+	queued := slices.Clone(all[len(pending):])
 	for _, rejection := range rejections {
 		if rejection != nil {
-			places = append(places, leader.Rejected(rejection))
+			pending = append(pending, leader.Rejected(rejection))
 		} else {
-			places, queued = append(places, queued[0]), queued[1:]
+			pending, queued = append(pending, queued[0]), queued[1:]
 		}
 	}
-	return places, nil
+	return pending, nil
 }
 
 // batch is one call of Submit.

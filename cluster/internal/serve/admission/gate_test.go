@@ -73,11 +73,11 @@ func (r *rig) submit(commands ...string) (outcomes string) {
 	for _, command := range commands {
 		all = append(all, encode(r.t, command))
 	}
-	places, err := r.Submit(r, make([]leader.Place, 0, len(all)), all)
+	pending, err := r.Submit(r, make([]leader.Pending, 0, len(all)), all)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	for _, place := range places {
+	for _, place := range pending {
 		select {
 		case <-place.Done():
 			if _, err := place.Outcome(); errors.Is(err, api.ErrNoSpace) {

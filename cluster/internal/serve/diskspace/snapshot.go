@@ -22,7 +22,7 @@ func (m *Monitor) AdmitSnapshot(ctx context.Context, shard uint64, from string, 
 			Msg("rejected a snapshot, because its sender did not report the size; the leader will retry")
 		return false, err
 	}
-	free, least := m.opts.RoomFor(0)
+	free, least := m.opts.SpaceFor(0)
 	need := 2*bytes + reserve(least)
 	if free >= need || free == 0 && least == 0 { // the latter disk cannot be measured
 		m.rejected.Store(nil)
@@ -61,8 +61,8 @@ func (m *Monitor) snapshotBytes(ctx context.Context, from string, shard uint64) 
 	return response.GetSnapshotBytes(), err
 }
 
-// RoomFor returns the free disk space, and how much is needed to add some bytes. Both are 0 if the disk cannot be measured.
-func (o Options) RoomFor(bytes int64) (free, need int64) {
+// SpaceFor returns the free disk space, and how much is needed to add some bytes. Both are 0 if the disk cannot be measured.
+func (o Options) SpaceFor(bytes int64) (free, need int64) {
 	free, total, err := o.Stat(string(o.Dir))
 	if err != nil {
 		return 0, 0

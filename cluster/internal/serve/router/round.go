@@ -98,7 +98,7 @@ func (r *round) local(ctx context.Context, to *replica.Replica, open []submissio
 	for i, p := range open {
 		commands[i] = p.command
 	}
-	places, err := r.router.gate.Submit(to, make([]leader.Place, 0, len(open)), commands)
+	pending, err := r.router.gate.Submit(to, make([]leader.Pending, 0, len(open)), commands)
 	if err != nil {
 		for _, p := range open {
 			r.record(p, api.Outcome{Err: err})
@@ -107,10 +107,10 @@ func (r *round) local(ctx context.Context, to *replica.Replica, open []submissio
 		return
 	}
 	for i, p := range open {
-		if i > 0 && !places[i].Beside(places[i-1]) {
+		if i > 0 && !pending[i].Beside(pending[i-1]) {
 			r.deliver()
 		}
-		result, err := to.Leader().Wait(ctx, places[i])
+		result, err := to.Leader().Wait(ctx, pending[i])
 		r.record(p, api.Outcome{Result: result, Err: err})
 	}
 	r.deliver()

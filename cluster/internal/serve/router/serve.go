@@ -89,10 +89,10 @@ func applicable(encoded []byte) bool {
 // part is the proposals of a message that are decided together: those in one log entry,
 // or those that were not queued.
 type part struct {
-	calls  []uint64
-	places []leader.Place // of the calls; nil if err is set
-	err    error
-	term   uint64 // in which this node led when it queued them
+	calls   []uint64
+	pending []leader.Pending // of the calls; nil if err is set
+	err     error
+	term    uint64 // in which this node led when it queued them
 }
 
 // accept submits the commands of a message, shard by shard.
@@ -118,10 +118,10 @@ func (r *Router) submit(parts []part, shard uint64, proposals []*peerv1.Proposal
 		commands[i], calls[i] = proposal.GetCommand(), proposal.GetCallId()
 	}
 	var term uint64
-	places, err := []leader.Place(nil), leader.ErrNotApplied
+	pending, err := []leader.Pending(nil), leader.ErrNotApplied
 	if shard == api.SystemShard || r.catalog.KnowsFormat() {
 		if local, ok := r.replicas.Replica(shard); ok {
-			places, err = r.gate.Submit(local, nil, commands)
+			pending, err = r.gate.Submit(local, nil, commands)
 			if info, _ := local.Leadership(); info.Leader == local.ID() {
 				term = info.Term
 			}
@@ -130,9 +130,9 @@ func (r *Router) submit(parts []part, shard uint64, proposals []*peerv1.Proposal
 	if err != nil {
 		return append(parts, part{err: err, calls: calls})
 	}
-	for from, to := 0, 1; from < len(places); to++ {
-		if to == len(places) || !places[to].Beside(places[from]) {
-			parts = append(parts, part{calls: calls[from:to], places: places[from:to], term: term})
+	for from, to := 0, 1; from < len(pending); to++ {
+		if to == len(pending) || !pending[to].Beside(pending[from]) {
+			parts = append(parts, part{calls: calls[from:to], pending: pending[from:to], term: term})
 			from = to
 		}
 	}
@@ -141,14 +141,14 @@ func (r *Router) submit(parts []part, shard uint64, proposals []*peerv1.Proposal
 
 // done returns the channel that is closed when the part is decided, nil if it already is.
 func (p *part) done() <-chan struct{} {
-	if p.places == nil {
+	if p.pending == nil {
 		return nil
 	}
 	select {
-	case <-p.places[0].Done():
+	case <-p.pending[0].Done():
 		return nil
 	default:
-		return p.places[0].Done()
+		return p.pending[0].Done()
 	}
 }
 
@@ -176,7 +176,7 @@ func (p *part) result(i int) ([]byte, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	result, err := p.places[i].Outcome()
+	result, err := p.pending[i].Outcome()
 	if err != nil {
 		return nil, err
 	}

@@ -111,7 +111,7 @@ func importEtcd(ctx context.Context, a *cli.App, flags importEtcdFlags) error {
 		}
 	}
 	config.Span = migrate.Prefix(flags.prefix)
-	config.DialTimeout, config.Patience, config.Note = a.DialTimeout(), cmp.Or(a.Timeout(), cli.MaxTTL), note
+	config.DialTimeout, config.Timeout, config.Note = a.DialTimeout(), cmp.Or(a.Timeout(), cli.MaxTTL), note
 	etcd, err := etcdsource.Open(ctx, config)
 	if wrong := (*etcdsource.EndpointError)(nil); errors.As(err, &wrong) {
 		return cli.UsageErrorf("--endpoints: %w", wrong)

@@ -26,20 +26,20 @@ func (e callerError) Error() string { return e.err.Error() }
 
 // Changes implements migrate.Origin. If a stream breaks, it continues at the next member,
 // after the last revision that was passed on.
-func (e *Etcd) Changes(ctx context.Context, after int64, emit func(migrate.News) error) error {
+func (e *Etcd) Changes(ctx context.Context, after int64, emit func(migrate.Progress) error) error {
 	var p delay
 	last, noted := after, false
 	for {
 		m := e.pick()
 		before := last
-		err := e.follow(ctx, m, last, func(news migrate.News) error {
-			if err := emit(news); err != nil {
+		err := e.follow(ctx, m, last, func(progress migrate.Progress) error {
+			if err := emit(progress); err != nil {
 				return callerError{err}
 			}
-			if n := len(news.Revisions); n > 0 {
-				last = int64(news.Revisions[n-1].Revision)
+			if n := len(progress.Revisions); n > 0 {
+				last = int64(progress.Revisions[n-1].Revision)
 			}
-			last = max(last, news.Through)
+			last = max(last, progress.Through)
 			return nil
 		})
 		var ended callerError
@@ -58,7 +58,7 @@ func (e *Etcd) Changes(ctx context.Context, after int64, emit func(migrate.News)
 			noted = true
 			e.config.Note(fmt.Sprintf("%v; retrying until it responds", e.explain(ctx, m, err)))
 		}
-		if err := emit(migrate.News{}); err != nil {
+		if err := emit(migrate.Progress{}); err != nil {
 			return err
 		}
 		if !p.sleep(ctx) {
@@ -71,7 +71,7 @@ func (e *Etcd) Changes(ctx context.Context, after int64, emit func(migrate.News)
 var errBroken = errors.New("the watch ended")
 
 // follow watches at one member.
-func (e *Etcd) follow(ctx context.Context, m *member, after int64, emit func(migrate.News) error) error {
+func (e *Etcd) follow(ctx context.Context, m *member, after int64, emit func(migrate.Progress) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	authorized, err := e.authorizedStream(ctx, m)
@@ -124,7 +124,7 @@ func (w *watching) receive(ctx context.Context, stream pb.Watch_WatchClient) {
 }
 
 // run passes on what has arrived, all at once, and asks for the progress of the watch.
-func (w *watching) run(ctx context.Context, stream pb.Watch_WatchClient, emit func(migrate.News) error) error {
+func (w *watching) run(ctx context.Context, stream pb.Watch_WatchClient, emit func(migrate.Progress) error) error {
 	tick := time.NewTicker(progressEvery)
 	defer tick.Stop()
 	for {
@@ -138,7 +138,7 @@ func (w *watching) run(ctx context.Context, stream pb.Watch_WatchClient, emit fu
 			if err := stream.Send(ask); err != nil {
 				return w.why(ctx)
 			}
-			if err := emit(migrate.News{}); err != nil {
+			if err := emit(migrate.Progress{}); err != nil {
 				return err
 			}
 		case err := <-w.failed:
@@ -156,11 +156,11 @@ func (w *watching) run(ctx context.Context, stream pb.Watch_WatchClient, emit fu
 				more = false
 			}
 		}
-		if news, ok := w.gathered.news(); ok {
+		if progress, ok := w.gathered.progress(); ok {
 			if w.etcd.config.Span == (migrate.Span{}) {
-				news.Through = 0 // all revisions are in the span, so they show the progress
+				progress.Through = 0 // all revisions are in the span, so they show the progress
 			}
-			if err := emit(news); err != nil {
+			if err := emit(progress); err != nil {
 				return err
 			}
 		}

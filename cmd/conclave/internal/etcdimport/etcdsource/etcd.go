@@ -27,9 +27,9 @@ type Config struct {
 	TLS *tls.Config
 	// DialTimeout bounds one attempt to connect.
 	DialTimeout time.Duration
-	// Patience is how long Open tries all endpoints before it fails. Later calls try for
+	// Timeout is how long Open tries all endpoints before it fails. Later calls try for
 	// at least a minute, and Changes retries without limit.
-	Patience time.Duration
+	Timeout time.Duration
 	// Span is the keys that are read.
 	Span migrate.Span
 	// Note is called with problems that are being retried, from several goroutines.
@@ -41,8 +41,8 @@ type Etcd struct {
 	config  Config
 	members []*member
 	cluster uint64
-	// patience is how long a call is retried.
-	patience time.Duration
+	// timeout is how long a call is retried.
+	timeout time.Duration
 
 	mu struct {
 		sync.Mutex
@@ -55,7 +55,7 @@ var _ migrate.Origin = (*Etcd)(nil)
 
 // Open connects to the endpoints, and finds out which cluster they belong to.
 func Open(ctx context.Context, config Config) (*Etcd, error) {
-	e := &Etcd{config: config, patience: config.Patience}
+	e := &Etcd{config: config, timeout: config.Timeout}
 	for _, endpoint := range config.Endpoints {
 		m, err := newMember(endpoint, config)
 		if err != nil {
@@ -69,13 +69,13 @@ func Open(ctx context.Context, config Config) (*Etcd, error) {
 		e.Close()
 		return nil, err
 	}
-	e.cluster, e.patience = header.GetClusterId(), max(config.Patience, laterPatience)
+	e.cluster, e.timeout = header.GetClusterId(), max(config.Timeout, laterTimeout)
 	return e, nil
 }
 
-// laterPatience is the least that calls are retried after Open, because a member may
+// laterTimeout is the least that calls are retried after Open, because a member may
 // restart, or the leader change.
-const laterPatience = time.Minute
+const laterTimeout = time.Minute
 
 // sameCluster returns an error for an answer from another cluster.
 func (e *Etcd) sameCluster(m *member, header *pb.ResponseHeader) error {

@@ -16,8 +16,8 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// patience bounds everything that a test waits for.
-const patience = time.Minute
+// timeout bounds everything that a test waits for.
+const timeout = time.Minute
 
 // site is a node with etcd's API behind a proxy, and a client of its own API.
 type site struct {
@@ -27,7 +27,7 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	node, err := embed.Start(ctx, embed.Config{Dir: t.TempDir(), EtcdURL: "http://127.0.0.1:0"})
 	if err != nil {
@@ -45,7 +45,7 @@ func newSite(t *testing.T) *site {
 func (s *site) open(t *testing.T, span migrate.Span) *Etcd {
 	t.Helper()
 	e, err := Open(within(t), Config{
-		Endpoints: []string{s.proxy.Address().String()}, DialTimeout: time.Second, Patience: 10 * time.Second,
+		Endpoints: []string{s.proxy.Address().String()}, DialTimeout: time.Second, Timeout: 10 * time.Second,
 		Span: span, Note: func(string) {},
 	})
 	if err != nil {
@@ -55,7 +55,7 @@ func (s *site) open(t *testing.T, span migrate.Span) *Etcd {
 	return e
 }
 
-func within(t *testing.T) context.Context { return testkit.Within(t, patience) }
+func within(t *testing.T) context.Context { return testkit.Within(t, timeout) }
 
 func (s *site) put(t *testing.T, key, value string, options ...conclave.PutOption) int64 {
 	t.Helper()
@@ -118,9 +118,9 @@ func TestChanges(t *testing.T) {
 	e := s.open(t, migrate.Span{})
 	const most = 60
 	next, written, silent := first+1, 0, false
-	err := e.Changes(within(t), first, func(news migrate.News) error {
-		silent = silent || len(news.Revisions) == 0
-		for _, revision := range news.Revisions {
+	err := e.Changes(within(t), first, func(progress migrate.Progress) error {
+		silent = silent || len(progress.Revisions) == 0
+		for _, revision := range progress.Revisions {
 			if int64(revision.Revision) != next || len(revision.Changes) != 1 || revision.Changes[0].Put.Key != "k" {
 				return fmt.Errorf("revision %d arrived as %+v", next, revision)
 			}
@@ -151,8 +151,8 @@ func TestChangesOfASpan(t *testing.T) {
 	s.put(t, "a/2", "x")
 	last := s.put(t, "b", "x")
 	told := 0
-	err := e.Changes(within(t), first, func(news migrate.News) error {
-		if told += len(news.Revisions); news.Through >= last {
+	err := e.Changes(within(t), first, func(progress migrate.Progress) error {
+		if told += len(progress.Revisions); progress.Through >= last {
 			return errEnough
 		}
 		return nil
@@ -174,7 +174,7 @@ func TestCompacted(t *testing.T) {
 	if _, _, err := e.At(first).Keys(within(t), nil); !errors.As(err, &compacted) || compacted.Asked != first {
 		t.Errorf("keys: %v", err)
 	}
-	err := e.Changes(within(t), first-1, func(migrate.News) error { return nil })
+	err := e.Changes(within(t), first-1, func(migrate.Progress) error { return nil })
 	if !errors.As(err, &compacted) || compacted.Asked != first || compacted.First != last {
 		t.Errorf("changes: %v", err)
 	}

@@ -55,13 +55,13 @@ func (g *gathering) add(res *pb.WatchResponse) error {
 	return nil
 }
 
-// news returns what has been gathered since the last call. ok reports whether there is
+// progress returns what has been gathered since the last call. ok reports whether there is
 // anything.
-func (g *gathering) news() (news migrate.News, ok bool) {
-	news = migrate.News{Revisions: g.revisions, Through: g.through, Head: g.head}
+func (g *gathering) progress() (progress migrate.Progress, ok bool) {
+	progress = migrate.Progress{Revisions: g.revisions, Through: g.through, Head: g.head}
 	ok = len(g.revisions) > 0 || g.through > 0
 	g.revisions, g.through = nil, 0
-	return news, ok
+	return progress, ok
 }
 
 // fate is what happened to a key in a revision.

@@ -74,23 +74,23 @@ func TestGathering(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	news, ok := g.news()
-	if !ok || len(news.Revisions) != 2 || len(news.Revisions[0].Changes) != 2 || news.Revisions[1].Revision != 4 || news.Through != 0 || news.Head != 9 {
-		t.Errorf("%+v", news)
+	progress, ok := g.progress()
+	if !ok || len(progress.Revisions) != 2 || len(progress.Revisions[0].Changes) != 2 || progress.Revisions[1].Revision != 4 || progress.Through != 0 || progress.Head != 9 {
+		t.Errorf("%+v", progress)
 	}
 	if err := g.add(response(5, del("e", 5), put("f", 6, 6, 1))); err != nil {
 		t.Fatal(err)
 	}
-	if news, ok = g.news(); !ok || len(news.Revisions) != 2 || len(news.Revisions[0].Changes) != 3 || news.Revisions[0].Revision != 5 {
-		t.Errorf("%+v", news)
+	if progress, ok = g.progress(); !ok || len(progress.Revisions) != 2 || len(progress.Revisions[0].Changes) != 3 || progress.Revisions[0].Revision != 5 {
+		t.Errorf("%+v", progress)
 	}
 	if err := g.add(response(12)); err != nil {
 		t.Fatal(err)
 	}
-	if news, ok = g.news(); !ok || news.Through != 12 || news.Head != 12 || len(news.Revisions) > 0 {
-		t.Errorf("%+v", news)
+	if progress, ok = g.progress(); !ok || progress.Through != 12 || progress.Head != 12 || len(progress.Revisions) > 0 {
+		t.Errorf("%+v", progress)
 	}
-	if _, ok = g.news(); ok {
+	if _, ok = g.progress(); ok {
 		t.Error("the same again")
 	}
 }

@@ -88,7 +88,7 @@ func (e *Etcd) failOver(m *member) {
 // try makes a call to one member after the other until there is an answer. That is safe,
 // because all calls only read.
 func try[Res any](ctx context.Context, e *Etcd, call func(context.Context, *member) (Res, error)) (Res, error) {
-	end := time.Now().Add(e.patience)
+	end := time.Now().Add(e.timeout)
 	var p delay
 	for {
 		m := e.pick()

@@ -51,7 +51,7 @@ func NewDestination(client *conclave.Client, source string, hold time.Duration) 
 // Begin reads the state of the namespace, which the next import expects unchanged. It
 // fails if the namespace has keys that were not imported.
 func (d *Destination) Begin(ctx context.Context) (conclave.ImportStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	status, err := d.client.ImportStatus(ctx)
 	if err != nil {
@@ -115,13 +115,13 @@ func (d *Destination) write(ctx context.Context, batch conclave.ImportBatch) err
 	return nil
 }
 
-// patience is how long a request is retried, because a leader may change or a node
+// timeout is how long a request is retried, because a leader may change or a node
 // restart.
-const patience = time.Minute
+const timeout = time.Minute
 
 // importKeys sends one request.
 func (d *Destination) importKeys(ctx context.Context, batch conclave.ImportBatch) (conclave.ImportResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	batch.Source = d.source
 	return d.client.ImportKeys(ctx, batch)

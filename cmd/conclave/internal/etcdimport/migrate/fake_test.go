@@ -171,7 +171,7 @@ func (s *store) TTL(_ context.Context, lease int64) (time.Duration, error) {
 func (s *store) At(revision int64) archive.Source { return &moment{store: s, revision: revision} }
 
 // Changes implements Origin. It passes on two revisions at a time.
-func (s *store) Changes(ctx context.Context, after int64, emit func(News) error) error {
+func (s *store) Changes(ctx context.Context, after int64, emit func(Progress) error) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -185,7 +185,7 @@ func (s *store) Changes(ctx context.Context, after int64, emit func(News) error)
 		if len(next) > 0 && after+1 < compacted {
 			return &CompactedError{Asked: after + 1, First: compacted}
 		}
-		if err := emit(News{Revisions: next, Head: head}); err != nil {
+		if err := emit(Progress{Revisions: next, Head: head}); err != nil {
 			return err
 		}
 		if after += int64(len(next)); len(next) > 0 {

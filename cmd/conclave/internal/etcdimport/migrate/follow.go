@@ -34,7 +34,7 @@ func (f *follower) run(ctx context.Context) error {
 	if f.stop != nil {
 		go f.awaitStop(ctx, stopping, cancel)
 	}
-	err := f.move.Origin.Changes(ctx, f.move.Destination.Revision(), func(news News) error {
+	err := f.move.Origin.Changes(ctx, f.move.Destination.Revision(), func(progress Progress) error {
 		select {
 		case head := <-stopping:
 			if f.until == 0 || head < f.until {
@@ -42,7 +42,7 @@ func (f *follower) run(ctx context.Context) error {
 			}
 		default:
 		}
-		if err := f.apply(ctx, news); err != nil {
+		if err := f.apply(ctx, progress); err != nil {
 			return err
 		}
 		if f.reached() {
@@ -77,11 +77,11 @@ func (f *follower) reached() bool {
 }
 
 // apply applies changes, up to the revision to stop at.
-func (f *follower) apply(ctx context.Context, news News) error {
-	revisions := news.Revisions
+func (f *follower) apply(ctx context.Context, progress Progress) error {
+	revisions := progress.Revisions
 	for i, revision := range revisions {
 		if f.until > 0 && int64(revision.Revision) > f.until {
-			revisions, news.Through = revisions[:i], f.until
+			revisions, progress.Through = revisions[:i], f.until
 			break
 		}
 	}
@@ -92,9 +92,9 @@ func (f *follower) apply(ctx context.Context, news News) error {
 	if err := f.move.Destination.Apply(ctx, revisions, leases); err != nil {
 		return err
 	}
-	f.through = max(f.through, news.Through, f.move.Destination.Revision())
+	f.through = max(f.through, progress.Through, f.move.Destination.Revision())
 	f.move.Report(Report{
-		Stage: Following, Revision: f.through, Head: max(news.Head, f.through),
+		Stage: Following, Revision: f.through, Head: max(progress.Head, f.through),
 	})
 	return nil
 }

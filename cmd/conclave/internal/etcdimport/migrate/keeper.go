@@ -82,7 +82,7 @@ func (k *keeper) run(ctx context.Context) error {
 
 // look compares the leases of both sides.
 func (k *keeper) look(ctx context.Context) error {
-	ended, alive, err := standing(ctx, k.origin, k.destination)
+	ended, alive, err := leaseStates(ctx, k.origin, k.destination)
 	if err != nil {
 		return err
 	}
@@ -93,9 +93,9 @@ func (k *keeper) look(ctx context.Context) error {
 	return k.destination.EndLeases(ctx, ended)
 }
 
-// standing returns which leases of the destination have ended in the origin, and which
+// leaseStates returns which leases of the destination have ended in the origin, and which
 // leases are alive there. It reads only the TTLs of new ones.
-func standing(ctx context.Context, origin Origin, d *Destination) (ended []conclave.LeaseID, alive []conclave.StoredLease, err error) {
+func leaseStates(ctx context.Context, origin Origin, d *Destination) (ended []conclave.LeaseID, alive []conclave.StoredLease, err error) {
 	held := make(map[conclave.LeaseID]time.Duration)
 	for _, lease := range d.heldLeases() {
 		held[lease.ID] = lease.TTL

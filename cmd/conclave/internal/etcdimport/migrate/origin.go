@@ -43,11 +43,11 @@ type Origin interface {
 	// order and without gaps, until ctx is done or emit fails. Without changes it
 	// calls emit about once a second. It fails with a CompactedError if some of the
 	// changes are compacted.
-	Changes(ctx context.Context, after int64, emit func(News) error) error
+	Changes(ctx context.Context, after int64, emit func(Progress) error) error
 }
 
-// News is what Changes passes on.
-type News struct {
+// Progress is what Changes passes on.
+type Progress struct {
 	// Revisions has the revisions that changed something in the span, each complete.
 	Revisions []conclave.ImportedRevision
 	// Through is a revision up to which everything has been passed on, or 0 if that is

@@ -22,17 +22,17 @@ type waitError struct{ error }
 const migrateEtcd = "Conclave and etcd cannot be members of one cluster; to migrate, stop every etcd member and start Conclave " +
 	"on its data directory, or copy the keys into a new cluster with `conclave import etcd`"
 
-// place returns the identity of a node with an empty data directory. id is the one that it has as a
+// chooseRole returns the identity of a node with an empty data directory. id is the one that it has as a
 // founder of a new cluster.
-func place(opts *Options, id datadir.Identity, reports []peers.Report) (datadir.Identity, error) {
+func chooseRole(opts *Options, id datadir.Identity, reports []peers.Report) (datadir.Identity, error) {
 	if opts.JoinExisting {
-		return placeJoiner(opts, id, reports)
+		return joinerRole(opts, id, reports)
 	}
-	return placeFounder(opts, id, reports)
+	return founderRole(opts, id, reports)
 }
 
-// placeJoiner finds the cluster that expects this node. A peer of another cluster is ignored.
-func placeJoiner(opts *Options, id datadir.Identity, reports []peers.Report) (datadir.Identity, error) {
+// joinerRole finds the cluster that expects this node. A peer of another cluster is ignored.
+func joinerRole(opts *Options, id datadir.Identity, reports []peers.Report) (datadir.Identity, error) {
 	clusters := views(reports)
 	if len(clusters) == 0 {
 		if urls := etcdURLs(reports); urls != "" {
@@ -97,9 +97,9 @@ func enterCluster(opts *Options, id datadir.Identity, v *view) (datadir.Identity
 	return id, nil
 }
 
-// placeFounder checks that this node may found the cluster of its configuration. It may not while a listed
+// founderRole checks that this node may found the cluster of its configuration. It may not while a listed
 // peer belongs to another running cluster, because clients could then hold the same lock in both.
-func placeFounder(opts *Options, id datadir.Identity, reports []peers.Report) (datadir.Identity, error) {
+func founderRole(opts *Options, id datadir.Identity, reports []peers.Report) (datadir.Identity, error) {
 	clusters := views(reports)
 	own := func(v *view) bool { return v.GetClusterId() == id.ClusterID }
 	rival := slices.ContainsFunc(clusters, func(v *view) bool { return !own(v) && v.running(id.Members) })

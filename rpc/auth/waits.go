@@ -23,9 +23,9 @@ import (
 // settleEvery is how often a node looks whether places were left behind.
 const settleEvery = 5 * time.Second
 
-// KeepLines gives up the places in line that were left behind by a change of rights, until ctx
+// CancelDeniedWaits gives up the places in line that were left behind by a change of rights, until ctx
 // is done. With placement, it does so in the shards that this node leads.
-func (g *Guard) KeepLines(ctx context.Context) {
+func (g *Guard) CancelDeniedWaits(ctx context.Context) {
 	settled := make(map[uint64]uint64)
 	for pause.For(ctx, settleEvery) {
 		var err error
