@@ -109,6 +109,10 @@ func scanKept(r Reader, name string, visit func(*blocked) bool) {
 	})
 }
 
+// maxGraphFanOut limits the holders and the waiters that are read of one mutex, and the holds or
+// waits of one session.
+const maxGraphFanOut = 100
+
 // anyOf returns MutexInfo.any_of. It stops counting just above the number of holders whose waits a
 // graph has.
 func anyOf(r Reader, m *queryv1.MutexInfo) int32 {

@@ -13,10 +13,7 @@ import (
 const (
 	maxConnectedMutexes = 100
 	maxContendedMutexes = 1000
-	// maxGraphFanOut limits the holders and the waiters that are read of one mutex, and the holds or
-	// waits of one session.
-	maxGraphFanOut = 100
-	maxGraphWaits  = 5000
+	maxGraphWaits       = 5000
 	// maxGraphSteps limits the holders, waiters and owned items that are read in all.
 	maxGraphSteps = 50_000
 )
