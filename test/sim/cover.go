@@ -59,7 +59,7 @@ func (c Coverage) Add(ctx context.Context, dir string) error {
 
 func (c Coverage) merge(profile string) error {
 	for line := range strings.Lines(profile) {
-		if !slices.Contains(measuredTrees, treeOf(line)) {
+		if treeOf(line) == "" {
 			continue
 		}
 		var position string
@@ -72,9 +72,14 @@ func (c Coverage) merge(profile string) error {
 	return nil
 }
 
+// treeOf returns the measured tree that has a position, or "".
 func treeOf(position string) string {
-	tree, _, _ := strings.Cut(strings.TrimPrefix(position, module), "/")
-	return tree
+	for _, tree := range measuredTrees {
+		if strings.HasPrefix(position, module+tree+"/") {
+			return tree
+		}
+	}
+	return ""
 }
 
 // count returns the statements of a tree or of the total.
