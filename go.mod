@@ -3,7 +3,7 @@ module github.com/conclavehq/conclave
 go 1.26.0
 
 // Pinned by hand, exactly: never `-u`, never `@latest`, one bump per change.
-// docs/dependencies.md says why each one is here.
+// docs/contributing/dependencies.md says why each one is here.
 require (
 	connectrpc.com/connect v1.21.1
 	connectrpc.com/grpchealth v1.5.0

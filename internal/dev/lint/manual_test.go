@@ -18,7 +18,7 @@ func userPages(t *testing.T) map[string]string {
 	r := checkout(t)
 	pages := make(map[string]string)
 	for _, name := range r.files {
-		if userPage.MatchString(name) && !strings.HasPrefix(name, "docs/contributing/") && name != "docs/dependencies.md" {
+		if userPage.MatchString(name) && !strings.HasPrefix(name, "docs/contributing/") {
 			pages[name] = mustRead(t, r, name)
 		}
 	}

@@ -21,7 +21,7 @@ func TestDirectRequirements(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := r.read("docs/dependencies.md")
+	page, err := r.read("docs/contributing/dependencies.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestDirectRequirements(t *testing.T) {
 			t.Errorf("%s is imported now; move it to the other requirements of go.mod and take it off the list in internal/dev/lint", m[1])
 		}
 		if !strings.Contains(string(page), "`"+m[1]+"`") {
-			t.Errorf("docs/dependencies.md does not say why %s is required", m[1])
+			t.Errorf("docs/contributing/dependencies.md does not say why %s is required", m[1])
 		}
 	}
 }
