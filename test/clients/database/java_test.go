@@ -60,7 +60,7 @@ func TestManualJava(t *testing.T) {
 	i, file := newInvoices(t, postgres), filepath.Join(t.TempDir(), "Example.java")
 	p := newPostbox(t, i.db, sharedCluster(t))
 	pool := fmt.Sprintf(`var pool = new org.postgresql.ds.PGSimpleDataSource(); pool.setUrl("jdbc:postgresql://127.0.0.1:%d/%s?user=postgres");`, postgres.port, i.db.database)
-	testkit.Must(t, os.WriteFile(file, []byte(manual.JavaProgram("Example", pool, manual.Blocks(t, "jdbc.md", "Fence a transaction", 1)[0])), 0o600))
+	testkit.Must(t, os.WriteFile(file, []byte(manual.JavaProgram("Example", pool, manual.Blocks(t, page, "Java", 1)[0])), 0o600))
 	cmd := java(t, file)
 	cmd.Env = append(launch.Environment(), environment(t, p.cluster)...)
 	testkit.Must(t, run(cmd))
