@@ -42,7 +42,7 @@ func (c tenants) conclave(args ...string) {
 	}
 }
 
-// add creates a tenant as docs/etcd-tenants.md does, and returns its certificate.
+// add creates a tenant as docs/tenants.md does, and returns its certificate.
 func (c tenants) add(name string, flags ...string) *tls.Config {
 	c.t.Helper()
 	c.conclave(append([]string{"namespace", "create", name}, flags...)...)
