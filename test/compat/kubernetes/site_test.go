@@ -185,7 +185,7 @@ const kubectlExec = `kubectl() {
 }
 `
 
-// outputBlocks has the sections of production.md, and which of their blocks is the output of the one before.
+// outputBlocks has the sections of production.md and backup.md, and which of their blocks is the output of the one before.
 var outputBlocks = map[string]int{"Install the chart": 3, "Connect an application": 2, "Copy backups off-site": 2, "Restore the volumes": 1}
 
 // blocks returns the blocks of a section except for its output, which step checks.
@@ -195,7 +195,11 @@ func (s *site) blocks(heading string, want int) []string {
 	if !found {
 		return manual.Blocks(s.t, "kubernetes.md", heading, want)
 	}
-	blocks := manual.Blocks(s.t, "production.md", heading, want+1)
+	page := "production.md"
+	if heading == "Restore the volumes" {
+		page = "backup.md"
+	}
+	blocks := manual.Blocks(s.t, page, heading, want+1)
 	s.outputs.Store(blocks[output-1], blocks[output])
 	return slices.Delete(blocks, output, output+1)
 }

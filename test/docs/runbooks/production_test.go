@@ -65,11 +65,12 @@ func TestFromNothingToARestoredBackup(t *testing.T) {
 
 	// A truncated backup stops no node.
 	s.Workstation.Run("mv latest.age whole.age; head -c -9 whole.age >latest.age")
-	if out, err := s.Workstation.Try(s.Blocks("Restore the backup", 2)[0]); err == nil {
+	restore, _ := s.Restoring("latest.age")
+	if out, err := s.Workstation.Try(restore); err == nil {
 		t.Fatalf("a truncated backup was restored:\n%s", out)
 	}
 	s.Workstation.Run("mv whole.age latest.age; conclave endpoint health; conclave -n app queue purge mail")
-	s.Follow("Restore the backup", 2)
+	s.Restore("latest.age")
 	s.wantClosed()
 
 	// The off-site copy is enough for three empty machines.
@@ -78,6 +79,6 @@ func TestFromNothingToARestoredBackup(t *testing.T) {
 		s.Nodes[i] = s.NewNode(i+1, launch.Conclave.Path(t))
 	}
 	s.Workstation.Run("bash fetch.sh")
-	s.Follow("Restore the backup", 2)
+	s.Restore("latest.age")
 	s.wantClosed()
 }

@@ -136,8 +136,7 @@ func TestBackUpAndRestore(t *testing.T) {
 	numbers := s.numbers()
 	for range 2 {
 		n1.Run("conclave put color lost")
-		s.Workstation.Run(manual.Blocks(t, "backup.md", "Restoring a cluster", 1)[0])
-		s.Follow("Restore the backup", 2)
+		s.Restore("backup.conclave")
 		s.want("conclave get color", "blue")
 		numbers = s.wantAbove(numbers)
 		s.want("conclave namespace list -w json | grep -o '\"protected\":true' | wc -l", "2") // app and billing

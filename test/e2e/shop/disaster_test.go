@@ -42,7 +42,8 @@ func (s *shop) restoreOffsite() {
 	for i := range s.Nodes {
 		s.Nodes[i] = s.NewNode(i+1, launch.Conclave.Path(s.t))
 	}
-	output := s.Workstation.Run("bash fetch.sh\n" + s.Blocks("Restore the backup", 2)[0])
+	restore, _ := s.Restoring("latest.age")
+	output := s.Workstation.Run("bash fetch.sh\n" + restore)
 	s.start(worker, 0)
 	s.start(worker, 1)
 	s.replay(output, unprocessed)

@@ -2,6 +2,7 @@ package site
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/conclavehq/conclave/test/rig/manual"
 )
@@ -47,6 +48,20 @@ func (s *Site) AddUsersAndBackups() {
 	backups := s.Blocks("Take backups", 3)
 	s.Workstation.Run(backups[0])
 	manual.Expect(s.t, s.Workstation.Until(backups[1]), backups[2])
+}
+
+// Restoring returns the commands of docs/backup.md that restore a file of the workstation, and their output.
+func (s *Site) Restoring(file string) (commands, output string) {
+	s.t.Helper()
+	blocks := manual.Blocks(s.t, "backup.md", "Restore the machines", 2)
+	return strings.Replace(blocks[0], "file=latest.age", "file="+file, 1), blocks[1]
+}
+
+// Restore runs those commands, and checks their output.
+func (s *Site) Restore(file string) {
+	s.t.Helper()
+	commands, want := s.Restoring(file)
+	manual.Expect(s.t, s.Workstation.Run(commands), want)
 }
 
 // Standby returns the blocks of a section of docs/standby.md.
