@@ -2,6 +2,9 @@
 
 Those release the GIL and take OpenSSL's global locks. The child would inherit such a lock without
 its owner, and hang in its first handshake.
+
+A fork by C code that skips Python's hooks is not noticed. Its child keeps the presence streams open,
+and so delays a takeover.
 """
 
 import os

@@ -170,6 +170,7 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
     const [dialect, orm, stamps, gate] = [this.#dialect, asOrm(this.#database), holds.map(stampOf), new Gate()];
     if (orm) {
       // PostgreSQL cannot lock a row in a read-only transaction, so that mode begins after the check.
+      // Drizzle's `deferrable` then has no effect.
       const readOnly = dialect.name === "postgres" && options && Reflect.get(options, "accessMode") === "read only";
       const given = readOnly ? { ...options, accessMode: "read write" } : options;
       return transact(orm, dialect, given, gate, async (query, tx) => {

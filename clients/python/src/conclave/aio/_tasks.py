@@ -119,7 +119,8 @@ class Tasks:
         """Reports whether all tasks were canceled, as by `asyncio.run`, and then stops the loop.
 
         Only a task without application code can tell: before Python 3.13, a TaskGroup whose child has
-        failed leaves `cancelling()` of its task raised.
+        failed leaves `cancelling()` of its task raised. Inside a block, that can also make a later loss
+        raise `CancelledError` instead of `LockLost`.
         """
         if torn_down := self._sentinel is not None and self._sentinel.cancelling() > 0:
             self.stop.set()
