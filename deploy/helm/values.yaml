@@ -1,4 +1,5 @@
-# docs/production.md and docs/kubernetes.md have the procedures. Objects are named after the release, which is NAME below.
+# docs/production.md, docs/kubernetes.md and docs/backup.md have the procedures.
+# Objects are named after the release, which is NAME below.
 
 # Replaces the release's name as NAME. Set it in a dependency of another chart. It cannot change later.
 fullnameOverride: ""
