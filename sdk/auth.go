@@ -7,6 +7,7 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // AuthInfo reports whether authentication is enabled, and which user the client is.
@@ -59,7 +60,7 @@ func (c *Client) Auth(ctx context.Context) (AuthInfo, error) {
 			return c.authenticated(ctx, at, timeout, func() (err error) {
 				res, err = connection.CallAlone(ctx, timeout, at.quick, procedures.GetAuth, &conclavev1.GetAuthRequest{})
 				if err == nil && res.GetEnabled() && res.GetUser() == "" {
-					return &Error{Reason: reasonUnauthenticated, Message: "the node rejected the token"}
+					return &Error{Reason: fault.Unauthenticated, Message: "the node rejected the token"}
 				}
 				return err
 			})

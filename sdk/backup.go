@@ -7,6 +7,7 @@ import (
 	"time"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // Backup writes the state of the whole cluster: keys with their history, leases, locks, elections,
@@ -55,7 +56,7 @@ func backup[Req, Res any, P interface {
 		return at, failed
 	}
 	if errors.Is(err, errEvicted) {
-		return at, noAnswer("no response", err)
+		return at, fault.NoResponse("no response", err).Err()
 	}
 	if err != nil {
 		c.failOverAfter(ctx, at, err)
@@ -69,7 +70,7 @@ func (c *Client) failOverAfter(ctx context.Context, at *node, err error) {
 	if endedByCaller(ctx) {
 		return
 	}
-	if e := fromWire(err); e.retryable() && e.retryOtherNode() || at.hinted && e.Reason == reasonUnauthenticated {
+	if e := fault.From(err); e.Retryable() && e.RetryOtherNode() || at.hinted && e.Reason == fault.Unauthenticated {
 		c.endpoints.failOver(at)
 	}
 }
@@ -96,7 +97,7 @@ func (c *Client) RestoreNamespace(ctx context.Context, in io.Reader, bump int64)
 	defer stop()
 	failed := func(err error) (Revision, error) {
 		c.failOverAfter(ctx, at, err)
-		return 0, withOp(fromWire(err), "restore namespace %q", c.Namespace())
+		return 0, withOp(fault.From(err).Err(), "restore namespace %q", c.Namespace())
 	}
 	if c.user != nil { // in cannot be read twice, so the first attempt needs a valid token
 		if err := c.logIn(ctx, at, max(c.requestTimeout, minLoginTimeout), c.user.count()); err != nil {

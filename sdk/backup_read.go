@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // backupFileVersion is the newest version of the backup file that the CLI of this release reads.
@@ -35,7 +36,7 @@ type BackupOptions struct {
 // call goes to another endpoint, and its other backups at the first one end.
 func (c *Client) ReadBackup(ctx context.Context, opts BackupOptions, store func(io.Reader) error) error {
 	if opts.All && (opts.Rescue || opts.From != 0) {
-		return invalid("From and Rescue apply only to the backup of a namespace")
+		return fault.Invalidf("From and Rescue apply only to the backup of a namespace")
 	}
 	streaming, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -49,7 +50,7 @@ func (c *Client) ReadBackup(ctx context.Context, opts BackupOptions, store func(
 		_ = out.CloseWithError(err)
 		used <- at
 	}()
-	stalled := &Error{Reason: reasonUnavailable, Message: "the node sent no data for " + opts.Stall.String()}
+	stalled := &Error{Reason: fault.Unavailable, Message: "the node sent no data for " + opts.Stall.String()}
 	if err := store(stallReader{in, opts.Stall, func() { cancel(stalled) }}); err != nil {
 		cancel(err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/usable"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // ErrNoInstance means that a service has no usable instance.
@@ -65,14 +66,14 @@ func (b *Balancer) Pick(ctx context.Context, except ...string) (Instance, error)
 // ready waits for the first list of instances.
 func (b *Balancer) ready(ctx context.Context) error {
 	if b.service == "" { // which would watch all services
-		return invalid("the balancer's service name is empty")
+		return fault.Invalidf("the balancer's service name is empty")
 	}
 	b.begin.Do(func() { b.client.start(b.follow) })
 	select {
 	case <-b.known:
 		return nil
 	case <-ctx.Done():
-		return withOp(interrupted(ctx, nil, false), "find service %q", b.service)
+		return withOp(fault.Interrupted(ctx, nil, false), "find service %q", b.service)
 	case <-b.client.ctx.Done():
 		return context.Cause(b.client.ctx)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // Barrier synchronizes the start and the end of a phase across processes. Each session is one party.
@@ -135,9 +136,9 @@ func (r *Round) Leave(ctx context.Context) error {
 			giveBack: func(context.Context, *conclavev1.LeaveBarrierResponse) error { return nil },
 		}
 		switch _, err = leave.do(ctx); {
-		case isReason(err, reasonNotHeld):
+		case fault.Is(err, fault.NotHeld):
 			err = r.ended(ctx)
-		case err != nil && s.err() == nil && (ctx.Err() != nil || !isOutcome(err)):
+		case err != nil && s.err() == nil && (ctx.Err() != nil || !fault.IsOutcome(err)):
 			r.ensureLeft()
 		}
 		s.grants.remove(r.grant, ErrReleased)
@@ -163,7 +164,7 @@ func (r *Round) ended(ctx context.Context) error {
 	case <-r.grant.ctx.Done():
 		return r.lost()
 	case <-ctx.Done():
-		return &Error{Reason: reasonBroken, Message: "the round was broken"}
+		return &Error{Reason: fault.Broken, Message: "the round was broken"}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // This file is the one place in which the SDK runs the application's code under a grant
@@ -136,7 +137,7 @@ func (b *block) end() {
 
 // signaled starts the time to stop, or shortens it.
 func (b *block) signaled(cause error) {
-	if errors.Is(cause, ErrReleased) || b.implicit && isReason(cause, reasonSessionClosed, reasonClosed) {
+	if errors.Is(cause, ErrReleased) || b.implicit && fault.Is(cause, fault.SessionClosed, fault.Closed) {
 		b.end() // the application has given the grant up
 		return
 	}
@@ -159,8 +160,8 @@ func (b *block) signaled(cause error) {
 // timeToStop returns how long the code may still run. If the service has not ended the grant, it lasts
 // until its lease or claim expires.
 func (b *block) timeToStop(cause error) time.Duration {
-	e, _ := errors.AsType[*Error](cause)
-	ended := errors.Is(cause, ErrLost) && (e == nil || !e.givenUp)
+	e, _ := fault.As(cause)
+	ended := errors.Is(cause, ErrLost) && !e.GivenUp
 	left := b.session.deadline.timeToStop(ended)
 	if b.claim != nil {
 		left = min(left, b.claim.timeToStop(ended))
@@ -244,11 +245,11 @@ func (s *Session) removedFrom(lost grantKey, cause error) {
 // the underlying cause.
 var (
 	// ErrNotStarted means that the function was not called, so a retry cannot repeat its effects.
-	ErrNotStarted error = &sentinel{text: "the function was not called"}
+	ErrNotStarted error = fault.NewSentinel("the function was not called")
 	// ErrLostAfterBlock means that the function returned nil, but its grant had been lost by then. Its
 	// effects have happened, possibly concurrently with those of the next holder, so do not simply retry.
 	// The error also matches ErrLost.
-	ErrLostAfterBlock error = &sentinel{text: "the grant was lost, and the function ran to its end"}
+	ErrLostAfterBlock error = fault.NewSentinel("the grant was lost, and the function ran to its end")
 )
 
 // notStarted marks the error of a call whose function has not run.
@@ -269,7 +270,7 @@ func blockError(err, loss error) error {
 		return err
 	case err != nil:
 		return errors.Join(err, loss)
-	case !isLoss(loss): // the client was closed in time
+	case !fault.IsLoss(loss): // the client was closed in time
 		return loss
 	}
 	return atStage(loss, ErrLostAfterBlock)

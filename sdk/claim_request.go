@@ -1,22 +1,21 @@
 package conclave
 
 import (
-	"crypto/rand"
-
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
-
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
 
@@ -181,7 +180,7 @@ func (w *Worker) deliver(ctx context.Context, jobs, unconfirmed []*Job) (ready [
 	case len(failed) > 0 && s.err() != nil:
 		return nil, s.err()
 	case len(failed) > 0 && ctx.Err() != nil:
-		return nil, interrupted(ctx, nil, false)
+		return nil, fault.Interrupted(ctx, nil, false)
 	}
 	return nil, err
 }

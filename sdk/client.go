@@ -13,6 +13,7 @@ import (
 	"github.com/conclavehq/conclave/internal/api/sandbox"
 	"github.com/conclavehq/conclave/sdk/internal/asynclog"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 	"github.com/conclavehq/conclave/sdk/internal/hooks"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
@@ -81,7 +82,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 	}
 	cfg := newConfig(opts)
 	if cfg.tlsErr != nil {
-		return nil, invalid("%v", cfg.tlsErr)
+		return nil, fault.Invalidf("%v", cfg.tlsErr)
 	}
 	if cfg.envErr != nil {
 		return nil, cfg.envErr
@@ -98,16 +99,16 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		return nil, err
 	}
 	if i := slices.IndexFunc(urls, func(url string) bool { return strings.HasPrefix(url, "http://") }); i >= 0 && cfg.httpsOnly {
-		return nil, invalid("the TLS settings in the environment require https endpoints, not %s", urls[i])
+		return nil, fault.Invalidf("the TLS settings in the environment require https endpoints, not %s", urls[i])
 	}
 	if i := slices.IndexFunc(urls, connection.IsSocket); i >= 0 && cfg.httpClient != nil {
-		return nil, invalid("WithHTTPClient cannot connect to %s: specify an http or https endpoint", urls[i])
+		return nil, fault.Invalidf("WithHTTPClient cannot connect to %s: specify an http or https endpoint", urls[i])
 	}
 	if cfg.dialTimeout < 0 || cfg.requestTimeout < 0 {
-		return nil, invalid("timeouts must not be negative")
+		return nil, fault.Invalidf("timeouts must not be negative")
 	}
 	if cfg.disconnect != 0 && cfg.disconnect < minDisconnectGrace {
-		return nil, invalid("WithReleaseOnDisconnect must be from %v to half the TTL, not %v", minDisconnectGrace, cfg.disconnect)
+		return nil, fault.Invalidf("WithReleaseOnDisconnect must be from %v to half the TTL, not %v", minDisconnectGrace, cfg.disconnect)
 	}
 
 	c := &Client{
@@ -129,7 +130,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 			RootCAs:      cfg.rootCAs,
 			DialTimeout:  cfg.dialTimeout,
 			Alone:        cfg.unary,
-			Unreachable:  nodeUnreachable,
+			Unreachable:  fault.NodeUnreachable,
 			StrictTokens: cfg.user.isIdentity(),
 		}),
 		quickIDs: newRequestIDs(""),
@@ -153,8 +154,8 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 func (c *Client) waitForAnswer(ctx context.Context) error {
 	_, _, err := c.Members(ctx)
 	if err != nil && ctx.Err() != nil && !errors.Is(err, ErrUnavailable) {
-		silence := &Error{Reason: reasonUnavailable, Message: "no response from " + strings.Join(c.Endpoints(), ", ")}
-		return interrupted(ctx, silence, false)
+		silence := &fault.Info{Reason: fault.Unavailable, Message: "no response from " + strings.Join(c.Endpoints(), ", ")}
+		return fault.Interrupted(ctx, silence, false)
 	}
 	return err
 }
@@ -172,7 +173,7 @@ const flushTimeout = time.Second
 func (c *Client) Close() error {
 	c.rateWaits.awaitCanceled()
 	// Cancel first: when start fails, its caller reports the cause of a context.
-	c.cancel(&Error{Reason: reasonClosed, Message: "the client is closed"})
+	c.cancel(fault.New(fault.Closed, "the client is closed"))
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
@@ -220,7 +221,7 @@ const warnEvery = 30 * time.Second
 
 // warnThatNoneServes logs that a call has tried all endpoints in vain, once for
 // all calls in the same situation.
-func (c *Client) warnThatNoneServes(last *Error) {
+func (c *Client) warnThatNoneServes(last error) {
 	c.mu.Lock()
 	due := time.Since(c.warned) >= warnEvery
 	if due {
@@ -258,5 +259,5 @@ func init() {
 		s.deadline.ring()
 	}
 	hooks.Endpoint = func(client any) string { return client.(*Client).endpoints.pick().url }
-	hooks.Retryable = func(reason string) bool { return (&Error{Reason: Reason(reason)}).retryable() }
+	hooks.Retryable = func(reason string) bool { return fault.Info{Reason: reason}.Retryable() }
 }

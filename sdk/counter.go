@@ -7,14 +7,15 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // These are the errors of counters. Error.Value is the counter's current value.
 var (
 	// ErrOutOfBounds means that a counter would exceed a bound, or allocate an ID twice.
-	ErrOutOfBounds = newSentinel("the counter would go out of bounds", "OUT_OF_BOUNDS")
+	ErrOutOfBounds = fault.NewSentinel("the counter would go out of bounds", "OUT_OF_BOUNDS")
 	// ErrValueChanged means that a counter does not have the expected value.
-	ErrValueChanged = newSentinel("the counter has a different value", "VALUE_CHANGED")
+	ErrValueChanged = fault.NewSentinel("the counter has a different value", "VALUE_CHANGED")
 )
 
 // Counter is an atomic counter that can also allocate unique IDs. Each call is applied at most once,
@@ -99,7 +100,7 @@ type IDs struct{ First, Last int64 }
 func (c *Counter) Take(ctx context.Context, n int64) (IDs, error) {
 	req := &conclavev1.TakeIdsRequest{Namespace: c.client.namespaceAddress(), Name: c.name, Count: n}
 	if n < 1 {
-		return IDs{}, invalid("take %d IDs: must be 1 or more", n)
+		return IDs{}, fault.Invalidf("take %d IDs: must be 1 or more", n)
 	}
 	res, err := mutate(ctx, c.client, procedures.TakeIds, req, &req.RequestId)
 	return IDs{First: res.GetFirst(), Last: res.GetLast()}, withOp(err, "take IDs of counter %q", c.name)

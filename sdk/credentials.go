@@ -10,6 +10,7 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 const (
@@ -37,7 +38,7 @@ type credentials struct {
 	pending map[*node]*login
 	// rejection is the error of the last login if the credentials were wrong. backoff then
 	// delays the next one.
-	rejection *Error
+	rejection error
 	backoff   backoff
 }
 
@@ -97,7 +98,7 @@ func (c *Client) authenticated(ctx context.Context, at *node, timeout time.Durat
 		if err == nil {
 			return nil
 		}
-		if !wantsLogin(fromWire(err), logins) {
+		if !wantsLogin(fault.From(err), logins) {
 			return err
 		}
 		if time.Since(sent) > backoffLast {
@@ -105,7 +106,7 @@ func (c *Client) authenticated(ctx context.Context, at *node, timeout time.Durat
 		}
 		if at.hinted && rejections.failures > 0 {
 			// Another node issued the new token, and their clocks or keys may differ. The caller fails over.
-			return noAnswer("the node rejects the tokens of the client's endpoints", connection.ErrUnsent)
+			return fault.NoResponse("the node rejects the tokens of the client's endpoints", connection.ErrUnsent).Err()
 		}
 		if rejections.failures == maxRejections {
 			return err
@@ -124,9 +125,9 @@ func (c *Client) authenticated(ctx context.Context, at *node, timeout time.Durat
 }
 
 // wantsLogin reports whether a login may cure the error of a request that was sent after so many logins.
-func wantsLogin(e *Error, logins int64) bool {
+func wantsLogin(e fault.Info, logins int64) bool {
 	// Without a token, the node takes the client for the user in its certificate.
-	return e.Reason == reasonUnauthenticated || logins == 0 && e.Reason == reasonPermissionDenied
+	return e.Reason == fault.Unauthenticated || logins == 0 && e.Reason == fault.PermissionDenied
 }
 
 // greet logs in before the client's first requests, so that no node has to reject and audit
@@ -140,7 +141,7 @@ func (c *Client) greet(ctx context.Context, at *node, timeout time.Duration) err
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline)/2)
 	}
-	if err := c.logIn(ctx, at, timeout, 0); isReason(err, reasonUnauthenticated) {
+	if err := c.logIn(ctx, at, timeout, 0); fault.Is(err, fault.Unauthenticated) {
 		return err
 	}
 	return nil
@@ -167,7 +168,7 @@ func (c *Client) logIn(ctx context.Context, at *node, timeout time.Duration, sin
 		}
 		if !c.start(func() { c.runLogin(at, l, delay) }) {
 			u.mu.Unlock()
-			return &Error{Reason: reasonClosed, Message: "the client is closed"}
+			return fault.New(fault.Closed, "the client is closed")
 		}
 		u.pending[at] = l
 	}
@@ -187,7 +188,7 @@ func (c *Client) logIn(ctx context.Context, at *node, timeout time.Duration, sin
 }
 
 func loginTimedOut() error {
-	return noAnswer("the login timed out; it needs a quorum", connection.ErrUnsent)
+	return fault.NoResponse("the login timed out; it needs a quorum", connection.ErrUnsent).Err()
 }
 
 // runLogin sends a login after a delay, and publishes its result.
@@ -214,18 +215,19 @@ func (c *Client) runLogin(at *node, l *login, delay time.Duration) {
 		u.greeted.Store(true)
 		return
 	}
-	e := fromWire(err)
+	e := fault.From(err)
 	switch {
-	case e.Reason == reasonUnauthenticated:
-		u.rejection, l.err = e, e
+	case e.Reason == fault.Unauthenticated:
+		l.err = e.Err()
+		u.rejection = l.err
 		return
-	case e.Reason == reasonAuthDisabled, e.unknownCall:
-	case e.hadNoEffect():
-		l.err = e
+	case e.Reason == fault.AuthDisabled, e.UnknownCall:
+	case e.HadNoEffect():
+		l.err = e.Err()
 	default: // whatever became of the login, the requests that wait for it were not sent
-		l.err = noAnswer("cannot log in: "+e.Error(), connection.ErrUnsent)
+		l.err = fault.NoResponse("cannot log in: "+e.Err().Error(), connection.ErrUnsent).Err()
 	}
-	if !nodeUnreachable(err) {
+	if !fault.NodeUnreachable(err) {
 		u.greeted.Store(true)
 	}
 }
@@ -281,7 +283,7 @@ func (c *Client) refreshToken() {
 			return
 		}
 		c.log.Debug("cannot log in before the token expires", "error", err)
-		if e := fromWire(err); !e.retryable() || !pause.For(c.ctx, max(failures.next(0), e.RetryAfter)) {
+		if e := fault.From(err); !e.Retryable() || !pause.For(c.ctx, max(failures.next(0), e.RetryAfter)) {
 			return
 		}
 	}

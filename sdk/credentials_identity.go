@@ -8,6 +8,7 @@ import (
 	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // maxRefreshPause is the longest pause between failed background logins with an ID token.
@@ -27,13 +28,13 @@ func (cfg *config) resolveIdentity() error {
 	case cfg.idTokenFile == nil:
 		return nil
 	case cfg.user != nil:
-		return invalid("WithUser and WithIDTokenFile cannot both be set")
+		return fault.Invalidf("WithUser and WithIDTokenFile cannot both be set")
 	case *cfg.idTokenFile == "":
-		return invalid("WithIDTokenFile requires the path of a file")
+		return fault.Invalidf("WithIDTokenFile requires the path of a file")
 	}
 	path, err := filepath.Abs(*cfg.idTokenFile) // the application may change its directory
 	if err != nil {
-		return invalid("WithIDTokenFile: %v", err)
+		return fault.Invalidf("WithIDTokenFile: %v", err)
 	}
 	WithUser("", "").apply(cfg)
 	cfg.user.idTokenFile = path
@@ -49,7 +50,7 @@ func (u *credentials) request() (*conclavev1.LoginRequest, error) {
 	}
 	token, err := fileutil.ReadToken(u.idTokenFile)
 	if err != nil {
-		return nil, &Error{Reason: reasonUnauthenticated, Message: "cannot read the ID token: " + err.Error()}
+		return nil, fault.New(fault.Unauthenticated, "cannot read the ID token: "+err.Error())
 	}
 	return &conclavev1.LoginRequest{IdToken: token}, nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // steadyTerm is how long a campaign and its term must last for the next campaign to start without backoff.
@@ -70,7 +71,7 @@ func (c *Candidacy) Run(ctx context.Context, value string, fn func(ctx context.C
 // serve campaigns for one term, and reports whether to campaign again.
 func (c *Candidacy) serve(ctx context.Context, value string, fn func(ctx context.Context, t *Term) error, cfg campaign) (again bool, err error) {
 	err, loss := c.lead(ctx, value, fn, cfg)
-	return isLoss(loss) || errors.Is(err, ErrNotStarted) && isTransient(err), err
+	return fault.IsLoss(loss) || errors.Is(err, ErrNotStarted) && isTransient(err), err
 }
 
 // repeat calls once until that says to stop, or ctx ends.
@@ -98,7 +99,7 @@ func (e *Election) repeat(ctx context.Context, once func() (again bool, err erro
 
 // isTransient reports whether a loop should pause and continue after an error.
 func isTransient(err error) bool {
-	e, ok := errors.AsType[*Error](err)
-	return ok && (e.retryable() || errors.Is(e, ErrLost) ||
-		isReason(e, reasonLeaseNotFound, reasonWaitCanceled, reasonNoSpace, reasonQuotaExceeded, "TOO_MANY"))
+	e, ok := fault.As(err)
+	return ok && (e.Retryable() || errors.Is(e.Err(), ErrLost) ||
+		e.Has(fault.LeaseNotFound, fault.WaitCanceled, fault.NoSpace, fault.QuotaExceeded, "TOO_MANY"))
 }

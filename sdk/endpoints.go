@@ -2,7 +2,6 @@ package conclave
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"net/url"
@@ -14,6 +13,7 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // endpoints are the nodes that a client knows. All calls go to the current one
@@ -163,17 +163,14 @@ func parseEndpoint(raw, scheme string) (string, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") ||
 		strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
-		return "", &Error{
-			Reason:  reasonInvalid,
-			Message: fmt.Sprintf("endpoint %q is not a URL such as http://127.0.0.1:7400", raw),
-		}
+		return "", fault.Invalidf("endpoint %q is not a URL such as http://127.0.0.1:7400", raw)
 	}
 	return u.Scheme + "://" + u.Host, nil
 }
 
 func parseEndpoints(raw []string, scheme string) ([]string, error) {
 	if len(raw) == 0 {
-		return nil, invalid("no endpoints; specify one such as http://127.0.0.1:7400")
+		return nil, fault.Invalidf("no endpoints; specify one such as http://127.0.0.1:7400")
 	}
 	var urls []string
 	for _, r := range raw {

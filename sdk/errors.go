@@ -1,9 +1,13 @@
 package conclave
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // Error is the error type of the service and the SDK. Match it with errors.Is
@@ -33,13 +37,10 @@ type Error struct {
 	// User is the authenticated user who did so; empty without authentication.
 	User string
 
-	cause        error // e.g. the error of the caller's context, or of the network
-	notConclave  bool  // the response is not from a Conclave node, or from one that lacks the call
-	unknownCall  bool  // the node lacks the call
-	circle       *[]Blocked
-	tooManyConns bool  // the node has too many connections; another one may have room
-	givenUp      bool  // the SDK has stopped renewing a session that the service still has
-	stage        error // ErrNotStarted, ErrLostAfterBlock or nil
+	cause  error // e.g. the error of the caller's context, or of the network
+	traits fault.Traits
+	cycle  *[]Blocked
+	stage  error // ErrNotStarted, ErrLostAfterBlock or nil
 }
 
 // Blocked is a session that waits for a mutex while it holds another one.
@@ -72,10 +73,10 @@ func (e *Error) Error() string {
 // Circle returns the wait-for cycle of a deadlock, starting with the caller's session. Each session
 // holds a mutex that the previous one waits for.
 func (e *Error) Circle() []Blocked {
-	if e.circle == nil {
+	if e.cycle == nil {
 		return nil
 	}
-	return *e.circle
+	return *e.cycle
 }
 
 // Unwrap returns the cause, e.g. context.DeadlineExceeded.
@@ -84,22 +85,9 @@ func (e *Error) Unwrap() error { return e.cause }
 // Is reports whether target is an Err variable of this package that covers the
 // reason.
 func (e *Error) Is(target error) bool {
-	s, ok := target.(*sentinel)
+	s, ok := target.(*fault.Sentinel)
 	return ok && (e.stage == target || e.stage == ErrLostAfterBlock && target == ErrLost ||
-		slices.Contains(s.reasons, e.Reason) || e.unknownCall && target == ErrNotUpgraded)
-}
-
-// sentinel is the type of the Err variables: it matches errors with one of its
-// reasons.
-type sentinel struct {
-	reasons []Reason
-	text    string
-}
-
-func (s *sentinel) Error() string { return s.text }
-
-func newSentinel(text string, reasons ...Reason) error {
-	return &sentinel{reasons: reasons, text: text}
+		slices.Contains(s.Reasons, string(e.Reason)) || e.traits.UnknownCall && target == ErrNotUpgraded)
 }
 
 // withOp adds the failed operation to an error without one.
@@ -119,6 +107,41 @@ func withOp(err error, format string, args ...any) error {
 	return &annotated
 }
 
-func invalid(format string, args ...any) error {
-	return &Error{Reason: reasonInvalid, Message: fmt.Sprintf(format, args...)}
+func init() { fault.Build, fault.As = buildError, describeError }
+
+// buildError creates the errors of the packages below this one.
+func buildError(f fault.Info) error {
+	e := &Error{}
+	if original, ok := f.Original.(*Error); ok {
+		*e = *original
+	} else if f.Details != nil {
+		e.setDetails(f.Details)
+	}
+	e.Reason, e.Message, e.cause, e.traits = Reason(f.Reason), f.Message, f.Cause, f.Traits
+	e.Token, e.RetryAfter, e.Actor, e.User = Token(f.Token), f.RetryAfter, f.Actor, f.User
+	return e
+}
+
+func (e *Error) setDetails(info *conclavev1.ErrorInfo) {
+	e.Revision, e.Leader, e.Value = Revision(info.GetRevision()), info.GetLeader(), info.GetValue()
+	if len(info.GetCircle()) > 0 {
+		e.cycle = new(each(info.GetCircle(), func(b *conclavev1.Blocked) Blocked {
+			return Blocked{Card: cardFrom(b.GetCard()), Lease: LeaseID(b.GetLeaseId()), Holds: b.GetHolds(), WaitsFor: b.GetWaitsFor()}
+		}))
+	}
+	if info.GetHolder() != nil {
+		e.Holder = new(cardFrom(info.GetHolder()))
+	}
+}
+
+// describeError is the inverse of buildError.
+func describeError(err error) (fault.Info, bool) {
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		return fault.Info{}, false
+	}
+	return fault.Info{
+		Reason: string(e.Reason), Message: e.Message, Cause: e.cause, Traits: e.traits,
+		Token: int64(e.Token), RetryAfter: e.RetryAfter, Actor: e.Actor, User: e.User, Original: e,
+	}, true
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // incoming is a stream from a node. It ends with the context that opened it.
@@ -51,17 +52,17 @@ func follow[Req, Res any, S incoming[Res]](
 		}
 		if err == nil {
 			// Streams never end by themselves, so the node has stopped.
-			err = &Error{Reason: reasonUnavailable, Message: "the stream ended"}
+			err = fault.New(fault.Unavailable, "the stream ended")
 		}
 		if opened {
 			clear(unable)
-		} else if fromWire(err).unknownCall && !at.hinted {
+		} else if fault.From(err).UnknownCall && !at.hinted {
 			if unable[at] = true; len(unable) == len(c.endpoints.nodes) {
 				return err
 			}
 		}
-		revoked := opened && c.user != nil && isReason(err, reasonUnauthenticated) // the next attempt logs in
-		if err == errEvicted || revoked || isReason(err, reasonResync) {
+		revoked := opened && c.user != nil && fault.Is(err, fault.Unauthenticated) // the next attempt logs in
+		if err == errEvicted || revoked || fault.Is(err, fault.Resync) {
 			pause.For(ctx, a.backoff.next(1)) // the next stream has what was missed
 			continue
 		}
@@ -107,7 +108,7 @@ func receive[Req, Res any, S incoming[Res]](
 	case evicted(ctx):
 		return at, true, errEvicted
 	case err != nil:
-		return at, true, fromWire(err).from(at)
+		return at, true, fault.From(err).At(at.url).Err()
 	}
 	return at, true, nil
 }

@@ -18,7 +18,7 @@ func TestLossEndsTheGrant(t *testing.T) {
 	again := g.add(t.Context(), lost, never) // counted twice
 	other := g.add(t.Context(), grantKey{kind: conclavev1.Lost_KIND_MUTEX, name: "a", token: 8}, never)
 
-	cause := lossOf(&conclavev1.Lost{Cause: "broken", Reason: "it hangs", Actor: "ann"})
+	cause := lossOf(&conclavev1.Lost{Cause: "broken", Reason: "it hangs", Actor: "ann"}).Err()
 	g.lose(lost, cause)
 	for _, hold := range []*grant{first, again} {
 		err := hold.err()

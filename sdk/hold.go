@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // Hold is a mutex held by this session.
@@ -158,7 +159,7 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 		change.forfeit = h.forfeit
 	}
 	if _, err := change.do(ctx); err != nil {
-		if isReason(err, reasonWaitCanceled, reasonNotHeld, reasonStaleToken) {
+		if fault.Is(err, fault.WaitCanceled, fault.NotHeld, fault.StaleToken) {
 			s.keeper.check() // the hold may have been broken
 		}
 		return err
@@ -170,7 +171,7 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 func (h *Hold) forfeit() {
 	s, ref := h.session, h.Ref()
 	h.grant.discarded.Store(true)
-	s.grants.remove(h.grant, &Error{Reason: reasonLost, Message: "the outcome of its downgrade is unknown", Token: ref.Token})
+	s.grants.remove(h.grant, &Error{Reason: fault.Lost, Message: "the outcome of its downgrade is unknown", Token: ref.Token})
 	s.afterCode(h.grant, func() { s.discard(ref) })
 }
 

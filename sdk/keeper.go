@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // renewal is one attempt to renew a lease.
@@ -152,9 +153,9 @@ func (k *keeper) failed(err error) time.Duration {
 // endIfGone ends the session if err says that its lease no longer exists, and reports whether it
 // does.
 func (k *keeper) endIfGone(err error) bool {
-	gone := isReason(err, reasonLeaseNotFound, reasonNoNamespace)
+	gone := fault.Is(err, fault.LeaseNotFound, fault.NoNamespace)
 	if gone {
-		k.deadline.stop(&Error{Reason: reasonSessionLost, Message: "the server has ended the session", cause: err})
+		k.deadline.stop(fault.Info{Reason: fault.SessionLost, Message: "the server has ended the session", Cause: err}.Err())
 	}
 	return gone
 }
@@ -191,9 +192,9 @@ func (r *sessionRenewal) send(ctx context.Context) (err error) {
 	r.response, err = r.session.client.renewOnce(ctx, r.at, r.session.id, check)
 	if r.response.GetDisconnected() { // rule 8 of presence streams
 		if !wasBroken() {
-			r.session.deadline.stop(r.session.lostByDisconnect("the nodes saw both presence streams close"))
+			r.session.deadline.stop(r.session.lostByDisconnect("the nodes saw both presence streams close").Err())
 		}
-		return &Error{Reason: reasonUnavailable, Message: "the session is disconnected"}
+		return fault.New(fault.Unavailable, "the session is disconnected")
 	}
 	return err
 }
@@ -217,7 +218,7 @@ func (r *sessionRenewal) finish() (time.Duration, error) {
 // clusterReplaced records that another cluster has responded, and returns the error that ends the session.
 func (s *Session) clusterReplaced() error {
 	s.client.lapsed.add(s.id, s.card)
-	return &Error{Reason: reasonLeaseNotFound, Message: "the cluster in which the session was opened has been replaced by another one"}
+	return fault.New(fault.LeaseNotFound, "the cluster in which the session was opened has been replaced by another one")
 }
 
 // renewOnce makes one attempt to renew a lease. It shares the stream of the waits,
@@ -229,11 +230,11 @@ func (c *Client) renewOnce(ctx context.Context, at *node, id LeaseID, check []*c
 		Check:     check,
 	})
 	if err != nil {
-		e := fromWire(err)
-		if ctx.Err() == nil && e.retryable() && e.retryOtherNode() {
+		e := fault.From(err)
+		if ctx.Err() == nil && e.Retryable() && e.RetryOtherNode() {
 			c.endpoints.failOver(at)
 		}
-		return nil, e
+		return nil, e.Err()
 	}
 	c.answered()
 	return res, nil

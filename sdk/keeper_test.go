@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // fakeLease is the service's side of a keeper. It answers each renewal with the
@@ -54,21 +55,21 @@ func (r fakeRenewal) finish() (time.Duration, error) {
 
 // keep runs a keeper until its lease ends, and returns the time that took.
 func keep(t *testing.T, l *fakeLease) (ended time.Time, cause error) {
-	d, ctx := newDeadline(t.Context(), now(), l.ttl, 0, func() error { return &Error{Reason: reasonSessionExpired} })
+	d, ctx := newDeadline(t.Context(), now(), l.ttl, 0, func() error { return fault.New(fault.SessionExpired, "") })
 	k := newKeeper(d, l.ttl, slog.New(slog.DiscardHandler), l.renew)
 	k.run(ctx)
 	<-ctx.Done()
 	return time.Now(), context.Cause(ctx)
 }
 
-var unreachable = &Error{Reason: reasonUnavailable, Message: "no answer"}
+func unreachable() error { return fault.New(fault.Unavailable, "no answer") }
 
 // Promise T5
 func TestSessionEndsBeforeTheServiceCanRegrant(t *testing.T) {
 	const ttl = 10 * time.Second
 	tests := map[string]func(ctx context.Context) error{
-		"no renewal is answered": func(context.Context) error { return unreachable },
-		"no packet arrives":      func(ctx context.Context) error { <-ctx.Done(); return unreachable },
+		"no renewal is answered": func(context.Context) error { return unreachable() },
+		"no packet arrives":      func(ctx context.Context) error { <-ctx.Done(); return unreachable() },
 		"the answer comes when it is too late": func(context.Context) error {
 			<-time.After(30 * time.Second)
 			return nil
@@ -85,7 +86,7 @@ func TestSessionEndsBeforeTheServiceCanRegrant(t *testing.T) {
 					}
 					return broken(ctx)
 				}
-				d, ctx := newDeadline(t.Context(), now(), ttl, 0, func() error { return &Error{Reason: reasonSessionExpired} })
+				d, ctx := newDeadline(t.Context(), now(), ttl, 0, func() error { return fault.New(fault.SessionExpired, "") })
 				k := newKeeper(d, ttl, slog.New(slog.DiscardHandler), l.renew)
 				over := make(chan struct{})
 				go func() { defer close(over); k.run(ctx) }()
@@ -95,7 +96,7 @@ func TestSessionEndsBeforeTheServiceCanRegrant(t *testing.T) {
 				if lived > 9*time.Second || lived < 9*time.Second-time.Millisecond {
 					t.Errorf("it ended %v after the last acknowledged renewal was sent, want 9s", lived)
 				}
-				if !isReason(context.Cause(ctx), reasonSessionExpired) {
+				if !fault.Is(context.Cause(ctx), fault.SessionExpired) {
 					t.Errorf("cause %v", context.Cause(ctx))
 				}
 			})
@@ -109,12 +110,12 @@ func TestKeeperRenewsAtAThird(t *testing.T) {
 		l := &fakeLease{ttl: 9 * time.Second}
 		l.answer = func(context.Context) error {
 			if time.Now().After(over) {
-				return &Error{Reason: reasonLeaseNotFound}
+				return fault.New(fault.LeaseNotFound, "")
 			}
 			return nil
 		}
 		ended, cause := keep(t, l)
-		if !isReason(cause, reasonSessionLost) {
+		if !fault.Is(cause, fault.SessionLost) {
 			t.Errorf("cause %v", cause)
 		}
 		if late := ended.Sub(over); late > 3*time.Second {
@@ -134,15 +135,15 @@ func TestKeeperBridgesAFailover(t *testing.T) {
 		l.answer = func(ctx context.Context) error {
 			switch passed := time.Since(began); {
 			case passed > time.Minute:
-				return &Error{Reason: reasonLeaseNotFound}
+				return fault.New(fault.LeaseNotFound, "")
 			case passed%(10*time.Second) < 2*time.Second:
 				<-ctx.Done() // nobody answers
-				return unreachable
+				return unreachable()
 			}
 			return nil
 		}
 		ended, cause := keep(t, l)
-		if lived := ended.Sub(began); lived < time.Minute || !isReason(cause, reasonSessionLost) {
+		if lived := ended.Sub(began); lived < time.Minute || !fault.Is(cause, fault.SessionLost) {
 			t.Errorf("it ended after %v because of %v", lived, cause)
 		}
 	})
@@ -156,13 +157,13 @@ func TestKeeperOutlastsSlowCommits(t *testing.T) {
 		l.answer = func(ctx context.Context) error {
 			switch {
 			case !pause.For(ctx, 4*time.Second):
-				return unreachable
+				return unreachable()
 			case time.Now().After(over):
-				return &Error{Reason: reasonLeaseNotFound}
+				return fault.New(fault.LeaseNotFound, "")
 			}
 			return nil
 		}
-		if ended, cause := keep(t, l); ended.Before(over) || !isReason(cause, reasonSessionLost) {
+		if ended, cause := keep(t, l); ended.Before(over) || !fault.Is(cause, fault.SessionLost) {
 			t.Errorf("it ended %v early because of %v", over.Sub(ended), cause)
 		}
 		if l.overdues == 0 || l.asked > 50 {
@@ -173,7 +174,7 @@ func TestKeeperOutlastsSlowCommits(t *testing.T) {
 
 func TestKeeperHurries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &fakeLease{ttl: time.Hour, answer: func(context.Context) error { return &Error{Reason: reasonLeaseNotFound} }}
+		l := &fakeLease{ttl: time.Hour, answer: func(context.Context) error { return fault.New(fault.LeaseNotFound, "") }}
 		d, ctx := newDeadline(t.Context(), now(), l.ttl, 0, gone)
 		k := newKeeper(d, l.ttl, slog.New(slog.DiscardHandler), l.renew)
 		k.check()
@@ -196,11 +197,11 @@ func TestKeeperCountsTheIntervalFromTheSend(t *testing.T) {
 				t.Errorf("%v between two renewals", gap)
 			}
 			if last, renewals = time.Now(), renewals+1; renewals == 10 {
-				return &Error{Reason: reasonLeaseNotFound}
+				return fault.New(fault.LeaseNotFound, "")
 			}
 			return nil
 		}
-		if _, cause := keep(t, l); !isReason(cause, reasonSessionLost) || l.overdues > 0 {
+		if _, cause := keep(t, l); !fault.Is(cause, fault.SessionLost) || l.overdues > 0 {
 			t.Errorf("cause %v, %d overdue attempts", cause, l.overdues)
 		}
 	})

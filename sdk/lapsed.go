@@ -9,6 +9,7 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // maxFormerSessions is the service's limit on the sessions from which one request takes an instance over.
@@ -70,11 +71,11 @@ func (c *Client) freeLapsed(ctx context.Context, id LeaseID) bool {
 		})
 		lease := leaseFrom(res.GetLease())
 		if err != nil || !c.lapsed.has(id, lease.Card) {
-			return isReason(err, reasonLeaseNotFound)
+			return fault.Is(err, fault.LeaseNotFound)
 		}
 		if res.GetChecked() != nil && len(res.GetGrants()) == 0 && len(res.GetNextGrants()) == 0 {
 			_, err = c.RevokeLease(ctx, id, "replaced by its owner")
-			return err == nil || isReason(err, reasonLeaseNotFound)
+			return err == nil || fault.Is(err, fault.LeaseNotFound)
 		}
 		c.log.Info("waiting for the expiry of a lost session with the same lease ID", "session", id, "left", lease.Remaining)
 		if !pause.For(ctx, lease.Remaining+undoPause) {
@@ -88,7 +89,7 @@ func (c *Client) freeLapsed(ctx context.Context, id LeaseID) bool {
 func (c *Client) keptLapsed(ctx context.Context) (kept []int64, ended bool) {
 	for _, session := range c.lapsed.ids() {
 		switch lease, err := c.GetLease(ctx, session); {
-		case isReason(err, reasonLeaseNotFound):
+		case fault.Is(err, fault.LeaseNotFound):
 			c.lapsed.remove(session)
 			ended = true
 		case err == nil && c.lapsed.has(session, lease.Card):
@@ -103,7 +104,7 @@ func (c *Client) replaceLapsed(ctx context.Context, req *conclavev1.RegisterInst
 	kept, ended := c.keptLapsed(ctx)
 	for req.FormerLeaseIds = range slices.Chunk(kept, maxFormerSessions) {
 		res, err := mutate(ctx, c, procedures.RegisterInstance, req, &req.RequestId)
-		if !isReason(err, "INSTANCE_EXISTS") {
+		if !fault.Is(err, "INSTANCE_EXISTS") {
 			return res, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // Shared locks the mutex for reading: shared holds can coexist, while a lock without this option is
@@ -33,7 +34,7 @@ func (s *Session) Semaphore(name string, slots int, opts ...MutexOption) *Mutex 
 	m := s.Mutex(name, opts...)
 	m.units, m.room = max(m.units, 1), int64(slots)
 	if slots < 1 { // to the service, 0 means no limit
-		m.invalid = invalid("a semaphore must have at least 1 slot, not %d", slots)
+		m.invalid = fault.Invalidf("a semaphore must have at least 1 slot, not %d", slots)
 	}
 	return m
 }
@@ -43,7 +44,7 @@ func (s *Session) Semaphore(name string, slots int, opts ...MutexOption) *Mutex 
 func Take(n int) MutexOption {
 	return mutexOptionFunc(func(m *Mutex) {
 		if m.units = int64(n); n < 1 {
-			m.invalid = invalid("Take(%d): must be at least 1", n)
+			m.invalid = fault.Invalidf("Take(%d): must be at least 1", n)
 		}
 	})
 }
@@ -163,7 +164,7 @@ func (s *Session) releaseLocks(ctx context.Context, id *requestID, holds []*conc
 	req := &conclavev1.ReleaseLocksRequest{Namespace: s.client.namespaceAddress(), Holds: holds}
 	res, err := mutateAs(ctx, s.client, id, procedures.ReleaseLocks, req, &req.RequestId)
 	if lost := res.GetLost(); err == nil && len(lost) > 0 {
-		return &Error{Reason: reasonLost, Message: fmt.Sprintf("mutex %q was lost before its release", lost[0].GetName()), Token: Token(lost[0].GetToken())}
+		return &Error{Reason: fault.Lost, Message: fmt.Sprintf("mutex %q was lost before its release", lost[0].GetName()), Token: Token(lost[0].GetToken())}
 	}
 	return err
 }
@@ -171,7 +172,7 @@ func (s *Session) releaseLocks(ctx context.Context, id *requestID, holds []*conc
 func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 	s := l.session
 	if len(l.mutexes) == 0 {
-		return nil, invalid("no mutex was specified")
+		return nil, fault.Invalidf("no mutex was specified")
 	}
 	waited := s.client.observeWait(ctx, l.kind(), l.mutexes[0].name)
 	defer func() { waited(err) }()

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
 
@@ -59,7 +60,7 @@ func (c *Client) observeWait(ctx context.Context, kind, name string) (end func(e
 		switch {
 		case err == nil:
 			ended(EndedGranted, nil)
-		case isReason(err, reasonWaitTimeout), errors.Is(err, ErrHeld), errors.Is(err, context.DeadlineExceeded):
+		case fault.Is(err, fault.WaitTimeout), errors.Is(err, ErrHeld), errors.Is(err, context.DeadlineExceeded):
 			ended(EndedTimeout, err)
 		case ctx.Err() != nil, errors.Is(err, ErrWaitCanceled):
 			ended(EndedCanceled, err)
@@ -82,7 +83,7 @@ func (t *tenure) observeBlock(ctx context.Context) (observed context.Context, en
 	return observed, func(failure, loss error) {
 		stopped := ctx.Err() != nil && errors.Is(failure, ctx.Err()) || errors.Is(loss, ErrPartitionsChanged)
 		switch {
-		case loss != nil && isLoss(loss):
+		case loss != nil && fault.IsLoss(loss):
 			ended(EndedLost, loss)
 		case failure != nil && (!stopped || op.Kind != kindTerm && op.Kind != kindPartitions): // those usually end that way
 			ended(EndedFailed, failure)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/security/secure"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 const (
@@ -196,13 +197,13 @@ func (cfg *config) readEnv() error {
 	case cfg.user != nil, cfg.idTokenFile != nil, name == "" && file == "":
 		return nil
 	case name != "" && file != "":
-		return invalid("CONCLAVE_USER and CONCLAVE_ID_TOKEN_FILE cannot both be set")
+		return fault.Invalidf("CONCLAVE_USER and CONCLAVE_ID_TOKEN_FILE cannot both be set")
 	case file != "":
 		cfg.idTokenFile = &file
 		return nil
 	}
 	if password = cmp.Or(password, setting("PASSWORD")); password == "" {
-		return invalid("user %q in CONCLAVE_USER has no password; set CONCLAVE_PASSWORD", name)
+		return fault.Invalidf("user %q in CONCLAVE_USER has no password; set CONCLAVE_PASSWORD", name)
 	}
 	WithUser(name, password).apply(cfg)
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // sharePatience is how long a member waits for the rest of its quota before it begins with a
@@ -18,9 +19,9 @@ const sharePatience = time.Second
 var (
 	// ErrPartitionsDiffer means that the group has a different number of partitions, which is in
 	// Error.Value.
-	ErrPartitionsDiffer = newSentinel("the group has a different number of partitions", "PARTITIONS_DIFFER")
+	ErrPartitionsDiffer = fault.NewSentinel("the group has a different number of partitions", "PARTITIONS_DIFFER")
 	// ErrPartitionsChanged is the cause of the context in Group.Do when the member is rebalanced.
-	ErrPartitionsChanged = newSentinel("the partitions have changed", reasonPartitionsChanged)
+	ErrPartitionsChanged = fault.ErrPartitionsChanged
 )
 
 // Group is a group that this session can join for a share of its partitions.
@@ -82,7 +83,7 @@ func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partit
 		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
 		defer cancel()
 		switch left := withOp(g.depart(bounded), "leave group %q", g.name); {
-		case left != nil && !isLoss(left):
+		case left != nil && !fault.IsLoss(left):
 			g.session.client.warnings.Warn(releaseFailed, "session", g.session.id, "error", left)
 		case err == nil:
 			err = blockError(nil, left)
@@ -122,10 +123,10 @@ func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenur
 	switch {
 	case len(mine) == 0, t.grant.err() != nil, underLostGrant(ctx):
 		<-both.Done()
-		err = interrupted(both, nil, false)
+		err = fault.Interrupted(both, nil, false)
 	case len(mine) < int(share.GetQuota()) && !pause.For(both, *patience):
 		*patience -= time.Since(began)
-		err = interrupted(both, nil, false)
+		err = fault.Interrupted(both, nil, false)
 	default:
 		inner, observed := t.observeBlock(both)
 		defer observed(errUnfinished, nil) // unless the function returns
@@ -197,7 +198,7 @@ func (s *Session) shareOf(ctx context.Context, name string) (*conclavev1.GroupMe
 func (g *Group) join(ctx context.Context) error {
 	s := g.session
 	if g.of < 1 || g.weight < 1 {
-		return invalid("%d partitions with weight %d: both must be 1 or more", g.of, g.weight)
+		return fault.Invalidf("%d partitions with weight %d: both must be 1 or more", g.of, g.weight)
 	}
 	req := &conclavev1.JoinGroupRequest{
 		Namespace: s.client.namespaceAddress(), Name: g.name, Of: uint32(narrow(g.of)), Weight: uint32(narrow(g.weight)), LeaseId: int64(s.id), Card: s.describe(""),
@@ -233,7 +234,7 @@ func (g *Group) depart(ctx context.Context) error {
 	case err := <-left:
 		return err
 	case <-ctx.Done():
-		return interrupted(ctx, nil, true)
+		return fault.Interrupted(ctx, nil, true)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // The files presence*.go implement "Presence streams" of docs/contributing/client-protocol.md, and cite its rules by number.
@@ -42,7 +43,7 @@ type presence struct {
 	// opened gets one result: nil once the session may be used, or the error that prevents that.
 	opened chan error
 	// failure is the error of the latest failed attempt.
-	failure atomic.Pointer[Error]
+	failure atomic.Pointer[fault.Info]
 	// unsupported is set if the cluster cannot attach streams.
 	unsupported atomic.Bool
 
@@ -84,7 +85,7 @@ func (s *Session) attachPresence(ctx context.Context, grace time.Duration, clust
 	case err = <-p.opened:
 	case <-s.ctx.Done():
 	case <-ctx.Done():
-		err = interrupted(ctx, p.failure.Load(), false)
+		err = fault.Interrupted(ctx, p.failure.Load(), false)
 	}
 	if err != nil && s.end("the session could not be opened") {
 		c.lapsed.add(s.id, s.card)
@@ -208,7 +209,7 @@ func (disconnectOption) runOption()                        {}
 func (c *Client) disconnectGrace(cfg *sessionConfig) (time.Duration, error) {
 	grace, most := *cmp.Or(cfg.disconnect, &c.presences.grace), cmp.Or(cfg.ttl, ttlDefault)/2
 	if grace != 0 && (grace < minDisconnectGrace || grace > most) {
-		return 0, invalid("WithReleaseOnDisconnect must be from %v to half the TTL (%v), not %v", minDisconnectGrace, most, grace)
+		return 0, fault.Invalidf("WithReleaseOnDisconnect must be from %v to half the TTL (%v), not %v", minDisconnectGrace, most, grace)
 	}
 	return grace.Truncate(time.Millisecond), nil
 }
@@ -218,19 +219,19 @@ func (c *Client) disconnectGrace(cfg *sessionConfig) (time.Duration, error) {
 func (c *Client) checkTransferable(ctx context.Context, id LeaseID) error {
 	res, err := read(ctx, c, procedures.GetLease, &conclavev1.GetLeaseRequest{Namespace: c.namespaceAddress(), LeaseId: int64(id)})
 	if res.GetLease().GetReleaseOnDisconnect().AsDuration() > 0 {
-		return &Error{Reason: reasonWrongState, Message: "the session ends with the connections of the client that opened it; " +
-			"open it without release_on_disconnect to hand it over"}
+		return fault.New(fault.WrongState, "the session ends with the connections of the client that opened it; "+
+			"open it without release_on_disconnect to hand it over")
 	}
 	return err
 }
 
 // disconnected returns the cause of a session that was lost by a disconnect.
-func disconnected(detail string) *Error {
-	return &Error{Reason: reasonSessionExpired, Message: "the session expired because it was disconnected: " + detail}
+func disconnected(detail string) fault.Info {
+	return fault.Info{Reason: fault.SessionExpired, Message: "the session expired because it was disconnected: " + detail}
 }
 
 // lostByDisconnect records such a loss of a session that the service may still have, and returns its cause.
-func (s *Session) lostByDisconnect(detail string) *Error {
+func (s *Session) lostByDisconnect(detail string) fault.Info {
 	cause := disconnected(detail)
 	s.client.log.Warn(cause.Message, "session", s.id)
 	s.client.lapsed.add(s.id, s.card)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/sdk/internal/connection"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // connectPatience is how long an attempt waits for a connection if there are other endpoints.
@@ -117,7 +118,7 @@ func (p *presence) abandon(st *presenceStream) {
 		p.markBroken(st, at)
 	}
 	st.retries.timeouts++
-	p.failed(st, &Error{Reason: reasonUnavailable, Message: "timed out waiting for a node to confirm a presence stream"})
+	p.failed(st, fault.New(fault.Unavailable, "timed out waiting for a node to confirm a presence stream"))
 }
 
 // failed ends an attempt, and schedules the next one.
@@ -135,12 +136,12 @@ func (p *presence) failed(st *presenceStream, err error) {
 	case errors.Is(err, connection.ErrAvoided) && retries.misses <= connection.MaxMisses:
 		retries.pause = 0
 	default:
-		e := fromWire(err).from(at)
-		p.failure.Store(e)
+		e := fault.From(err).At(at.url)
+		p.failure.Store(&e)
 		retries.pause = min(max(retries.backoff.next(len(c.endpoints.nodes)-1), e.RetryAfter), s.ttl/10)
-		if isDenied(e) {
+		if e.Denied() {
 			if retries.denials++; retries.denials == maxRejections {
-				p.finishOpening(e)
+				p.finishOpening(e.Err())
 			}
 		}
 		if retries.backoff.failures == warnAfterStreams {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 type reportedLoss struct {
@@ -75,11 +76,11 @@ func (p *presence) ended(r *presenceRequest, err error, at stamp) {
 	if r.cancel(); r.exposed.Load() {
 		p.markBroken(st, at)
 	}
-	if endedByNode(err) {
-		if e := fromWire(err); e.Reason == reasonLeaseNotFound && p.bothBroken() {
-			s.deadline.stop(disconnected("the server has ended it"))
+	if fault.EndedByNode(err) {
+		if e := fault.From(err); e.Reason == fault.LeaseNotFound && p.bothBroken() {
+			s.deadline.stop(disconnected("the server has ended it").Err())
 		} else {
-			s.keeper.endIfGone(e)
+			s.keeper.endIfGone(e.Err())
 		}
 	}
 	switch {
@@ -110,8 +111,8 @@ func (p *presence) markBroken(st *presenceStream, at stamp) {
 	if st.broken = &at; p.bothBroken() {
 		p.session.deadline.disconnect(at, p.grace, func() error {
 			cause := p.session.lostByDisconnect("both presence streams broke, and neither was replaced in time")
-			cause.givenUp = true // so the code has all of its time to stop (rule 9)
-			return cause
+			cause.GivenUp = true // so the code has all of its time to stop (rule 9)
+			return cause.Err()
 		})
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // errNoPresence is the end of a request to a cluster that cannot attach streams.
@@ -79,9 +80,9 @@ func (p *presence) serve(r *presenceRequest) {
 	if err == nil || err == connection.ErrAvoided || err == errNoPresence {
 		r.exposed.Store(false)
 	} else {
-		e := fromWire(err)
-		r.exposed.Store(!endedByNode(err) && !unsent(e))
-		if r.exposed.Load() || e.retryable() && e.retryOtherNode() {
+		e := fault.From(err)
+		r.exposed.Store(!fault.EndedByNode(err) && !e.Unsent())
+		if r.exposed.Load() || e.Retryable() && e.RetryOtherNode() {
 			link.Suspect()
 		}
 		if c.user != nil && wantsLogin(e, logins) {
@@ -134,21 +135,10 @@ func (p *presence) receive(r *presenceRequest, link *connection.Link) error {
 	}
 	switch err := stream.Err(); {
 	case err == nil:
-		return &Error{Reason: reasonUnavailable, Message: "the stream ended"}
+		return fault.New(fault.Unavailable, "the stream ended")
 	case first && connect.IsWireError(err) && connect.CodeOf(err) == connect.CodeInvalidArgument:
 		return errNoPresence
 	default:
 		return err
 	}
-}
-
-// endedByNode reports whether a node has explained the end of a request, and so reports nothing.
-func endedByNode(err error) bool {
-	failure, ok := errors.AsType[*connect.Error](err)
-	return ok && infoOf(failure) != nil && !isReason(fromWire(err), reasonOutcomeUnknown, reasonWrongState)
-}
-
-// unsent reports whether the connection failed before the request was sent.
-func unsent(e *Error) bool {
-	return e.Reason == reasonUnavailable && !e.notConclave && e.hadNoEffect()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // JobOutcome is how a job has ended.
@@ -64,9 +65,9 @@ type JobEnd struct {
 func (e *JobEnd) ReadResult() ([]byte, error) {
 	switch op := "read the result of job " + e.ID.String(); e.ResultLoss {
 	case ResultDropped:
-		return nil, &Error{Op: op, Reason: reasonResultDropped, Message: "it was dropped at a disk limit or size quota; free space before you run the job again"}
+		return nil, &Error{Op: op, Reason: fault.ResultDropped, Message: "it was dropped at a disk limit or size quota; free space before you run the job again"}
 	case ResultExpired:
-		return nil, &Error{Op: op, Reason: reasonResultExpired, Message: "it has expired; read results sooner, or retain jobs for longer"}
+		return nil, &Error{Op: op, Reason: fault.ResultExpired, Message: "it has expired; read results sooner, or retain jobs for longer"}
 	}
 	return e.Result, nil
 }

@@ -12,11 +12,12 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // ErrLimited means that a rate limit is reached; RetryAfter is how long to wait before
 // trying again. Nothing was taken.
-var ErrLimited = newSentinel("the rate limit is reached", "RATE_LIMITED")
+var ErrLimited = fault.NewSentinel("the rate limit is reached", "RATE_LIMITED")
 
 // Rate is a rate limiter shared by all clients that use its name. It is a token bucket that refills at
 // a constant rate.
@@ -185,7 +186,7 @@ const (
 // returns the token, which takes up to 2 s if the cluster does not respond.
 func (r *Rate) Wait(ctx context.Context) error {
 	if ctx.Err() != nil {
-		return withOp(interrupted(ctx, nil, false), "take from %q", r.name)
+		return withOp(fault.Interrupted(ctx, nil, false), "take from %q", r.name)
 	}
 	defer r.client.rateWaits.add(ctx)()
 
@@ -199,7 +200,7 @@ func (r *Rate) Wait(ctx context.Context) error {
 	if err := r.Cancel(requests, taken); err != nil {
 		r.client.log.Warn("rate limit: the token of a canceled wait was not returned", "name", r.name, "error", err)
 	}
-	return withOp(interrupted(ctx, nil, false), "take from %q", r.name)
+	return withOp(fault.Interrupted(ctx, nil, false), "take from %q", r.name)
 }
 
 // reserveBy reserves a token that is due by the deadline of ctx, with a request in requests.
@@ -214,7 +215,7 @@ func (r *Rate) reserveBy(ctx, requests context.Context) (Reservation, error) {
 	taken, err := r.Reserve(requests, 1, within)
 	if err != nil && requests.Err() != nil {
 		<-ctx.Done() // requests ends no earlier
-		return taken, &endedError{interrupted(ctx, nil, false), err}
+		return taken, fault.Ended(fault.Interrupted(ctx, nil, false), err)
 	}
 	return taken, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 const registeredAgain = "another client deregistered it, and it has been registered again"
@@ -87,7 +88,7 @@ func (r *Registration) exclusively(ctx context.Context, do func() error) error {
 		return do()
 	case <-ctx.Done():
 		own := r.Instance()
-		return withOp(interrupted(ctx, nil, false), "update %s of service %q", own.ID, own.Service)
+		return withOp(fault.Interrupted(ctx, nil, false), "update %s of service %q", own.ID, own.Service)
 	}
 }
 
@@ -130,13 +131,13 @@ func (r *Registration) Drain(ctx context.Context) error {
 // Removing a missing instance is not an error, and leaves a later registration of
 // the same ID alone.
 func (r *Registration) Deregister(ctx context.Context) error {
-	r.cancel(&Error{Reason: reasonReleased, Message: "the instance is deregistered"})
+	r.cancel(&Error{Reason: fault.Released, Message: "the instance is deregistered"})
 	own := r.Instance()
 	if r.superseded() {
 		return nil
 	}
 	err := r.session.client.deregisterInstance(ctx, own.Service, own.ID, r.session.id)
-	if isReason(err, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS") {
+	if fault.Is(err, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS") {
 		return nil
 	}
 	return err
@@ -157,7 +158,7 @@ func (r *Registration) watch() {
 			}
 			return true
 		})
-		if isReason(err, reasonPermissionDenied) {
+		if fault.Is(err, fault.PermissionDenied) {
 			err = r.poll(own)
 		}
 		if err != nil && r.ctx.Err() == nil {
@@ -172,8 +173,8 @@ func (r *Registration) poll(own Instance) error {
 	for pause.For(r.ctx, r.session.ttl/3) {
 		now, err := r.session.client.updateInstance(r.ctx, own.Service, own.ID, r.session.id, nil)
 		switch {
-		case isReason(err, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS"), err == nil && now.Created != own.Created:
-			r.cancel(&Error{Reason: reasonLost, Message: "another client deregistered it"})
+		case fault.Is(err, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS"), err == nil && now.Created != own.Created:
+			r.cancel(&Error{Reason: fault.Lost, Message: "another client deregistered it"})
 		case err != nil:
 			return err
 		default:
@@ -195,23 +196,23 @@ func (r *Registration) lossIn(res *conclavev1.WatchInstancesResponse, own Instan
 			continue
 		case !change.GetRemoved():
 			if Revision(now.GetCreateRevision()) > own.Created {
-				return &Error{Reason: reasonLost, Message: registeredAgain}
+				return &Error{Reason: fault.Lost, Message: registeredAgain}
 			}
 			if Revision(now.GetModRevision()) > own.Modified && LeaseID(now.GetLeaseId()) != own.Lease {
-				return &Error{Reason: reasonLost, Message: "another session has taken it over"}
+				return &Error{Reason: fault.Lost, Message: "another session has taken it over"}
 			}
 			r.observe(instanceFrom(now))
 			return nil
 		case Revision(now.GetCreateRevision()) != own.Created:
 			return nil // an earlier registration
 		case change.GetCause() == "deregistered":
-			return &Error{Reason: reasonLost, Message: "another client deregistered it"}
+			return &Error{Reason: fault.Lost, Message: "another client deregistered it"}
 		}
 		r.session.keeper.check() // the session has ended, too, and is about to learn of it
 		return nil
 	}
 	if res.GetSnapshot() {
-		return &Error{Reason: reasonLost, Message: "another client deregistered it"}
+		return &Error{Reason: fault.Lost, Message: "another client deregistered it"}
 	}
 	return nil
 }
@@ -263,7 +264,7 @@ func (r *Registration) takeOver(earlier *Registration) {
 		earlier.observe(r.instance)
 		return
 	}
-	earlier.cancel(&Error{Reason: reasonLost, Message: registeredAgain})
+	earlier.cancel(&Error{Reason: fault.Lost, Message: registeredAgain})
 }
 
 // superseded reports whether the instance was removed and its session has registered the ID
@@ -275,7 +276,7 @@ func (r *Registration) superseded() bool {
 }
 
 func (r *Registration) lostWithSession() bool {
-	return r.ctx.Err() != nil && isReason(context.Cause(r.ctx), reasonSessionLost, reasonSessionExpired)
+	return r.ctx.Err() != nil && fault.Is(context.Cause(r.ctx), fault.SessionLost, fault.SessionExpired)
 }
 
 // lostWhileDrained reports whether the instance was lost with its session while somebody else

@@ -3,13 +3,13 @@ package conclave
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math/rand/v2"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/api/sandbox"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // A call waits for a random time before it tries again. The upper bound doubles
@@ -79,10 +79,10 @@ type attempts struct {
 
 	backoff backoff
 
-	began   time.Time // of the latest attempt
-	last    *Error    // its error
-	unknown bool      // whether an attempt may have taken effect
-	resent  bool      // whether one before the latest may have
+	began   time.Time   // of the latest attempt
+	last    *fault.Info // its error
+	unknown bool        // whether an attempt may have taken effect
+	resent  bool        // whether one before the latest may have
 	// queued is set if a node ended a wait that may still have its position in the wait queue.
 	queued bool
 }
@@ -94,11 +94,11 @@ func (a *attempts) inDoubt() bool { return a.unknown || a.queued }
 func (a *attempts) ended(ctx context.Context) error {
 	switch {
 	case ctx.Err() != nil:
-		return interrupted(ctx, a.last, a.unknown)
+		return fault.Interrupted(ctx, a.last, a.unknown)
 	case a.client.ctx.Err() != nil:
 		return context.Cause(a.client.ctx)
 	case sandbox.Active() && !sandbox.Allows(a.client.Endpoints(), a.client.testEndpoints):
-		return invalid("a test uses conclavetest, but this client would call %s; pass the client of the test's server to the code under test", a.client.Endpoints()[0])
+		return fault.Invalidf("a test uses conclavetest, but this client would call %s; pass the client of the test's server to the code under test", a.client.Endpoints()[0])
 	}
 	a.began, a.resent = time.Now(), a.inDoubt()
 	return nil
@@ -147,70 +147,61 @@ func (a *attempts) replaceID() bool {
 	return true
 }
 
-// precedesLookup reports whether a node has rejected an attempt for a reason that can pass, before it looked
-// up the outcome of earlier attempts.
-func precedesLookup(e *Error) bool {
-	return isReason(e, reasonNoSpace, reasonQuotaExceeded, reasonNotUpgraded)
-}
-
 // failed handles the failure of an attempt at a node. It returns nil, after a
 // pause, if the call should be tried again, and otherwise the error for the
 // caller.
 func (a *attempts) failed(ctx context.Context, at *node, err error) error {
-	e := fromWire(err).from(at)
-	if !e.retryable() && !(precedesLookup(e) && a.inDoubt()) { // an earlier attempt may have taken effect
+	e := fault.From(err).At(at.url)
+	if !e.Retryable() && !(e.PrecedesLookup() && a.inDoubt()) { // an earlier attempt may have taken effect
 		a.client.answered()
-		if e.Reason == reasonNotOwner && a.replaceID() {
-			a.client.log.Debug("retrying with a new client ID", "endpoint", at.url, "error", e)
+		if e.Reason == fault.NotOwner && a.replaceID() {
+			a.client.log.Debug("retrying with a new client ID", "endpoint", at.url, "error", e.Err())
 			return nil
 		}
-		if a.unknown && !a.waits && isDenied(e) {
+		if a.unknown && !a.waits && e.Denied() {
 			// The node rejected the retry without looking up the outcome of the earlier attempt.
-			return outcomeUnknown(e)
+			return fault.WithUnknownOutcome(e.Err())
 		}
-		return e
+		return e.Err()
 	}
-	if a.optional && e.unknownCall && !at.hinted && a.backoff.failures >= len(a.client.endpoints.nodes)-1 {
-		return e
+	if a.optional && e.UnknownCall && !at.hinted && a.backoff.failures >= len(a.client.endpoints.nodes)-1 {
+		return e.Err()
 	}
-	a.unknown = a.unknown || (a.effect != reads && !e.hadNoEffect())
+	a.unknown = a.unknown || (a.effect != reads && !e.HadNoEffect())
 	if ctx.Err() != nil {
 		if !a.waits && ctx.Err() == context.DeadlineExceeded && a.silence() >= heardAfter*time.Duration(len(a.client.endpoints.nodes)) {
-			a.client.warnThatNoneServes(cmp.Or(a.last, &Error{Message: "timed out waiting for a response"}))
+			a.client.warnThatNoneServes(cmp.Or(a.last, &fault.Info{Message: "timed out waiting for a response"}).Err())
 		}
-		// The context cut the attempt short, so its error is no news.
-		return interrupted(ctx, a.last, a.unknown)
+		// The context cut the attempt short, so its error adds nothing.
+		return fault.Interrupted(ctx, a.last, a.unknown)
 	}
 	// A node without a majority says more than others that cannot be reached. To a wait, it may have
 	// said so long ago.
-	if a.waits || a.last == nil || a.last.Reason != reasonNoQuorum || e.Reason != reasonUnavailable {
-		a.last = e
+	if a.waits || a.last == nil || a.last.Reason != fault.NoQuorum || e.Reason != fault.Unavailable {
+		a.last = new(e)
 	}
-	if e.notConclave { // the node may be there again, but not for the connections to this server
+	if e.NotConclave { // the node may be there again, but not for the connections to this server
 		a.client.connections.CloseIdle()
 	}
 	if a.unknown && a.effect == repeats {
-		unclear := *e
-		unclear.Reason = reasonOutcomeUnknown
-		unclear.Message = "the request may or may not have taken effect: " + e.Message
-		return &unclear
+		return e.With(fault.OutcomeUnknown, "the request may or may not have taken effect: "+e.Message, e.Cause).Err()
 	}
 
 	free := len(a.client.endpoints.nodes) - 1
 	if at.hinted {
 		free++
 	}
-	if e.retryOtherNode() {
+	if e.RetryOtherNode() {
 		a.client.endpoints.failOver(at)
 	} else {
 		free = 0 // every node would ask the same leader
 	}
 	wait := a.backoff.next(free)
-	if !e.tooManyConns || a.backoff.failures > free { // otherwise the next node is tried at once
+	if !e.TooManyConns || a.backoff.failures > free { // otherwise the next node is tried at once
 		wait = max(wait, e.RetryAfter)
 	}
-	if e.retryOtherNode() && a.silence() >= heardAfter && a.backoff.failures > free {
-		a.client.warnThatNoneServes(e)
+	if e.RetryOtherNode() && a.silence() >= heardAfter && a.backoff.failures > free {
+		a.client.warnThatNoneServes(e.Err())
 	}
 	least := leastAttempt
 	if a.backoff.failures > free { // every node has had its turn, so the next one takes as long as this one
@@ -220,9 +211,9 @@ func (a *attempts) failed(ctx context.Context, at *node, err error) error {
 		// An attempt that is cut short would only make the outcome unknown.
 		wait = max(wait, time.Until(deadline)+leastAttempt)
 	}
-	a.client.log.Debug("retrying", "endpoint", at.url, "after", wait, "error", e)
+	a.client.log.Debug("retrying", "endpoint", at.url, "after", wait, "error", e.Err())
 	if !pause.For(ctx, wait) {
-		return interrupted(ctx, a.last, a.unknown)
+		return fault.Interrupted(ctx, a.last, a.unknown)
 	}
 	return nil
 }
@@ -253,48 +244,3 @@ func (a *attempts) run(ctx context.Context, attempt func(at *node, timeout time.
 		}
 	}
 }
-
-// interrupted returns the error of a call whose context is done. It matches the
-// context's error and cause, and the last failure.
-func interrupted(ctx context.Context, last *Error, unknown bool) error {
-	ended := ctx.Err()
-	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, ended) {
-		ended = &endedError{ended, cause}
-	}
-	if last == nil {
-		if !unknown {
-			return ended
-		}
-		last = &Error{Message: "no response yet"}
-	}
-	failure := *last
-	switch {
-	case unknown:
-		if failure.Reason == reasonNoQuorum {
-			// The service's message adds that nothing happened, which is true of one
-			// attempt only.
-			failure.Message = "there is no quorum"
-		}
-		return &Error{
-			Reason:  reasonOutcomeUnknown,
-			Message: "the request may or may not have taken effect",
-			cause:   &endedError{ended, &failure},
-		}
-	case failure.cause != nil:
-		ended = &endedError{ended, failure.cause}
-	}
-	failure.cause = ended
-	return &failure
-}
-
-// endedError joins the error of a context with the reason behind it.
-type endedError struct {
-	ended error
-	why   error
-}
-
-func (e *endedError) Error() string   { return e.why.Error() + ": " + e.ended.Error() }
-func (e *endedError) Unwrap() []error { return []error{e.ended, e.why} }
-
-// Timeout reports whether the context's deadline passed, as net.Error does.
-func (e *endedError) Timeout() bool { return errors.Is(e.ended, context.DeadlineExceeded) }

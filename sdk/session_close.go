@@ -8,6 +8,7 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // closeTimeout is how long Close waits for running code. It is below stopTimeout, so that a handler that
@@ -70,7 +71,7 @@ func (s *Session) revoke(ctx context.Context) error {
 		Reason:    "closed by its owner",
 	}
 	_, err := mutate(ctx, s.client, procedures.RevokeLease, req, &req.RequestId)
-	if err != nil && !isReason(err, reasonLeaseNotFound) {
+	if err != nil && !fault.Is(err, fault.LeaseNotFound) {
 		s.client.lapsed.add(s.id, s.card)
 		return withOp(err, "close session %d", s.id)
 	}
@@ -100,7 +101,7 @@ func (s *Session) releaseAllBut(ctx context.Context, busy []*grant) {
 		case conclavev1.Lost_KIND_ELECTION:
 			err = s.client.Election(key.name).Resign(ctx, key.token)
 		}
-		if err != nil && !isLoss(err) {
+		if err != nil && !fault.IsLoss(err) {
 			s.client.warnings.Warn(releaseFailed, "session", s.id, "error", err)
 		}
 	})

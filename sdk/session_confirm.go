@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // Two rules keep a session from believing in a grant that it has lost, for all kinds of grants:
@@ -57,7 +58,7 @@ func (s *Session) admit(ctx context.Context, from origin, keys ...grantKey) ([]*
 }
 
 func noToken() error {
-	return &Error{Reason: reasonInternal, Message: "the response has no valid fencing token"}
+	return fault.New(fault.Internal, "the response has no valid fencing token")
 }
 
 // confirmLate confirms grants that were just recorded, if a renewal that did not check them may
@@ -121,7 +122,7 @@ func (s *Session) confirmPart(ctx context.Context, part []belief) error {
 		return err
 	}
 	if res.GetChecked() == nil {
-		return &Error{Reason: reasonInternal, Message: "the response has no result of the grant check"}
+		return fault.New(fault.Internal, "the response has no result of the grant check")
 	}
 	return s.endLost(part, res.GetChecked().GetLost())
 }
@@ -143,8 +144,8 @@ func (s *Session) endLost(asked []belief, lost []*conclavev1.Lost) (err error) {
 		if l == nil {
 			continue
 		}
-		cause := lossOf(l)
-		if l.GetReason() == "" && cause.Reason != reasonPartitionsChanged && s.listening.Load() {
+		cause := lossOf(l).Err()
+		if l.GetReason() == "" && !fault.Is(cause, fault.PartitionsChanged) && s.listening.Load() {
 			select { // the stream has the reason of a break that happened just now
 			case <-b.grant.ctx.Done():
 			case <-explained.Done():
@@ -154,7 +155,7 @@ func (s *Session) endLost(asked []belief, lost []*conclavev1.Lost) (err error) {
 		case refuted:
 			s.logLoss(l, cause)
 		case inconclusive:
-			err = &Error{Reason: reasonUnavailable, Message: "a hold cannot be confirmed until its upgrade has a response"}
+			err = fault.New(fault.Unavailable, "a hold cannot be confirmed until its upgrade has a response")
 		case irrelevant:
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/conclavehq/conclave/internal/api/leases"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // listenForLosses starts watchLosses once, unless presence streams report the losses.
@@ -44,10 +45,10 @@ func (s *Session) watchLosses() {
 		if s.ctx.Err() != nil {
 			return
 		}
-		if isReason(err, reasonLeaseNotFound, reasonNoNamespace) {
+		if fault.Is(err, fault.LeaseNotFound, fault.NoNamespace) {
 			s.keeper.check()
 		}
-		if err != nil && err != errEvicted && !isReason(err, reasonResync) {
+		if err != nil && err != errEvicted && !fault.Is(err, fault.Resync) {
 			level := slog.LevelDebug
 			if failures.failures == warnAfterStreams {
 				level = slog.LevelWarn
@@ -55,7 +56,7 @@ func (s *Session) watchLosses() {
 			s.client.log.Log(s.ctx, level, "session: the loss stream failed; renewals detect losses until it reopens",
 				"session", s.id, "endpoint", at.url, "error", err)
 			// If it opens at no node, more failovers would only disturb the client's other calls.
-			if failures.failures < nodes && fromWire(err).retryable() {
+			if failures.failures < nodes && fault.From(err).Retryable() {
 				s.client.endpoints.failOver(at)
 			}
 		}
@@ -99,12 +100,15 @@ func (s *Session) findMissedLosses() {
 
 // lose ends what the loss stream reports.
 func (s *Session) lose(lost *conclavev1.Lost) {
-	cause := lossOf(lost)
-	if lost.GetKind() == conclavev1.Lost_KIND_UNSPECIFIED {
-		cause.Reason = reasonSessionLost
+	loss, ofSession := lossOf(lost), lost.GetKind() == conclavev1.Lost_KIND_UNSPECIFIED
+	if ofSession {
+		loss.Reason = fault.SessionLost
 		if lost.GetCause() == "session expired" && lost.GetReason() == leases.Disconnected {
-			cause = disconnected("the server has ended it")
+			loss = disconnected("the server has ended it")
 		}
+	}
+	cause := loss.Err()
+	if ofSession {
 		s.deadline.stop(cause)
 	} else {
 		s.grants.lose(keyOfLost(lost), cause)
@@ -128,27 +132,27 @@ func keyOfLost(lost *conclavev1.Lost) grantKey {
 	return grantKey{kind: lost.GetKind(), name: lost.GetName(), token: Token(lost.GetToken()), job: JobID(lost.GetJobId()), slot: lost.GetSlot()}
 }
 
-func lossOf(lost *conclavev1.Lost) *Error {
-	e := &Error{
-		Reason:  reasonLost,
+func lossOf(lost *conclavev1.Lost) fault.Info {
+	e := fault.Info{
+		Reason:  fault.Lost,
 		Message: lost.GetCause(),
-		Token:   Token(lost.GetToken()),
+		Token:   lost.GetToken(),
 		Actor:   lost.GetActor(),
 		User:    lost.GetUser(),
 	}
 	if e.Message == "" {
 		e.Message = "the session no longer holds it: it was broken, or released by another client"
 		if lost.GetKind() == conclavev1.Lost_KIND_CLAIM { // as if an extension had found out
-			e.cause = &Error{Reason: reasonStaleReceipt, Message: "the receipt is stale"}
+			e.Cause = fault.New(fault.StaleReceipt, "the receipt is stale")
 		}
 	}
 	switch lost.GetCause() {
 	case "broken", "handed over", "canceled", "buried", "kicked":
-		e.Reason = reasonBroken
+		e.Reason = fault.Broken
 	case "timed out":
 		e = timedOut(e.Token)
 	case "changed":
-		e.Reason = reasonPartitionsChanged
+		e.Reason = fault.PartitionsChanged
 	case "session closed": // by others: Close ends the session here first
 		e.Message = "the session was revoked"
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // leavePatience limits how long a release may take if the caller's context is
@@ -74,7 +75,7 @@ func runUnder(ctx context.Context, fn, leave func(context.Context) error, all ..
 		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
 		defer cancel()
 		switch left := leave(bounded); {
-		case isLoss(left), errors.Is(left, ErrClosed):
+		case fault.IsLoss(left), errors.Is(left, ErrClosed):
 			loss = cmp.Or(loss, left)
 		case left != nil:
 			s.client.warnings.Warn(releaseFailed, "session", s.id, "error", left)
@@ -92,19 +93,14 @@ func runUnder(ctx context.Context, fn, leave func(context.Context) error, all ..
 // outlasted returns a loss if the grant was held until a close, and hold-until has passed since.
 func (t *tenure) outlasted() error {
 	closed := t.grant.err()
-	if !isReason(closed, reasonSessionClosed, reasonClosed) || !t.session.deadline.lapsed() {
+	if !fault.Is(closed, fault.SessionClosed, fault.Closed) || !t.session.deadline.lapsed() {
 		return nil
 	}
-	return &Error{Reason: reasonSessionExpired, Message: "the session expired before the function returned", cause: closed}
+	return &Error{Reason: fault.SessionExpired, Message: "the session expired before the function returned", cause: closed}
 }
 
 // lostUnderCode returns the loss of a grant whose function has just returned, or nil.
 func (t *tenure) lostUnderCode() error { return cmp.Or(t.outlasted(), t.lost()) }
-
-// isLoss reports whether the error of a release means that the grant had ended before.
-func isLoss(err error) bool {
-	return errors.Is(err, ErrLost) || isReason(err, reasonNoLeader, reasonLeaseNotFound, reasonNoNamespace)
-}
 
 // deriveContext returns a copy of ctx that is also canceled when the tenure ends.
 func (t *tenure) deriveContext(ctx context.Context) (both context.Context, stop func()) {
@@ -193,7 +189,7 @@ func (s *Session) leave(ctx context.Context, leave func(ctx context.Context, id 
 
 // released gives the session up unless the result of a release shows that the grant has ended.
 func (s *Session) released(name string, err error) {
-	if _, ended := errors.AsType[endedAnyway](err); err != nil && !ended && !isLoss(err) {
+	if _, ended := errors.AsType[endedAnyway](err); err != nil && !ended && !fault.IsLoss(err) {
 		s.giveUp(fmt.Sprintf("releasing %q failed: %v", name, err))
 	}
 }

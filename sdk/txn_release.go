@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // txnRelease is an operation that ends a hold or a term.
@@ -56,7 +57,7 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 	}
 	s := all[0].session
 	if slices.ContainsFunc(all, func(r txnRelease) bool { return r.session != s }) {
-		return nil, invalid("the holds and terms that it ends must belong to one session")
+		return nil, fault.Invalidf("the holds and terms that it ends must belong to one session")
 	}
 	ctx, stop := outliving(ctx)
 	defer stop()
@@ -85,7 +86,7 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 	leaveRest := func(ctx context.Context, res *conclavev1.TxnResponse) (loss error) {
 		for _, e := range ending {
 			if !slices.ContainsFunc(all, func(r txnRelease) bool { return r.tenure == e.tenure && ran(r.op, ops, res) }) {
-				if err := s.leave(ctx, e.leave, e.line()); isLoss(err) {
+				if err := s.leave(ctx, e.leave, e.line()); fault.IsLoss(err) {
 					loss = err
 				}
 			}
@@ -107,7 +108,7 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 	resolve := func() error {
 		defer id.end()
 		res, err := mutateAs(s.ctx, t.client, id, procedures.Txn, req, &req.RequestId)
-		if err == nil || isOutcome(err) {
+		if err == nil || fault.IsOutcome(err) {
 			_ = leaveRest(s.ctx, res) // the caller has left
 			return nil
 		}
@@ -157,7 +158,7 @@ func (t *Txn) claims() (jobs []*Job) {
 func staleClaim(ctx context.Context, jobs []*Job) error {
 	for _, j := range jobs {
 		if err := j.extend(ctx, ""); isGone(err) || j.ctx.Err() != nil {
-			return &Error{Reason: reasonStaleReceipt, Message: "the claim is no longer valid", Token: j.Receipt}
+			return &Error{Reason: fault.StaleReceipt, Message: "the claim is no longer valid", Token: j.Receipt}
 		}
 	}
 	return nil

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/tidwall/btree"
+
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // maxViewLag is how many values a loop over a view can be behind before it skips to the newest.
@@ -64,7 +66,7 @@ func ParsedView[T any](ctx context.Context, c *Client, prefix string, parse func
 	select {
 	case err = <-u.loaded:
 	case <-ctx.Done():
-		err = interrupted(ctx, nil, false)
+		err = fault.Interrupted(ctx, nil, false)
 	}
 	if err != nil {
 		stop()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // A node that stops or loses its quorum ends its waiting calls, but their positions remain.
@@ -83,7 +84,7 @@ func TestWaitWhoseRetryIsRejectedIsCanceled(t *testing.T) {
 	} {
 		node, canceled := rejectingNode(conclavev1.ErrorReason_ERROR_REASON_SHUTTING_DOWN, reason)
 		_, err := session(t, dial(t, []string{node.serve(t)})).Mutex("a").Lock(t.Context())
-		if !isReason(err, fromWire(refused(reason)).Reason) || !canceled.Load() {
+		if !fault.Is(err, fault.From(refused(reason)).Reason) || !canceled.Load() {
 			t.Errorf("%v: got %v; the wait was canceled: %t", reason, err, canceled.Load())
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // EventType is the type of an Event.
@@ -115,7 +116,7 @@ func (c *Client) Watch(ctx context.Context, key string, opts ...WatchOption) ite
 // watchStart returns the first revision of a watch that begins now.
 func (c *Client) watchStart(ctx context.Context, req *conclavev1.WatchRequest) (Revision, error) {
 	if span := req.GetSpan(); strings.HasSuffix(span.GetKey(), "/") && proto.Equal(span, &conclavev1.Span{Key: span.GetKey()}) {
-		return 0, invalid("the key ends with a slash, but the watch is for that key alone; watch it as a prefix, or as a range")
+		return 0, fault.Invalidf("the key ends with a slash, but the watch is for that key alone; watch it as a prefix, or as a range")
 	}
 	if start := req.GetStartRevision(); start != 0 {
 		return Revision(start), nil
@@ -143,7 +144,7 @@ type historyID uint64
 // check returns an error if a response belongs to another history than the earlier ones.
 func (h *historyID) check(reported historyID) error {
 	if *h = cmp.Or(*h, reported); reported != 0 && reported != *h {
-		return &Error{Reason: reasonClusterReplaced, Message: "the cluster was recreated or restored, so changes may be missing; read the current state again"}
+		return &Error{Reason: fault.ClusterReplaced, Message: "the cluster was recreated or restored, so changes may be missing; read the current state again"}
 	}
 	return nil
 }

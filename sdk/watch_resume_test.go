@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 func changed(key string, revision int64) *conclavev1.KVEvent {
@@ -107,7 +108,7 @@ func TestSharedWatchResumes(t *testing.T) {
 					end := playWatch(t, &opened, call.GetWatch(), func(m *conclavev1.WatchResponse) error {
 						return stream.Send(watchTold(call.GetWatchId(), m, nil))
 					})
-					if e := fromWire(end); !alone || end == nil || e.cause != nil {
+					if e := fault.From(end); !alone || end == nil || e.Cause != nil {
 						return end
 					} else if err := stream.Send(watchTold(call.GetWatchId(), nil, end)); err != nil {
 						return err

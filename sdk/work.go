@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"time"
+
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // graceToFinish is the default of FinishWithin.
@@ -17,7 +19,7 @@ const graceToFinish = 20 * time.Second
 var errHandlerExited = errors.New("the handler's goroutine exited")
 
 // errStopping is why a context ends that FinishWithin had made outlast another.
-var errStopping = &Error{Reason: reasonReleased, Message: "the worker is stopping, and its grace period is over"}
+var errStopping = &Error{Reason: fault.Released, Message: "the worker is stopping, and its grace period is over"}
 
 // Handler processes a job. Its result determines the job's outcome:
 //
@@ -79,7 +81,7 @@ func (v *verdict) Unwrap() error { return v.err }
 // ErrSessionLost or ErrHandlersAbandoned. An outcome that the service does not record is logged; see WithLogger.
 func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOption) error {
 	if n < 1 {
-		return invalid("work on %q: requires at least 1 handler, not %d", w.name, n)
+		return fault.Invalidf("work on %q: requires at least 1 handler, not %d", w.name, n)
 	}
 	cfg := workConfig{grace: graceToFinish}
 	for _, opt := range opts {
@@ -108,7 +110,7 @@ func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOp
 
 // ended returns nil after the context of Work has ended, unless that ended with the session.
 func (w *Worker) ended() error {
-	if err := w.session.err(); isReason(err, reasonSessionLost, reasonSessionExpired) {
+	if err := w.session.err(); fault.Is(err, fault.SessionLost, fault.SessionExpired) {
 		return withOp(err, "work on %q", w.name)
 	}
 	return nil
@@ -172,7 +174,7 @@ func (j *Job) conclude(ctx context.Context, failure error, stopped bool) (err er
 	}
 	if j.ctx.Err() != nil {
 		cause := context.Cause(j.ctx)
-		if errors.Is(cause, ErrReleased) || failure != nil && isReason(cause, reasonBroken, reasonSessionClosed, reasonClosed) {
+		if errors.Is(cause, ErrReleased) || failure != nil && fault.Is(cause, fault.Broken, fault.SessionClosed, fault.Closed) {
 			return nil // finished in a transaction, or interrupted on purpose
 		}
 		return cause

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // stopTimeout is how long a handler may outlast its context before it is abandoned.
@@ -20,7 +21,7 @@ const minAbandoned = 10
 
 // ErrHandlersAbandoned ends Work when more handlers ignore their canceled contexts than it runs at a time,
 // and more than 10. Only a restart of the process frees what they hold.
-var ErrHandlersAbandoned = newSentinel("too many handlers ignore their canceled contexts", reasonHandlersAbandoned)
+var ErrHandlersAbandoned = fault.NewSentinel("too many handlers ignore their canceled contexts", fault.HandlersAbandoned)
 
 // handlerPool runs the handlers of one Work call.
 type handlerPool struct {
@@ -99,7 +100,7 @@ func (p *handlerPool) abandon(job *Job) {
 	n := p.count(1)
 	w.client.warnings.Error("conclave: abandoning a handler that ignores its canceled context", "queue", w.name, "job", job.ID, "abandoned", n)
 	if n > max(cap(p.busy), minAbandoned) {
-		p.fail(&Error{Reason: reasonHandlersAbandoned, Message: fmt.Sprintf("%d handlers ignore their canceled contexts; restart the process", n)})
+		p.fail(&Error{Reason: fault.HandlersAbandoned, Message: fmt.Sprintf("%d handlers ignore their canceled contexts; restart the process", n)})
 	}
 	p.vacate()
 	p.handlers.Done()

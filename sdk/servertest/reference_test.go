@@ -92,12 +92,21 @@ func sentinelsByReason(t *testing.T) map[string][]string {
 			source += string(text)
 		}
 	}
+	shared, err := os.ReadFile("../internal/fault/reasons.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`(Err\w+) += (NewSentinel\([^)]*\))`).FindAllStringSubmatch(string(shared), -1) {
+		source = strings.Replace(source, "= fault."+m[1]+"\n", "= fault."+m[2]+"\n", 1)
+	}
+	source = strings.ReplaceAll(source, "fault.", "")
 	constants, sentinels := map[string]string{}, map[string][]string{}
-	for _, m := range regexp.MustCompile(`(reason\w+) +Reason = "(\w+)"`).FindAllStringSubmatch(source, -1) {
+	for _, m := range regexp.MustCompile(`(\w+) += "(\w+)"`).FindAllStringSubmatch(string(shared), -1) {
 		constants[m[1]], sentinels[m[2]] = m[2], []string{}
 	}
-	declarations := regexp.MustCompile(`(Err\w+) += newSentinel\("[^"]*",([^)]*)\)`).FindAllStringSubmatch(source, -1)
-	if want := strings.Count(source, "= newSentinel("); len(declarations) != want {
+	declarations := regexp.MustCompile(`(Err\w+) += NewSentinel\("[^"]*",([^)]*)\)`).FindAllStringSubmatch(source, -1)
+	// The two variables with a declared type match a stage, and no reason.
+	if want := strings.Count(source, "= NewSentinel(") - strings.Count(source, " error = NewSentinel("); len(declarations) != want {
 		t.Fatalf("recognized %d of %d Err variables", len(declarations), want)
 	}
 	for _, m := range declarations {
