@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"time"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
@@ -41,7 +40,7 @@ func backup[Req, Res any, P interface {
 		done   int64
 		failed error
 	)
-	at, _, err := receive(ctx, c, method, req, func(part *Res) bool {
+	at, _, err := receive(ctx, c.caller, method, req, func(part *Res) bool {
 		res := P(part)
 		if _, failed = out.Write(res.GetData()); failed != nil {
 			return false
@@ -62,26 +61,6 @@ func backup[Req, Res any, P interface {
 		c.failOverAfter(ctx, at, err)
 	}
 	return at, err
-}
-
-// failOverAfter handles the error of a call that is not retried. If another node may succeed, the caller's next
-// call goes there.
-func (c *Client) failOverAfter(ctx context.Context, at *node, err error) {
-	if endedByCaller(ctx) {
-		return
-	}
-	if e := fault.From(err); e.Retryable() && e.RetryOtherNode() || at.hinted && e.Reason == fault.Unauthenticated {
-		c.endpoints.failOver(at)
-	}
-}
-
-// deadlineSkew is how much earlier than its caller a node may reach a deadline, which is rounded down when it is sent.
-const deadlineSkew = 5 * time.Millisecond
-
-// endedByCaller reports whether the cancellation or deadline of ctx explains the failure of a call.
-func endedByCaller(ctx context.Context) bool {
-	deadline, ok := ctx.Deadline()
-	return ctx.Err() != nil || ok && time.Until(deadline) < deadlineSkew
 }
 
 // restoreBytes is how much of a backup is sent in one message.

@@ -115,6 +115,6 @@ func (c *Client) ConfirmBackup(ctx context.Context, stored StoredBackup) error {
 		req.Period = durationpb.New(stored.Period)
 	}
 	// A repetition has no effect.
-	_, err := call(ctx, c, reads, procedures.ConfirmBackup, req)
+	_, err := call(ctx, c.caller, reads, procedures.ConfirmBackup, req)
 	return withOp(err, "confirm the backup")
 }

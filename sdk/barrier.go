@@ -68,19 +68,19 @@ func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 		LeaseId: int64(s.id), WaitForever: true, Card: s.describe(""),
 	}
 	enter := standing[*conclavev1.EnterBarrierRequest, *conclavev1.EnterBarrierResponse]{
-		session: s, key: b.line(), method: procedures.EnterBarrier, req: req, slot: &req.RequestId, withdraw: b.cancel,
+		session: s.liveSession, key: b.line(), method: procedures.EnterBarrier, req: req, slot: &req.RequestId, withdraw: b.cancel,
 		giveBack: func(ctx context.Context, res *conclavev1.EnterBarrierResponse) error {
 			req := b.leaving(Token(res.GetRound()))
 			req.Lost = true
-			_, err := mutate(ctx, s.client, procedures.LeaveBarrier, req, &req.RequestId)
+			_, err := mutate(ctx, s.client.caller, procedures.LeaveBarrier, req, &req.RequestId)
 			return err
 		},
 	}
-	t, err := enter.tenure(ctx, (*conclavev1.EnterBarrierResponse).GetRound)
+	granted, err := enter.acquireOne(ctx, (*conclavev1.EnterBarrierResponse).GetRound)
 	if err != nil {
 		return nil, withOp(err, "enter barrier %q", b.name)
 	}
-	return &Round{t.observedAs(kindBarrier), b, t.grant.key.token}, nil
+	return &Round{s.tenure(granted).observedAs(kindBarrier), b, Token(granted.key.token)}, nil
 }
 
 // Do runs fn in a round, and then waits until all others have left it. The context passed to
@@ -102,7 +102,7 @@ func (b *Barrier) Do(ctx context.Context, fn func(ctx context.Context, r *Round)
 	}()
 	both, stop := r.deriveContext(inner)
 	defer stop()
-	if skipped := under(func() { err = fn(both, r) }, r.block()); skipped != nil {
+	if skipped := under(func() { err = fn(both, r) }, r.newBlock()); skipped != nil {
 		return notStarted(skipped)
 	}
 	observed(err, r.lostUnderCode())
@@ -132,7 +132,7 @@ func (r *Round) Leave(ctx context.Context) error {
 		req := b.leaving(r.number)
 		req.WaitForever = true
 		leave := standing[*conclavev1.LeaveBarrierRequest, *conclavev1.LeaveBarrierResponse]{
-			session: s, key: b.line(), method: procedures.LeaveBarrier, req: req, slot: &req.RequestId, withdraw: b.cancel,
+			session: s.liveSession, key: b.line(), method: procedures.LeaveBarrier, req: req, slot: &req.RequestId, withdraw: b.cancel,
 			giveBack: func(context.Context, *conclavev1.LeaveBarrierResponse) error { return nil },
 		}
 		switch _, err = leave.do(ctx); {
@@ -141,7 +141,7 @@ func (r *Round) Leave(ctx context.Context) error {
 		case err != nil && s.err() == nil && (ctx.Err() != nil || !fault.IsOutcome(err)):
 			r.ensureLeft()
 		}
-		s.grants.remove(r.grant, ErrReleased)
+		r.grant.end(ErrReleased)
 	})
 	return withOp(err, "leave barrier %q", b.name)
 }
@@ -183,7 +183,7 @@ func (r *Round) release(lost bool) func(context.Context, *requestID) error {
 	return func(ctx context.Context, id *requestID) error {
 		req := r.barrier.leaving(r.number)
 		req.Lost = lost
-		_, err := mutateAs(ctx, r.session.client, id, procedures.LeaveBarrier, req, &req.RequestId)
+		_, err := mutateAs(ctx, r.session.client.caller, id, procedures.LeaveBarrier, req, &req.RequestId)
 		return err
 	}
 }
@@ -199,7 +199,7 @@ func (b *Barrier) leaving(round Token) *conclavev1.LeaveBarrierRequest {
 func (b *Barrier) cancel(ctx context.Context) error {
 	c := b.session.client
 	req := &conclavev1.CancelBarrierRequest{Namespace: c.namespaceAddress(), Name: b.name, LeaseId: int64(b.session.id)}
-	_, err := mutate(ctx, c, procedures.CancelBarrier, req, &req.RequestId)
+	_, err := mutate(ctx, c.caller, procedures.CancelBarrier, req, &req.RequestId)
 	return err
 }
 
@@ -253,7 +253,7 @@ func (a *BarrierAdmin) Info(ctx context.Context) (*BarrierInfo, error) {
 }
 
 func (c *Client) getBarrier(ctx context.Context, name string, parties int32) (*conclavev1.Barrier, error) {
-	res, err := read(ctx, c, procedures.GetBarrier, &conclavev1.GetBarrierRequest{Namespace: c.namespaceAddress(), Name: name, Parties: parties})
+	res, err := read(ctx, c.caller, procedures.GetBarrier, &conclavev1.GetBarrierRequest{Namespace: c.namespaceAddress(), Name: name, Parties: parties})
 	return res.GetBarrier(), err
 }
 
@@ -269,7 +269,7 @@ func (c *Client) Barriers(ctx context.Context, prefix string) iter.Seq2[*Barrier
 // the reason and the actor.
 func (a *BarrierAdmin) Break(ctx context.Context, reason, actor string) (int, error) {
 	req := &conclavev1.BreakBarrierRequest{Namespace: a.client.namespaceAddress(), Name: a.name, Reason: reason, Actor: actor}
-	res, err := mutate(ctx, a.client, procedures.BreakBarrier, req, &req.RequestId)
+	res, err := mutate(ctx, a.client.caller, procedures.BreakBarrier, req, &req.RequestId)
 	return int(res.GetParties()), withOp(err, "break barrier %q", a.name)
 }
 

@@ -17,7 +17,7 @@ import (
 
 // block is application code that runs under one grant.
 type block struct {
-	session *Session
+	session *liveSession
 	grant   *grant
 	// signal ends when the code has to stop.
 	signal context.Context
@@ -60,12 +60,21 @@ func under(code func(), all ...*block) (notStarted error) {
 	return nil
 }
 
-func (t *tenure) block() *block {
-	return &block{session: t.session, grant: t.grant, signal: t.grant.ctx}
+// newBlock returns a block for code that has to stop when the grant ends.
+func (g *grant) newBlock() *block { return &block{session: g.session, grant: g, signal: g.ctx} }
+
+// newClaimBlock returns a block for the handler of a job, whose context is signal.
+func (g *grant) newClaimBlock(signal context.Context, claim *deadline) *block {
+	return &block{session: g.session, grant: g, signal: signal, claim: claim}
 }
 
-func (j *Job) block() *block {
-	return &block{session: j.worker.session, grant: j.grant, signal: j.ctx, claim: j.deadline}
+// watchUntilReleased applies WithExitOnLoss to a hold or term that the application releases itself.
+func (g *grant) watchUntilReleased() {
+	if g.session.shared.exitOnLoss {
+		b := g.newBlock()
+		b.implicit = true
+		b.begin()
+	}
 }
 
 func (b *block) begin() {
@@ -76,7 +85,7 @@ func (b *block) begin() {
 		all.open = make(map[*block]struct{})
 	}
 	all.open[b] = struct{}{}
-	b.grant.block.Store(b)
+	b.grant.code.Store(b)
 	b.watch(b.signal)
 }
 
@@ -101,8 +110,8 @@ func (b *block) finish() {
 }
 
 // afterCode calls release once no function runs under a grant that the SDK has ended.
-func (s *Session) afterCode(g *grant, release func()) {
-	b := g.block.Load()
+func (s *liveSession) afterCode(g *grant, release func()) {
+	b := g.code.Load()
 	s.blocks.mu.Lock()
 	later := b != nil && !b.implicit && !b.finished
 	if later {
@@ -137,7 +146,7 @@ func (b *block) end() {
 
 // signaled starts the time to stop, or shortens it.
 func (b *block) signaled(cause error) {
-	if errors.Is(cause, ErrReleased) || b.implicit && fault.Is(cause, fault.SessionClosed, fault.Closed) {
+	if errors.Is(cause, fault.ErrReleased) || b.implicit && fault.Is(cause, fault.SessionClosed, fault.Closed) {
 		b.end() // the application has given the grant up
 		return
 	}
@@ -147,7 +156,7 @@ func (b *block) signaled(cause error) {
 	_, open := all.open[b]
 	switch due := time.Now().Add(left); {
 	case !open:
-	case errors.Is(cause, ErrPartitionsChanged): // the member keeps them until its code has ended
+	case errors.Is(cause, fault.ErrPartitionsChanged): // the member keeps them until its code has ended
 		b.watch(b.session.ctx)
 	case b.overrun == nil || due.Before(b.due):
 		if b.overrun != nil {
@@ -161,7 +170,7 @@ func (b *block) signaled(cause error) {
 // until its lease or claim expires.
 func (b *block) timeToStop(cause error) time.Duration {
 	e, _ := fault.As(cause)
-	ended := errors.Is(cause, ErrLost) && !e.GivenUp
+	ended := errors.Is(cause, fault.ErrLost) && !e.GivenUp
 	left := b.session.deadline.timeToStop(ended)
 	if b.claim != nil {
 		left = min(left, b.claim.timeToStop(ended))
@@ -175,13 +184,13 @@ func (b *block) overran(cause error) {
 	if !b.session.blocks.has(b) || b.implicit && c.ctx.Err() != nil {
 		return
 	}
-	attrs := []any{"kind", grantKinds[key.kind], "name", key.name, "token", key.token, "cause", cause}
+	attrs := []any{"kind", key.kindName(), "name", key.name, "token", key.token, "cause", cause}
 	if b.claim != nil {
 		attrs = append(attrs, "job", key.job)
 	}
 	c.warnings.Error("conclave: code is still running under a lost grant, which another process may hold", attrs...)
-	if c.exitOnLoss && b.claim == nil && key.kind != conclavev1.Lost_KIND_BARRIER {
-		c.exit(key, cause, b.session.exitTimeout())
+	if b.session.shared.exitOnLoss && b.claim == nil && key.kind != conclavev1.Lost_KIND_BARRIER {
+		b.session.shared.exit(key, cause, b.session.exitTimeout())
 	}
 	b.end()
 }
@@ -233,7 +242,7 @@ func (all *blocks) whenIdle(f func()) bool {
 
 // removedFrom starts the time to stop of a group's member that was removed. If its partitions had
 // changed before, its grant has ended already, and cannot report that.
-func (s *Session) removedFrom(lost grantKey, cause error) {
+func (s *liveSession) removedFrom(lost grantKey, cause error) {
 	for _, b := range s.blocks.list() {
 		if key := s.grants.keyOf(b.grant); key.kind == lost.kind && key.name == lost.name && key.token <= lost.token {
 			b.signaled(cause)
@@ -241,79 +250,11 @@ func (s *Session) removedFrom(lost grantKey, cause error) {
 	}
 }
 
-// These errors report whether the function passed to Do or Lead ran. The returned error also matches
-// the underlying cause.
-var (
-	// ErrNotStarted means that the function was not called, so a retry cannot repeat its effects.
-	ErrNotStarted error = fault.NewSentinel("the function was not called")
-	// ErrLostAfterBlock means that the function returned nil, but its grant had been lost by then. Its
-	// effects have happened, possibly concurrently with those of the next holder, so do not simply retry.
-	// The error also matches ErrLost.
-	ErrLostAfterBlock error = fault.NewSentinel("the grant was lost, and the function ran to its end")
-)
-
-// notStarted marks the error of a call whose function has not run.
-func notStarted(err error) error {
-	if err == nil {
-		return nil
+// shortenTimeToStop applies an outage to the blocks that were signaled before it (rule 9).
+func (s *liveSession) shortenTimeToStop() {
+	for _, b := range s.blocks.list() {
+		if b.signal.Err() != nil {
+			b.signaled(context.Cause(b.signal))
+		}
 	}
-	return atStage(err, ErrNotStarted)
 }
-
-// blockError returns the error of a call whose function has returned err. loss is that of its grant, or nil.
-func blockError(err, loss error) error {
-	if hasStage(err) { // that was a call within the function
-		err = atStage(err, nil)
-	}
-	switch {
-	case loss == nil, errors.Is(err, loss), errors.Is(err, ErrLost) && errors.Is(loss, ErrLost):
-		return err
-	case err != nil:
-		return errors.Join(err, loss)
-	case !fault.IsLoss(loss): // the client was closed in time
-		return loss
-	}
-	return atStage(loss, ErrLostAfterBlock)
-}
-
-func hasStage(err error) bool {
-	return errors.Is(err, ErrNotStarted) || errors.Is(err, ErrLostAfterBlock)
-}
-
-// atStage returns an error that also matches ErrNotStarted or ErrLostAfterBlock, or with nil neither.
-func atStage(err, stage error) error {
-	if e, ok := err.(*Error); ok && !hasStage(e.cause) {
-		staged := *e // other grants of the session may share e
-		staged.stage = stage
-		return &staged
-	}
-	if stage != nil {
-		return &stagedError{err, stage}
-	}
-	return &startedError{err}
-}
-
-// stagedError adds a stage to an error that is not an *Error.
-type stagedError struct{ err, stage error }
-
-func (e *stagedError) Error() string { return e.err.Error() }
-func (e *stagedError) Unwrap() error { return e.err }
-
-func (e *stagedError) Is(target error) bool {
-	return target == e.stage || target == ErrLost && e.stage == ErrLostAfterBlock
-}
-
-// Timeout reports whether a deadline has passed, as net.Error does.
-func (e *stagedError) Timeout() bool {
-	timeout, ok := e.err.(interface{ Timeout() bool })
-	return ok && timeout.Timeout()
-}
-
-// startedError hides the stage of an error. It has no Unwrap, through which errors.Is would find it.
-type startedError struct{ err error }
-
-func (e *startedError) Error() string { return e.err.Error() }
-func (e *startedError) Is(target error) bool {
-	return target != ErrNotStarted && target != ErrLostAfterBlock && errors.Is(e.err, target)
-}
-func (e *startedError) As(target any) bool { return errors.As(e.err, target) }

@@ -156,9 +156,9 @@ func TestContextEndsRetries(t *testing.T) {
 	})
 	t.Run("with a cause", func(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
-		cancel(errGone)
+		cancel(errCause)
 		_, err := dial(t, []string{"127.0.0.1:1"}).Put(ctx, "a", "b")
-		if !errors.Is(err, errGone) || !errors.Is(err, context.Canceled) {
+		if !errors.Is(err, errCause) || !errors.Is(err, context.Canceled) {
 			t.Errorf("%v", err)
 		}
 	})
@@ -278,3 +278,5 @@ func TestDialRefusesNonsense(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+var errCause = errors.New("gone")

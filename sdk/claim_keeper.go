@@ -107,6 +107,14 @@ func (k *claimKeeper) jobs() []*Job {
 	return slices.Collect(maps.Keys(k.due.index))
 }
 
+// checkDeadlines ends the claims whose time has passed, and resets the timers of the others.
+func (k *claimKeeper) checkDeadlines() {
+	for _, j := range k.jobs() {
+		j.deadline.ring()
+		_ = j.ctx.Err() // checks the time limit
+	}
+}
+
 // extendAll extends claims, and logs the failures.
 func (k *claimKeeper) extendAll(jobs []*Job) {
 	inParallel(jobs, func(j *Job) {

@@ -103,7 +103,7 @@ func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, want demand, cfg 
 			return claimed.GetJobs()
 		})
 	case len(acking) > 1:
-		if _, err := mutate(ctx, w.client, procedures.Txn, req, &req.RequestId); err == nil {
+		if _, err := mutate(ctx, w.client.caller, procedures.Txn, req, &req.RequestId); err == nil {
 			ack()
 		}
 	}
@@ -120,7 +120,7 @@ func sendClaim[Req, Res procedures.Message](
 ) ([]*Job, error) {
 	s := w.session
 	defer s.requesting(w.name)()
-	claim.session, claim.settled = s, s.requesting(w.name)
+	claim.session, claim.settled = s.liveSession, s.requesting(w.name)
 	claim.giveBack = func(_ context.Context, res Res) error {
 		s.returnClaims(s.ctx, each(jobsOf(res), func(job *conclavev1.ClaimedJob) unstarted {
 			return unstarted{w.name, JobID(job.GetJobId()), Token(job.GetReceipt())}
@@ -131,7 +131,7 @@ func sendClaim[Req, Res procedures.Message](
 	sent := s.deadline.now()
 	res, granted, err := claim.acquire(ctx, func(res Res) []grantKey {
 		return each(jobsOf(res), func(job *conclavev1.ClaimedJob) grantKey {
-			return grantKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name, token: Token(job.GetReceipt()), job: JobID(job.GetJobId())}
+			return grantKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name, token: job.GetReceipt(), job: job.GetJobId()}
 		})
 	})
 	if err != nil {
@@ -192,7 +192,7 @@ func (w *Worker) cancelClaim(ctx context.Context) error {
 		Queue:     w.name,
 		LeaseId:   int64(s.id),
 	}
-	_, err := mutate(ctx, s.client, procedures.CancelClaim, req, &req.RequestId)
+	_, err := mutate(ctx, s.client.caller, procedures.CancelClaim, req, &req.RequestId)
 	return err
 }
 

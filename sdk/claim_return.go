@@ -137,8 +137,8 @@ func (s *Session) settleClaims(ctx context.Context, busy []*grant) {
 	known := s.claims.jobs()
 	claims := append(blameless(known), s.undelivered(ctx, open, known)...)
 	for _, g := range busy {
-		if key := s.grants.keyOf(g); key.kind == conclavev1.Lost_KIND_CLAIM {
-			claims = slices.DeleteFunc(claims, func(c unstarted) bool { return c == unstarted{key.name, key.job, key.token} })
+		if key := g.currentKey(); key.kind == conclavev1.Lost_KIND_CLAIM {
+			claims = slices.DeleteFunc(claims, func(c unstarted) bool { return c == unstarted{key.name, JobID(key.job), Token(key.token)} })
 		}
 	}
 	s.returnClaims(ctx, claims, "the worker closed its session")

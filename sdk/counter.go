@@ -59,7 +59,7 @@ func (c *Counter) Add(ctx context.Context, delta int64, opts ...AddOption) (int6
 	for _, opt := range opts {
 		opt.applyAdd(req)
 	}
-	res, err := mutate(ctx, c.client, procedures.AddCounter, req, &req.RequestId)
+	res, err := mutate(ctx, c.client.caller, procedures.AddCounter, req, &req.RequestId)
 	return res.GetAfter(), withOp(err, "add to counter %q", c.name)
 }
 
@@ -89,7 +89,7 @@ func (c *Counter) Set(ctx context.Context, value int64, opts ...SetOption) (int6
 	for _, opt := range opts {
 		opt.applySet(req)
 	}
-	res, err := mutate(ctx, c.client, procedures.SetCounter, req, &req.RequestId)
+	res, err := mutate(ctx, c.client.caller, procedures.SetCounter, req, &req.RequestId)
 	return res.GetAfter(), withOp(err, "set counter %q", c.name)
 }
 
@@ -102,7 +102,7 @@ func (c *Counter) Take(ctx context.Context, n int64) (IDs, error) {
 	if n < 1 {
 		return IDs{}, fault.Invalidf("take %d IDs: must be 1 or more", n)
 	}
-	res, err := mutate(ctx, c.client, procedures.TakeIds, req, &req.RequestId)
+	res, err := mutate(ctx, c.client.caller, procedures.TakeIds, req, &req.RequestId)
 	return IDs{First: res.GetFirst(), Last: res.GetLast()}, withOp(err, "take IDs of counter %q", c.name)
 }
 
@@ -137,11 +137,11 @@ func (s *Session) WaitForCounter(ctx context.Context, name string, n int64) (int
 		Namespace: s.client.namespaceAddress(), Name: name, AtLeast: n, LeaseId: int64(s.id), WaitForever: true, Card: s.describe(""),
 	}
 	wait := standing[*conclavev1.AwaitCounterRequest, *conclavev1.AwaitCounterResponse]{
-		session: s, key: lineKey{name: fmt.Sprintf("counter %q at %d", name, n)}, method: procedures.AwaitCounter,
+		session: s.liveSession, key: lineKey{name: fmt.Sprintf("counter %q at %d", name, n)}, method: procedures.AwaitCounter,
 		req: req, slot: &req.RequestId,
 		withdraw: func(ctx context.Context) error {
 			cancel := &conclavev1.CancelAwaitRequest{Namespace: s.client.namespaceAddress(), Name: name, LeaseId: int64(s.id), AtLeast: n}
-			_, err := mutate(ctx, s.client, procedures.CancelAwait, cancel, &cancel.RequestId)
+			_, err := mutate(ctx, s.client.caller, procedures.CancelAwait, cancel, &cancel.RequestId)
 			return err
 		},
 	}
@@ -168,7 +168,7 @@ type CounterWaiter struct {
 
 // Info returns the counter with its first 100 waiters.
 func (c *Counter) Info(ctx context.Context) (*CounterInfo, error) {
-	res, err := read(ctx, c.client, procedures.GetCounter, &conclavev1.GetCounterRequest{Namespace: c.client.namespaceAddress(), Name: c.name})
+	res, err := read(ctx, c.client.caller, procedures.GetCounter, &conclavev1.GetCounterRequest{Namespace: c.client.namespaceAddress(), Name: c.name})
 	if err != nil {
 		return nil, withOp(err, "get counter %q", c.name)
 	}

@@ -48,22 +48,13 @@ type login struct {
 	err  error // set before done is closed
 }
 
-// WithUser authenticates the client with a user name and password. The client logs in on demand, and
-// again when its token expires. A client with a certificate needs no user.
-func WithUser(name, password string) Option {
-	return optionFunc(func(cfg *config) {
-		cfg.user = &credentials{name: name, password: password, pending: make(map[*node]*login), refresh: make(chan time.Time, 1)}
-	})
-}
-
-// WithLoginOf starts a client with the login of another one, if that is not nil. It saves the cost of a login
-// for each namespace. Both clients must have the same cluster and credentials.
-func WithLoginOf(other *Client) Option {
-	return optionFunc(func(cfg *config) { cfg.loginOf = other })
+// newPassword returns the credentials of a user.
+func newPassword(name, password string) *credentials {
+	return &credentials{name: name, password: password, pending: make(map[*node]*login), refresh: make(chan time.Time, 1)}
 }
 
 // adoptLogin takes the token of another client. The client logs in by itself once a node rejects it.
-func (c *Client) adoptLogin(other *Client) {
+func (c *caller) adoptLogin(other *caller) {
 	if c.user != nil && other != nil && other.user.count() > 0 {
 		c.connections.SetToken(other.connections.Token())
 		c.user.logins.Add(1)
@@ -79,10 +70,22 @@ func (u *credentials) count() int64 {
 	return u.logins.Load()
 }
 
+// callNode makes one attempt of a unary call over one of a node's connections, and logs in if
+// necessary.
+func callNode[Req, Res procedures.Message](ctx context.Context, c *caller, at *node, via *connection.Services, timeout time.Duration,
+	m procedures.Procedure[Req, Res], repeats bool, req Req,
+) (res Res, err error) {
+	err = c.authenticated(ctx, at, timeout, func() (err error) {
+		res, err = connection.Call(ctx, timeout, via, m, repeats, req)
+		return err
+	})
+	return res, err
+}
+
 // authenticated calls send, which sends one request to a node. If the node wants a new token,
 // it logs in, waiting for at most timeout, and calls send again. Every request of the client
 // goes through it.
-func (c *Client) authenticated(ctx context.Context, at *node, timeout time.Duration, send func() error) error {
+func (c *caller) authenticated(ctx context.Context, at *node, timeout time.Duration, send func() error) error {
 	u := c.user
 	if u == nil {
 		return send()
@@ -133,7 +136,7 @@ func wantsLogin(e fault.Info, logins int64) bool {
 // greet logs in before the client's first requests, so that no node has to reject and audit
 // them. Unless the credentials are wrong, the request is sent even if the login fails: it may
 // need neither a token nor a quorum.
-func (c *Client) greet(ctx context.Context, at *node, timeout time.Duration) error {
+func (c *caller) greet(ctx context.Context, at *node, timeout time.Duration) error {
 	if c.user.greeted.Load() {
 		return nil
 	}
@@ -149,7 +152,7 @@ func (c *Client) greet(ctx context.Context, at *node, timeout time.Duration) err
 
 // logIn waits until the client has had more than since tokens, or a node responds that it issues
 // none. The login continues after ctx or timeout ends the wait, for the caller's next attempt.
-func (c *Client) logIn(ctx context.Context, at *node, timeout time.Duration, since int64) error {
+func (c *caller) logIn(ctx context.Context, at *node, timeout time.Duration, since int64) error {
 	if c.endpoints.find(at.url) == nil {
 		at = c.endpoints.configured() // the password goes only to the client's own endpoints
 	}
@@ -192,7 +195,7 @@ func loginTimedOut() error {
 }
 
 // runLogin sends a login after a delay, and publishes its result.
-func (c *Client) runLogin(at *node, l *login, delay time.Duration) {
+func (c *caller) runLogin(at *node, l *login, delay time.Duration) {
 	u := c.user
 	pause.For(c.ctx, delay)
 	var res *conclavev1.LoginResponse
@@ -256,7 +259,7 @@ func (u *credentials) scheduleRefresh(res *conclavev1.LoginResponse) {
 
 // refreshTokens logs in before each token expires, because a login can take longer than the grace period
 // in which a presence stream must be replaced, and an issuer can be down. It ends with the client.
-func (c *Client) refreshTokens() {
+func (c *caller) refreshTokens() {
 	var due <-chan time.Time
 	var half time.Duration
 	for {
@@ -276,7 +279,7 @@ func (c *Client) refreshTokens() {
 	}
 }
 
-func (c *Client) refreshToken() {
+func (c *caller) refreshToken() {
 	for logins, failures := c.user.count(), (backoff{}); ; {
 		err := c.logIn(c.ctx, c.endpoints.configured(), c.requestTimeout, logins)
 		if err == nil {

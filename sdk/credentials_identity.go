@@ -2,7 +2,6 @@ package conclave
 
 import (
 	"log/slog"
-	"path/filepath"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/fileutil"
@@ -14,31 +13,11 @@ import (
 // maxRefreshPause is the longest pause between failed background logins with an ID token.
 const maxRefreshPause = 30 * time.Second
 
-// WithIDTokenFile makes the client log in with the OIDC ID token in a file, such as a projected
-// service-account token. Each login reads the file again. After half of a login's lifetime, the client
-// logs in again in the background, and keeps the old login while that fails. It cannot be combined with
-// WithUser.
-func WithIDTokenFile(path string) Option {
-	return optionFunc(func(cfg *config) { cfg.idTokenFile = &path })
-}
-
-// resolveIdentity turns an ID token file into credentials. It runs after all options.
-func (cfg *config) resolveIdentity() error {
-	switch {
-	case cfg.idTokenFile == nil:
-		return nil
-	case cfg.user != nil:
-		return fault.Invalidf("WithUser and WithIDTokenFile cannot both be set")
-	case *cfg.idTokenFile == "":
-		return fault.Invalidf("WithIDTokenFile requires the path of a file")
-	}
-	path, err := filepath.Abs(*cfg.idTokenFile) // the application may change its directory
-	if err != nil {
-		return fault.Invalidf("WithIDTokenFile: %v", err)
-	}
-	WithUser("", "").apply(cfg)
-	cfg.user.idTokenFile = path
-	return nil
+// newIdentity returns the credentials in an ID token file.
+func newIdentity(path string) *credentials {
+	u := newPassword("", "")
+	u.idTokenFile = path
+	return u
 }
 
 // isIdentity reports whether the client logs in with an ID token. u may be nil.
@@ -57,7 +36,7 @@ func (u *credentials) request() (*conclavev1.LoginRequest, error) {
 
 // refreshIdentity logs in at one endpoint after another until it succeeds. It also retries a rejection,
 // because the file may get a new token.
-func (c *Client) refreshIdentity(lifetime time.Duration) {
+func (c *caller) refreshIdentity(lifetime time.Duration) {
 	log, level, logins := c.warnings, slog.LevelWarn, c.user.count()
 	for next := int(c.endpoints.current.Load()); ; next++ {
 		err := c.logIn(c.ctx, c.endpoints.nodes[next%len(c.endpoints.nodes)], c.requestTimeout, logins)

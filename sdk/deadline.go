@@ -2,8 +2,6 @@ package conclave
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"sync"
 	"time"
 )
@@ -166,20 +164,6 @@ func (d *deadline) endLocked() bool {
 	return true
 }
 
-// liveContext calls ask before it reports its error: ask cancels the inner
-// context if its time has passed. Derived contexts cost no goroutine, because
-// Done and Value are those of the inner context.
-type liveContext struct {
-	context.Context
-	ask func()
-}
-
-// Err implements context.Context.
-func (c *liveContext) Err() error {
-	c.ask()
-	return c.Context.Err()
-}
-
 // outage is a period in which both presence streams of a session are broken.
 type outage struct {
 	since   stamp
@@ -237,53 +221,4 @@ func (d *deadline) streamsNeeded() time.Duration {
 		left = min(left, d.outage.left())
 	}
 	return left
-}
-
-// exitTimeout returns how long an exit may wait for its message after the time to stop.
-func (s *Session) exitTimeout() time.Duration {
-	timeout := slack(s.ttl) / 4
-	if s.presence == nil {
-		return timeout
-	}
-	if broken := s.deadline.watchOutages(); broken() {
-		return min(timeout, s.presence.grace/16)
-	}
-	return min(timeout, s.presence.grace/2) // the streams may break meanwhile
-}
-
-// shortenTimeToStop applies an outage to the blocks that were signaled before it (rule 9).
-func (s *Session) shortenTimeToStop() {
-	for _, b := range s.blocks.list() {
-		if b.signal.Err() != nil {
-			b.signaled(context.Cause(b.signal))
-		}
-	}
-}
-
-// exitLost is the CLI's exit code for a lost hold.
-const exitLost = 4
-
-// WithExitOnLoss ends the process if code keeps running under a lost hold, term or set of partitions. Use it
-// for code that does not check its context. The process writes the reason to standard error and exits with
-// code 4. Deferred functions do not run.
-//
-// The code has 0.45 s to return at the default TTL, and longer with WithGrace. If the session expires, the
-// process exits before the next holder can start. A break, a handover or a pause of the process does not wait for
-// that. A hold from Lock or Campaign counts as running code until it is released, even after its loss, or its
-// session is closed. Default: the SDK only logs an error.
-func WithExitOnLoss() Option { return optionFunc(func(cfg *config) { cfg.exitOnLoss = true }) }
-
-// exit ends the process. It waits for standard error and the logger only until a timeout, because they may block.
-func (c *Client) exit(key grantKey, cause error, timeout time.Duration) {
-	written := make(chan struct{})
-	go func() {
-		defer close(written)
-		fmt.Fprintf(os.Stderr, "conclave: exiting, because code is still running under %s %q, which was lost: %q\n", grantKinds[key.kind], key.name, cause)
-		c.logs.Flush(timeout)
-	}()
-	select {
-	case <-written:
-	case <-time.After(timeout):
-	}
-	os.Exit(exitLost)
 }

@@ -139,8 +139,7 @@ func TestErrAsksTheClock(t *testing.T) {
 		d, ctx := newDeadline(t.Context(), now(), 10*time.Second, 0, gone)
 		var g grants
 		hold := g.add(ctx, grantKey{name: "a"}, func() { d.passed() })
-		inner := tenure{grant: hold}
-		both, stop := inner.deriveContext(t.Context())
+		both, stop := hold.deriveContext(t.Context())
 		defer stop()
 
 		<-time.After(8 * time.Second)

@@ -2,7 +2,6 @@ package conclave
 
 import (
 	"context"
-	"maps"
 	"math/rand/v2"
 	"net/url"
 	"slices"
@@ -10,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/api/procedures"
-	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
@@ -184,108 +181,3 @@ func parseEndpoints(raw []string, scheme string) ([]string, error) {
 	}
 	return urls, nil
 }
-
-const (
-	// maxHinted limits the nodes that a client knows beside its configured endpoints.
-	maxHinted = 32
-	// avoidHintFor is how long a hinted node is not tried after a failure.
-	avoidHintFor = 10 * time.Second
-	// unplacedFor is how long hints are ignored after a node has reported that it has all shards.
-	unplacedFor = time.Minute
-)
-
-// hints has the state of the checks of leaders that are not among the configured endpoints.
-type hints struct {
-	off bool
-	// checking is set while a check runs. Only that check uses the fields below.
-	checking atomic.Bool
-
-	nodes map[string]*node
-	// adopted has the nodes that have been used. They are kept, because their streams have goroutines.
-	adopted map[*node]bool
-	// clusterID is 0 until a configured node has reported that it lacks a replica.
-	clusterID   uint64
-	ignoreUntil time.Time
-}
-
-func (n *node) avoid(d time.Duration) { n.avoidUntil.Store(time.Now().Add(d).UnixNano()) }
-
-func (n *node) avoided() bool { return time.Now().UnixNano() < n.avoidUntil.Load() }
-
-// considerHint checks the URLs that a node has named in the background, so that no call waits for them.
-func (c *Client) considerHint(from *node, urls []string) {
-	h := &c.hints
-	if h.off || connection.IsSocket(from.url) || !h.checking.CompareAndSwap(false, true) {
-		return
-	}
-	c.start(func() {
-		defer h.checking.Store(false)
-		if c.placed(from) {
-			c.adopt(from, urls)
-		}
-	})
-}
-
-// placed reports whether the cluster has placement, and learns its ID.
-func (c *Client) placed(from *node) bool {
-	h := &c.hints
-	if h.clusterID != 0 || time.Now().Before(h.ignoreUntil) {
-		return h.clusterID != 0
-	}
-	status, err := connection.Call(c.ctx, c.requestTimeout, from.quick, procedures.GetStatus, false, &conclavev1.GetStatusRequest{})
-	switch {
-	case err != nil:
-		h.ignoreUntil = time.Now().Add(avoidHintFor)
-	case slices.ContainsFunc(status.GetShards(), (*conclavev1.ShardStatus).GetRemote):
-		h.clusterID = status.GetClusterId()
-	default:
-		h.ignoreUntil = time.Now().Add(unplacedFor)
-	}
-	return h.clusterID != 0
-}
-
-// adopt directs calls to the first of the URLs at which the same cluster responds.
-func (c *Client) adopt(from *node, urls []string) {
-	for _, url := range urls {
-		n := c.hintedNode(url)
-		if n == nil || n.avoided() {
-			continue
-		}
-		status, err := connection.CallAlone(c.ctx, c.requestTimeout, n.quick, procedures.GetStatus, &conclavev1.GetStatusRequest{})
-		if err != nil || status.GetClusterId() != c.hints.clusterID {
-			c.log.Debug("ignoring a leader hint", "endpoint", n.url, "cluster", status.GetClusterId(), "error", err)
-			n.avoid(avoidHintFor)
-			continue
-		}
-		if c.endpoints.pick() == from {
-			c.log.Debug("calling the leader directly", "endpoint", n.url)
-			c.hints.adopted[n] = true
-			c.endpoints.direct.Store(n)
-		}
-		return
-	}
-}
-
-// hintedNode returns the node at a hinted URL, or nil if the client must not use it.
-func (c *Client) hintedNode(raw string) *node {
-	url, err := parseEndpoint(raw, c.scheme)
-	if err != nil || connection.IsSocket(url) || !isHTTPS(url) && slices.ContainsFunc(c.Endpoints(), isHTTPS) {
-		return nil
-	}
-	h := &c.hints
-	if known := h.nodes[url]; known != nil {
-		return known
-	}
-	if h.nodes == nil {
-		h.nodes, h.adopted = make(map[string]*node), make(map[*node]bool)
-	}
-	maps.DeleteFunc(h.nodes, func(_ string, n *node) bool { return !h.adopted[n] && !n.avoided() })
-	if len(h.nodes) == maxHinted {
-		return nil
-	}
-	n := c.node(url)
-	n.hinted, h.nodes[url] = true, n
-	return n
-}
-
-func isHTTPS(url string) bool { return strings.HasPrefix(url, "https://") }

@@ -22,7 +22,7 @@ type incoming[Res any] interface {
 // can resume after the last message.
 func follow[Req, Res any, S incoming[Res]](
 	ctx context.Context,
-	c *Client,
+	c *caller,
 	method func(*services, context.Context, *Req) (S, error),
 	open func() *Req,
 	next func(*Res) bool,
@@ -75,7 +75,7 @@ func follow[Req, Res any, S incoming[Res]](
 // receive reads one stream at one node. more is false if next returned false.
 func receive[Req, Res any, S incoming[Res]](
 	ctx context.Context,
-	c *Client,
+	c *caller,
 	method func(*services, context.Context, *Req) (S, error),
 	req *Req,
 	next func(*Res) bool,

@@ -188,7 +188,7 @@ func TestTheEndOfAWaitIsNoOutage(t *testing.T) {
 		c := dial(t, []string{"http://a"}, network{"a": node.handler()}.everywhere(), WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second+time.Millisecond)
 		defer cancel()
-		if _, err := wait(ctx, &attempts{client: c, effect: once, waits: true}, procedures.AcquireMutex, &conclavev1.AcquireMutexRequest{}); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := wait(ctx, &attempts{client: c.caller, effect: once, waits: true}, procedures.AcquireMutex, &conclavev1.AcquireMutexRequest{}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Error(err)
 		}
 		c.logs.Flush(flushTimeout)

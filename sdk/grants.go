@@ -1,13 +1,16 @@
 package conclave
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
-	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // lostMemory is how many losses of unknown grants are remembered: a loss may
@@ -18,22 +21,29 @@ const lostMemory = 128
 type grantKey struct {
 	kind  conclavev1.Lost_Kind
 	name  string
-	token Token
-	job   JobID
+	token int64
+	job   uint64
 	slot  uint32 // of a hold that shares a mutex
+}
+
+// kindName returns the kind for a message, e.g. "mutex".
+func (k grantKey) kindName() string {
+	return strings.ToLower(strings.TrimPrefix(k.kind.String(), "KIND_"))
 }
 
 // grant is the common part of holds, terms and claims: a context that is canceled
 // when the session ends, when the grant is lost, or when its owner releases it.
 type grant struct {
-	key    grantKey // that of a hold changes, see rename
-	ctx    context.Context
-	cancel context.CancelCauseFunc
+	session *liveSession
+	key     grantKey // that of a hold changes, see rename
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
 	// pending counts the owner's requests in flight that may end or replace the token. It is
 	// protected by grants.mu.
 	pending [intents]int
-	// block is the code that runs or ran under it, if any.
-	block atomic.Pointer[block]
+	// code is the block that runs or ran under it, if any.
+	code atomic.Pointer[block]
+	once sync.Once // guards the release
 	// discarded is set once the release of a grant that has ended early is arranged.
 	discarded atomic.Bool
 }
@@ -55,9 +65,14 @@ type belief struct {
 	key   grantKey
 }
 
-func (b belief) proto() *conclavev1.Grant {
-	k := b.key
-	return &conclavev1.Grant{Kind: k.kind, Name: k.name, Token: int64(k.token), JobId: uint64(k.job), Slot: k.slot}
+// checkOf returns the part of a request that checks grants.
+func checkOf(asked []belief) []*conclavev1.Grant {
+	check := slices.Grow([]*conclavev1.Grant(nil), len(asked))
+	for _, b := range asked {
+		k := b.key
+		check = append(check, &conclavev1.Grant{Kind: k.kind, Name: k.name, Token: k.token, JobId: k.job, Slot: k.slot})
+	}
+	return check
 }
 
 // grants are those of a session.
@@ -238,6 +253,12 @@ func (g *grants) refute(b belief, cause error) finding {
 	return refuted
 }
 
+// currentKey returns the key of a grant that may be renamed.
+func (g *grant) currentKey() grantKey { return g.session.grants.keyOf(g) }
+
+// end ends a grant that its owner has released or given up. It sends nothing.
+func (g *grant) end(cause error) { g.session.grants.remove(g, cause) }
+
 // err returns the reason why the grant ended, or nil if it has not.
 func (g *grant) err() error {
 	if g.ctx.Err() == nil {
@@ -246,54 +267,27 @@ func (g *grant) err() error {
 	return context.Cause(g.ctx)
 }
 
-// GrantKind is the type of resource that a Grant is for.
-type GrantKind string
-
-// The kinds of grants.
-const (
-	GrantMutex      GrantKind = "mutex"
-	GrantElection   GrantKind = "election"
-	GrantClaim      GrantKind = "claim"
-	GrantBarrier    GrantKind = "barrier"
-	GrantPartitions GrantKind = "partitions"
-)
-
-var grantKinds = map[conclavev1.Lost_Kind]GrantKind{
-	conclavev1.Lost_KIND_MUTEX:      GrantMutex,
-	conclavev1.Lost_KIND_ELECTION:   GrantElection,
-	conclavev1.Lost_KIND_CLAIM:      GrantClaim,
-	conclavev1.Lost_KIND_BARRIER:    GrantBarrier,
-	conclavev1.Lost_KIND_PARTITIONS: GrantPartitions,
-}
-
-// Grant describes something that a session holds.
-type Grant struct {
-	Kind GrantKind
-	// Name is the name of the mutex, election, queue, barrier or partition group.
-	Name string
-	// Token is the token, term, receipt or round; for partitions, the revision of the share.
-	Token Token
-	// Job is set for a claim, Slot for a hold of a shared mutex.
-	Job  JobID
-	Slot int
-}
-
-// Grants returns what the session holds according to the service, for example after
-// AttachSession. It needs no permission, and takes one call for each 10,000 grants.
-func (s *Session) Grants(ctx context.Context) ([]Grant, error) {
-	var all []Grant
-	for from := []byte(nil); ; {
-		res, err := read(ctx, s.client, procedures.GetLease, &conclavev1.GetLeaseRequest{
-			Namespace: s.client.namespaceAddress(), LeaseId: int64(s.id), Grants: true, GrantsFrom: from,
-		})
-		if err != nil {
-			return nil, withOp(err, "list the grants of session %d", s.id)
-		}
-		for _, g := range res.GetGrants() {
-			all = append(all, Grant{grantKinds[g.GetKind()], g.GetName(), Token(g.GetToken()), JobID(g.GetJobId()), int(g.GetSlot())})
-		}
-		if from = res.GetNextGrants(); len(from) == 0 {
-			return all, nil
-		}
+// lost returns why the grant ended, or nil if it has not, or the program closed its session.
+func (g *grant) lost() error {
+	if lost := g.err(); !errors.Is(lost, fault.ErrSessionClosed) {
+		return lost
 	}
+	return nil
+}
+
+// outlasted returns a loss if the grant was held until a close, and hold-until has passed since.
+func (g *grant) outlasted() error {
+	closed := g.err()
+	if !fault.Is(closed, fault.SessionClosed, fault.Closed) || !g.session.deadline.lapsed() {
+		return nil
+	}
+	return fault.Info{Reason: fault.SessionExpired, Message: "the session expired before the function returned", Cause: closed}.Err()
+}
+
+// lostUnderCode returns the loss of a grant whose function has just returned, or nil.
+func (g *grant) lostUnderCode() error { return cmp.Or(g.outlasted(), g.lost()) }
+
+// deriveContext returns a copy of ctx that is also canceled when the grant ends.
+func (g *grant) deriveContext(ctx context.Context) (both context.Context, stop func()) {
+	return within(ctx, g.ctx)
 }

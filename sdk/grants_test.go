@@ -40,7 +40,7 @@ func TestLossBeforeTheGrantIsKnown(t *testing.T) {
 		t.Errorf("the term began with %v", err)
 	}
 	for i := range 2 * lostMemory {
-		g.lose(grantKey{name: "b", token: Token(i)}, errGone)
+		g.lose(grantKey{name: "b", token: int64(i)}, errGone)
 	}
 	if len(g.lost) != lostMemory {
 		t.Errorf("%d losses are remembered", len(g.lost))

@@ -76,11 +76,11 @@ func (c *Client) NamespaceAddress() string {
 }
 
 func (t *tenure) fencingGrant() fencing.Grant {
-	key := t.session.grants.keyOf(t.grant)
+	key := t.grant.currentKey()
 	return fencing.Grant{
 		Kind:      string(grantKinds[key.kind]),
 		Name:      key.name,
-		Token:     int64(key.token),
+		Token:     key.token,
 		TTL:       t.session.ttl,
 		Exclusive: true,
 		Temporary: sessions.IsTemporary(t.session.deadline.now().cluster),
@@ -99,7 +99,7 @@ func (h *Hold) fencingGrant() fencing.Grant {
 func (t *tenure) verify(ctx context.Context) error {
 	ctx, stop := t.deriveContext(ctx)
 	defer stop()
-	err := t.session.confirm(ctx, []belief{{t.grant, t.session.grants.keyOf(t.grant)}})
+	err := t.session.confirm(ctx, []belief{{grant: t.grant, key: t.grant.currentKey()}})
 	if lost := t.grant.err(); lost != nil {
 		return lost
 	}

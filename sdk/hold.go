@@ -45,16 +45,16 @@ func (h *Hold) Name() string { return h.mutex.name }
 // Token returns the fencing token of this hold. It is greater than those of all earlier holds, except
 // that shared holds granted in one commit have the same token. An external resource must record it
 // before the holder's first read, and check it with every write.
-func (h *Hold) Token() Token { return h.session.grants.keyOf(h.grant).token }
+func (h *Hold) Token() Token { return Token(h.grant.currentKey().token) }
 
 // Slot returns the slot number of a shared hold, which is unique among the current holds. A hold gets
 // the lowest free number. Slot returns 0 for an exclusive hold.
-func (h *Hold) Slot() int { return int(h.session.grants.keyOf(h.grant).slot) }
+func (h *Hold) Slot() int { return int(h.grant.currentKey().slot) }
 
 // Ref names the hold, e.g. for another process.
 func (h *Hold) Ref() HoldRef {
-	key := h.session.grants.keyOf(h.grant)
-	return HoldRef{Name: key.name, Slot: int(key.slot), Token: key.token}
+	key := h.grant.currentKey()
+	return HoldRef{Name: key.name, Slot: int(key.slot), Token: Token(key.token)}
 }
 
 // Guard makes a transaction fail with ErrGuardFailed unless the mutex is still
@@ -86,7 +86,7 @@ func (h *Hold) release(ref HoldRef) func(context.Context, *requestID) error {
 		}
 		c := h.session.client
 		req := &conclavev1.ReleaseMutexRequest{Namespace: c.namespaceAddress(), Name: ref.Name, Token: int64(ref.Token)}
-		_, err := mutateAs(ctx, c, id, procedures.ReleaseMutex, req, &req.RequestId)
+		_, err := mutateAs(ctx, c.caller, id, procedures.ReleaseMutex, req, &req.RequestId)
 		return err
 	}
 }
@@ -126,8 +126,8 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 		settled = s.grants.intend(h.grant, upgrading)
 	}
 	change := standing[*conclavev1.ChangeLockRequest, *conclavev1.ChangeLockResponse]{
-		session: s,
-		key:     lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: h.mutex.name, hold: h},
+		session: s.liveSession,
+		key:     lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: h.mutex.name, hold: h.grant},
 		blocks:  []lineKey{mutexLine(h.mutex.name)},
 		method:  procedures.ChangeLock,
 		req:     req,
@@ -152,7 +152,7 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 	if alone {
 		change.withdraw = func(ctx context.Context) error {
 			cancel := &conclavev1.CancelLocksRequest{Namespace: req.Namespace, LeaseId: int64(s.id), Ask: req.Ask, Names: []string{h.mutex.name}}
-			_, err := mutate(ctx, s.client, procedures.CancelLocks, cancel, &cancel.RequestId)
+			_, err := mutate(ctx, s.client.caller, procedures.CancelLocks, cancel, &cancel.RequestId)
 			return err
 		}
 	} else if !shared {
@@ -171,7 +171,7 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 func (h *Hold) forfeit() {
 	s, ref := h.session, h.Ref()
 	h.grant.discarded.Store(true)
-	s.grants.remove(h.grant, &Error{Reason: fault.Lost, Message: "the outcome of its downgrade is unknown", Token: ref.Token})
+	h.grant.end(&Error{Reason: fault.Lost, Message: "the outcome of its downgrade is unknown", Token: ref.Token})
 	s.afterCode(h.grant, func() { s.discard(ref) })
 }
 
@@ -185,7 +185,7 @@ func (h *Hold) undoUpgrade(ctx context.Context) {
 	c := h.session.client
 	req := &conclavev1.ChangeLockRequest{Namespace: c.namespaceAddress(), Hold: h.Ref().proto()}
 	h.shares.Store(true)
-	if _, err := mutate(ctx, c, procedures.ChangeLock, req, &req.RequestId); err != nil && h.Held() {
+	if _, err := mutate(ctx, c.caller, procedures.ChangeLock, req, &req.RequestId); err != nil && h.Held() {
 		c.log.Warn("mutex: undoing a canceled upgrade failed; the hold stays exclusive", "name", h.mutex.name, "error", err)
 	}
 }
@@ -198,14 +198,14 @@ func (h *Hold) changed(res *conclavev1.ChangeLockResponse, alone bool) error {
 	}
 	s := h.session
 	h.shares.Store(!alone)
-	key := s.grants.keyOf(h.grant)
-	if token := Token(res.GetToken()); token != key.token {
+	key := h.grant.currentKey()
+	if token := res.GetToken(); token != key.token {
 		key.token, key.slot = token, 0
 	}
 	if s.grants.rename(h.grant, key) {
 		return nil
 	}
-	s.discard(HoldRef{Name: key.name, Slot: int(key.slot), Token: key.token})
+	s.discard(HoldRef{Name: key.name, Slot: int(key.slot), Token: Token(key.token)})
 	return nil
 }
 

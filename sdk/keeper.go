@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
@@ -171,13 +170,13 @@ func (k *keeper) untilRenewal(elapsed time.Duration) time.Duration {
 
 // sessionRenewal is one attempt to renew a session's lease and confirm its grants.
 type sessionRenewal struct {
-	session  *Session
+	session  *liveSession
 	at       *node
 	asked    []belief
 	response *conclavev1.RenewLeaseResponse
 }
 
-func (s *Session) newRenewal() renewal {
+func (s *liveSession) newRenewal() renewal {
 	s.renewals.begin()
 	return &sessionRenewal{session: s, at: s.client.endpoints.pick(), asked: s.grants.beliefs()}
 }
@@ -187,7 +186,7 @@ func (s *Session) newRenewal() renewal {
 func (r *sessionRenewal) send(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.session.deadline.left())
 	defer cancel()
-	check := each(r.asked[:min(len(r.asked), maxChecked)], belief.proto)
+	check := checkOf(r.asked[:min(len(r.asked), maxChecked)])
 	wasBroken := r.session.deadline.watchOutages()
 	r.response, err = r.session.client.renewOnce(ctx, r.at, r.session.id, check)
 	if r.response.GetDisconnected() { // rule 8 of presence streams
@@ -205,7 +204,7 @@ func (r *sessionRenewal) overdue() { r.session.client.endpoints.failOver(r.at) }
 // given what it holds to others: it was made from an older state.
 func (r *sessionRenewal) finish() (time.Duration, error) {
 	s, renewed := r.session, r.response
-	s.renewals.acknowledged(Revision(renewed.GetRevision()))
+	s.renewals.acknowledged(renewed.GetRevision())
 	if s.cluster == 0 {
 		s.cluster = renewed.GetClusterId()
 	}
@@ -216,26 +215,7 @@ func (r *sessionRenewal) finish() (time.Duration, error) {
 }
 
 // clusterReplaced records that another cluster has responded, and returns the error that ends the session.
-func (s *Session) clusterReplaced() error {
-	s.client.lapsed.add(s.id, s.card)
+func (s *liveSession) clusterReplaced() error {
+	s.markLapsed()
 	return fault.New(fault.LeaseNotFound, "the cluster in which the session was opened has been replaced by another one")
-}
-
-// renewOnce makes one attempt to renew a lease. It shares the stream of the waits,
-// where it does not queue behind calls.
-func (c *Client) renewOnce(ctx context.Context, at *node, id LeaseID, check []*conclavev1.Grant) (*conclavev1.RenewLeaseResponse, error) {
-	res, err := callNode(ctx, c, at, at.long.Services, reattach, procedures.RenewLease, false, &conclavev1.RenewLeaseRequest{
-		Namespace: c.namespaceAddress(),
-		LeaseId:   int64(id),
-		Check:     check,
-	})
-	if err != nil {
-		e := fault.From(err)
-		if ctx.Err() == nil && e.Retryable() && e.RetryOtherNode() {
-			c.endpoints.failOver(at)
-		}
-		return nil, e.Err()
-	}
-	c.answered()
-	return res, nil
 }

@@ -143,7 +143,7 @@ func (h Holds) Unlock(ctx context.Context) (err error) {
 				hold.releaseLost(hold.release(hold.Ref()))
 			} else if hold.grant.err() == nil {
 				held = append(held, hold.Ref().proto())
-				hold.session.grants.remove(hold.grant, ErrReleased)
+				hold.grant.end(ErrReleased)
 			}
 		})
 	}
@@ -162,7 +162,7 @@ func (h Holds) Unlock(ctx context.Context) (err error) {
 
 func (s *Session) releaseLocks(ctx context.Context, id *requestID, holds []*conclavev1.HoldRef) error {
 	req := &conclavev1.ReleaseLocksRequest{Namespace: s.client.namespaceAddress(), Holds: holds}
-	res, err := mutateAs(ctx, s.client, id, procedures.ReleaseLocks, req, &req.RequestId)
+	res, err := mutateAs(ctx, s.client.caller, id, procedures.ReleaseLocks, req, &req.RequestId)
 	if lost := res.GetLost(); err == nil && len(lost) > 0 {
 		return &Error{Reason: fault.Lost, Message: fmt.Sprintf("mutex %q was lost before its release", lost[0].GetName()), Token: Token(lost[0].GetToken())}
 	}
@@ -199,7 +199,7 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 	}
 	req.LockDelay, req.Card = optional(delay), s.describe(purpose)
 	acquire := standing[*conclavev1.AcquireLocksRequest, *conclavev1.AcquireLocksResponse]{
-		session: s,
+		session: s.liveSession,
 		key:     lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: l.mutexes[0].name, ask: req.Ask},
 		blocks:  each(l.mutexes, func(m *Mutex) lineKey { return mutexLine(m.name) }),
 		method:  procedures.AcquireLocks,
@@ -208,9 +208,9 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 		giveBack: func(ctx context.Context, res *conclavev1.AcquireLocksResponse) error {
 			release := &conclavev1.ReleaseLocksRequest{Namespace: req.Namespace}
 			for _, key := range l.keys(res) {
-				release.Holds = append(release.Holds, &conclavev1.HoldRef{Name: key.name, Slot: key.slot, Token: int64(key.token)})
+				release.Holds = append(release.Holds, &conclavev1.HoldRef{Name: key.name, Slot: key.slot, Token: key.token})
 			}
-			_, err := mutate(ctx, s.client, procedures.ReleaseLocks, release, &release.RequestId)
+			_, err := mutate(ctx, s.client.caller, procedures.ReleaseLocks, release, &release.RequestId)
 			return err
 		},
 	}
@@ -249,7 +249,7 @@ func (l *Locks) keys(res *conclavev1.AcquireLocksResponse) []grantKey {
 	for i, m := range l.mutexes {
 		keys[i] = grantKey{kind: conclavev1.Lost_KIND_MUTEX, name: m.name}
 		if i < len(res.GetSlots()) {
-			keys[i].token, keys[i].slot = Token(res.GetToken()), res.GetSlots()[i]
+			keys[i].token, keys[i].slot = res.GetToken(), res.GetSlots()[i]
 		}
 	}
 	return keys
@@ -260,6 +260,6 @@ func (s *Session) cancelLocks(ctx context.Context, asked *conclavev1.AcquireLock
 	for _, part := range asked.GetParts() {
 		req.Names = append(req.Names, part.GetName())
 	}
-	_, err := mutate(ctx, s.client, procedures.CancelLocks, req, &req.RequestId)
+	_, err := mutate(ctx, s.client.caller, procedures.CancelLocks, req, &req.RequestId)
 	return err
 }

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
-	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 )
 
@@ -44,15 +44,12 @@ type node struct {
 // services has the calls of a node that stay open, and its watches of keys.
 type services struct {
 	*connection.Services
-	watches *connection.Watches[watchNews]
-}
-
-func (s *services) watchKeys(ctx context.Context, req *conclavev1.WatchRequest) (*connection.Watch[watchNews], error) {
-	return s.watches.Open(ctx, s.Services, req)
+	// watches is what callConfig.NewWatches has returned.
+	watches any
 }
 
 // node returns the node at a URL without connecting to it.
-func (c *Client) node(url string) *node {
+func (c *caller) node(url string) *node {
 	address := connection.Address(url)
 	n := &node{url: url, address: address}
 	led := func(leader []string) {
@@ -60,7 +57,7 @@ func (c *Client) node(url string) *node {
 			c.considerHint(n, leader)
 		}
 	}
-	n.long = &services{c.connections.Long(address), connection.NewWatches(c.connections, address, newsFrom, led)}
+	n.long = &services{c.connections.Long(address), c.newWatches(c.connections, address, led)}
 	n.quick = c.connections.Quick(address, led)
 	return n
 }
@@ -95,4 +92,20 @@ func (n *node) evictAll() {
 // evicted reports whether an attached context was canceled by a failover.
 func evicted(attached context.Context) bool {
 	return context.Cause(attached) == errEvicted
+}
+
+func (n *node) avoid(d time.Duration) { n.avoidUntil.Store(time.Now().Add(d).UnixNano()) }
+
+func (n *node) avoided() bool { return time.Now().UnixNano() < n.avoidUntil.Load() }
+
+// at returns the node with a URL, which may be new to the client.
+func (c *caller) at(endpoint string) (*node, error) {
+	url, err := parseEndpoint(endpoint, c.scheme)
+	if err != nil {
+		return nil, err
+	}
+	if known := c.endpoints.find(url); known != nil {
+		return known, nil
+	}
+	return c.node(url), nil
 }

@@ -104,7 +104,7 @@ const (
 )
 
 func (t *tenure) operation(of OperationType) Operation {
-	return Operation{Type: of, Kind: t.kind, Name: t.session.grants.keyOf(t.grant).name}
+	return Operation{Type: of, Kind: t.kind, Name: t.grant.currentKey().name}
 }
 
 // observedAs names the kind of a new grant, and reports its loss.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -37,7 +38,7 @@ type config struct {
 	dialTimeout    time.Duration
 	requestTimeout time.Duration
 	user           *credentials
-	loginOf        *Client
+	loginOf        *caller
 	tls            *tls.Config
 	rootCAs        func() *x509.CertPool
 	tlsErr         error
@@ -208,3 +209,55 @@ func (cfg *config) readEnv() error {
 	WithUser(name, password).apply(cfg)
 	return nil
 }
+
+// WithUser authenticates the client with a user name and password. The client logs in on demand, and
+// again when its token expires. A client with a certificate needs no user.
+func WithUser(name, password string) Option {
+	return optionFunc(func(cfg *config) { cfg.user = newPassword(name, password) })
+}
+
+// WithLoginOf starts a client with the login of another one, if that is not nil. It saves the cost of a login
+// for each namespace. Both clients must have the same cluster and credentials.
+func WithLoginOf(other *Client) Option {
+	return optionFunc(func(cfg *config) {
+		if cfg.loginOf = nil; other != nil {
+			cfg.loginOf = other.caller
+		}
+	})
+}
+
+// WithIDTokenFile makes the client log in with the OIDC ID token in a file, such as a projected
+// service-account token. Each login reads the file again. After half of a login's lifetime, the client
+// logs in again in the background, and keeps the old login while that fails. It cannot be combined with
+// WithUser.
+func WithIDTokenFile(path string) Option {
+	return optionFunc(func(cfg *config) { cfg.idTokenFile = &path })
+}
+
+// resolveIdentity turns an ID token file into credentials. It runs after all options.
+func (cfg *config) resolveIdentity() error {
+	switch {
+	case cfg.idTokenFile == nil:
+		return nil
+	case cfg.user != nil:
+		return fault.Invalidf("WithUser and WithIDTokenFile cannot both be set")
+	case *cfg.idTokenFile == "":
+		return fault.Invalidf("WithIDTokenFile requires the path of a file")
+	}
+	path, err := filepath.Abs(*cfg.idTokenFile) // the application may change its directory
+	if err != nil {
+		return fault.Invalidf("WithIDTokenFile: %v", err)
+	}
+	cfg.user = newIdentity(path)
+	return nil
+}
+
+// WithExitOnLoss ends the process if code keeps running under a lost hold, term or set of partitions. Use it
+// for code that does not check its context. The process writes the reason to standard error and exits with
+// code 4. Deferred functions do not run.
+//
+// The code has 0.45 s to return at the default TTL, and longer with WithGrace. If the session expires, the
+// process exits before the next holder can start. A break, a handover or a pause of the process does not wait for
+// that. A hold from Lock or Campaign counts as running code until it is released, even after its loss, or its
+// session is closed. Default: the SDK only logs an error.
+func WithExitOnLoss() Option { return optionFunc(func(cfg *config) { cfg.exitOnLoss = true }) }

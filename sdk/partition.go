@@ -114,8 +114,7 @@ func (g *Group) Confirm(ctx context.Context) error {
 
 // work runs fn until it returns or the share changes.
 func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenure, patience *time.Duration, fn func(context.Context, Partitions) error) (changed bool, err error) {
-	s := g.session
-	defer s.grants.remove(t.grant, ErrReleased)
+	defer t.grant.end(ErrReleased)
 	both, stop := t.deriveContext(ctx)
 	defer stop()
 
@@ -130,7 +129,7 @@ func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenur
 	default:
 		inner, observed := t.observeBlock(both)
 		defer observed(errUnfinished, nil) // unless the function returns
-		if skipped := under(func() { err = fn(inner, mine) }, t.block()); skipped != nil {
+		if skipped := under(func() { err = fn(inner, mine) }, t.newBlock()); skipped != nil {
 			err = skipped
 		}
 		observed(err, t.lostUnderCode())
@@ -156,7 +155,7 @@ func (g *Group) admitShare(ctx context.Context) (*conclavev1.GroupMember, tenure
 	if err != nil {
 		return nil, tenure{}, err
 	}
-	granted, err := s.admit(ctx, from, grantKey{kind: conclavev1.Lost_KIND_PARTITIONS, name: g.name, token: Token(share.GetRevision())})
+	granted, err := s.admit(ctx, from, grantKey{kind: conclavev1.Lost_KIND_PARTITIONS, name: g.name, token: share.GetRevision()})
 	if err != nil {
 		return nil, tenure{}, err
 	}
@@ -175,7 +174,7 @@ func (g *Group) share(ctx context.Context) (*conclavev1.GroupMember, error) {
 		req := &conclavev1.YieldPartitionsRequest{
 			Namespace: s.client.namespaceAddress(), Name: g.name, LeaseId: int64(s.id), Partitions: share.GetSurplus(),
 		}
-		if _, err := mutate(ctx, s.client, procedures.YieldPartitions, req, &req.RequestId); err != nil {
+		if _, err := mutate(ctx, s.client.caller, procedures.YieldPartitions, req, &req.RequestId); err != nil {
 			return nil, err
 		}
 	}
@@ -183,7 +182,7 @@ func (g *Group) share(ctx context.Context) (*conclavev1.GroupMember, error) {
 
 // shareOf returns the session as a member of a group, or an error that matches ErrNotHeld.
 func (s *Session) shareOf(ctx context.Context, name string) (*conclavev1.GroupMember, error) {
-	res, err := read(ctx, s.client, procedures.GetGroup, &conclavev1.GetGroupRequest{
+	res, err := read(ctx, s.client.caller, procedures.GetGroup, &conclavev1.GetGroupRequest{
 		Namespace: s.client.namespaceAddress(), Name: name, LeaseId: int64(s.id),
 	})
 	if err != nil {
@@ -204,7 +203,7 @@ func (g *Group) join(ctx context.Context) error {
 		Namespace: s.client.namespaceAddress(), Name: g.name, Of: uint32(narrow(g.of)), Weight: uint32(narrow(g.weight)), LeaseId: int64(s.id), Card: s.describe(""),
 	}
 	_, err := standing[*conclavev1.JoinGroupRequest, *conclavev1.JoinGroupResponse]{
-		session: s, key: g.line(), method: procedures.JoinGroup, req: req, slot: &req.RequestId,
+		session: s.liveSession, key: g.line(), method: procedures.JoinGroup, req: req, slot: &req.RequestId,
 		giveBack: func(ctx context.Context, _ *conclavev1.JoinGroupResponse) error {
 			return s.leave(ctx, g.leave, g.line())
 		},
@@ -240,6 +239,6 @@ func (g *Group) depart(ctx context.Context) error {
 
 func (g *Group) leave(ctx context.Context, id *requestID) error {
 	req := &conclavev1.LeaveGroupRequest{Namespace: g.session.client.namespaceAddress(), Name: g.name, LeaseId: int64(g.session.id)}
-	_, err := mutateAs(ctx, g.session.client, id, procedures.LeaveGroup, req, &req.RequestId)
+	_, err := mutateAs(ctx, g.session.client.caller, id, procedures.LeaveGroup, req, &req.RequestId)
 	return err
 }

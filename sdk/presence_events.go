@@ -37,7 +37,6 @@ func (p *presence) handle(e presenceEvent) {
 // confirmed makes an attempt the stream of its index.
 func (p *presence) confirmed(r *presenceRequest) {
 	s, st := p.session, r.stream
-	c := s.client
 	st.attempt = nil
 	if id := r.at.GetClusterId(); id != 0 && p.cluster != 0 && id != p.cluster {
 		s.keeper.endIfGone(s.clusterReplaced())
@@ -54,12 +53,12 @@ func (p *presence) confirmed(r *presenceRequest) {
 	r.confirmed = time.Now()
 	st.attached, st.broken, st.retries = r, nil, presenceRetries{backoff: st.retries.backoff}
 	if st.index == 1 {
-		c.presences.second.Store(int64(r.endpoint))
+		s.shared.presences.second.Store(int64(r.endpoint))
 	}
 	if p.sameNode() {
 		p.streams[1].retries.ended, p.streams[1].retries.pause = r.confirmed, backoffFirst
-		c.presences.warnSameNode.Do(func() {
-			c.warnings.Warn("conclave: both presence streams of a session share one node, so release_on_disconnect loses the session "+
+		s.shared.presences.warnSameNode.Do(func() {
+			s.client.warnings.Warn("conclave: both presence streams of a session share one node, so release_on_disconnect loses the session "+
 				"if that node crashes; make other nodes reachable through the endpoints", "session", s.id, "node", r.at.GetNode())
 		})
 	}
@@ -122,7 +121,7 @@ func (p *presence) fallBack() {
 	s := p.session
 	p.unsupported.Store(true)
 	s.listening.Store(false)
-	s.client.presences.warnUnsupported.Do(func() {
+	s.shared.presences.warnUnsupported.Do(func() {
 		s.client.warnings.Warn("conclave: release_on_disconnect has no effect, and sessions end by their TTL, " +
 			"because the cluster does not attach presence streams; run: conclave upgrade finalize")
 	})

@@ -99,14 +99,14 @@ func (p *presence) connect(r *presenceRequest) (*connection.Link, error) {
 	if r.avoid.GetOnlyNode() {
 		avoid = ""
 	}
-	return p.session.client.presences.routes[r.stream.index][r.endpoint].Take(ctx, avoid)
+	return p.session.shared.presences.routes[r.stream.index][r.endpoint].Take(ctx, avoid)
 }
 
 // receive reads a stream. It returns nil if that has ended with the session.
 func (p *presence) receive(r *presenceRequest, link *connection.Link) error {
 	stream, err := link.WatchLease(r.ctx, &conclavev1.WatchLeaseRequest{
-		Namespace: p.session.client.namespaceAddress(),
-		LeaseId:   int64(p.session.id),
+		Namespace: p.session.client.address(),
+		LeaseId:   p.session.id,
 		Presence: &conclavev1.Presence{
 			Id: p.id, Index: uint32(r.stream.index), Number: r.number,
 			ReleaseOnDisconnect: durationpb.New(p.grace), AvoidNode: r.avoid.GetNode(),

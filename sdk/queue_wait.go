@@ -109,7 +109,7 @@ func (q *Queue) WaitByDedup(ctx context.Context, dedupID string, opts ...JobWait
 func (q *Queue) await(ctx context.Context, req *conclavev1.WaitJobRequest) (*JobEnd, error) {
 	for {
 		req.Namespace, req.Queue = q.client.namespaceAddress(), q.name
-		res, err := wait(ctx, &attempts{client: q.client, effect: reads, waits: true, limit: 2 * jobWait}, procedures.WaitJob, req)
+		res, err := wait(ctx, &attempts{client: q.client.caller, effect: reads, waits: true, limit: 2 * jobWait}, procedures.WaitJob, req)
 		if err != nil {
 			return nil, err
 		}

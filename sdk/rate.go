@@ -91,7 +91,7 @@ func (r *Rate) Reserve(ctx context.Context, n int, within time.Duration) (Reserv
 	req := &conclavev1.TakeRateRequest{
 		Namespace: r.client.namespaceAddress(), Name: r.name, Tokens: int64(n), Rate: r.rate, Wait: optional(within),
 	}
-	res, err := mutate(ctx, r.client, procedures.TakeRate, req, &req.RequestId)
+	res, err := mutate(ctx, r.client.caller, procedures.TakeRate, req, &req.RequestId)
 	if err != nil {
 		return Reservation{}, withOp(err, "take from %q", r.name)
 	}
@@ -105,7 +105,7 @@ func (r *Rate) Cancel(ctx context.Context, taken Reservation) error {
 		return nil
 	}
 	req := &conclavev1.CancelRateRequest{Namespace: r.client.namespaceAddress(), Name: r.name, Reservation: taken.ID}
-	_, err := mutate(ctx, r.client, procedures.CancelRate, req, &req.RequestId)
+	_, err := mutate(ctx, r.client.caller, procedures.CancelRate, req, &req.RequestId)
 	return withOp(err, "cancel a wait for %q", r.name)
 }
 
@@ -128,13 +128,13 @@ type RateInfo struct {
 // callers' own rates apply again.
 func (r *Rate) Set(ctx context.Context, opts ...RateOption) error {
 	req := &conclavev1.SetRateRequest{Namespace: r.client.namespaceAddress(), Name: r.name, Rate: rateOf(opts)}
-	_, err := mutate(ctx, r.client, procedures.SetRate, req, &req.RequestId)
+	_, err := mutate(ctx, r.client.caller, procedures.SetRate, req, &req.RequestId)
 	return withOp(err, "set the rate of %q", r.name)
 }
 
 // Info returns the state of the rate limit.
 func (r *Rate) Info(ctx context.Context) (*RateInfo, error) {
-	res, err := read(ctx, r.client, procedures.GetRate, &conclavev1.GetRateRequest{Namespace: r.client.namespaceAddress(), Name: r.name})
+	res, err := read(ctx, r.client.caller, procedures.GetRate, &conclavev1.GetRateRequest{Namespace: r.client.namespaceAddress(), Name: r.name})
 	if err != nil {
 		return nil, withOp(err, "get the rate of %q", r.name)
 	}

@@ -3,8 +3,10 @@ package conclave
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 
+	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
@@ -150,7 +152,7 @@ func (r *Registration) watch() {
 		return &conclavev1.WatchInstancesRequest{Namespace: r.session.client.namespaceAddress(), Service: own.Service}
 	}
 	for failures := (backoff{}); r.ctx.Err() == nil; pause.For(r.ctx, failures.next(0)) {
-		err := follow(r.ctx, r.session.client, (*services).WatchInstances, open, func(res *conclavev1.WatchInstancesResponse) bool {
+		err := follow(r.ctx, r.session.client.caller, (*services).WatchInstances, open, func(res *conclavev1.WatchInstancesResponse) bool {
 			failures.reset()
 			if cause := r.lossIn(res, own); cause != nil {
 				r.cancel(cause)
@@ -291,4 +293,38 @@ func (r *Registration) lostWhileDrained(ctx context.Context) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.instance.Status == InstanceDraining && !r.ownDrain
+}
+
+// maxFormerSessions is the service's limit on the sessions from which one request takes an instance over.
+const maxFormerSessions = 64
+
+// keptLapsed returns the lapsed sessions that the service still has, and reports whether any other
+// has ended. It reads only the client's own leases, which needs no permission.
+func (c *Client) keptLapsed(ctx context.Context) (kept []int64, ended bool) {
+	for _, session := range c.sessions.lapsed.ids() {
+		switch lease, err := c.GetLease(ctx, LeaseID(session)); {
+		case fault.Is(err, fault.LeaseNotFound):
+			c.sessions.lapsed.remove(session)
+			ended = true
+		case err == nil && c.sessions.lapsed.has(session, lease.Card.Host, lease.Card.PID):
+			kept = append(kept, session)
+		}
+	}
+	return kept, ended
+}
+
+// replaceLapsed repeats a registration that was rejected with exists, in case a lapsed session owns the instance.
+func (c *Client) replaceLapsed(ctx context.Context, req *conclavev1.RegisterInstanceRequest, exists error) (*conclavev1.RegisterInstanceResponse, error) {
+	kept, ended := c.keptLapsed(ctx)
+	for req.FormerLeaseIds = range slices.Chunk(kept, maxFormerSessions) {
+		res, err := mutate(ctx, c.caller, procedures.RegisterInstance, req, &req.RequestId)
+		if !fault.Is(err, "INSTANCE_EXISTS") {
+			return res, err
+		}
+	}
+	if !ended {
+		return nil, exists
+	}
+	req.FormerLeaseIds = nil
+	return mutate(ctx, c.caller, procedures.RegisterInstance, req, &req.RequestId)
 }

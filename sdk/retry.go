@@ -62,7 +62,7 @@ const (
 
 // attempts is the state of one call across its attempts.
 type attempts struct {
-	client *Client
+	client *caller
 	effect effect
 	waits  bool // whether an attempt may have no answer for long
 	// limit is the time after which an attempt of a wait has failed, if the node responds earlier by itself.
@@ -97,8 +97,8 @@ func (a *attempts) ended(ctx context.Context) error {
 		return fault.Interrupted(ctx, a.last, a.unknown)
 	case a.client.ctx.Err() != nil:
 		return context.Cause(a.client.ctx)
-	case sandbox.Active() && !sandbox.Allows(a.client.Endpoints(), a.client.testEndpoints):
-		return fault.Invalidf("a test uses conclavetest, but this client would call %s; pass the client of the test's server to the code under test", a.client.Endpoints()[0])
+	case sandbox.Active() && !sandbox.Allows(a.client.urls(), a.client.testEndpoints):
+		return fault.Invalidf("a test uses conclavetest, but this client would call %s; pass the client of the test's server to the code under test", a.client.urls()[0])
 	}
 	a.began, a.resent = time.Now(), a.inDoubt()
 	return nil
@@ -243,4 +243,24 @@ func (a *attempts) run(ctx context.Context, attempt func(at *node, timeout time.
 			return err
 		}
 	}
+}
+
+// failOverAfter handles the error of a call that is not retried. If another node may succeed, the caller's next
+// call goes there.
+func (c *caller) failOverAfter(ctx context.Context, at *node, err error) {
+	if endedByCaller(ctx) {
+		return
+	}
+	if e := fault.From(err); e.Retryable() && e.RetryOtherNode() || at.hinted && e.Reason == fault.Unauthenticated {
+		c.endpoints.failOver(at)
+	}
+}
+
+// deadlineSkew is how much earlier than its caller a node may reach a deadline, which is rounded down when it is sent.
+const deadlineSkew = 5 * time.Millisecond
+
+// endedByCaller reports whether the cancellation or deadline of ctx explains the failure of a call.
+func endedByCaller(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() != nil || ok && time.Until(deadline) < deadlineSkew
 }

@@ -77,7 +77,7 @@ func (c *Client) Revert(ctx context.Context, prefix string, o RevertOptions, opt
 		}
 		for {
 			brief, cancel := stepContext(ctx, opts)
-			res, err := call(brief, c, effect, procedures.RevertKeys, req)
+			res, err := call(brief, c.caller, effect, procedures.RevertKeys, req)
 			cancel()
 			if err != nil {
 				yield(RevertStep{}, withOp(err, "revert %q", prefix))

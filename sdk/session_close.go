@@ -43,7 +43,7 @@ func (s *Session) Close(ctx context.Context) error {
 	if !s.blocks.whenIdle(s.revokeLate) {
 		return s.revoke(ctx)
 	}
-	s.client.lapsed.add(s.id, s.card)
+	s.markLapsed()
 	s.client.warnings.Warn("conclave: a closed session still has running code; it ends with that, or expires", "session", s.id)
 	return nil
 }
@@ -59,7 +59,7 @@ func unlessDone(ctx context.Context) (context.Context, context.CancelFunc) {
 // revoke revokes the lease of a closed session, unless hold-until has passed: only an expiry starts lock-delays.
 func (s *Session) revoke(ctx context.Context) error {
 	if s.deadline.lapsed() {
-		s.client.lapsed.add(s.id, s.card)
+		s.markLapsed()
 		return nil
 	}
 	s.settleClaims(ctx, nil)
@@ -70,9 +70,9 @@ func (s *Session) revoke(ctx context.Context) error {
 		LeaseId:   int64(s.id),
 		Reason:    "closed by its owner",
 	}
-	_, err := mutate(ctx, s.client, procedures.RevokeLease, req, &req.RequestId)
+	_, err := mutate(ctx, s.client.caller, procedures.RevokeLease, req, &req.RequestId)
 	if err != nil && !fault.Is(err, fault.LeaseNotFound) {
-		s.client.lapsed.add(s.id, s.card)
+		s.markLapsed()
 		return withOp(err, "close session %d", s.id)
 	}
 	s.presence.revoked()
@@ -97,9 +97,9 @@ func (s *Session) releaseAllBut(ctx context.Context, busy []*grant) {
 		var err error
 		switch key := b.key; key.kind {
 		case conclavev1.Lost_KIND_MUTEX:
-			err = s.client.ReleaseHold(ctx, HoldRef{Name: key.name, Slot: int(key.slot), Token: key.token})
+			err = s.client.ReleaseHold(ctx, HoldRef{Name: key.name, Slot: int(key.slot), Token: Token(key.token)})
 		case conclavev1.Lost_KIND_ELECTION:
-			err = s.client.Election(key.name).Resign(ctx, key.token)
+			err = s.client.Election(key.name).Resign(ctx, Token(key.token))
 		}
 		if err != nil && !fault.IsLoss(err) {
 			s.client.warnings.Warn(releaseFailed, "session", s.id, "error", err)

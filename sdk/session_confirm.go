@@ -40,14 +40,16 @@ type origin struct {
 
 // admit records the grants of a response. A grant that is already lost is returned with its
 // context done. After an error nothing is recorded, and the caller releases what was granted.
-func (s *Session) admit(ctx context.Context, from origin, keys ...grantKey) ([]*grant, error) {
+func (s *liveSession) admit(ctx context.Context, from origin, keys ...grantKey) ([]*grant, error) {
 	if slices.ContainsFunc(keys, func(key grantKey) bool { return key.token <= 0 }) {
 		return nil, noToken()
 	}
-	admitted := each(keys, func(key grantKey) *grant {
+	admitted := make([]*grant, len(keys))
+	for i, key := range keys {
 		s.listenForLosses()
-		return s.grants.add(s.ctx, key, func() { s.deadline.passed() })
-	})
+		admitted[i] = s.grants.add(s.ctx, key, func() { s.deadline.passed() })
+		admitted[i].session = s
+	}
 	if err := s.confirmLate(ctx, from, admitted); err != nil {
 		for _, g := range admitted {
 			s.grants.remove(g, err)
@@ -57,6 +59,7 @@ func (s *Session) admit(ctx context.Context, from origin, keys ...grantKey) ([]*
 	return admitted, nil
 }
 
+// noToken returns the error of a response that grants something without a token.
 func noToken() error {
 	return fault.New(fault.Internal, "the response has no valid fencing token")
 }
@@ -64,7 +67,7 @@ func noToken() error {
 // confirmLate confirms grants that were just recorded, if a renewal that did not check them may
 // have extended hold-until after they were broken. The margin covers a prompt response, so an
 // uncontended request takes no extra round trip.
-func (s *Session) confirmLate(ctx context.Context, from origin, grants []*grant) error {
+func (s *liveSession) confirmLate(ctx context.Context, from origin, grants []*grant) error {
 	if !from.resent && from.sent.age() <= slack(s.ttl) {
 		return nil
 	}
@@ -79,7 +82,7 @@ func (s *Session) confirmLate(ctx context.Context, from origin, grants []*grant)
 
 // confirmRenewal completes the check of a renewal. asked were the open grants when it was sent,
 // and checked is its result for the first maxChecked of them.
-func (s *Session) confirmRenewal(asked []belief, checked *conclavev1.GrantCheck) error {
+func (s *liveSession) confirmRenewal(asked []belief, checked *conclavev1.GrantCheck) error {
 	if checked != nil {
 		first := asked[:min(len(asked), maxChecked)]
 		if err := s.endLost(first, checked.GetLost()); err != nil {
@@ -97,7 +100,7 @@ func (s *Session) confirmRenewal(asked []belief, checked *conclavev1.GrantCheck)
 
 // confirm checks grants with linearizable reads. If it returns nil, each of them was held after
 // the call began, or has ended here.
-func (s *Session) confirm(ctx context.Context, asked []belief) error {
+func (s *liveSession) confirm(ctx context.Context, asked []belief) error {
 	parts := slices.Collect(slices.Chunk(asked, maxChecked))
 	errs, slots := make([]error, len(parts)), make(chan struct{}, concurrentChecks)
 	var checks sync.WaitGroup
@@ -113,9 +116,9 @@ func (s *Session) confirm(ctx context.Context, asked []belief) error {
 }
 
 // confirmPart is confirm for at most maxChecked grants.
-func (s *Session) confirmPart(ctx context.Context, part []belief) error {
+func (s *liveSession) confirmPart(ctx context.Context, part []belief) error {
 	res, err := read(ctx, s.client, procedures.GetLease, &conclavev1.GetLeaseRequest{
-		Namespace: s.client.namespaceAddress(), LeaseId: int64(s.id), Check: each(part, belief.proto),
+		Namespace: s.client.address(), LeaseId: s.id, Check: checkOf(part),
 	})
 	if err != nil {
 		s.keeper.endIfGone(err)
@@ -129,7 +132,7 @@ func (s *Session) confirmPart(ctx context.Context, part []belief) error {
 
 // endLost ends the grants that a check has found lost. It fails if the result for one of them
 // is inconclusive.
-func (s *Session) endLost(asked []belief, lost []*conclavev1.Lost) (err error) {
+func (s *liveSession) endLost(asked []belief, lost []*conclavev1.Lost) (err error) {
 	if len(lost) == 0 {
 		return nil
 	}
@@ -162,11 +165,29 @@ func (s *Session) endLost(asked []belief, lost []*conclavev1.Lost) (err error) {
 	return err
 }
 
+// listGrants returns what the session holds according to the service.
+func (s *liveSession) listGrants(ctx context.Context) (all []grantKey, _ error) {
+	for from := []byte(nil); ; {
+		res, err := read(ctx, s.client, procedures.GetLease, &conclavev1.GetLeaseRequest{
+			Namespace: s.client.address(), LeaseId: s.id, Grants: true, GrantsFrom: from,
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, g := range res.GetGrants() {
+			all = append(all, grantKey{g.GetKind(), g.GetName(), g.GetToken(), g.GetJobId(), g.GetSlot()})
+		}
+		if from = res.GetNextGrants(); len(from) == 0 {
+			return all, nil
+		}
+	}
+}
+
 // renewals tracks how far in the namespace's history a session's renewals reach.
 type renewals struct {
 	mu       sync.Mutex // protects the fields below
 	pending  bool
-	revision Revision // of the last acknowledged one
+	revision int64 // of the last acknowledged one
 }
 
 // begin is called before a renewal lists the grants to check.
@@ -177,7 +198,7 @@ func (r *renewals) begin() {
 }
 
 // acknowledged records the revision of a renewal, which is 0 if the node does not report it.
-func (r *renewals) acknowledged(revision Revision) {
+func (r *renewals) acknowledged(revision int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.pending, r.revision = false, revision; revision == 0 {
@@ -186,8 +207,8 @@ func (r *renewals) acknowledged(revision Revision) {
 }
 
 // mayFollow reports whether a renewal may have been committed after the grant of a token.
-func (r *renewals) mayFollow(token Token) bool {
+func (r *renewals) mayFollow(token int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.pending || Revision(token) <= r.revision
+	return r.pending || token <= r.revision
 }

@@ -14,7 +14,7 @@ type lineKey struct {
 	kind conclavev1.Lost_Kind
 	name string
 	ask  uint64 // the number of a request for several mutexes, or for a share
-	hold *Hold  // for upgrades and downgrades
+	hold *grant // for upgrades and downgrades
 }
 
 // mutexLine returns the key that every request for a mutex enters.
@@ -130,6 +130,6 @@ func (l *lines) update(key lineKey, change func(*lineUse)) {
 // contested reports whether canceling an abandoned wait for a mutex or an election could release
 // the grant of another goroutine that uses the session. A request records its grant before it
 // stops being active, hence the order.
-func (s *Session) contested(kind conclavev1.Lost_Kind, name string) bool {
+func (s *liveSession) contested(kind conclavev1.Lost_Kind, name string) bool {
 	return s.lines.busy(lineKey{kind: kind, name: name}) || s.grants.has(kind, name)
 }

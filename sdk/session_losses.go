@@ -15,7 +15,7 @@ import (
 )
 
 // listenForLosses starts watchLosses once, unless presence streams report the losses.
-func (s *Session) listenForLosses() {
+func (s *liveSession) listenForLosses() {
 	if !s.presence.reportsLosses() {
 		s.losses.Do(func() { s.start(s.watchLosses) })
 	}
@@ -26,7 +26,7 @@ const lossStreamTimeout = time.Second
 
 // awaitLossStream opens the loss stream before a grant that can be lost at once. The server does not store why
 // a barrier's round was broken, so only a stream that is already open reports the reason.
-func (s *Session) awaitLossStream(ctx context.Context) {
+func (s *liveSession) awaitLossStream(ctx context.Context) {
 	if s.listenForLosses(); !s.presence.reportsLosses() && s.ctx.Err() == nil {
 		pause.Unless(ctx, s.listened, lossStreamTimeout)
 	}
@@ -36,7 +36,7 @@ func (s *Session) awaitLossStream(ctx context.Context) {
 // canceled, and finally the session itself. Without it, the session learns the same from its next
 // renewal. It starts with the first grant, because a stream costs the node a hundred times what a
 // lease does.
-func (s *Session) watchLosses() {
+func (s *liveSession) watchLosses() {
 	failures, nodes := backoff{}, len(s.client.endpoints.nodes)
 	tried := sync.OnceFunc(func() { close(s.listened) })
 	for s.ctx.Err() == nil {
@@ -68,11 +68,11 @@ func (s *Session) watchLosses() {
 const warnAfterStreams = 10
 
 // listen reads one stream until it ends.
-func (s *Session) listen(failures *backoff, opened func()) (*node, error) {
+func (s *liveSession) listen(failures *backoff, opened func()) (*node, error) {
 	defer s.listening.Store(false)
 	at, _, err := receive(s.ctx, s.client, (*services).WatchLease, &conclavev1.WatchLeaseRequest{
-		Namespace: s.client.namespaceAddress(),
-		LeaseId:   int64(s.id),
+		Namespace: s.client.address(),
+		LeaseId:   s.id,
 	}, func(res *conclavev1.WatchLeaseResponse) bool {
 		if !s.listening.Swap(true) {
 			// From here on every loss is reported. Earlier ones may have been
@@ -90,7 +90,7 @@ func (s *Session) listen(failures *backoff, opened func()) (*node, error) {
 }
 
 // findMissedLosses checks the grants without waiting for the next renewal.
-func (s *Session) findMissedLosses() {
+func (s *liveSession) findMissedLosses() {
 	ctx, cancel := context.WithTimeout(s.ctx, s.ttl/3)
 	defer cancel()
 	if err := s.confirm(ctx, s.grants.beliefs()); err != nil && s.ctx.Err() == nil {
@@ -99,7 +99,7 @@ func (s *Session) findMissedLosses() {
 }
 
 // lose ends what the loss stream reports.
-func (s *Session) lose(lost *conclavev1.Lost) {
+func (s *liveSession) lose(lost *conclavev1.Lost) {
 	loss, ofSession := lossOf(lost), lost.GetKind() == conclavev1.Lost_KIND_UNSPECIFIED
 	if ofSession {
 		loss.Reason = fault.SessionLost
@@ -113,15 +113,15 @@ func (s *Session) lose(lost *conclavev1.Lost) {
 	} else {
 		s.grants.lose(keyOfLost(lost), cause)
 	}
-	if lost.GetKind() == conclavev1.Lost_KIND_PARTITIONS && errors.Is(cause, ErrLost) {
+	if lost.GetKind() == conclavev1.Lost_KIND_PARTITIONS && errors.Is(cause, fault.ErrLost) {
 		s.removedFrom(keyOfLost(lost), cause)
 	}
 	s.logLoss(lost, cause)
 }
 
-func (s *Session) logLoss(lost *conclavev1.Lost, cause error) {
+func (s *liveSession) logLoss(lost *conclavev1.Lost, cause error) {
 	level := slog.LevelWarn
-	if errors.Is(cause, ErrPartitionsChanged) {
+	if errors.Is(cause, fault.ErrPartitionsChanged) {
 		level = slog.LevelDebug
 	}
 	s.client.log.Log(s.ctx, level, "lost", "session", s.id, "what", lost.GetKind(), "name", lost.GetName(),
@@ -129,7 +129,7 @@ func (s *Session) logLoss(lost *conclavev1.Lost, cause error) {
 }
 
 func keyOfLost(lost *conclavev1.Lost) grantKey {
-	return grantKey{kind: lost.GetKind(), name: lost.GetName(), token: Token(lost.GetToken()), job: JobID(lost.GetJobId()), slot: lost.GetSlot()}
+	return grantKey{kind: lost.GetKind(), name: lost.GetName(), token: lost.GetToken(), job: lost.GetJobId(), slot: lost.GetSlot()}
 }
 
 func lossOf(lost *conclavev1.Lost) fault.Info {
@@ -163,4 +163,9 @@ func lossOf(lost *conclavev1.Lost) fault.Info {
 		e.Message += ", because: " + lost.GetReason()
 	}
 	return e
+}
+
+// timedOut describes the loss of a claim whose attempt has reached its time limit.
+func timedOut(receipt int64) fault.Info {
+	return fault.Info{Reason: fault.Lost, Message: fault.ErrJobTimeout.Error(), Token: receipt, Cause: fault.ErrJobTimeout}
 }

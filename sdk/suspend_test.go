@@ -22,9 +22,9 @@ func TestSuspendEndsTheSessionPromptly(t *testing.T) {
 		s.deadline.mu.Lock()
 		s.deadline.sent.boot -= time.Hour
 		s.deadline.mu.Unlock()
-		c.suspends.mu.Lock()
-		c.suspends.since.boot -= time.Hour
-		c.suspends.mu.Unlock()
+		c.sessions.suspends.mu.Lock()
+		c.sessions.suspends.since.boot -= time.Hour
+		c.sessions.suspends.mu.Unlock()
 
 		if took := endsAfter(s.Context(), time.Now()); took > suspendTick || !errors.Is(context.Cause(s.Context()), ErrSessionExpired) {
 			t.Errorf("the session ended %v after the resume: %v", took, context.Cause(s.Context()))

@@ -23,7 +23,7 @@ type txnRelease struct {
 }
 
 func (r txnRelease) line() lineKey {
-	key := r.session.grants.keyOf(r.grant)
+	key := r.grant.currentKey()
 	return lineKey{kind: key.kind, name: key.name}
 }
 
@@ -53,7 +53,7 @@ func addGuard(req *conclavev1.TxnRequest, g Guard) {
 func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1.TxnResponse, error) {
 	all := t.releases()
 	if len(all) == 0 {
-		return mutate(ctx, t.client, procedures.Txn, req, &req.RequestId)
+		return mutate(ctx, t.client.caller, procedures.Txn, req, &req.RequestId)
 	}
 	s := all[0].session
 	if slices.ContainsFunc(all, func(r txnRelease) bool { return r.session != s }) {
@@ -70,12 +70,12 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 	}
 	for _, r := range all {
 		if r.grant.err() != nil { // Unlock reports the loss, too
-			r.grant.block.Load().finish()
+			r.codeEnded()
 			r.releaseLost(r.leave)
 			continue
 		}
 		r.settle(func() {
-			s.grants.remove(r.grant, ErrReleased)
+			r.grant.end(ErrReleased)
 			if ending = append(ending, r); t.branches() {
 				addGuard(req, r.guard) // the branch without the release is fenced, too
 			}
@@ -98,7 +98,7 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 		return nil, lost
 	}
 	id := t.client.quickIDs.begin()
-	res, err := mutateAs(ctx, t.client, id, procedures.Txn, req, &req.RequestId)
+	res, err := mutateAs(ctx, t.client.caller, id, procedures.Txn, req, &req.RequestId)
 	if !errors.Is(err, ErrOutcomeUnknown) || len(ending) == 0 {
 		id.end()
 		loss := leaveRest(ctx, res)
@@ -107,7 +107,7 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 	// A second release could end another count of a reentrant hold, so learn the outcome first.
 	resolve := func() error {
 		defer id.end()
-		res, err := mutateAs(s.ctx, t.client, id, procedures.Txn, req, &req.RequestId)
+		res, err := mutateAs(s.ctx, t.client.caller, id, procedures.Txn, req, &req.RequestId)
 		if err == nil || fault.IsOutcome(err) {
 			_ = leaveRest(s.ctx, res) // the caller has left
 			return nil

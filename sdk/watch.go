@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/connection"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
@@ -154,7 +155,7 @@ func (c *Client) watchIn(ctx context.Context, history *historyID, key string, op
 	return func(yield func(Event, error) bool) {
 		w := newWatch(c, key, opts)
 		var replaced error
-		err := follow(ctx, c, (*services).watchKeys, w.open, func(n *watchNews) bool {
+		err := follow(ctx, c.caller, watchKeys, w.open, func(n *watchNews) bool {
 			replaced = history.check(n.history)
 			return replaced == nil && w.yieldNews(n, yield)
 		})
@@ -196,6 +197,15 @@ type watchNews struct {
 	events   []Event
 	revision int64
 	history  historyID
+}
+
+// newWatches returns the watches of keys at a node, which share a stream.
+func newWatches(pool *connection.Pool, address string, led func(leader []string)) any {
+	return connection.NewWatches(pool, address, newsFrom, led)
+}
+
+func watchKeys(s *services, ctx context.Context, req *conclavev1.WatchRequest) (*connection.Watch[watchNews], error) {
+	return s.watches.(*connection.Watches[watchNews]).Open(ctx, s.Services, req)
 }
 
 func newsFrom(res *conclavev1.WatchResponse) *watchNews {
