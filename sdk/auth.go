@@ -6,6 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
@@ -52,13 +53,13 @@ type Permission struct {
 
 // Auth reports whether authentication is enabled, and which user the client is.
 func (c *Client) Auth(ctx context.Context) (AuthInfo, error) {
-	res, err := read(ctx, c.caller, procedures.GetAuth, &conclavev1.GetAuthRequest{})
-	if err == nil && res.GetEnabled() && res.GetUser() == "" && c.user != nil {
+	res, err := call.Read(ctx, c.calls, procedures.GetAuth, &conclavev1.GetAuthRequest{})
+	if err == nil && res.GetEnabled() && res.GetUser() == "" && c.calls.User != nil {
 		// A node never rejects this call, so the pipeline keeps its invalid token.
-		a := attempts{client: c.caller, effect: reads}
-		err = a.run(ctx, func(at *node, timeout time.Duration) error {
-			return c.authenticated(ctx, at, timeout, func() (err error) {
-				res, err = connection.CallAlone(ctx, timeout, at.quick, procedures.GetAuth, &conclavev1.GetAuthRequest{})
+		a := call.Attempts{Client: c.calls, Effect: call.Reads}
+		err = a.Run(ctx, func(at *call.Node, timeout time.Duration) error {
+			return c.calls.Authenticated(ctx, at, timeout, func() (err error) {
+				res, err = connection.CallAlone(ctx, timeout, at.Quick, procedures.GetAuth, &conclavev1.GetAuthRequest{})
 				if err == nil && res.GetEnabled() && res.GetUser() == "" {
 					return &Error{Reason: fault.Unauthenticated, Message: "the node rejected the token"}
 				}
@@ -75,7 +76,7 @@ func (c *Client) Auth(ctx context.Context) (AuthInfo, error) {
 // Permissions returns the permissions of the client's user. For root, and without authentication, that is one
 // permission with all rights on everything.
 func (c *Client) Permissions(ctx context.Context) ([]Permission, error) {
-	res, err := read(ctx, c.caller, procedures.GetPermissions, &conclavev1.GetPermissionsRequest{})
+	res, err := call.Read(ctx, c.calls, procedures.GetPermissions, &conclavev1.GetPermissionsRequest{})
 	if err != nil {
 		return nil, withOp(err, "get the current user's permissions")
 	}
@@ -88,45 +89,45 @@ func (c *Client) Permissions(ctx context.Context) ([]Permission, error) {
 // EnableAuth enables authentication, after which the cluster rejects any request that no permission
 // allows. The user "root", which has all permissions, must exist.
 func (c *Client) EnableAuth(ctx context.Context) error {
-	_, err := call(ctx, c.caller, repeats, procedures.EnableAuth, &conclavev1.EnableAuthRequest{})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.EnableAuth, &conclavev1.EnableAuthRequest{})
 	return withOp(err, "enable authentication")
 }
 
 // DisableAuth disables authentication, which gives every client full access. Users and roles are kept.
 // It fails while a user has an etcd namespace.
 func (c *Client) DisableAuth(ctx context.Context) error {
-	_, err := call(ctx, c.caller, repeats, procedures.DisableAuth, &conclavev1.DisableAuthRequest{})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.DisableAuth, &conclavev1.DisableAuthRequest{})
 	return withOp(err, "disable authentication")
 }
 
 // AddUser adds a user. A user without a password can authenticate with a client certificate
 // or an ID token.
 func (c *Client) AddUser(ctx context.Context, name, password string, roles ...string) error {
-	_, err := call(ctx, c.caller, repeats, procedures.AddUser, &conclavev1.AddUserRequest{Name: name, Password: password, Roles: roles})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.AddUser, &conclavev1.AddUserRequest{Name: name, Password: password, Roles: roles})
 	return withOp(err, "add user %q", name)
 }
 
 // DeleteUser deletes a user.
 func (c *Client) DeleteUser(ctx context.Context, name string) error {
-	_, err := call(ctx, c.caller, repeats, procedures.DeleteUser, &conclavev1.DeleteUserRequest{Name: name})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.DeleteUser, &conclavev1.DeleteUserRequest{Name: name})
 	return withOp(err, "delete user %q", name)
 }
 
 // ChangePassword changes a user's password and revokes the user's login tokens.
 func (c *Client) ChangePassword(ctx context.Context, name, password string) error {
-	_, err := call(ctx, c.caller, repeats, procedures.ChangePassword, &conclavev1.ChangePasswordRequest{Name: name, Password: password})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.ChangePassword, &conclavev1.ChangePasswordRequest{Name: name, Password: password})
 	return withOp(err, "change the password of %q", name)
 }
 
 // RevokeTokens revokes a user's login tokens. The password remains valid for new logins.
 func (c *Client) RevokeTokens(ctx context.Context, name string) error {
-	_, err := call(ctx, c.caller, repeats, procedures.RevokeTokens, &conclavev1.RevokeTokensRequest{Name: name})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.RevokeTokens, &conclavev1.RevokeTokensRequest{Name: name})
 	return withOp(err, "revoke the tokens of %q", name)
 }
 
 // Users returns all users.
 func (c *Client) Users(ctx context.Context) ([]UserInfo, error) {
-	res, err := read(ctx, c.caller, procedures.ListUsers, &conclavev1.ListUsersRequest{})
+	res, err := call.Read(ctx, c.calls, procedures.ListUsers, &conclavev1.ListUsersRequest{})
 	if err != nil {
 		return nil, withOp(err, "list users")
 	}
@@ -137,31 +138,31 @@ func (c *Client) Users(ctx context.Context) ([]UserInfo, error) {
 
 // GrantRole grants a role to a user.
 func (c *Client) GrantRole(ctx context.Context, user, role string) error {
-	_, err := call(ctx, c.caller, repeats, procedures.GrantRole, &conclavev1.GrantRoleRequest{User: user, Role: role})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.GrantRole, &conclavev1.GrantRoleRequest{User: user, Role: role})
 	return withOp(err, "grant role %q to %q", role, user)
 }
 
 // RevokeRole revokes a role from a user.
 func (c *Client) RevokeRole(ctx context.Context, user, role string) error {
-	_, err := call(ctx, c.caller, repeats, procedures.RevokeRole, &conclavev1.RevokeRoleRequest{User: user, Role: role})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.RevokeRole, &conclavev1.RevokeRoleRequest{User: user, Role: role})
 	return withOp(err, "revoke role %q from %q", role, user)
 }
 
 // AddRole adds a role without permissions.
 func (c *Client) AddRole(ctx context.Context, name string) error {
-	_, err := call(ctx, c.caller, repeats, procedures.AddRole, &conclavev1.AddRoleRequest{Name: name})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.AddRole, &conclavev1.AddRoleRequest{Name: name})
 	return withOp(err, "add role %q", name)
 }
 
 // DeleteRole deletes a role and revokes it from all users.
 func (c *Client) DeleteRole(ctx context.Context, name string) error {
-	_, err := call(ctx, c.caller, repeats, procedures.DeleteRole, &conclavev1.DeleteRoleRequest{Name: name})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.DeleteRole, &conclavev1.DeleteRoleRequest{Name: name})
 	return withOp(err, "delete role %q", name)
 }
 
 // Roles returns all roles with their permissions.
 func (c *Client) Roles(ctx context.Context) ([]RoleInfo, error) {
-	res, err := read(ctx, c.caller, procedures.ListRoles, &conclavev1.ListRolesRequest{})
+	res, err := call.Read(ctx, c.calls, procedures.ListRoles, &conclavev1.ListRolesRequest{})
 	if err != nil {
 		return nil, withOp(err, "list roles")
 	}
@@ -173,13 +174,13 @@ func (c *Client) Roles(ctx context.Context) ([]RoleInfo, error) {
 // GrantPermission adds a permission to a role, or replaces the Rights of an existing permission for
 // the same resources. It creates the role if necessary.
 func (c *Client) GrantPermission(ctx context.Context, role string, p Permission) error {
-	_, err := call(ctx, c.caller, repeats, procedures.GrantPermission, &conclavev1.GrantPermissionRequest{Role: role, Permission: p.message()})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.GrantPermission, &conclavev1.GrantPermissionRequest{Role: role, Permission: p.message()})
 	return withOp(err, "grant a permission to role %q", role)
 }
 
 // RevokePermission removes a role's permission for exactly these resources. It ignores Rights.
 func (c *Client) RevokePermission(ctx context.Context, role string, p Permission) error {
-	_, err := call(ctx, c.caller, repeats, procedures.RevokePermission, &conclavev1.RevokePermissionRequest{Role: role, Permission: p.message()})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.RevokePermission, &conclavev1.RevokePermissionRequest{Role: role, Permission: p.message()})
 	return withOp(err, "revoke a permission from role %q", role)
 }
 
@@ -207,13 +208,13 @@ func permissionFrom(m *conclavev1.Permission) Permission {
 // --etcd-namespace. Authentication must be enabled.
 func (c *Client) AddEtcdUser(ctx context.Context, name, password, namespace string, roles ...string) error {
 	req := &conclavev1.AddUserRequest{Name: name, Password: password, Roles: roles, EtcdNamespace: namespace}
-	_, err := call(ctx, c.caller, repeats, procedures.AddUser, req)
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.AddUser, req)
 	return withOp(err, "add user %q", name)
 }
 
 // SetEtcdNamespace sets the namespace that a user gets through etcd's API, and ends the user's
 // streams there. An empty namespace means the node's --etcd-namespace.
 func (c *Client) SetEtcdNamespace(ctx context.Context, user, namespace string) error {
-	_, err := call(ctx, c.caller, repeats, procedures.SetEtcdNamespace, &conclavev1.SetEtcdNamespaceRequest{User: user, EtcdNamespace: namespace})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.SetEtcdNamespace, &conclavev1.SetEtcdNamespaceRequest{User: user, EtcdNamespace: namespace})
 	return withOp(err, "set the etcd namespace of %q", user)
 }

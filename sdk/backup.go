@@ -6,6 +6,7 @@ import (
 	"io"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
@@ -15,7 +16,7 @@ import (
 // receives the number of bytes written and an estimate of those remaining. The node counts the backup
 // as a success once it is sent; see ReadBackup for one that counts only when it is stored.
 func (c *Client) Backup(ctx context.Context, out io.Writer, progress func(done, remaining int64)) error {
-	_, err := backup(ctx, c, (*services).Backup, &conclavev1.BackupRequest{FileVersion: backupFileVersion}, out, progress)
+	_, err := backup(ctx, c, (*call.Streams).Backup, &conclavev1.BackupRequest{FileVersion: backupFileVersion}, out, progress)
 	return withOp(err, "back up the cluster")
 }
 
@@ -24,7 +25,7 @@ func (c *Client) Backup(ctx context.Context, out io.Writer, progress func(done, 
 // progress are as for Backup.
 func (c *Client) BackupNamespace(ctx context.Context, out io.Writer, from Revision, progress func(done, remaining int64)) error {
 	req := &conclavev1.BackupNamespaceRequest{Namespace: c.namespaceAddress(), FromRevision: int64(from), FileVersion: backupFileVersion}
-	_, err := backup(ctx, c, (*services).BackupNamespace, req, out, progress)
+	_, err := backup(ctx, c, (*call.Streams).BackupNamespace, req, out, progress)
 	return withOp(err, "back up namespace %q", c.Namespace())
 }
 
@@ -33,14 +34,14 @@ func backup[Req, Res any, P interface {
 	*Res
 	GetData() []byte
 	GetRemaining() int64
-}, S incoming[Res]](ctx context.Context, c *Client, method func(*services, context.Context, *Req) (S, error),
+}, S call.Incoming[Res]](ctx context.Context, c *Client, method func(*call.Streams, context.Context, *Req) (S, error),
 	req *Req, out io.Writer, progress func(done, remaining int64),
-) (*node, error) {
+) (*call.Node, error) {
 	var (
 		done   int64
 		failed error
 	)
-	at, _, err := receive(ctx, c.caller, method, req, func(part *Res) bool {
+	at, _, err := call.Receive(ctx, c.calls, method, req, func(part *Res) bool {
 		res := P(part)
 		if _, failed = out.Write(res.GetData()); failed != nil {
 			return false
@@ -54,11 +55,11 @@ func backup[Req, Res any, P interface {
 	if failed != nil {
 		return at, failed
 	}
-	if errors.Is(err, errEvicted) {
+	if errors.Is(err, call.ErrEvicted) {
 		return at, fault.NoResponse("no response", err).Err()
 	}
 	if err != nil {
-		c.failOverAfter(ctx, at, err)
+		c.calls.FailOverAfter(ctx, at, err)
 	}
 	return at, err
 }
@@ -72,18 +73,18 @@ const restoreBytes = 256 << 10
 // of the namespace. Grants from the time of the backup are no longer valid. It does not retry, but is
 // safe to call again after an error.
 func (c *Client) RestoreNamespace(ctx context.Context, in io.Reader, bump int64) (Revision, error) {
-	at, ctx, stop := c.endpoints.attach(ctx)
+	at, ctx, stop := c.calls.Endpoints.Attach(ctx)
 	defer stop()
 	failed := func(err error) (Revision, error) {
-		c.failOverAfter(ctx, at, err)
+		c.calls.FailOverAfter(ctx, at, err)
 		return 0, withOp(fault.From(err).Err(), "restore namespace %q", c.Namespace())
 	}
-	if c.user != nil { // in cannot be read twice, so the first attempt needs a valid token
-		if err := c.logIn(ctx, at, max(c.requestTimeout, minLoginTimeout), c.user.count()); err != nil {
+	if c.calls.User != nil { // in cannot be read twice, so the first attempt needs a valid token
+		if err := c.calls.LogIn(ctx, at, max(c.calls.RequestTimeout, call.MinLoginTimeout), c.calls.User.Count()); err != nil {
 			return failed(err)
 		}
 	}
-	stream, err := at.long.RestoreNamespace(ctx)
+	stream, err := at.Long.RestoreNamespace(ctx)
 	if err != nil {
 		return failed(err)
 	}

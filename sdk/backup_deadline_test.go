@@ -16,7 +16,7 @@ import (
 func TestBackupDeadlineKeepsEndpoint(t *testing.T) {
 	dir := t.TempDir()
 	c := dial(t, []string{"unix://" + dir + "/a", "unix://" + dir + "/b", "unix://" + dir + "/c"})
-	before := c.endpoints.pick()
+	before := c.calls.Endpoints.Pick()
 	ctx, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
 	if err := c.BackupNamespace(ctx, io.Discard, 0, nil); err == nil {
@@ -25,7 +25,7 @@ func TestBackupDeadlineKeepsEndpoint(t *testing.T) {
 	if _, err := c.RestoreNamespace(ctx, strings.NewReader("x"), 1); err == nil {
 		t.Error("a restore succeeded after its deadline")
 	}
-	if c.endpoints.pick() != before {
+	if c.calls.Endpoints.Pick() != before {
 		t.Error("the client failed over")
 	}
 }
@@ -57,9 +57,9 @@ func TestBackupTimeoutAtNodeKeepsEndpoint(t *testing.T) {
 	} {
 		for left, want := range map[time.Duration]bool{time.Millisecond: false, time.Minute: true} {
 			c := dial(t, []string{serve(), serve(), serve()})
-			before := c.endpoints.pick()
+			before := c.calls.Endpoints.Pick()
 			err := call(fixedTimeLeft{t.Context(), left}, c)
-			if moved := c.endpoints.pick() != before; err == nil || moved != want {
+			if moved := c.calls.Endpoints.Pick() != before; err == nil || moved != want {
 				t.Errorf("%s with %v left returned %v; failed over: %t", name, left, err, moved)
 			}
 		}

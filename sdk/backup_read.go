@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
@@ -41,7 +42,7 @@ func (c *Client) ReadBackup(ctx context.Context, opts BackupOptions, store func(
 	streaming, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	in, out := io.Pipe()
-	used := make(chan *node, 1)
+	used := make(chan *call.Node, 1)
 	go func() {
 		at, err := c.streamBackup(streaming, opts, out)
 		if err != nil {
@@ -57,8 +58,8 @@ func (c *Client) ReadBackup(ctx context.Context, opts BackupOptions, store func(
 	_ = in.Close()
 	at := <-used
 	err := context.Cause(streaming)
-	if err != nil && !endedByCaller(ctx) {
-		c.endpoints.failOver(at)
+	if err != nil && !call.EndedByCaller(ctx) {
+		c.calls.Endpoints.FailOver(at)
 	}
 	if opts.All {
 		return withOp(err, "back up the cluster")
@@ -66,11 +67,11 @@ func (c *Client) ReadBackup(ctx context.Context, opts BackupOptions, store func(
 	return withOp(err, "back up namespace %q", c.Namespace())
 }
 
-func (c *Client) streamBackup(ctx context.Context, opts BackupOptions, out io.Writer) (at *node, err error) {
+func (c *Client) streamBackup(ctx context.Context, opts BackupOptions, out io.Writer) (at *call.Node, err error) {
 	if opts.All {
-		at, err = backup(ctx, c, (*services).Backup, &conclavev1.BackupRequest{WillConfirm: true, FileVersion: backupFileVersion}, out, opts.Progress)
+		at, err = backup(ctx, c, (*call.Streams).Backup, &conclavev1.BackupRequest{WillConfirm: true, FileVersion: backupFileVersion}, out, opts.Progress)
 	} else {
-		at, err = backup(ctx, c, (*services).BackupNamespace, &conclavev1.BackupNamespaceRequest{
+		at, err = backup(ctx, c, (*call.Streams).BackupNamespace, &conclavev1.BackupNamespaceRequest{
 			Namespace: c.namespaceAddress(), FromRevision: int64(opts.From), WillConfirm: true, Rescue: opts.Rescue,
 			FileVersion: backupFileVersion,
 		}, out, opts.Progress)
@@ -115,6 +116,6 @@ func (c *Client) ConfirmBackup(ctx context.Context, stored StoredBackup) error {
 		req.Period = durationpb.New(stored.Period)
 	}
 	// A repetition has no effect.
-	_, err := call(ctx, c.caller, reads, procedures.ConfirmBackup, req)
+	_, err := call.Do(ctx, c.calls, call.Reads, procedures.ConfirmBackup, req)
 	return withOp(err, "confirm the backup")
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/usable"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
@@ -68,14 +69,14 @@ func (b *Balancer) ready(ctx context.Context) error {
 	if b.service == "" { // which would watch all services
 		return fault.Invalidf("the balancer's service name is empty")
 	}
-	b.begin.Do(func() { b.client.start(b.follow) })
+	b.begin.Do(func() { b.client.calls.Start(b.follow) })
 	select {
 	case <-b.known:
 		return nil
 	case <-ctx.Done():
 		return withOp(fault.Interrupted(ctx, nil, false), "find service %q", b.service)
-	case <-b.client.ctx.Done():
-		return context.Cause(b.client.ctx)
+	case <-b.client.calls.Ctx.Done():
+		return context.Cause(b.client.calls.Ctx)
 	}
 }
 
@@ -124,9 +125,9 @@ func isUsable(i *Instance) bool { return usable.RankOf(i.Status, i.Weight) != us
 
 // follow keeps the list current. While it cannot, the last list stays in use.
 func (b *Balancer) follow() {
-	ctx, first := b.client.ctx, sync.OnceFunc(func() { close(b.known) })
+	ctx, first := b.client.calls.Ctx, sync.OnceFunc(func() { close(b.known) })
 	listed := false
-	for failures := (backoff{}); ctx.Err() == nil; pause.For(ctx, failures.next(0)) {
+	for failures := (call.Backoff{}); ctx.Err() == nil; pause.For(ctx, failures.Next(0)) {
 		for update, err := range b.client.WatchInstanceChanges(ctx, b.service) {
 			if ctx.Err() != nil {
 				return
@@ -140,11 +141,11 @@ func (b *Balancer) follow() {
 			b.mu.Unlock()
 			first()
 			if err != nil {
-				b.client.log.Warn("the list of a service's instances is stale", "service", b.service, "error", err)
+				b.client.calls.Log.Warn("the list of a service's instances is stale", "service", b.service, "error", err)
 				break
 			}
 			listed = true
-			failures.reset()
+			failures.Reset()
 		}
 	}
 }

@@ -110,7 +110,7 @@ func (b *Balancer) avoid(address string, cause error) {
 	}
 	b.mu.Unlock()
 	if !known {
-		b.client.log.Warn("an instance is unreachable; trying the others", "service", b.service, "address", address, "error", cause)
+		b.client.calls.Log.Warn("an instance is unreachable; trying the others", "service", b.service, "address", address, "error", cause)
 	}
 }
 

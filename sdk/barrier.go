@@ -8,7 +8,9 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // Barrier synchronizes the start and the end of a phase across processes. Each session is one party.
@@ -62,25 +64,25 @@ type Round struct {
 // party is lost. ErrWaitCanceled means that the round was broken.
 func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 	s := b.session
-	s.awaitLossStream(ctx)
+	s.lease.AwaitLossStream(ctx)
 	req := &conclavev1.EnterBarrierRequest{
 		Namespace: s.client.namespaceAddress(), Name: b.name, Parties: narrow(b.parties), OnLoss: conclavev1.OnLoss(b.onLoss),
 		LeaseId: int64(s.id), WaitForever: true, Card: s.describe(""),
 	}
-	enter := standing[*conclavev1.EnterBarrierRequest, *conclavev1.EnterBarrierResponse]{
-		session: s.liveSession, key: b.line(), method: procedures.EnterBarrier, req: req, slot: &req.RequestId, withdraw: b.cancel,
-		giveBack: func(ctx context.Context, res *conclavev1.EnterBarrierResponse) error {
+	enter := grant.Request[*conclavev1.EnterBarrierRequest, *conclavev1.EnterBarrierResponse]{
+		Session: s.lease, Key: b.queueKey(), Method: procedures.EnterBarrier, Req: req, Slot: &req.RequestId, Withdraw: b.cancel,
+		GiveBack: func(ctx context.Context, res *conclavev1.EnterBarrierResponse) error {
 			req := b.leaving(Token(res.GetRound()))
 			req.Lost = true
-			_, err := mutate(ctx, s.client.caller, procedures.LeaveBarrier, req, &req.RequestId)
+			_, err := call.Mutate(ctx, s.client.calls, procedures.LeaveBarrier, req, &req.RequestId)
 			return err
 		},
 	}
-	granted, err := enter.acquireOne(ctx, (*conclavev1.EnterBarrierResponse).GetRound)
+	granted, err := enter.AcquireOne(ctx, (*conclavev1.EnterBarrierResponse).GetRound)
 	if err != nil {
 		return nil, withOp(err, "enter barrier %q", b.name)
 	}
-	return &Round{s.tenure(granted).observedAs(kindBarrier), b, Token(granted.key.token)}, nil
+	return &Round{s.tenure(granted).observedAs(kindBarrier), b, Token(granted.Key.Token)}, nil
 }
 
 // Do runs fn in a round, and then waits until all others have left it. The context passed to
@@ -93,21 +95,21 @@ func (b *Barrier) Do(ctx context.Context, fn func(ctx context.Context, r *Round)
 	done := false
 	inner, observed := r.observeBlock(ctx)
 	defer func() {
-		observed(errUnfinished, r.lostUnderCode()) // unless the function has returned
+		observed(errUnfinished, r.grant.LostUnderCode()) // unless the function has returned
 		if !done {
-			bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
+			bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), grant.ReleaseTimeout)
 			defer cancel()
 			_ = r.GiveUp(bounded) // if that fails, the session is given up
 		}
 	}()
-	both, stop := r.deriveContext(inner)
+	both, stop := r.grant.DeriveContext(inner)
 	defer stop()
-	if skipped := under(func() { err = fn(both, r) }, r.newBlock()); skipped != nil {
+	if skipped := grant.Under(func() { err = fn(both, r) }, r.grant.NewBlock()); skipped != nil {
 		return notStarted(skipped)
 	}
-	observed(err, r.lostUnderCode())
-	if err != nil || r.outlasted() != nil {
-		return blockError(err, r.lostUnderCode())
+	observed(err, r.grant.LostUnderCode())
+	if err != nil || r.grant.Outlasted() != nil {
+		return blockError(err, r.grant.LostUnderCode())
 	}
 	done = true
 	if err = r.Leave(ctx); errors.Is(err, ErrLost) {
@@ -122,47 +124,47 @@ func (r *Round) Number() Token { return r.number }
 // Leave leaves the round and waits until all other parties have left. If ctx ends, this party still
 // counts as having left.
 func (r *Round) Leave(ctx context.Context) error {
-	b, err := r.barrier, r.lost()
-	r.once.Do(func() {
+	b, err := r.barrier, r.grant.Lost()
+	r.grant.Once.Do(func() {
 		if err != nil {
 			return
 		}
 		s := b.session
-		defer s.grants.intend(r.grant, finishing)()
+		defer s.lease.Grants.Intend(r.grant, grant.Finishing)()
 		req := b.leaving(r.number)
 		req.WaitForever = true
-		leave := standing[*conclavev1.LeaveBarrierRequest, *conclavev1.LeaveBarrierResponse]{
-			session: s.liveSession, key: b.line(), method: procedures.LeaveBarrier, req: req, slot: &req.RequestId, withdraw: b.cancel,
-			giveBack: func(context.Context, *conclavev1.LeaveBarrierResponse) error { return nil },
+		leave := grant.Request[*conclavev1.LeaveBarrierRequest, *conclavev1.LeaveBarrierResponse]{
+			Session: s.lease, Key: b.queueKey(), Method: procedures.LeaveBarrier, Req: req, Slot: &req.RequestId, Withdraw: b.cancel,
+			GiveBack: func(context.Context, *conclavev1.LeaveBarrierResponse) error { return nil },
 		}
-		switch _, err = leave.do(ctx); {
+		switch _, err = leave.Do(ctx); {
 		case fault.Is(err, fault.NotHeld):
 			err = r.ended(ctx)
-		case err != nil && s.err() == nil && (ctx.Err() != nil || !fault.IsOutcome(err)):
+		case err != nil && s.lease.Err() == nil && (ctx.Err() != nil || !fault.IsOutcome(err)):
 			r.ensureLeft()
 		}
-		r.grant.end(ErrReleased)
+		r.grant.End(ErrReleased)
 	})
 	return withOp(err, "leave barrier %q", b.name)
 }
 
 // ensureLeft leaves the round after a Leave that was interrupted or denied. It
-// continues in the background after undoPatience.
+// continues in the background after UndoTimeout.
 func (r *Round) ensureLeft() {
 	s := r.session
-	ctx, cancel := context.WithTimeout(s.ctx, undoPatience)
+	ctx, cancel := context.WithTimeout(s.lease.Ctx, grant.UndoTimeout)
 	defer cancel()
-	_ = s.leave(ctx, r.release(false), r.barrier.line()) // it is retried, or the session is given up
+	_ = s.lease.Release(ctx, r.release(false), r.barrier.queueKey()) // it is retried, or the session is given up
 }
 
-// ended returns why the round has ended without this party. The news may be on its way.
+// ended returns why the round has ended without this party. The loss may still be on its way.
 func (r *Round) ended(ctx context.Context) error {
-	const patience = time.Second
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	const timeout = time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	select {
-	case <-r.grant.ctx.Done():
-		return r.lost()
+	case <-r.grant.Ctx.Done():
+		return r.grant.Lost()
 	case <-ctx.Done():
 		return &Error{Reason: fault.Broken, Message: "the round was broken"}
 	}
@@ -175,20 +177,22 @@ func (r *Round) LeaveNow(ctx context.Context) error { return r.quit(ctx, false) 
 func (r *Round) GiveUp(ctx context.Context) error { return r.quit(ctx, true) }
 
 func (r *Round) quit(ctx context.Context, lost bool) error {
-	return withOp(r.finish(ctx, r.release(lost)), "leave barrier %q", r.barrier.name)
+	return withOp(r.grant.Release(ctx, r.release(lost)), "leave barrier %q", r.barrier.name)
 }
 
 // release returns the call that leaves the round without waiting.
-func (r *Round) release(lost bool) func(context.Context, *requestID) error {
-	return func(ctx context.Context, id *requestID) error {
+func (r *Round) release(lost bool) func(context.Context, *call.RequestID) error {
+	return func(ctx context.Context, id *call.RequestID) error {
 		req := r.barrier.leaving(r.number)
 		req.Lost = lost
-		_, err := mutateAs(ctx, r.session.client.caller, id, procedures.LeaveBarrier, req, &req.RequestId)
+		_, err := call.MutateAs(ctx, r.session.client.calls, id, procedures.LeaveBarrier, req, &req.RequestId)
 		return err
 	}
 }
 
-func (b *Barrier) line() lineKey { return lineKey{kind: conclavev1.Lost_KIND_BARRIER, name: b.name} }
+func (b *Barrier) queueKey() grant.QueueKey {
+	return grant.QueueKey{Kind: conclavev1.Lost_KIND_BARRIER, Name: b.name}
+}
 
 func (b *Barrier) leaving(round Token) *conclavev1.LeaveBarrierRequest {
 	return &conclavev1.LeaveBarrierRequest{
@@ -199,7 +203,7 @@ func (b *Barrier) leaving(round Token) *conclavev1.LeaveBarrierRequest {
 func (b *Barrier) cancel(ctx context.Context) error {
 	c := b.session.client
 	req := &conclavev1.CancelBarrierRequest{Namespace: c.namespaceAddress(), Name: b.name, LeaseId: int64(b.session.id)}
-	_, err := mutate(ctx, c.caller, procedures.CancelBarrier, req, &req.RequestId)
+	_, err := call.Mutate(ctx, c.calls, procedures.CancelBarrier, req, &req.RequestId)
 	return err
 }
 
@@ -253,7 +257,7 @@ func (a *BarrierAdmin) Info(ctx context.Context) (*BarrierInfo, error) {
 }
 
 func (c *Client) getBarrier(ctx context.Context, name string, parties int32) (*conclavev1.Barrier, error) {
-	res, err := read(ctx, c.caller, procedures.GetBarrier, &conclavev1.GetBarrierRequest{Namespace: c.namespaceAddress(), Name: name, Parties: parties})
+	res, err := call.Read(ctx, c.calls, procedures.GetBarrier, &conclavev1.GetBarrierRequest{Namespace: c.namespaceAddress(), Name: name, Parties: parties})
 	return res.GetBarrier(), err
 }
 
@@ -269,7 +273,7 @@ func (c *Client) Barriers(ctx context.Context, prefix string) iter.Seq2[*Barrier
 // the reason and the actor.
 func (a *BarrierAdmin) Break(ctx context.Context, reason, actor string) (int, error) {
 	req := &conclavev1.BreakBarrierRequest{Namespace: a.client.namespaceAddress(), Name: a.name, Reason: reason, Actor: actor}
-	res, err := mutate(ctx, a.client.caller, procedures.BreakBarrier, req, &req.RequestId)
+	res, err := call.Mutate(ctx, a.client.calls, procedures.BreakBarrier, req, &req.RequestId)
 	return int(res.GetParties()), withOp(err, "break barrier %q", a.name)
 }
 

@@ -35,7 +35,7 @@ func (k *claimKeeper) add(j *Job, delay time.Duration) {
 	}
 	k.due.set(j, time.Now().Add(delay))
 	if !k.running {
-		k.running = k.session.start(k.run)
+		k.running = k.session.lease.Start(k.run)
 		return
 	}
 	if first, _ := k.due.first(); first != j {
@@ -63,7 +63,7 @@ func (k *claimKeeper) run() {
 		}
 		timer.Reset(wait)
 		select {
-		case <-k.session.ctx.Done():
+		case <-k.session.lease.Ctx.Done():
 			return
 		case <-k.wake:
 		case <-timer.C:
@@ -107,10 +107,10 @@ func (k *claimKeeper) jobs() []*Job {
 	return slices.Collect(maps.Keys(k.due.index))
 }
 
-// checkDeadlines ends the claims whose time has passed, and resets the timers of the others.
+// CheckDeadlines ends the claims whose time has passed, and resets the timers of the others.
 func (k *claimKeeper) checkDeadlines() {
 	for _, j := range k.jobs() {
-		j.deadline.ring()
+		j.deadline.Ring()
 		_ = j.ctx.Err() // checks the time limit
 	}
 }
@@ -118,9 +118,9 @@ func (k *claimKeeper) checkDeadlines() {
 // extendAll extends claims, and logs the failures.
 func (k *claimKeeper) extendAll(jobs []*Job) {
 	inParallel(jobs, func(j *Job) {
-		err := k.extendNow(k.session.ctx, j)
-		overtaken := j.isFinished() || errors.Is(err, ErrReleased) || isGone(err) && !errors.Is(j.grant.err(), ErrLost) // by its own outcome
-		if err != nil && !overtaken && k.session.err() == nil {
+		err := k.extendNow(k.session.lease.Ctx, j)
+		overtaken := j.isFinished() || errors.Is(err, ErrReleased) || isGone(err) && !errors.Is(j.grant.Err(), ErrLost) // by its own outcome
+		if err != nil && !overtaken && k.session.lease.Err() == nil {
 			k.session.client.warnOfJob("job: extending a claim failed", j.worker.name, j.ID, err)
 		}
 	})
@@ -128,7 +128,7 @@ func (k *claimKeeper) extendAll(jobs []*Job) {
 
 // extendNow extends one claim, or drops it if it has already ended.
 func (k *claimKeeper) extendNow(ctx context.Context, j *Job) error {
-	if j.ctx.Err() != nil && k.session.err() == nil {
+	if j.ctx.Err() != nil && k.session.lease.Err() == nil {
 		k.remove(j)
 		return nil
 	}

@@ -15,7 +15,9 @@ import (
 	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
 
@@ -37,11 +39,11 @@ func (w *Worker) claimRequest(n int, cfg claimConfig) *conclavev1.ClaimJobsReque
 func (w *Worker) claimOnce(ctx context.Context, n int, wait time.Duration, cfg claimConfig) ([]*Job, error) {
 	req := w.claimRequest(n, cfg)
 	req.Namespace, req.Wait = w.client.namespaceAddress(), optional(wait)
-	claim := standing[*conclavev1.ClaimJobsRequest, *conclavev1.ClaimJobsResponse]{
-		key: lineKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name}, method: procedures.ClaimJobs, req: req, slot: &req.RequestId,
+	claim := grant.Request[*conclavev1.ClaimJobsRequest, *conclavev1.ClaimJobsResponse]{
+		Key: grant.QueueKey{Kind: conclavev1.Lost_KIND_CLAIM, Name: w.name}, Method: procedures.ClaimJobs, Req: req, Slot: &req.RequestId,
 	}
 	if wait > 0 {
-		claim.withdraw = w.cancelClaim
+		claim.Withdraw = w.cancelClaim
 	}
 	return sendClaim(ctx, w, cfg, wait, claim, (*conclavev1.ClaimJobsResponse).GetJobs)
 }
@@ -59,7 +61,7 @@ type exchange struct {
 // ackAndClaim acks up to maxAcksPerClaim jobs, and claims others in the same transaction. If that fails,
 // for example because one of the claims has ended, it acks each job by itself.
 func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, want demand, cfg claimConfig, opts []AckOption) exchange {
-	ctx, stop := outliving(ctx)
+	ctx, stop := grant.Outliving(ctx)
 	defer stop()
 	req := &conclavev1.TxnRequest{Namespace: w.client.namespaceAddress()}
 	got := exchange{errs: make([]error, len(done))}
@@ -72,7 +74,7 @@ func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, want demand, cfg 
 	if len(acking) == 0 {
 		return got
 	}
-	defer w.session.grants.intendAll(each(acking, func(j *Job) *grant { return j.grant }), finishing)()
+	defer w.session.lease.Grants.IntendAll(each(acking, func(j *Job) *grant.Grant { return j.grant }), grant.Finishing)()
 	var acked, allowsAhead atomic.Bool
 	ack := func() {
 		if !acked.Swap(true) {
@@ -86,10 +88,10 @@ func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, want demand, cfg 
 		claim := w.claimRequest(want.slots+want.ahead, cfg)
 		claim.Ahead = narrow(want.ahead)
 		req.Success = append(req.Success, &conclavev1.TxnOp{Op: &conclavev1.TxnOp_ClaimJobs{ClaimJobs: claim}})
-		txn := standing[*conclavev1.TxnRequest, *conclavev1.TxnResponse]{
+		txn := grant.Request[*conclavev1.TxnRequest, *conclavev1.TxnResponse]{
 			// No cancel can hit this request, so it need not wait until others are undone.
-			key:    lineKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name, ask: w.session.asks.Add(1)},
-			method: procedures.Txn, req: req, slot: &req.RequestId,
+			Key:    grant.QueueKey{Kind: conclavev1.Lost_KIND_CLAIM, Name: w.name, Ask: w.session.asks.Add(1)},
+			Method: procedures.Txn, Req: req, Slot: &req.RequestId,
 		}
 		// If only the claim has failed, the next one reports why.
 		got.jobs, _ = sendClaim(ctx, w, cfg, 0, txn, func(res *conclavev1.TxnResponse) []*conclavev1.ClaimedJob {
@@ -103,7 +105,7 @@ func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, want demand, cfg 
 			return claimed.GetJobs()
 		})
 	case len(acking) > 1:
-		if _, err := mutate(ctx, w.client.caller, procedures.Txn, req, &req.RequestId); err == nil {
+		if _, err := call.Mutate(ctx, w.client.calls, procedures.Txn, req, &req.RequestId); err == nil {
 			ack()
 		}
 	}
@@ -116,31 +118,31 @@ func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, want demand, cfg 
 // sendClaim sends a request that claims jobs, and returns those that the application may start. jobsOf
 // returns the jobs of a response, which may arrive after sendClaim has returned.
 func sendClaim[Req, Res procedures.Message](
-	ctx context.Context, w *Worker, cfg claimConfig, wait time.Duration, claim standing[Req, Res], jobsOf func(Res) []*conclavev1.ClaimedJob,
+	ctx context.Context, w *Worker, cfg claimConfig, wait time.Duration, claim grant.Request[Req, Res], jobsOf func(Res) []*conclavev1.ClaimedJob,
 ) ([]*Job, error) {
 	s := w.session
 	defer s.requesting(w.name)()
-	claim.session, claim.settled = s.liveSession, s.requesting(w.name)
-	claim.giveBack = func(_ context.Context, res Res) error {
-		s.returnClaims(s.ctx, each(jobsOf(res), func(job *conclavev1.ClaimedJob) unstarted {
+	claim.Session, claim.Settled = s.lease, s.requesting(w.name)
+	claim.GiveBack = func(_ context.Context, res Res) error {
+		s.returnClaims(s.lease.Ctx, each(jobsOf(res), func(job *conclavev1.ClaimedJob) unstarted {
 			return unstarted{w.name, JobID(job.GetJobId()), Token(job.GetReceipt())}
 		}), stoppedWaiting)
 		return nil // a claim that nobody extends expires by itself
 	}
-	defer s.awaitClaims(cfg.claimFor, wait, claim.withdraw)()
-	sent := s.deadline.now()
-	res, granted, err := claim.acquire(ctx, func(res Res) []grantKey {
-		return each(jobsOf(res), func(job *conclavev1.ClaimedJob) grantKey {
-			return grantKey{kind: conclavev1.Lost_KIND_CLAIM, name: w.name, token: job.GetReceipt(), job: job.GetJobId()}
+	defer s.awaitClaims(cfg.claimFor, wait, claim.Withdraw)()
+	sent := s.lease.Deadline.Now()
+	res, granted, err := claim.Acquire(ctx, func(res Res) []grant.Key {
+		return each(jobsOf(res), func(job *conclavev1.ClaimedJob) grant.Key {
+			return grant.Key{Kind: conclavev1.Lost_KIND_CLAIM, Name: w.name, Token: job.GetReceipt(), Job: job.GetJobId()}
 		})
 	})
 	if err != nil {
 		return nil, err
 	}
 	var jobs, unconfirmed []*Job
-	late := sent.age() > cfg.claimFor/3
+	late := sent.Age() > cfg.claimFor/3
 	for i, claimed := range jobsOf(res) {
-		if granted[i].err() != nil {
+		if granted[i].Err() != nil {
 			continue
 		}
 		later := cfg.confirmLater && claimed.GetMayStart()
@@ -169,7 +171,7 @@ func (w *Worker) deliver(ctx context.Context, jobs, unconfirmed []*Job) (ready [
 		if !lost && !errors.Is(failures[i], context.DeadlineExceeded) {
 			err = failures[i] // rejected, as the next one would be
 		}
-		s.client.log.Warn("job: a claim could not be confirmed; returning the job",
+		s.client.calls.Log.Warn("job: a claim could not be confirmed; returning the job",
 			"queue", w.name, "job", j.ID, "error", cmp.Or(failures[i], context.Cause(j.ctx)))
 	}
 	s.giveBack(failed, tooLate)
@@ -177,8 +179,8 @@ func (w *Worker) deliver(ctx context.Context, jobs, unconfirmed []*Job) (ready [
 	case len(ready) > 0:
 		s.delivering(w.name, ready[0].Receipt)
 		return ready, nil
-	case len(failed) > 0 && s.err() != nil:
-		return nil, s.err()
+	case len(failed) > 0 && s.lease.Err() != nil:
+		return nil, s.lease.Err()
 	case len(failed) > 0 && ctx.Err() != nil:
 		return nil, fault.Interrupted(ctx, nil, false)
 	}
@@ -192,7 +194,7 @@ func (w *Worker) cancelClaim(ctx context.Context) error {
 		Queue:     w.name,
 		LeaseId:   int64(s.id),
 	}
-	_, err := mutate(ctx, s.client.caller, procedures.CancelClaim, req, &req.RequestId)
+	_, err := call.Mutate(ctx, s.client.calls, procedures.CancelClaim, req, &req.RequestId)
 	return err
 }
 

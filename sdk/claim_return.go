@@ -9,6 +9,8 @@ import (
 	"time"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // This file returns jobs that the application never started, so that they keep their attempts.
@@ -49,7 +51,7 @@ func (s *Session) requesting(queue string) (resolved func()) {
 	request := &claimRequest{queue, r.delivered[queue]}
 	r.open[request] = struct{}{}
 	return func() {
-		if s.err() == nil {
+		if s.lease.Err() == nil {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			delete(r.open, request)
@@ -77,9 +79,9 @@ func (s *Session) report(send func(ctx context.Context)) <-chan struct{} {
 	r.reports[done] = struct{}{}
 	r.mu.Unlock()
 	task := func() {
-		ctx, stop := outlast(s.ctx, leavePatience)
+		ctx, stop := outlast(s.lease.Ctx, grant.ReleaseTimeout)
 		defer stop()
-		ctx, leave := joined(ctx, s.client.ctx)
+		ctx, leave := call.Joined(ctx, s.client.calls.Ctx)
 		defer leave()
 		send(ctx)
 		r.mu.Lock()
@@ -87,13 +89,13 @@ func (s *Session) report(send func(ctx context.Context)) <-chan struct{} {
 		delete(r.reports, done)
 		close(done)
 	}
-	if !s.client.start(task) {
+	if !s.client.calls.Start(task) {
 		task() // fails at once, because the client is closed
 	}
 	return done
 }
 
-// giveBack returns jobs that the application did not get. It continues in the background if the
+// GiveBack returns jobs that the application did not get. It continues in the background if the
 // service does not respond promptly.
 func (s *Session) giveBack(jobs []*Job, reason string) {
 	if len(jobs) == 0 {
@@ -104,7 +106,7 @@ func (s *Session) giveBack(jobs []*Job, reason string) {
 	}
 	select {
 	case <-s.report(func(ctx context.Context) { s.returnClaims(ctx, each(jobs, (*Job).unstarted), reason) }):
-	case <-time.After(undoPatience):
+	case <-time.After(grant.UndoTimeout):
 	}
 }
 
@@ -120,8 +122,8 @@ func (s *Session) returnClaims(ctx context.Context, claims []unstarted, reason s
 
 // settleClaims runs in Close, after the session has ended here and before its lease is revoked,
 // which counts an attempt for each remaining claim. It keeps the claims among the busy grants.
-func (s *Session) settleClaims(ctx context.Context, busy []*grant) {
-	ctx, cancel := context.WithTimeout(ctx, leavePatience)
+func (s *Session) settleClaims(ctx context.Context, busy []*grant.Grant) {
+	ctx, cancel := context.WithTimeout(ctx, grant.ReleaseTimeout)
 	defer cancel()
 	r := &s.claims.requests
 	r.mu.Lock()
@@ -137,8 +139,8 @@ func (s *Session) settleClaims(ctx context.Context, busy []*grant) {
 	known := s.claims.jobs()
 	claims := append(blameless(known), s.undelivered(ctx, open, known)...)
 	for _, g := range busy {
-		if key := g.currentKey(); key.kind == conclavev1.Lost_KIND_CLAIM {
-			claims = slices.DeleteFunc(claims, func(c unstarted) bool { return c == unstarted{key.name, JobID(key.job), Token(key.token)} })
+		if key := g.CurrentKey(); key.Kind == conclavev1.Lost_KIND_CLAIM {
+			claims = slices.DeleteFunc(claims, func(c unstarted) bool { return c == unstarted{key.Name, JobID(key.Job), Token(key.Token)} })
 		}
 	}
 	s.returnClaims(ctx, claims, "the worker closed its session")
@@ -181,7 +183,7 @@ func (s *Session) undelivered(ctx context.Context, open []*claimRequest, known [
 	}
 	grants, err := s.Grants(ctx)
 	if err != nil {
-		s.client.log.Warn("session: listing the claims failed; a job in transit may lose an attempt", "session", s.id, "error", err)
+		s.client.calls.Log.Warn("session: listing the claims failed; a job in transit may lose an attempt", "session", s.id, "error", err)
 	}
 	for _, g := range grants {
 		claim, requested := unstarted{g.Name, g.Job, g.Token}, func(r *claimRequest) bool { return r.queue == g.Name && g.Token > r.after }
@@ -195,5 +197,5 @@ func (s *Session) undelivered(ctx context.Context, open []*claimRequest, known [
 // warnOfJob logs a failure that no caller gets as an error. It never blocks, and uses
 // slog.Default if the client has no logger.
 func (c *Client) warnOfJob(message, queue string, id JobID, err error) {
-	c.warnings.Warn(message, "queue", queue, "job", id, "error", err)
+	c.calls.Warnings.Warn(message, "queue", queue, "job", id, "error", err)
 }

@@ -3,16 +3,20 @@ package conclave
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/api/sandbox"
 	"github.com/conclavehq/conclave/sdk/internal/asynclog"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 	"github.com/conclavehq/conclave/sdk/internal/hooks"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
@@ -20,8 +24,8 @@ import (
 // Client is a client of one cluster. It is safe for concurrent use and its calls
 // share connections, so one per process is enough.
 type Client struct {
-	*caller
-	sessions *sharedState
+	calls    *call.Client
+	sessions *grant.Sessions
 	// The loggers of calls write through logs, so that a blocked logger delays no renewal and no loss.
 	logs asynclog.Queue
 	// callerLog may block. It is for a warning about the result of an application's call.
@@ -63,7 +67,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 	if len(endpoints) == 0 {
 		endpoints = cfg.endpoints
 	}
-	urls, err := parseEndpoints(endpoints, cfg.scheme())
+	urls, err := call.ParseEndpoints(endpoints, cfg.scheme())
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +85,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 	}
 
 	c := &Client{callerLog: cfg.logger, jobHeaders: cfg.jobHeaders, observer: cfg.observer, disconnect: cfg.disconnect}
-	c.caller = newCaller(callConfig{
+	c.calls = call.New(call.Config{
 		URLs:           urls,
 		Scheme:         cfg.scheme(),
 		Namespace:      cfg.namespace,
@@ -101,7 +105,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		},
 		NewWatches: newWatches,
 	})
-	c.sessions = newSharedState(c.caller, &c.logs, cfg.exitOnLoss)
+	c.sessions = grant.NewSessions(c.calls, &c.logs, cfg.exitOnLoss)
 	if cfg.answer {
 		if err := c.waitForAnswer(ctx); err != nil {
 			return nil, errors.Join(err, c.Close())
@@ -131,22 +135,53 @@ const flushTimeout = time.Second
 // until its TTL expires or the process exits, so that its code has time to stop.
 func (c *Client) Close() error {
 	c.rateWaits.awaitCanceled()
-	c.close()
+	c.calls.Close()
 	c.logs.Flush(flushTimeout)
 	return nil
 }
 
 // Endpoints returns the URLs that Dial was given.
-func (c *Client) Endpoints() []string { return c.urls() }
+func (c *Client) Endpoints() []string { return c.calls.URLs() }
 
 // Namespace returns the name of the client's namespace, as WithNamespace set it.
-func (c *Client) Namespace() string { return c.namespace() }
+func (c *Client) Namespace() string { return c.calls.Namespace() }
 
 // namespaceAddress returns how requests name the namespace.
-func (c *Client) namespaceAddress() string { return c.address() }
+func (c *Client) namespaceAddress() string { return c.calls.NamespaceAddress() }
 
 func init() {
-	hooks.Expire = func(session any) { session.(*Session).expire() }
-	hooks.Endpoint = func(client any) string { return client.(*Client).endpoints.pick().url }
+	hooks.Expire = func(session any) { session.(*Session).lease.Expire() }
+	hooks.Endpoint = func(client any) string { return client.(*Client).calls.Endpoints.Pick().URL }
 	hooks.Retryable = func(reason string) bool { return fault.Info{Reason: reason}.Retryable() }
+}
+
+// pageSize is the number of entries in a page of a listing.
+const pageSize = 1000
+
+// pages iterates over a listing, page by page. request returns the request for what follows
+// an item, which is nil for the first page.
+func pages[Req procedures.Message, Page interface {
+	procedures.Message
+	GetMore() bool
+}, Item, T any](ctx context.Context, c *Client, m procedures.Procedure[Req, Page], request func(last *Item) Req,
+	items func(Page) []*Item, translate func(*Item) T, op string, args ...any) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var last *Item
+		for {
+			res, err := call.Read(ctx, c.calls, m, request(last))
+			if err != nil {
+				var none T
+				yield(none, withOp(err, op, args...))
+				return
+			}
+			for _, last = range items(res) {
+				if !yield(translate(last), nil) {
+					return
+				}
+			}
+			if !res.GetMore() {
+				return
+			}
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 )
 
 // Placement describes which nodes have the replicas of each data shard.
@@ -70,7 +71,7 @@ type PlacedReplica struct {
 
 // Placement returns the placement as one node knows it. It needs no quorum.
 func (c *Client) Placement(ctx context.Context) (*Placement, error) {
-	res, err := read(ctx, c.caller, procedures.GetPlacement, &conclavev1.GetPlacementRequest{})
+	res, err := call.Read(ctx, c.calls, procedures.GetPlacement, &conclavev1.GetPlacementRequest{})
 	if err != nil {
 		return nil, withOp(err, "get the placement")
 	}
@@ -106,37 +107,37 @@ func (c *Client) SetPlacement(ctx context.Context, change PlacementChange) (Plac
 	if change.RepairAfter != 0 {
 		req.RepairAfter = durationpb.New(change.RepairAfter)
 	}
-	res, err := call(ctx, c.caller, repeats, procedures.SetPlacement, req)
+	res, err := call.Do(ctx, c.calls, call.Repeats, procedures.SetPlacement, req)
 	return PlacementEffect{int(res.GetToleratedBefore()), int(res.GetToleratedAfter()), res.GetWarnings()}, withOp(err, "set the placement")
 }
 
 // DrainMember begins to move all data replicas off a node. Placement shows the progress.
 func (c *Client) DrainMember(ctx context.Context, name string) error {
-	_, err := call(ctx, c.caller, repeats, procedures.DrainMember, &conclavev1.DrainMemberRequest{Name: name})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.DrainMember, &conclavev1.DrainMemberRequest{Name: name})
 	return withOp(err, "drain member %q", name)
 }
 
 // UndrainMember lets a node have data replicas again.
 func (c *Client) UndrainMember(ctx context.Context, name string) error {
-	_, err := call(ctx, c.caller, repeats, procedures.DrainMember, &conclavev1.DrainMemberRequest{Name: name, Undo: true})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.DrainMember, &conclavev1.DrainMemberRequest{Name: name, Undo: true})
 	return withOp(err, "stop draining member %q", name)
 }
 
 // AddShards creates 1 to 64 shared shards for new namespaces, and returns their IDs.
 func (c *Client) AddShards(ctx context.Context, count int32) ([]uint64, error) {
-	res, err := call(ctx, c.caller, repeats, procedures.AddShards, &conclavev1.AddShardsRequest{Count: count})
+	res, err := call.Do(ctx, c.calls, call.Repeats, procedures.AddShards, &conclavev1.AddShardsRequest{Count: count})
 	return res.GetShardIds(), withOp(err, "add shards")
 }
 
 // MoveShard begins to move a replica to another node. Balancing must be off.
 func (c *Client) MoveShard(ctx context.Context, shard uint64, from, to string) error {
-	_, err := call(ctx, c.caller, repeats, procedures.MoveShard, &conclavev1.MoveShardRequest{ShardId: shard, From: from, To: to})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.MoveShard, &conclavev1.MoveShardRequest{ShardId: shard, From: from, To: to})
 	return withOp(err, "move shard %d", shard)
 }
 
 // DropShard deletes a shard that has no namespace.
 func (c *Client) DropShard(ctx context.Context, shard uint64) error {
-	_, err := call(ctx, c.caller, repeats, procedures.DropShard, &conclavev1.DropShardRequest{ShardId: shard})
+	_, err := call.Do(ctx, c.calls, call.Repeats, procedures.DropShard, &conclavev1.DropShardRequest{ShardId: shard})
 	return withOp(err, "drop shard %d", shard)
 }
 
@@ -144,13 +145,13 @@ func (c *Client) DropShard(ctx context.Context, shard uint64) error {
 // returns their names. It fails if a namespace is protected, or if a surviving replica is quarantined,
 // because a rescue cannot read that one.
 func (c *Client) DropLostShard(ctx context.Context, shard uint64) (namespaces []string, err error) {
-	res, err := call(ctx, c.caller, repeats, procedures.DropShard, &conclavev1.DropShardRequest{ShardId: shard, Lost: true})
+	res, err := call.Do(ctx, c.calls, call.Repeats, procedures.DropShard, &conclavev1.DropShardRequest{ShardId: shard, Lost: true})
 	return res.GetNamespaces(), withOp(err, "drop shard %d", shard)
 }
 
 // DiscardLostShard is [Client.DropLostShard], but also deletes quarantined replicas.
 func (c *Client) DiscardLostShard(ctx context.Context, shard uint64) (namespaces []string, err error) {
-	res, err := call(ctx, c.caller, repeats, procedures.DropShard, &conclavev1.DropShardRequest{ShardId: shard, Lost: true, DiscardQuarantined: true})
+	res, err := call.Do(ctx, c.calls, call.Repeats, procedures.DropShard, &conclavev1.DropShardRequest{ShardId: shard, Lost: true, DiscardQuarantined: true})
 	return res.GetNamespaces(), withOp(err, "drop shard %d", shard)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 )
 
 // Upgrade is the state of a cluster's rolling upgrade.
@@ -32,14 +33,14 @@ type UpgradeNode struct {
 // Upgrade returns the state of the upgrade as one node sees it. It needs no quorum, and fails with
 // ErrNotUpgraded if no endpoint supports the call.
 func (c *Client) Upgrade(ctx context.Context) (Upgrade, error) {
-	res, err := retry(ctx, &attempts{client: c.caller, effect: reads, optional: true}, procedures.GetUpgrade, &conclavev1.GetUpgradeRequest{})
+	res, err := call.Retry(ctx, &call.Attempts{Client: c.calls, Effect: call.Reads, Optional: true}, procedures.GetUpgrade, &conclavev1.GetUpgradeRequest{})
 	return upgradeFrom(res.GetUpgrade()), withOp(err, "get the upgrade's status")
 }
 
 // FinalizeUpgrade activates the newest command format. Nodes cannot be rolled back afterwards. It
 // fails unless all nodes are running and support that format.
 func (c *Client) FinalizeUpgrade(ctx context.Context) (Upgrade, error) {
-	res, err := retry(ctx, &attempts{client: c.caller, effect: repeats, optional: true}, procedures.FinalizeUpgrade, &conclavev1.FinalizeUpgradeRequest{})
+	res, err := call.Retry(ctx, &call.Attempts{Client: c.calls, Effect: call.Repeats, Optional: true}, procedures.FinalizeUpgrade, &conclavev1.FinalizeUpgradeRequest{})
 	return upgradeFrom(res.GetUpgrade()), withOp(err, "finalize the upgrade")
 }
 

@@ -7,7 +7,9 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // These are the errors of counters. Error.Value is the counter's current value.
@@ -59,7 +61,7 @@ func (c *Counter) Add(ctx context.Context, delta int64, opts ...AddOption) (int6
 	for _, opt := range opts {
 		opt.applyAdd(req)
 	}
-	res, err := mutate(ctx, c.client.caller, procedures.AddCounter, req, &req.RequestId)
+	res, err := call.Mutate(ctx, c.client.calls, procedures.AddCounter, req, &req.RequestId)
 	return res.GetAfter(), withOp(err, "add to counter %q", c.name)
 }
 
@@ -89,7 +91,7 @@ func (c *Counter) Set(ctx context.Context, value int64, opts ...SetOption) (int6
 	for _, opt := range opts {
 		opt.applySet(req)
 	}
-	res, err := mutate(ctx, c.client.caller, procedures.SetCounter, req, &req.RequestId)
+	res, err := call.Mutate(ctx, c.client.calls, procedures.SetCounter, req, &req.RequestId)
 	return res.GetAfter(), withOp(err, "set counter %q", c.name)
 }
 
@@ -102,7 +104,7 @@ func (c *Counter) Take(ctx context.Context, n int64) (IDs, error) {
 	if n < 1 {
 		return IDs{}, fault.Invalidf("take %d IDs: must be 1 or more", n)
 	}
-	res, err := mutate(ctx, c.client.caller, procedures.TakeIds, req, &req.RequestId)
+	res, err := call.Mutate(ctx, c.client.calls, procedures.TakeIds, req, &req.RequestId)
 	return IDs{First: res.GetFirst(), Last: res.GetLast()}, withOp(err, "take IDs of counter %q", c.name)
 }
 
@@ -136,16 +138,16 @@ func (s *Session) WaitForCounter(ctx context.Context, name string, n int64) (int
 	req := &conclavev1.AwaitCounterRequest{
 		Namespace: s.client.namespaceAddress(), Name: name, AtLeast: n, LeaseId: int64(s.id), WaitForever: true, Card: s.describe(""),
 	}
-	wait := standing[*conclavev1.AwaitCounterRequest, *conclavev1.AwaitCounterResponse]{
-		session: s.liveSession, key: lineKey{name: fmt.Sprintf("counter %q at %d", name, n)}, method: procedures.AwaitCounter,
-		req: req, slot: &req.RequestId,
-		withdraw: func(ctx context.Context) error {
+	wait := grant.Request[*conclavev1.AwaitCounterRequest, *conclavev1.AwaitCounterResponse]{
+		Session: s.lease, Key: grant.QueueKey{Name: fmt.Sprintf("counter %q at %d", name, n)}, Method: procedures.AwaitCounter,
+		Req: req, Slot: &req.RequestId,
+		Withdraw: func(ctx context.Context) error {
 			cancel := &conclavev1.CancelAwaitRequest{Namespace: s.client.namespaceAddress(), Name: name, LeaseId: int64(s.id), AtLeast: n}
-			_, err := mutate(ctx, s.client.caller, procedures.CancelAwait, cancel, &cancel.RequestId)
+			_, err := call.Mutate(ctx, s.client.calls, procedures.CancelAwait, cancel, &cancel.RequestId)
 			return err
 		},
 	}
-	res, err := wait.do(ctx)
+	res, err := wait.Do(ctx)
 	return res.GetValue(), withOp(err, "wait for counter %q", name)
 }
 
@@ -168,7 +170,7 @@ type CounterWaiter struct {
 
 // Info returns the counter with its first 100 waiters.
 func (c *Counter) Info(ctx context.Context) (*CounterInfo, error) {
-	res, err := read(ctx, c.client.caller, procedures.GetCounter, &conclavev1.GetCounterRequest{Namespace: c.client.namespaceAddress(), Name: c.name})
+	res, err := call.Read(ctx, c.client.calls, procedures.GetCounter, &conclavev1.GetCounterRequest{Namespace: c.client.namespaceAddress(), Name: c.name})
 	if err != nil {
 		return nil, withOp(err, "get counter %q", c.name)
 	}

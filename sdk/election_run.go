@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
@@ -60,9 +61,9 @@ func (c *Candidacy) Run(ctx context.Context, value string, fn func(ctx context.C
 	cfg := newCampaign(opts)
 	err := c.repeat(ctx, func() (again bool, err error) {
 		again, err = c.serve(ctx, value, fn, cfg)
-		return again && c.session.err() == nil, err
+		return again && c.session.lease.Err() == nil, err
 	})
-	if lost := c.session.err(); err == nil && ctx.Err() != nil && errors.Is(lost, ErrSessionLost) { // ctx derives from the session
+	if lost := c.session.lease.Err(); err == nil && ctx.Err() != nil && errors.Is(lost, ErrSessionLost) { // ctx derives from the session
 		return withOp(lost, "campaign for election %q", c.name)
 	}
 	return err
@@ -76,7 +77,7 @@ func (c *Candidacy) serve(ctx context.Context, value string, fn func(ctx context
 
 // repeat calls once until that says to stop, or ctx ends.
 func (e *Election) repeat(ctx context.Context, once func() (again bool, err error)) error {
-	for failures := (backoff{}); ; {
+	for failures := (call.Backoff{}); ; {
 		began := time.Now()
 		again, err := once()
 		stopped := ctx.Err() != nil
@@ -87,11 +88,11 @@ func (e *Election) repeat(ctx context.Context, once func() (again bool, err erro
 		case !again:
 			return err
 		}
-		e.client.warnings.Warn("conclave: campaigning again", "election", e.name, "error", err)
+		e.client.calls.Warnings.Warn("conclave: campaigning again", "election", e.name, "error", err)
 		if time.Since(began) > steadyTerm {
-			failures.reset()
+			failures.Reset()
 		}
-		if !pause.For(ctx, failures.next(0)) {
+		if !pause.For(ctx, failures.Next(0)) {
 			return nil
 		}
 	}

@@ -36,8 +36,8 @@ func TestFromEnv(t *testing.T) {
 			t.Fatalf("%s: %v", test.env, err)
 		}
 		got := append(c.Endpoints(), c.Namespace())
-		if c.user != nil {
-			got = append(got, c.user.name, c.user.password)
+		if c.calls.User != nil {
+			got = append(got, c.calls.User.Name, c.calls.User.Password)
 		}
 		if err := c.Close(); err != nil || !slices.Equal(got, strings.Fields(test.want)) {
 			t.Errorf("%s: got %q, %v", test.env, got, err)

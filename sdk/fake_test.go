@@ -69,7 +69,7 @@ func dial(t *testing.T, endpoints []string, opts ...Option) *Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.endpoints.current.Store(0)
+	c.calls.Endpoints.Current.Store(0)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }

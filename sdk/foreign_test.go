@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 )
 
 // answering is a server that is not a Conclave node.
@@ -188,7 +189,7 @@ func TestTheEndOfAWaitIsNoOutage(t *testing.T) {
 		c := dial(t, []string{"http://a"}, network{"a": node.handler()}.everywhere(), WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second+time.Millisecond)
 		defer cancel()
-		if _, err := wait(ctx, &attempts{client: c.caller, effect: once, waits: true}, procedures.AcquireMutex, &conclavev1.AcquireMutexRequest{}); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := call.Wait(ctx, &call.Attempts{Client: c.calls, Effect: call.Once, Waits: true}, procedures.AcquireMutex, &conclavev1.AcquireMutexRequest{}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Error(err)
 		}
 		c.logs.Flush(flushTimeout)

@@ -6,7 +6,9 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/sessions"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fencing"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // Guard is a condition of Txn.If, Put and Delete: the write fails with
@@ -69,23 +71,23 @@ func (t *tenure) Namespace() string { return t.session.client.NamespaceAddress()
 // Before the first call in that namespace has succeeded, it may return only the name.
 func (c *Client) NamespaceAddress() string {
 	address := c.namespaceAddress()
-	if address == "" || strings.HasPrefix(address, defaultNamespace+"@") {
-		return defaultNamespace
+	if address == "" || strings.HasPrefix(address, call.DefaultNamespace+"@") {
+		return call.DefaultNamespace
 	}
 	return address
 }
 
 func (t *tenure) fencingGrant() fencing.Grant {
-	key := t.grant.currentKey()
+	key := t.grant.CurrentKey()
 	return fencing.Grant{
-		Kind:      string(grantKinds[key.kind]),
-		Name:      key.name,
-		Token:     key.token,
-		TTL:       t.session.ttl,
+		Kind:      string(grantKinds[key.Kind]),
+		Name:      key.Name,
+		Token:     key.Token,
+		TTL:       t.session.lease.TTL,
 		Exclusive: true,
-		Temporary: sessions.IsTemporary(t.session.deadline.now().cluster),
+		Temporary: sessions.IsTemporary(t.session.lease.Deadline.Now().Cluster),
 		Verify:    t.verify,
-		Warnings:  t.session.client.warnings,
+		Warnings:  t.session.client.calls.Warnings,
 	}
 }
 
@@ -97,10 +99,10 @@ func (h *Hold) fencingGrant() fencing.Grant {
 
 // verify checks the grant with the service, and ends it if it is lost.
 func (t *tenure) verify(ctx context.Context) error {
-	ctx, stop := t.deriveContext(ctx)
+	ctx, stop := t.grant.DeriveContext(ctx)
 	defer stop()
-	err := t.session.confirm(ctx, []belief{{grant: t.grant, key: t.grant.currentKey()}})
-	if lost := t.grant.err(); lost != nil {
+	err := t.session.lease.Confirm(ctx, []grant.Belief{{Grant: t.grant, Key: t.grant.CurrentKey()}})
+	if lost := t.grant.Err(); lost != nil {
 		return lost
 	}
 	return err

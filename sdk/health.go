@@ -91,7 +91,7 @@ func (r *Registration) KeepChecked(every time.Duration, check Check) {
 		every = defaultCheckInterval
 	}
 	ctx, p := r.health.add(r, check)
-	r.session.start(func() {
+	r.session.lease.Start(func() {
 		for ; ctx.Err() == nil; pause.For(ctx, every) {
 			result := p.run(ctx, every)
 			if ctx.Err() != nil {
@@ -99,7 +99,7 @@ func (r *Registration) KeepChecked(every time.Duration, check Check) {
 			}
 			r.health.record(p, result)
 			if err := r.exclusively(ctx, func() error { return r.reportHealth(ctx) }); err != nil && ctx.Err() == nil {
-				r.session.client.log.Warn("the registered status of an instance is stale", "error", err) // the next check tries again
+				r.session.client.calls.Log.Warn("the registered status of an instance is stale", "error", err) // the next check tries again
 			}
 		}
 	})
@@ -119,7 +119,7 @@ func (r *Registration) reportHealth(ctx context.Context) error {
 	if !overridden(now.Status, status) {
 		return nil
 	}
-	log := r.session.client.log.With("service", now.Service, "instance", now.ID)
+	log := r.session.client.calls.Log.With("service", now.Service, "instance", now.ID)
 	if failure != nil {
 		log.Warn("an instance is down: its health check fails", "error", failure)
 	} else {

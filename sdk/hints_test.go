@@ -12,6 +12,7 @@ import (
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 )
 
 // hintedHost is a node of a cluster whose puts return revision.
@@ -34,7 +35,7 @@ var silentHost = http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request)
 
 // hint names a leader to a client, and lets the check run until it ends or blocks.
 func hint(c *Client, urls ...string) {
-	c.considerHint(c.endpoints.pick(), urls)
+	c.calls.ConsiderHint(c.calls.Endpoints.Pick(), urls)
 	synctest.Wait()
 }
 
@@ -92,7 +93,7 @@ func TestCallsReturnFromAHintedNodeThatFails(t *testing.T) {
 			hosts["leader"] = hintedHost(7, false, 2)
 			hint(c, "http://leader")
 			wantPutAt(t, c, 1, 0)
-			<-time.After(avoidHintFor)
+			<-time.After(call.AvoidHintFor)
 			hint(c, "http://leader")
 			wantPutAt(t, c, 2, 0)
 		})
@@ -124,10 +125,10 @@ func TestHintedNodesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hosts := network{"placed": hintedHost(7, true, 1)}
 		c := dial(t, []string{"http://placed"}, hosts.everywhere(), WithoutPipeline())
-		for i := range 2 * maxHinted {
+		for i := range 2 * call.MaxHinted {
 			hosts[fmt.Sprint("n", i)] = hintedHost(7, true, int64(100+i))
 			hint(c, fmt.Sprint("http://n", i))
 		}
-		wantPutAt(t, c, 100+maxHinted-1, 0)
+		wantPutAt(t, c, 100+call.MaxHinted-1, 0)
 	})
 }

@@ -9,7 +9,9 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // Hold is a mutex held by this session.
@@ -45,16 +47,16 @@ func (h *Hold) Name() string { return h.mutex.name }
 // Token returns the fencing token of this hold. It is greater than those of all earlier holds, except
 // that shared holds granted in one commit have the same token. An external resource must record it
 // before the holder's first read, and check it with every write.
-func (h *Hold) Token() Token { return Token(h.grant.currentKey().token) }
+func (h *Hold) Token() Token { return Token(h.grant.CurrentKey().Token) }
 
 // Slot returns the slot number of a shared hold, which is unique among the current holds. A hold gets
 // the lowest free number. Slot returns 0 for an exclusive hold.
-func (h *Hold) Slot() int { return int(h.grant.currentKey().slot) }
+func (h *Hold) Slot() int { return int(h.grant.CurrentKey().Slot) }
 
 // Ref names the hold, e.g. for another process.
 func (h *Hold) Ref() HoldRef {
-	key := h.grant.currentKey()
-	return HoldRef{Name: key.name, Slot: int(key.slot), Token: Token(key.token)}
+	key := h.grant.CurrentKey()
+	return HoldRef{Name: key.Name, Slot: int(key.Slot), Token: Token(key.Token)}
 }
 
 // Guard makes a transaction fail with ErrGuardFailed unless the mutex is still
@@ -67,7 +69,7 @@ func (h *Hold) Guard() Guard { return h.Ref().Guard() }
 // server has responded, Unlock continues in the background. If the service rejects it, the session is
 // lost.
 func (h *Hold) Unlock(ctx context.Context) error {
-	return withOp(h.finish(ctx, h.release(h.Ref())), "unlock mutex %q", h.mutex.name)
+	return withOp(h.grant.Release(ctx, h.release(h.Ref())), "unlock mutex %q", h.mutex.name)
 }
 
 // OpUnlock releases the hold in a transaction, so that a last write and the release are one commit. The
@@ -76,17 +78,17 @@ func (h *Hold) Unlock(ctx context.Context) error {
 func (h *Hold) OpUnlock() Op {
 	ref := h.Ref()
 	op := &conclavev1.TxnOp{Op: &conclavev1.TxnOp_ReleaseLocks{ReleaseLocks: &conclavev1.ReleaseLocksRequest{Holds: []*conclavev1.HoldRef{ref.proto()}}}}
-	return Op{op: op, releases: []txnRelease{{&h.tenure, op, ref.Guard(), func(ctx context.Context, id *requestID) error { return h.release(h.Ref())(ctx, id) }}}}
+	return Op{op: op, releases: []txnRelease{{&h.tenure, op, ref.Guard(), func(ctx context.Context, id *call.RequestID) error { return h.release(h.Ref())(ctx, id) }}}}
 }
 
-func (h *Hold) release(ref HoldRef) func(context.Context, *requestID) error {
-	return func(ctx context.Context, id *requestID) error {
+func (h *Hold) release(ref HoldRef) func(context.Context, *call.RequestID) error {
+	return func(ctx context.Context, id *call.RequestID) error {
 		if h.mutex.units > 0 || h.shares.Load() {
 			return h.session.releaseLocks(ctx, id, []*conclavev1.HoldRef{ref.proto()})
 		}
 		c := h.session.client
 		req := &conclavev1.ReleaseMutexRequest{Namespace: c.namespaceAddress(), Name: ref.Name, Token: int64(ref.Token)}
-		_, err := mutateAs(ctx, c.caller, id, procedures.ReleaseMutex, req, &req.RequestId)
+		_, err := call.MutateAs(ctx, c.calls, id, procedures.ReleaseMutex, req, &req.RequestId)
 		return err
 	}
 }
@@ -107,7 +109,7 @@ func (h *Hold) Downgrade(ctx context.Context) error {
 }
 
 func (h *Hold) change(ctx context.Context, alone bool) error {
-	if lost := h.grant.err(); lost != nil {
+	if lost := h.grant.Err(); lost != nil {
 		return lost
 	}
 	s := h.session
@@ -123,24 +125,24 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 	}
 	shared, settled := h.shares.Load(), func() {}
 	if alone {
-		settled = s.grants.intend(h.grant, upgrading)
+		settled = s.lease.Grants.Intend(h.grant, grant.Upgrading)
 	}
-	change := standing[*conclavev1.ChangeLockRequest, *conclavev1.ChangeLockResponse]{
-		session: s.liveSession,
-		key:     lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: h.mutex.name, hold: h.grant},
-		blocks:  []lineKey{mutexLine(h.mutex.name)},
-		method:  procedures.ChangeLock,
-		req:     req,
-		slot:    &req.RequestId,
-		settled: settled,
-		accept: func(ctx context.Context, res *conclavev1.ChangeLockResponse, from origin) error {
+	change := grant.Request[*conclavev1.ChangeLockRequest, *conclavev1.ChangeLockResponse]{
+		Session: s.lease,
+		Key:     grant.QueueKey{Kind: conclavev1.Lost_KIND_MUTEX, Name: h.mutex.name, Hold: h.grant},
+		Blocks:  []grant.QueueKey{grant.MutexQueue(h.mutex.name)},
+		Method:  procedures.ChangeLock,
+		Req:     req,
+		Slot:    &req.RequestId,
+		Settled: settled,
+		Accept: func(ctx context.Context, res *conclavev1.ChangeLockResponse, from grant.Origin) error {
 			if err := h.changed(res, alone); err != nil {
 				return err
 			}
 			settled()
-			return s.confirmLate(ctx, from, []*grant{h.grant})
+			return s.lease.ConfirmLate(ctx, from, []*grant.Grant{h.grant})
 		},
-		giveBack: func(ctx context.Context, res *conclavev1.ChangeLockResponse) error {
+		GiveBack: func(ctx context.Context, res *conclavev1.ChangeLockResponse) error {
 			err := h.changed(res, alone)
 			if err == nil && alone && shared && h.Held() {
 				settled()
@@ -150,34 +152,34 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 		},
 	}
 	if alone {
-		change.withdraw = func(ctx context.Context) error {
+		change.Withdraw = func(ctx context.Context) error {
 			cancel := &conclavev1.CancelLocksRequest{Namespace: req.Namespace, LeaseId: int64(s.id), Ask: req.Ask, Names: []string{h.mutex.name}}
-			_, err := mutate(ctx, s.client.caller, procedures.CancelLocks, cancel, &cancel.RequestId)
+			_, err := call.Mutate(ctx, s.client.calls, procedures.CancelLocks, cancel, &cancel.RequestId)
 			return err
 		}
 	} else if !shared {
-		change.forfeit = h.forfeit
+		change.Forfeit = h.forfeit
 	}
-	if _, err := change.do(ctx); err != nil {
+	if _, err := change.Do(ctx); err != nil {
 		if fault.Is(err, fault.WaitCanceled, fault.NotHeld, fault.StaleToken) {
-			s.keeper.check() // the hold may have been broken
+			s.lease.Keeper.Check() // the hold may have been broken
 		}
 		return err
 	}
-	return h.grant.err()
+	return h.grant.Err()
 }
 
 // forfeit ends a hold that may or may not be exclusive.
 func (h *Hold) forfeit() {
 	s, ref := h.session, h.Ref()
-	h.grant.discarded.Store(true)
-	h.grant.end(&Error{Reason: fault.Lost, Message: "the outcome of its downgrade is unknown", Token: ref.Token})
-	s.afterCode(h.grant, func() { s.discard(ref) })
+	h.grant.Discarded.Store(true)
+	h.grant.End(&Error{Reason: fault.Lost, Message: "the outcome of its downgrade is unknown", Token: ref.Token})
+	s.lease.AfterCode(h.grant, func() { s.discard(ref) })
 }
 
 // discard releases a hold that has ended for the application.
 func (s *Session) discard(ref HoldRef) {
-	s.releaseInBackground(func() error { return s.client.ReleaseHold(s.ctx, ref) }, mutexLine(ref.Name))
+	s.lease.ReleaseInBackground(func() error { return s.client.ReleaseHold(s.lease.Ctx, ref) }, grant.MutexQueue(ref.Name))
 }
 
 // undoUpgrade shares the mutex again after an upgrade whose caller has left.
@@ -185,8 +187,8 @@ func (h *Hold) undoUpgrade(ctx context.Context) {
 	c := h.session.client
 	req := &conclavev1.ChangeLockRequest{Namespace: c.namespaceAddress(), Hold: h.Ref().proto()}
 	h.shares.Store(true)
-	if _, err := mutate(ctx, c.caller, procedures.ChangeLock, req, &req.RequestId); err != nil && h.Held() {
-		c.log.Warn("mutex: undoing a canceled upgrade failed; the hold stays exclusive", "name", h.mutex.name, "error", err)
+	if _, err := call.Mutate(ctx, c.calls, procedures.ChangeLock, req, &req.RequestId); err != nil && h.Held() {
+		c.calls.Log.Warn("mutex: undoing a canceled upgrade failed; the hold stays exclusive", "name", h.mutex.name, "error", err)
 	}
 }
 
@@ -194,18 +196,18 @@ func (h *Hold) undoUpgrade(ctx context.Context) {
 // the program has released meanwhile is released again, by its new name.
 func (h *Hold) changed(res *conclavev1.ChangeLockResponse, alone bool) error {
 	if res.GetToken() <= 0 {
-		return noToken()
+		return grant.NoToken()
 	}
 	s := h.session
 	h.shares.Store(!alone)
-	key := h.grant.currentKey()
-	if token := res.GetToken(); token != key.token {
-		key.token, key.slot = token, 0
+	key := h.grant.CurrentKey()
+	if token := res.GetToken(); token != key.Token {
+		key.Token, key.Slot = token, 0
 	}
-	if s.grants.rename(h.grant, key) {
+	if s.lease.Grants.Rename(h.grant, key) {
 		return nil
 	}
-	s.discard(HoldRef{Name: key.name, Slot: int(key.slot), Token: Token(key.token)})
+	s.discard(HoldRef{Name: key.Name, Slot: int(key.Slot), Token: Token(key.Token)})
 	return nil
 }
 

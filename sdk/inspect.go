@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 )
 
 // ResourceRef identifies a resource of a namespace.
@@ -59,7 +60,7 @@ type Explanation struct {
 // Explain describes the resources of all kinds that have a name. If part is not empty, it describes
 // that job of the queue or instance of the service.
 func (c *Client) Explain(ctx context.Context, name, part string) (*Explanation, error) {
-	res, err := read(ctx, c.caller, procedures.Explain, &conclavev1.ExplainRequest{Namespace: c.namespaceAddress(), Name: name, Part: part})
+	res, err := call.Read(ctx, c.calls, procedures.Explain, &conclavev1.ExplainRequest{Namespace: c.namespaceAddress(), Name: name, Part: part})
 	if err != nil {
 		return nil, withOp(err, "explain %q", name)
 	}
@@ -105,7 +106,7 @@ type Finding struct {
 
 // Overview counts the resources of the client's namespace, and reports what needs attention.
 func (c *Client) Overview(ctx context.Context) (*Overview, error) {
-	res, err := read(ctx, c.caller, procedures.GetOverview, &conclavev1.GetOverviewRequest{Namespace: c.namespaceAddress()})
+	res, err := call.Read(ctx, c.calls, procedures.GetOverview, &conclavev1.GetOverviewRequest{Namespace: c.namespaceAddress()})
 	return overviewFrom(res, err)
 }
 
@@ -113,8 +114,8 @@ func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 func (c *Client) OverviewOf(ctx context.Context, namespace string) (*Overview, error) {
 	var res *conclavev1.GetOverviewResponse
 	// read would replace the namespace with the client's own.
-	err := (&attempts{client: c.caller, effect: reads}).run(ctx, func(at *node, timeout time.Duration) (err error) {
-		res, err = callNode(ctx, c.caller, at, at.quick, timeout, procedures.GetOverview, false, &conclavev1.GetOverviewRequest{Namespace: namespace})
+	err := (&call.Attempts{Client: c.calls, Effect: call.Reads}).Run(ctx, func(at *call.Node, timeout time.Duration) (err error) {
+		res, err = call.CallNode(ctx, c.calls, at, at.Quick, timeout, procedures.GetOverview, false, &conclavev1.GetOverviewRequest{Namespace: namespace})
 		return err
 	})
 	return overviewFrom(res, err)
@@ -176,7 +177,7 @@ type MemberView struct {
 
 // ClusterView returns the view of any node that responds. It needs no quorum.
 func (c *Client) ClusterView(ctx context.Context) (*ClusterView, error) {
-	res, err := read(ctx, c.caller, procedures.GetClusterView, &conclavev1.GetClusterViewRequest{})
+	res, err := call.Read(ctx, c.calls, procedures.GetClusterView, &conclavev1.GetClusterViewRequest{})
 	if err != nil {
 		return nil, withOp(err, "get the cluster's status")
 	}

@@ -10,7 +10,9 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // Shared locks the mutex for reading: shared holds can coexist, while a lock without this option is
@@ -32,7 +34,7 @@ func Upgradable() MutexOption {
 // locking fails with ErrInvalid.
 func (s *Session) Semaphore(name string, slots int, opts ...MutexOption) *Mutex {
 	m := s.Mutex(name, opts...)
-	m.units, m.room = max(m.units, 1), int64(slots)
+	m.units, m.capacity = max(m.units, 1), int64(slots)
 	if slots < 1 { // to the service, 0 means no limit
 		m.invalid = fault.Invalidf("a semaphore must have at least 1 slot, not %d", slots)
 	}
@@ -69,7 +71,7 @@ func (l *Locks) Lock(ctx context.Context) (Holds, error) {
 func (l *Locks) lock(ctx context.Context, wait bool) (Holds, error) {
 	holds, err := l.acquire(ctx, wait)
 	for _, hold := range holds {
-		hold.watchUntilReleased()
+		hold.grant.WatchUntilReleased()
 	}
 	return holds, withOp(err, "lock %s", l)
 }
@@ -98,7 +100,7 @@ func (l *Locks) kind() string {
 	switch {
 	case len(l.mutexes) > 1:
 		return kindLocks
-	case l.mutexes[0].room > 0:
+	case l.mutexes[0].capacity > 0:
 		return kindSemaphore
 	}
 	return kindLock
@@ -119,7 +121,7 @@ type Holds []*Hold
 func (h Holds) Context() context.Context {
 	ctx := h[0].Context()
 	for _, hold := range h[1:] {
-		ctx, _ = hold.deriveContext(hold.keptBy(ctx)) // it stops with the hold
+		ctx, _ = hold.grant.DeriveContext(hold.keptBy(ctx)) // it stops with the hold
 	}
 	return ctx
 }
@@ -133,17 +135,17 @@ func (h Holds) Unlock(ctx context.Context) (err error) {
 	if len(h) == 1 {
 		return h[0].Unlock(ctx)
 	}
-	ctx, stop := outliving(ctx)
+	ctx, stop := grant.Outliving(ctx)
 	defer stop()
 	var held []*conclavev1.HoldRef
 	for _, hold := range h {
-		hold.settle(func() {
-			if lost := hold.lost(); lost != nil {
+		hold.grant.Settle(func() {
+			if lost := hold.grant.Lost(); lost != nil {
 				err = lost
-				hold.releaseLost(hold.release(hold.Ref()))
-			} else if hold.grant.err() == nil {
+				hold.grant.ReleaseLost(hold.release(hold.Ref()))
+			} else if hold.grant.Err() == nil {
 				held = append(held, hold.Ref().proto())
-				hold.grant.end(ErrReleased)
+				hold.grant.End(ErrReleased)
 			}
 		})
 	}
@@ -151,18 +153,18 @@ func (h Holds) Unlock(ctx context.Context) (err error) {
 		return err
 	}
 	s := h[0].session
-	left := s.leave(ctx, func(ctx context.Context, id *requestID) error {
+	left := s.lease.Release(ctx, func(ctx context.Context, id *call.RequestID) error {
 		return s.releaseLocks(ctx, id, held)
-	}, each(held, func(ref *conclavev1.HoldRef) lineKey { return mutexLine(ref.GetName()) })...)
+	}, each(held, func(ref *conclavev1.HoldRef) grant.QueueKey { return grant.MutexQueue(ref.GetName()) })...)
 	if err == nil {
 		err = left
 	}
 	return withOp(err, "unlock %s", (&Locks{mutexes: each(h, func(hold *Hold) *Mutex { return hold.mutex })}))
 }
 
-func (s *Session) releaseLocks(ctx context.Context, id *requestID, holds []*conclavev1.HoldRef) error {
+func (s *Session) releaseLocks(ctx context.Context, id *call.RequestID, holds []*conclavev1.HoldRef) error {
 	req := &conclavev1.ReleaseLocksRequest{Namespace: s.client.namespaceAddress(), Holds: holds}
-	res, err := mutateAs(ctx, s.client.caller, id, procedures.ReleaseLocks, req, &req.RequestId)
+	res, err := call.MutateAs(ctx, s.client.calls, id, procedures.ReleaseLocks, req, &req.RequestId)
 	if lost := res.GetLost(); err == nil && len(lost) > 0 {
 		return &Error{Reason: fault.Lost, Message: fmt.Sprintf("mutex %q was lost before its release", lost[0].GetName()), Token: Token(lost[0].GetToken())}
 	}
@@ -188,7 +190,7 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 		if m.invalid != nil {
 			return nil, m.invalid
 		}
-		req.Parts = append(req.Parts, &conclavev1.LockPart{Name: m.name, Units: m.units, Room: m.room, Upgradable: m.upgradable})
+		req.Parts = append(req.Parts, &conclavev1.LockPart{Name: m.name, Units: m.units, Room: m.capacity, Upgradable: m.upgradable})
 		delay = max(delay, m.lockDelay)
 		if bound == 0 || 0 < m.wait && m.wait < bound {
 			bound = m.wait
@@ -198,35 +200,35 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 		}
 	}
 	req.LockDelay, req.Card = optional(delay), s.describe(purpose)
-	acquire := standing[*conclavev1.AcquireLocksRequest, *conclavev1.AcquireLocksResponse]{
-		session: s.liveSession,
-		key:     lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: l.mutexes[0].name, ask: req.Ask},
-		blocks:  each(l.mutexes, func(m *Mutex) lineKey { return mutexLine(m.name) }),
-		method:  procedures.AcquireLocks,
-		req:     req,
-		slot:    &req.RequestId,
-		giveBack: func(ctx context.Context, res *conclavev1.AcquireLocksResponse) error {
+	acquire := grant.Request[*conclavev1.AcquireLocksRequest, *conclavev1.AcquireLocksResponse]{
+		Session: s.lease,
+		Key:     grant.QueueKey{Kind: conclavev1.Lost_KIND_MUTEX, Name: l.mutexes[0].name, Ask: req.Ask},
+		Blocks:  each(l.mutexes, func(m *Mutex) grant.QueueKey { return grant.MutexQueue(m.name) }),
+		Method:  procedures.AcquireLocks,
+		Req:     req,
+		Slot:    &req.RequestId,
+		GiveBack: func(ctx context.Context, res *conclavev1.AcquireLocksResponse) error {
 			release := &conclavev1.ReleaseLocksRequest{Namespace: req.Namespace}
 			for _, key := range l.keys(res) {
-				release.Holds = append(release.Holds, &conclavev1.HoldRef{Name: key.name, Slot: key.slot, Token: key.token})
+				release.Holds = append(release.Holds, &conclavev1.HoldRef{Name: key.Name, Slot: key.Slot, Token: key.Token})
 			}
-			_, err := mutate(ctx, s.client.caller, procedures.ReleaseLocks, release, &release.RequestId)
+			_, err := call.Mutate(ctx, s.client.calls, procedures.ReleaseLocks, release, &release.RequestId)
 			return err
 		},
 	}
 	if wait {
-		acquire.withdraw = func(ctx context.Context) error { return s.cancelLocks(ctx, req) }
+		acquire.Withdraw = func(ctx context.Context) error { return s.cancelLocks(ctx, req) }
 		if req.WaitForever = bound == 0; bound > 0 {
 			req.Wait = durationpb.New(bound)
 		}
 	}
 	// Undoing ends with the session, so this wait does too.
-	leave, entered := s.lines.enterMutexes(ctx, each(req.GetParts(), (*conclavev1.LockPart).GetName))
+	leave, entered := s.lease.Queues.EnterMutexes(ctx, each(req.GetParts(), (*conclavev1.LockPart).GetName))
 	defer leave()
 	if !entered {
-		return nil, acquire.interrupted(ctx)
+		return nil, acquire.Interrupted(ctx)
 	}
-	_, granted, err := acquire.acquire(ctx, l.keys)
+	_, granted, err := acquire.Acquire(ctx, l.keys)
 	if err != nil {
 		return nil, err
 	}
@@ -235,7 +237,7 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 		holds[i] = m.held(s.tenure(granted[i]).observedAs(l.kind()))
 	}
 	for _, hold := range holds {
-		if err := hold.grant.err(); err != nil {
+		if err := hold.grant.Err(); err != nil {
 			_ = holds.Unlock(ctx) // it is retried, or the session is given up
 			return nil, err
 		}
@@ -244,12 +246,12 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 }
 
 // keys returns the grant of each mutex. One that the response omits has no token.
-func (l *Locks) keys(res *conclavev1.AcquireLocksResponse) []grantKey {
-	keys := make([]grantKey, len(l.mutexes))
+func (l *Locks) keys(res *conclavev1.AcquireLocksResponse) []grant.Key {
+	keys := make([]grant.Key, len(l.mutexes))
 	for i, m := range l.mutexes {
-		keys[i] = grantKey{kind: conclavev1.Lost_KIND_MUTEX, name: m.name}
+		keys[i] = grant.Key{Kind: conclavev1.Lost_KIND_MUTEX, Name: m.name}
 		if i < len(res.GetSlots()) {
-			keys[i].token, keys[i].slot = res.GetToken(), res.GetSlots()[i]
+			keys[i].Token, keys[i].Slot = res.GetToken(), res.GetSlots()[i]
 		}
 	}
 	return keys
@@ -260,6 +262,6 @@ func (s *Session) cancelLocks(ctx context.Context, asked *conclavev1.AcquireLock
 	for _, part := range asked.GetParts() {
 		req.Names = append(req.Names, part.GetName())
 	}
-	_, err := mutate(ctx, s.client.caller, procedures.CancelLocks, req, &req.RequestId)
+	_, err := call.Mutate(ctx, s.client.calls, procedures.CancelLocks, req, &req.RequestId)
 	return err
 }

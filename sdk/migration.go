@@ -6,6 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 )
 
 // EtcdAuth is etcd's authentication data.
@@ -28,7 +29,7 @@ type SnapshotScope struct {
 // PrepareSnapshot returns the scope of a snapshot of the client's namespace in the format
 // "conclave", "keys" or "etcd".
 func (c *Client) PrepareSnapshot(ctx context.Context, format string) (SnapshotScope, error) {
-	res, err := retry(ctx, &attempts{client: c.caller, effect: reads, optional: true}, procedures.PrepareSnapshot, &conclavev1.PrepareSnapshotRequest{Namespace: c.namespaceAddress(), Format: format})
+	res, err := call.Retry(ctx, &call.Attempts{Client: c.calls, Effect: call.Reads, Optional: true}, procedures.PrepareSnapshot, &conclavev1.PrepareSnapshotRequest{Namespace: c.namespaceAddress(), Format: format})
 	auth := res.GetAuth()
 	return SnapshotScope{
 		Auth:    EtcdAuth{Enabled: auth.GetEnabled(), Revision: auth.GetRevision(), Users: auth.GetUsers(), Roles: auth.GetRoles()},
@@ -71,7 +72,7 @@ func (c *Client) ImportAuth(ctx context.Context, auth EtcdAuth) (AuthImport, err
 }
 
 func (c *Client) importAuth(ctx context.Context, auth EtcdAuth, dryRun bool) (plan AuthImport, more bool, err error) {
-	res, err := retry(ctx, &attempts{client: c.caller, effect: reads, optional: true}, procedures.ImportAuth, &conclavev1.ImportAuthRequest{
+	res, err := call.Retry(ctx, &call.Attempts{Client: c.calls, Effect: call.Reads, Optional: true}, procedures.ImportAuth, &conclavev1.ImportAuthRequest{
 		Namespace: c.namespaceAddress(), DryRun: dryRun,
 		Auth: &conclavev1.EtcdAuth{Enabled: auth.Enabled, Revision: auth.Revision, Users: auth.Users, Roles: auth.Roles},
 	})

@@ -36,7 +36,7 @@ func (c *Client) observe(ctx context.Context, op Operation) (observed context.Co
 
 func (c *Client) survivePanic() {
 	if cause := recover(); cause != nil {
-		c.warnings.Error("conclave: the observer panicked", "error", cause)
+		c.calls.Warnings.Error("conclave: the observer panicked", "error", cause)
 	}
 }
 
@@ -104,13 +104,13 @@ const (
 )
 
 func (t *tenure) operation(of OperationType) Operation {
-	return Operation{Type: of, Kind: t.kind, Name: t.grant.currentKey().name}
+	return Operation{Type: of, Kind: t.kind, Name: t.grant.CurrentKey().Name}
 }
 
 // observedAs names the kind of a new grant, and reports its loss.
 func (t tenure) observedAs(kind string) tenure {
 	if t.kind = kind; t.session.client.observer != nil {
-		t.session.client.observeLoss(t.grant.ctx, t.operation(OperationBlockLost))
+		t.session.client.observeLoss(t.grant.Ctx, t.operation(OperationBlockLost))
 	}
 	return t
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/security/secure"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
@@ -37,8 +38,8 @@ type config struct {
 	answer         bool
 	dialTimeout    time.Duration
 	requestTimeout time.Duration
-	user           *credentials
-	loginOf        *caller
+	user           *call.Credentials
+	loginOf        *call.Client
 	tls            *tls.Config
 	rootCAs        func() *x509.CertPool
 	tlsErr         error
@@ -213,7 +214,7 @@ func (cfg *config) readEnv() error {
 // WithUser authenticates the client with a user name and password. The client logs in on demand, and
 // again when its token expires. A client with a certificate needs no user.
 func WithUser(name, password string) Option {
-	return optionFunc(func(cfg *config) { cfg.user = newPassword(name, password) })
+	return optionFunc(func(cfg *config) { cfg.user = call.NewPassword(name, password) })
 }
 
 // WithLoginOf starts a client with the login of another one, if that is not nil. It saves the cost of a login
@@ -221,7 +222,7 @@ func WithUser(name, password string) Option {
 func WithLoginOf(other *Client) Option {
 	return optionFunc(func(cfg *config) {
 		if cfg.loginOf = nil; other != nil {
-			cfg.loginOf = other.caller
+			cfg.loginOf = other.calls
 		}
 	})
 }
@@ -248,7 +249,7 @@ func (cfg *config) resolveIdentity() error {
 	if err != nil {
 		return fault.Invalidf("WithIDTokenFile: %v", err)
 	}
-	cfg.user = newIdentity(path)
+	cfg.user = call.NewIdentity(path)
 	return nil
 }
 

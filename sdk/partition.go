@@ -8,12 +8,14 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
-// sharePatience is how long a member waits for the rest of its quota before it begins with a
+// shareTimeout is how long a member waits for the rest of its quota before it begins with a
 // part of it. Most comes within moments, and each change starts the work anew.
-const sharePatience = time.Second
+const shareTimeout = time.Second
 
 // These are the errors of partitions.
 var (
@@ -77,19 +79,19 @@ func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partit
 		return withOp(err, "join group %q", g.name)
 	}
 	defer func() {
-		if g.session.err() != nil {
+		if g.session.lease.Err() != nil {
 			return
 		}
-		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
+		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), grant.ReleaseTimeout)
 		defer cancel()
 		switch left := withOp(g.depart(bounded), "leave group %q", g.name); {
 		case left != nil && !fault.IsLoss(left):
-			g.session.client.warnings.Warn(releaseFailed, "session", g.session.id, "error", left)
+			g.session.client.calls.Warnings.Warn(releaseFailed, "session", g.session.id, "error", left)
 		case err == nil:
 			err = blockError(nil, left)
 		}
 	}()
-	patience := sharePatience
+	timeout := shareTimeout
 	for {
 		share, t, err := g.admitShare(ctx)
 		if err != nil {
@@ -99,7 +101,7 @@ func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partit
 			ran = true
 			return fn(ctx, mine)
 		}
-		if changed, err := g.work(ctx, share, t, &patience, run); !changed {
+		if changed, err := g.work(ctx, share, t, &timeout, run); !changed {
 			return err
 		}
 	}
@@ -113,29 +115,29 @@ func (g *Group) Confirm(ctx context.Context) error {
 }
 
 // work runs fn until it returns or the share changes.
-func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenure, patience *time.Duration, fn func(context.Context, Partitions) error) (changed bool, err error) {
-	defer t.grant.end(ErrReleased)
-	both, stop := t.deriveContext(ctx)
+func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenure, timeout *time.Duration, fn func(context.Context, Partitions) error) (changed bool, err error) {
+	defer t.grant.End(ErrReleased)
+	both, stop := t.grant.DeriveContext(ctx)
 	defer stop()
 
 	mine, began := partitionsFrom(g.name, share.GetPartitions()), time.Now()
 	switch {
-	case len(mine) == 0, t.grant.err() != nil, underLostGrant(ctx):
+	case len(mine) == 0, t.grant.Err() != nil, grant.UnderLostGrant(ctx):
 		<-both.Done()
 		err = fault.Interrupted(both, nil, false)
-	case len(mine) < int(share.GetQuota()) && !pause.For(both, *patience):
-		*patience -= time.Since(began)
+	case len(mine) < int(share.GetQuota()) && !pause.For(both, *timeout):
+		*timeout -= time.Since(began)
 		err = fault.Interrupted(both, nil, false)
 	default:
 		inner, observed := t.observeBlock(both)
 		defer observed(errUnfinished, nil) // unless the function returns
-		if skipped := under(func() { err = fn(inner, mine) }, t.newBlock()); skipped != nil {
+		if skipped := grant.Under(func() { err = fn(inner, mine) }, t.grant.NewBlock()); skipped != nil {
 			err = skipped
 		}
-		observed(err, t.lostUnderCode())
-		*patience = sharePatience
+		observed(err, t.grant.LostUnderCode())
+		*timeout = shareTimeout
 	}
-	lost := t.lostUnderCode()
+	lost := t.grant.LostUnderCode()
 	switch {
 	case ctx.Err() == nil && errors.Is(lost, ErrPartitionsChanged):
 		return true, nil
@@ -148,14 +150,14 @@ func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenur
 // admitShare returns the member's share, and records it as a grant.
 func (g *Group) admitShare(ctx context.Context) (*conclavev1.GroupMember, tenure, error) {
 	s := g.session
-	ctx, stop := joined(ctx, s.ctx)
+	ctx, stop := call.Joined(ctx, s.lease.Ctx)
 	defer stop()
-	from := origin{sent: s.deadline.now()}
+	from := grant.Origin{Sent: s.lease.Deadline.Now()}
 	share, err := g.share(ctx)
 	if err != nil {
 		return nil, tenure{}, err
 	}
-	granted, err := s.admit(ctx, from, grantKey{kind: conclavev1.Lost_KIND_PARTITIONS, name: g.name, token: share.GetRevision()})
+	granted, err := s.lease.Admit(ctx, from, grant.Key{Kind: conclavev1.Lost_KIND_PARTITIONS, Name: g.name, Token: share.GetRevision()})
 	if err != nil {
 		return nil, tenure{}, err
 	}
@@ -174,7 +176,7 @@ func (g *Group) share(ctx context.Context) (*conclavev1.GroupMember, error) {
 		req := &conclavev1.YieldPartitionsRequest{
 			Namespace: s.client.namespaceAddress(), Name: g.name, LeaseId: int64(s.id), Partitions: share.GetSurplus(),
 		}
-		if _, err := mutate(ctx, s.client.caller, procedures.YieldPartitions, req, &req.RequestId); err != nil {
+		if _, err := call.Mutate(ctx, s.client.calls, procedures.YieldPartitions, req, &req.RequestId); err != nil {
 			return nil, err
 		}
 	}
@@ -182,14 +184,14 @@ func (g *Group) share(ctx context.Context) (*conclavev1.GroupMember, error) {
 
 // shareOf returns the session as a member of a group, or an error that matches ErrNotHeld.
 func (s *Session) shareOf(ctx context.Context, name string) (*conclavev1.GroupMember, error) {
-	res, err := read(ctx, s.client.caller, procedures.GetGroup, &conclavev1.GetGroupRequest{
+	res, err := call.Read(ctx, s.client.calls, procedures.GetGroup, &conclavev1.GetGroupRequest{
 		Namespace: s.client.namespaceAddress(), Name: name, LeaseId: int64(s.id),
 	})
 	if err != nil {
 		return nil, err
 	}
 	if len(res.GetGroup().GetMembers()) != 1 {
-		return nil, noToken()
+		return nil, grant.NoToken()
 	}
 	return res.GetGroup().GetMembers()[0], nil
 }
@@ -202,30 +204,32 @@ func (g *Group) join(ctx context.Context) error {
 	req := &conclavev1.JoinGroupRequest{
 		Namespace: s.client.namespaceAddress(), Name: g.name, Of: uint32(narrow(g.of)), Weight: uint32(narrow(g.weight)), LeaseId: int64(s.id), Card: s.describe(""),
 	}
-	_, err := standing[*conclavev1.JoinGroupRequest, *conclavev1.JoinGroupResponse]{
-		session: s.liveSession, key: g.line(), method: procedures.JoinGroup, req: req, slot: &req.RequestId,
-		giveBack: func(ctx context.Context, _ *conclavev1.JoinGroupResponse) error {
-			return s.leave(ctx, g.leave, g.line())
+	_, err := grant.Request[*conclavev1.JoinGroupRequest, *conclavev1.JoinGroupResponse]{
+		Session: s.lease, Key: g.queueKey(), Method: procedures.JoinGroup, Req: req, Slot: &req.RequestId,
+		GiveBack: func(ctx context.Context, _ *conclavev1.JoinGroupResponse) error {
+			return s.lease.Release(ctx, g.leave, g.queueKey())
 		},
-	}.do(ctx)
+	}.Do(ctx)
 	return err
 }
 
-func (g *Group) line() lineKey { return lineKey{kind: conclavev1.Lost_KIND_PARTITIONS, name: g.name} }
+func (g *Group) queueKey() grant.QueueKey {
+	return grant.QueueKey{Kind: conclavev1.Lost_KIND_PARTITIONS, Name: g.name}
+}
 
 // depart leaves the group, in the background if ctx ends first. The request would end a later
 // membership too, so the session's next join waits for its response.
 func (g *Group) depart(ctx context.Context) error {
 	s := g.session
-	if !s.lines.enter(s.ctx, g.line()) {
+	if !s.lease.Queues.Enter(s.lease.Ctx, g.queueKey()) {
 		return nil // the membership ends with the session
 	}
-	undone, left := s.lines.abandon(g.line()), make(chan error, 1)
+	undone, left := s.lease.Queues.Abandon(g.queueKey()), make(chan error, 1)
 	leave := func() {
 		defer undone()
-		left <- s.leave(s.ctx, g.leave, g.line())
+		left <- s.lease.Release(s.lease.Ctx, g.leave, g.queueKey())
 	}
-	if !s.start(leave) {
+	if !s.lease.Start(leave) {
 		undone()
 		return nil
 	}
@@ -237,8 +241,8 @@ func (g *Group) depart(ctx context.Context) error {
 	}
 }
 
-func (g *Group) leave(ctx context.Context, id *requestID) error {
+func (g *Group) leave(ctx context.Context, id *call.RequestID) error {
 	req := &conclavev1.LeaveGroupRequest{Namespace: g.session.client.namespaceAddress(), Name: g.name, LeaseId: int64(g.session.id)}
-	_, err := mutateAs(ctx, g.session.client.caller, id, procedures.LeaveGroup, req, &req.RequestId)
+	_, err := call.MutateAs(ctx, g.session.client.calls, id, procedures.LeaveGroup, req, &req.RequestId)
 	return err
 }

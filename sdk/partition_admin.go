@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 )
 
 // Partition is one of the partitions that a group divides.
@@ -78,7 +79,7 @@ func (c *Client) Group(name string) *GroupAdmin { return &GroupAdmin{client: c, 
 
 // Info returns the group with its members and their assignments.
 func (g *GroupAdmin) Info(ctx context.Context) (*GroupInfo, error) {
-	res, err := read(ctx, g.client.caller, procedures.GetGroup, &conclavev1.GetGroupRequest{Namespace: g.client.namespaceAddress(), Name: g.name})
+	res, err := call.Read(ctx, g.client.calls, procedures.GetGroup, &conclavev1.GetGroupRequest{Namespace: g.client.namespaceAddress(), Name: g.name})
 	if err != nil {
 		return nil, withOp(err, "get group %q", g.name)
 	}
@@ -108,7 +109,7 @@ func (g *GroupAdmin) breakMember(ctx context.Context, member LeaseID, reason, ac
 	req := &conclavev1.BreakMembershipRequest{
 		Namespace: g.client.namespaceAddress(), Name: g.name, LeaseId: int64(member), Reason: reason, Actor: actor, Now: now,
 	}
-	_, err := mutate(ctx, g.client.caller, procedures.BreakMembership, req, &req.RequestId)
+	_, err := call.Mutate(ctx, g.client.calls, procedures.BreakMembership, req, &req.RequestId)
 	return withOp(err, "break a membership of group %q", g.name)
 }
 

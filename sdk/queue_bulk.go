@@ -7,6 +7,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
@@ -36,7 +37,7 @@ func WithStepTimeout(d time.Duration) BulkOption { return stepTimeout(d) }
 func bulkStep[Req, Res procedures.Message](ctx context.Context, c *Client, opts []BulkOption, m procedures.Procedure[Req, Res], req Req, slot **conclavev1.RequestId) (Res, error) {
 	ctx, cancel := stepContext(ctx, opts)
 	defer cancel()
-	return mutate(ctx, c.caller, m, req, slot)
+	return call.Mutate(ctx, c.calls, m, req, slot)
 }
 
 // stepContext returns the context for one step of a bulk operation.
@@ -209,7 +210,7 @@ func (q *Queue) CancelByError(ctx context.Context, lastError, reason string, opt
 func (q *Queue) eachDead(ctx context.Context, lastError string, opts []BulkOption, change func(ids []uint64) (int64, error)) (total int64, _ error) {
 	for after := (*conclavev1.JobPosition)(nil); ; {
 		step, cancel := stepContext(ctx, opts)
-		page, err := read(step, q.client.caller, procedures.SearchJobs, &conclavev1.SearchJobsRequest{
+		page, err := call.Read(step, q.client.calls, procedures.SearchJobs, &conclavev1.SearchJobsRequest{
 			Namespace: q.client.namespaceAddress(), Queue: q.name, State: conclavev1.JobState_JOB_STATE_DEAD,
 			Error: &lastError, After: after, Limit: maxJobsPerCall,
 		})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 )
 
 // QueuePolicy has the limits of a queue. A zero is no limit.
@@ -105,7 +106,7 @@ func (q *Queue) Set(ctx context.Context, opts ...PolicyOption) error {
 	for _, opt := range opts {
 		opt.applyPolicy(req)
 	}
-	_, err := mutate(ctx, q.client.caller, procedures.SetQueuePolicy, req, &req.RequestId)
+	_, err := call.Mutate(ctx, q.client.calls, procedures.SetQueuePolicy, req, &req.RequestId)
 	return withOp(err, "set the policy of %q", q.name)
 }
 
@@ -113,14 +114,14 @@ func (q *Queue) Set(ctx context.Context, opts ...PolicyOption) error {
 // enqueued. It creates the queue if necessary, and replaces an earlier pause.
 func (q *Queue) Pause(ctx context.Context, reason string, d time.Duration) error {
 	req := &conclavev1.PauseQueueRequest{Namespace: q.client.namespaceAddress(), Queue: q.name, Reason: reason, Duration: durationpb.New(d)}
-	_, err := mutate(ctx, q.client.caller, procedures.PauseQueue, req, &req.RequestId)
+	_, err := call.Mutate(ctx, q.client.calls, procedures.PauseQueue, req, &req.RequestId)
 	return withOp(err, "pause %q", q.name)
 }
 
 // Resume ends a pause, and does nothing without one.
 func (q *Queue) Resume(ctx context.Context) error {
 	req := &conclavev1.ResumeQueueRequest{Namespace: q.client.namespaceAddress(), Queue: q.name}
-	_, err := mutate(ctx, q.client.caller, procedures.ResumeQueue, req, &req.RequestId)
+	_, err := call.Mutate(ctx, q.client.calls, procedures.ResumeQueue, req, &req.RequestId)
 	return withOp(err, "resume %q", q.name)
 }
 
@@ -159,14 +160,14 @@ func (q *Queue) Lanes(ctx context.Context) iter.Seq2[Lane, error] {
 // PauseLane stops the claims of one lane until ResumeLane. Its running jobs continue. The queue must exist.
 func (q *Queue) PauseLane(ctx context.Context, lane string) error {
 	req := &conclavev1.PauseLaneRequest{Namespace: q.client.namespaceAddress(), Queue: q.name, Lane: lane}
-	_, err := mutate(ctx, q.client.caller, procedures.PauseLane, req, &req.RequestId)
+	_, err := call.Mutate(ctx, q.client.calls, procedures.PauseLane, req, &req.RequestId)
 	return withOp(err, "pause lane %q of %q", lane, q.name)
 }
 
 // ResumeLane ends the pause of a lane, and does nothing without one.
 func (q *Queue) ResumeLane(ctx context.Context, lane string) error {
 	req := &conclavev1.ResumeLaneRequest{Namespace: q.client.namespaceAddress(), Queue: q.name, Lane: lane}
-	_, err := mutate(ctx, q.client.caller, procedures.ResumeLane, req, &req.RequestId)
+	_, err := call.Mutate(ctx, q.client.calls, procedures.ResumeLane, req, &req.RequestId)
 	return withOp(err, "resume lane %q of %q", lane, q.name)
 }
 

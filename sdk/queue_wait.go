@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
@@ -109,7 +110,7 @@ func (q *Queue) WaitByDedup(ctx context.Context, dedupID string, opts ...JobWait
 func (q *Queue) await(ctx context.Context, req *conclavev1.WaitJobRequest) (*JobEnd, error) {
 	for {
 		req.Namespace, req.Queue = q.client.namespaceAddress(), q.name
-		res, err := wait(ctx, &attempts{client: q.client.caller, effect: reads, waits: true, limit: 2 * jobWait}, procedures.WaitJob, req)
+		res, err := call.Wait(ctx, &call.Attempts{Client: q.client.calls, Effect: call.Reads, Waits: true, Limit: 2 * jobWait}, procedures.WaitJob, req)
 		if err != nil {
 			return nil, err
 		}

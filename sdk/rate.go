@@ -12,6 +12,7 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
@@ -91,7 +92,7 @@ func (r *Rate) Reserve(ctx context.Context, n int, within time.Duration) (Reserv
 	req := &conclavev1.TakeRateRequest{
 		Namespace: r.client.namespaceAddress(), Name: r.name, Tokens: int64(n), Rate: r.rate, Wait: optional(within),
 	}
-	res, err := mutate(ctx, r.client.caller, procedures.TakeRate, req, &req.RequestId)
+	res, err := call.Mutate(ctx, r.client.calls, procedures.TakeRate, req, &req.RequestId)
 	if err != nil {
 		return Reservation{}, withOp(err, "take from %q", r.name)
 	}
@@ -105,7 +106,7 @@ func (r *Rate) Cancel(ctx context.Context, taken Reservation) error {
 		return nil
 	}
 	req := &conclavev1.CancelRateRequest{Namespace: r.client.namespaceAddress(), Name: r.name, Reservation: taken.ID}
-	_, err := mutate(ctx, r.client.caller, procedures.CancelRate, req, &req.RequestId)
+	_, err := call.Mutate(ctx, r.client.calls, procedures.CancelRate, req, &req.RequestId)
 	return withOp(err, "cancel a wait for %q", r.name)
 }
 
@@ -128,13 +129,13 @@ type RateInfo struct {
 // callers' own rates apply again.
 func (r *Rate) Set(ctx context.Context, opts ...RateOption) error {
 	req := &conclavev1.SetRateRequest{Namespace: r.client.namespaceAddress(), Name: r.name, Rate: rateOf(opts)}
-	_, err := mutate(ctx, r.client.caller, procedures.SetRate, req, &req.RequestId)
+	_, err := call.Mutate(ctx, r.client.calls, procedures.SetRate, req, &req.RequestId)
 	return withOp(err, "set the rate of %q", r.name)
 }
 
 // Info returns the state of the rate limit.
 func (r *Rate) Info(ctx context.Context) (*RateInfo, error) {
-	res, err := read(ctx, r.client.caller, procedures.GetRate, &conclavev1.GetRateRequest{Namespace: r.client.namespaceAddress(), Name: r.name})
+	res, err := call.Read(ctx, r.client.calls, procedures.GetRate, &conclavev1.GetRateRequest{Namespace: r.client.namespaceAddress(), Name: r.name})
 	if err != nil {
 		return nil, withOp(err, "get the rate of %q", r.name)
 	}
@@ -198,7 +199,7 @@ func (r *Rate) Wait(ctx context.Context) error {
 		return err
 	}
 	if err := r.Cancel(requests, taken); err != nil {
-		r.client.log.Warn("rate limit: the token of a canceled wait was not returned", "name", r.name, "error", err)
+		r.client.calls.Log.Warn("rate limit: the token of a canceled wait was not returned", "name", r.name, "error", err)
 	}
 	return withOp(fault.Interrupted(ctx, nil, false), "take from %q", r.name)
 }

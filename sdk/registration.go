@@ -9,7 +9,9 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 const registeredAgain = "another client deregistered it, and it has been registered again"
@@ -31,10 +33,10 @@ type Registration struct {
 }
 
 func newRegistration(s *Session, instance Instance) *Registration {
-	ctx, cancel := context.WithCancelCause(s.ctx)
+	ctx, cancel := context.WithCancelCause(s.lease.Ctx)
 	return &Registration{
 		session:  s,
-		ctx:      &liveContext{ctx, func() { s.deadline.passed() }},
+		ctx:      grant.Live(ctx, func() { s.lease.Deadline.Passed() }),
 		cancel:   cancel,
 		health:   &health{},
 		updating: make(chan struct{}, 1),
@@ -68,8 +70,8 @@ func (r *Registration) observe(now Instance) {
 // Without read permission for the service, it checks once per renewal interval instead.
 func (r *Registration) Context() context.Context {
 	r.watching.Do(func() {
-		if !r.session.start(r.watch) {
-			r.cancel(r.session.err())
+		if !r.session.lease.Start(r.watch) {
+			r.cancel(r.session.lease.Err())
 		}
 	})
 	return r.ctx
@@ -117,7 +119,7 @@ func (r *Registration) update(ctx context.Context, opts ...UpdateOption) error {
 	}
 	r.observe(now)
 	if status != 0 && now.Status != status {
-		r.session.client.log.Warn("registry: the status is unchanged because an administrator drained the instance",
+		r.session.client.calls.Log.Warn("registry: the status is unchanged because an administrator drained the instance",
 			"service", own.Service, "instance", own.ID, "requested", status)
 	}
 	return nil
@@ -151,9 +153,9 @@ func (r *Registration) watch() {
 	open := func() *conclavev1.WatchInstancesRequest {
 		return &conclavev1.WatchInstancesRequest{Namespace: r.session.client.namespaceAddress(), Service: own.Service}
 	}
-	for failures := (backoff{}); r.ctx.Err() == nil; pause.For(r.ctx, failures.next(0)) {
-		err := follow(r.ctx, r.session.client.caller, (*services).WatchInstances, open, func(res *conclavev1.WatchInstancesResponse) bool {
-			failures.reset()
+	for failures := (call.Backoff{}); r.ctx.Err() == nil; pause.For(r.ctx, failures.Next(0)) {
+		err := call.Follow(r.ctx, r.session.client.calls, (*call.Streams).WatchInstances, open, func(res *conclavev1.WatchInstancesResponse) bool {
+			failures.Reset()
 			if cause := r.lossIn(res, own); cause != nil {
 				r.cancel(cause)
 				return false
@@ -164,7 +166,7 @@ func (r *Registration) watch() {
 			err = r.poll(own)
 		}
 		if err != nil && r.ctx.Err() == nil {
-			r.session.client.log.Warn("registry: watching an instance failed", "service", own.Service, "instance", own.ID, "error", err)
+			r.session.client.calls.Log.Warn("registry: watching an instance failed", "service", own.Service, "instance", own.ID, "error", err)
 		}
 	}
 }
@@ -172,7 +174,7 @@ func (r *Registration) watch() {
 // poll replaces the stream for a user who may only write the service. An empty update changes
 // nothing, and fails unless the session still has the instance.
 func (r *Registration) poll(own Instance) error {
-	for pause.For(r.ctx, r.session.ttl/3) {
+	for pause.For(r.ctx, r.session.lease.TTL/3) {
 		now, err := r.session.client.updateInstance(r.ctx, own.Service, own.ID, r.session.id, nil)
 		switch {
 		case fault.Is(err, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS"), err == nil && now.Created != own.Created:
@@ -210,7 +212,7 @@ func (r *Registration) lossIn(res *conclavev1.WatchInstancesResponse, own Instan
 		case change.GetCause() == "deregistered":
 			return &Error{Reason: fault.Lost, Message: "another client deregistered it"}
 		}
-		r.session.keeper.check() // the session has ended, too, and is about to learn of it
+		r.session.lease.Keeper.Check() // the session has ended, too, and is about to learn of it
 		return nil
 	}
 	if res.GetSnapshot() {
@@ -301,12 +303,12 @@ const maxFormerSessions = 64
 // keptLapsed returns the lapsed sessions that the service still has, and reports whether any other
 // has ended. It reads only the client's own leases, which needs no permission.
 func (c *Client) keptLapsed(ctx context.Context) (kept []int64, ended bool) {
-	for _, session := range c.sessions.lapsed.ids() {
+	for _, session := range c.sessions.Lapsed.IDs() {
 		switch lease, err := c.GetLease(ctx, LeaseID(session)); {
 		case fault.Is(err, fault.LeaseNotFound):
-			c.sessions.lapsed.remove(session)
+			c.sessions.Lapsed.Remove(session)
 			ended = true
-		case err == nil && c.sessions.lapsed.has(session, lease.Card.Host, lease.Card.PID):
+		case err == nil && c.sessions.Lapsed.Has(session, lease.Card.Host, lease.Card.PID):
 			kept = append(kept, session)
 		}
 	}
@@ -317,7 +319,7 @@ func (c *Client) keptLapsed(ctx context.Context) (kept []int64, ended bool) {
 func (c *Client) replaceLapsed(ctx context.Context, req *conclavev1.RegisterInstanceRequest, exists error) (*conclavev1.RegisterInstanceResponse, error) {
 	kept, ended := c.keptLapsed(ctx)
 	for req.FormerLeaseIds = range slices.Chunk(kept, maxFormerSessions) {
-		res, err := mutate(ctx, c.caller, procedures.RegisterInstance, req, &req.RequestId)
+		res, err := call.Mutate(ctx, c.calls, procedures.RegisterInstance, req, &req.RequestId)
 		if !fault.Is(err, "INSTANCE_EXISTS") {
 			return res, err
 		}
@@ -326,5 +328,5 @@ func (c *Client) replaceLapsed(ctx context.Context, req *conclavev1.RegisterInst
 		return nil, exists
 	}
 	req.FormerLeaseIds = nil
-	return mutate(ctx, c.caller, procedures.RegisterInstance, req, &req.RequestId)
+	return call.Mutate(ctx, c.calls, procedures.RegisterInstance, req, &req.RequestId)
 }

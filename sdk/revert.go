@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 )
 
 // RevertOptions select what Revert undoes.
@@ -71,13 +72,13 @@ func (c *Client) Revert(ctx context.Context, prefix string, o RevertOptions, opt
 		if !o.UntilTime.IsZero() {
 			req.UntilTime = timestamppb.New(o.UntilTime)
 		}
-		effect := repeats // a retry would omit the keys that the lost attempt has written
+		effect := call.Repeats // a retry would omit the keys that the lost attempt has written
 		if o.DryRun {
-			effect = reads
+			effect = call.Reads
 		}
 		for {
 			brief, cancel := stepContext(ctx, opts)
-			res, err := call(brief, c.caller, effect, procedures.RevertKeys, req)
+			res, err := call.Do(brief, c.calls, effect, procedures.RevertKeys, req)
 			cancel()
 			if err != nil {
 				yield(RevertStep{}, withOp(err, "revert %q", prefix))

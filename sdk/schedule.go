@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 )
 
 // Schedule enqueues one job for each occurrence of a cron expression. The cluster does this itself,
@@ -141,21 +142,21 @@ func (a *ScheduleAdmin) Create(ctx context.Context, s Schedule, opts ...Schedule
 	for _, opt := range opts {
 		opt.applySchedule(req)
 	}
-	res, err := mutate(ctx, a.client.caller, procedures.CreateSchedule, req, &req.RequestId)
+	res, err := call.Mutate(ctx, a.client.calls, procedures.CreateSchedule, req, &req.RequestId)
 	return each(res.GetNext(), (*timestamppb.Timestamp).AsTime), withOp(err, "create schedule %q", a.name)
 }
 
 // Delete deletes the schedule, but not the jobs that it has enqueued.
 func (a *ScheduleAdmin) Delete(ctx context.Context) error {
 	req := &conclavev1.DeleteScheduleRequest{Namespace: a.client.namespaceAddress(), Name: a.name}
-	_, err := mutate(ctx, a.client.caller, procedures.DeleteSchedule, req, &req.RequestId)
+	_, err := call.Mutate(ctx, a.client.calls, procedures.DeleteSchedule, req, &req.RequestId)
 	return withOp(err, "delete schedule %q", a.name)
 }
 
 // Pause stops the schedule until Resume.
 func (a *ScheduleAdmin) Pause(ctx context.Context) error {
 	req := &conclavev1.PauseScheduleRequest{Namespace: a.client.namespaceAddress(), Name: a.name}
-	_, err := mutate(ctx, a.client.caller, procedures.PauseSchedule, req, &req.RequestId)
+	_, err := call.Mutate(ctx, a.client.calls, procedures.PauseSchedule, req, &req.RequestId)
 	return withOp(err, "pause schedule %q", a.name)
 }
 
@@ -163,7 +164,7 @@ func (a *ScheduleAdmin) Pause(ctx context.Context) error {
 // Resuming a running schedule does not change its next occurrence.
 func (a *ScheduleAdmin) Resume(ctx context.Context) error {
 	req := &conclavev1.PauseScheduleRequest{Namespace: a.client.namespaceAddress(), Name: a.name, Resume: true}
-	_, err := mutate(ctx, a.client.caller, procedures.PauseSchedule, req, &req.RequestId)
+	_, err := call.Mutate(ctx, a.client.calls, procedures.PauseSchedule, req, &req.RequestId)
 	return withOp(err, "resume schedule %q", a.name)
 }
 
@@ -171,13 +172,13 @@ func (a *ScheduleAdmin) Resume(ctx context.Context) error {
 // with ErrWrongState while an earlier job is unfinished.
 func (a *ScheduleAdmin) Run(ctx context.Context) (JobID, error) {
 	req := &conclavev1.RunScheduleRequest{Namespace: a.client.namespaceAddress(), Name: a.name}
-	res, err := mutate(ctx, a.client.caller, procedures.RunSchedule, req, &req.RequestId)
+	res, err := call.Mutate(ctx, a.client.calls, procedures.RunSchedule, req, &req.RequestId)
 	return JobID(res.GetJobId()), withOp(err, "run schedule %q", a.name)
 }
 
 // Info returns the schedule.
 func (a *ScheduleAdmin) Info(ctx context.Context) (*ScheduleInfo, error) {
-	res, err := read(ctx, a.client.caller, procedures.GetSchedule, &conclavev1.GetScheduleRequest{Namespace: a.client.namespaceAddress(), Name: a.name})
+	res, err := call.Read(ctx, a.client.calls, procedures.GetSchedule, &conclavev1.GetScheduleRequest{Namespace: a.client.namespaceAddress(), Name: a.name})
 	if err != nil {
 		return nil, withOp(err, "get schedule %q", a.name)
 	}

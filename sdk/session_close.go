@@ -8,7 +8,9 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // closeTimeout is how long Close waits for running code. It is below stopTimeout, so that a handler that
@@ -24,27 +26,27 @@ const closeTimeout = 1500 * time.Millisecond
 // for them. If one still runs, Close releases only the holds and terms from Lock and Campaign, and returns
 // nil. The rest is freed when the last function returns, or when the TTL expires.
 func (s *Session) Close(ctx context.Context) error {
-	if !s.end("the session is closed") {
+	if !s.lease.End("the session is closed") {
 		return nil
 	}
 	idle := make(chan struct{})
 	ctx, cancel := unlessDone(ctx) // ctx may derive from the session
 	defer cancel()
-	if !s.blocks.whenIdle(func() { close(idle) }) {
+	if !s.lease.Blocks.WhenIdle(func() { close(idle) }) {
 		return s.revoke(ctx)
 	}
 	pause.Unless(ctx, idle, closeTimeout)
 	ctx, cancel = unlessDone(ctx)
 	defer cancel()
-	if busy := s.blocks.busy(); len(busy) > 0 && !s.deadline.lapsed() {
+	if busy := s.lease.Blocks.Busy(); len(busy) > 0 && !s.lease.Deadline.Lapsed() {
 		s.settleClaims(ctx, busy)
 		s.releaseAllBut(ctx, busy)
 	}
-	if !s.blocks.whenIdle(s.revokeLate) {
+	if !s.lease.Blocks.WhenIdle(s.revokeLate) {
 		return s.revoke(ctx)
 	}
-	s.markLapsed()
-	s.client.warnings.Warn("conclave: a closed session still has running code; it ends with that, or expires", "session", s.id)
+	s.lease.MarkLapsed()
+	s.client.calls.Warnings.Warn("conclave: a closed session still has running code; it ends with that, or expires", "session", s.id)
 	return nil
 }
 
@@ -53,56 +55,56 @@ func unlessDone(ctx context.Context) (context.Context, context.CancelFunc) {
 	if ctx.Err() == nil {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
+	return context.WithTimeout(context.WithoutCancel(ctx), grant.ReleaseTimeout)
 }
 
 // revoke revokes the lease of a closed session, unless hold-until has passed: only an expiry starts lock-delays.
 func (s *Session) revoke(ctx context.Context) error {
-	if s.deadline.lapsed() {
-		s.markLapsed()
+	if s.lease.Deadline.Lapsed() {
+		s.lease.MarkLapsed()
 		return nil
 	}
 	s.settleClaims(ctx, nil)
-	ctx, cancel := context.WithTimeout(ctx, leavePatience) // the caller may have no deadline
+	ctx, cancel := context.WithTimeout(ctx, grant.ReleaseTimeout) // the caller may have no deadline
 	defer cancel()
 	req := &conclavev1.RevokeLeaseRequest{
 		Namespace: s.client.namespaceAddress(),
 		LeaseId:   int64(s.id),
 		Reason:    "closed by its owner",
 	}
-	_, err := mutate(ctx, s.client.caller, procedures.RevokeLease, req, &req.RequestId)
+	_, err := call.Mutate(ctx, s.client.calls, procedures.RevokeLease, req, &req.RequestId)
 	if err != nil && !fault.Is(err, fault.LeaseNotFound) {
-		s.markLapsed()
+		s.lease.MarkLapsed()
 		return withOp(err, "close session %d", s.id)
 	}
-	s.presence.revoked()
+	s.lease.Presence.Revoked()
 	return nil
 }
 
 // revokeLate revokes the lease after Close has returned.
 func (s *Session) revokeLate() {
-	ctx, cancel := context.WithTimeout(s.client.ctx, leavePatience)
+	ctx, cancel := context.WithTimeout(s.client.calls.Ctx, grant.ReleaseTimeout)
 	defer cancel()
 	if err := s.revoke(ctx); err != nil {
-		s.client.log.Warn("session: revoking it failed, so it expires", "session", s.id, "error", err)
+		s.client.calls.Log.Warn("session: revoking it failed, so it expires", "session", s.id, "error", err)
 	}
 }
 
 // releaseAllBut releases the holds and terms of a closed session under which no code is known to run.
-func (s *Session) releaseAllBut(ctx context.Context, busy []*grant) {
-	ctx, cancel := context.WithTimeout(ctx, leavePatience)
+func (s *Session) releaseAllBut(ctx context.Context, busy []*grant.Grant) {
+	ctx, cancel := context.WithTimeout(ctx, grant.ReleaseTimeout)
 	defer cancel()
-	idle := slices.DeleteFunc(s.grants.beliefs(), func(b belief) bool { return slices.Contains(busy, b.grant) })
-	inParallel(idle, func(b belief) {
+	idle := slices.DeleteFunc(s.lease.Grants.Beliefs(), func(b grant.Belief) bool { return slices.Contains(busy, b.Grant) })
+	inParallel(idle, func(b grant.Belief) {
 		var err error
-		switch key := b.key; key.kind {
+		switch key := b.Key; key.Kind {
 		case conclavev1.Lost_KIND_MUTEX:
-			err = s.client.ReleaseHold(ctx, HoldRef{Name: key.name, Slot: int(key.slot), Token: Token(key.token)})
+			err = s.client.ReleaseHold(ctx, HoldRef{Name: key.Name, Slot: int(key.Slot), Token: Token(key.Token)})
 		case conclavev1.Lost_KIND_ELECTION:
-			err = s.client.Election(key.name).Resign(ctx, Token(key.token))
+			err = s.client.Election(key.Name).Resign(ctx, Token(key.Token))
 		}
 		if err != nil && !fault.IsLoss(err) {
-			s.client.warnings.Warn(releaseFailed, "session", s.id, "error", err)
+			s.client.calls.Warnings.Warn(releaseFailed, "session", s.id, "error", err)
 		}
 	})
 }

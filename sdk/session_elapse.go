@@ -7,6 +7,8 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/sessions"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/sdk/internal/call"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // elapsing is a session as sessions.Session: a test can make time pass for it.
@@ -20,34 +22,34 @@ func (e elapsing) Endpoints() []string { return e.session.client.Endpoints() }
 
 func (e elapsing) Left() time.Duration {
 	s := e.session
-	left := s.deadline.left()
+	left := s.lease.Deadline.Left()
 	if left == 0 {
 		return 0
 	}
 	// The order matters: an awaited claim becomes a job before it is no longer awaited.
-	left = s.awaited.left(left, s.deadline.grace)
+	left = s.awaited.left(left, s.lease.Deadline.Grace)
 	for _, j := range s.claims.jobs() {
-		if claim := j.deadline.left(); claim > 0 {
+		if claim := j.deadline.Left(); claim > 0 {
 			left = min(left, claim)
 		}
 	}
 	return left
 }
 
-func (e elapsing) Look() { e.session.checkDeadlines() }
+func (e elapsing) Look() { e.session.lease.CheckDeadlines() }
 
 func (e elapsing) Renew(ctx context.Context) error {
 	s := e.session
-	sent := s.deadline.now()
+	sent := s.lease.Deadline.Now()
 	renewed, err := s.client.renewLease(ctx, s.id)
 	if err == nil {
-		err = s.confirm(ctx, s.grants.beliefs())
+		err = s.lease.Confirm(ctx, s.lease.Grants.Beliefs())
 	}
 	if err != nil {
-		s.keeper.check() // ends the session if the lease is gone
+		s.lease.Keeper.Check() // ends the session if the lease is gone
 		return err
 	}
-	s.deadline.extend(sent, renewed.ttl)
+	s.lease.Deadline.Extend(sent, renewed.ttl)
 	s.claims.extendAll(s.claims.jobs())
 	return s.settleClaimRequests(ctx)
 }
@@ -63,11 +65,11 @@ type awaitedClaims struct {
 }
 
 type awaitedClaim struct {
-	sent stamp
+	sent grant.Stamp
 	// renewals since then. By the second one, at arrived, the service usually has the request:
 	// before, it may have been in transit while much time passed.
 	renewals int
-	arrived  stamp
+	arrived  grant.Stamp
 	claimFor time.Duration
 	wait     time.Duration               // how long the service may take
 	withdraw func(context.Context) error // cancels the wait; nil if the request does not wait
@@ -79,8 +81,8 @@ type awaitedClaim struct {
 func (s *Session) awaitClaims(claimFor, wait time.Duration, withdraw func(context.Context) error) (answered func()) {
 	answered = func() {}
 	a := &s.awaited
-	sessions.Between(s.deadline.now().cluster, func() {
-		claim := &awaitedClaim{sent: s.deadline.now(), claimFor: claimFor, wait: wait, withdraw: withdraw, answered: make(chan struct{})}
+	sessions.Between(s.lease.Deadline.Now().Cluster, func() {
+		claim := &awaitedClaim{sent: s.lease.Deadline.Now(), claimFor: claimFor, wait: wait, withdraw: withdraw, answered: make(chan struct{})}
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if a.open == nil {
@@ -103,10 +105,10 @@ func (a *awaitedClaims) left(limit, grace time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.shortest > 0 {
-		limit = min(limit, a.shortest-margin(a.shortest, grace))
+		limit = min(limit, a.shortest-grant.Margin(a.shortest, grace))
 	}
 	for claim := range a.open {
-		left := claim.claimFor - margin(claim.claimFor, grace) - claim.sent.age()
+		left := claim.claimFor - grant.Margin(claim.claimFor, grace) - claim.sent.Age()
 		if left > 0 { // else it would be given up
 			limit = min(limit, left)
 		}
@@ -117,13 +119,13 @@ func (a *awaitedClaims) left(limit, grace time.Duration) time.Duration {
 // settleClaimRequests waits for the responses that are due. A request that arrived late is still
 // waiting on the server, where only real time passes meanwhile, so its wait is canceled.
 func (s *Session) settleClaimRequests(ctx context.Context) error {
-	for _, claim := range s.awaited.overdue(s.deadline.now()) {
-		for delay := undoPause; pause.Unless(ctx, claim.answered, delay); delay = min(2*delay, backoffLast) {
+	for _, claim := range s.awaited.overdue(s.lease.Deadline.Now()) {
+		for delay := grant.UndoPause; pause.Unless(ctx, claim.answered, delay); delay = min(2*delay, call.BackoffLast) {
 			if claim.withdraw == nil {
 				continue
 			}
 			if err := claim.withdraw(ctx); err != nil {
-				s.client.log.Debug("canceling an overdue wait for jobs", "error", err)
+				s.client.calls.Log.Debug("canceling an overdue wait for jobs", "error", err)
 			}
 		}
 		if err := ctx.Err(); err != nil {
@@ -134,14 +136,14 @@ func (s *Session) settleClaimRequests(ctx context.Context) error {
 }
 
 // overdue counts a renewal, and returns the requests that must have been answered by now.
-func (a *awaitedClaims) overdue(now stamp) (claims []*awaitedClaim) {
+func (a *awaitedClaims) overdue(now grant.Stamp) (claims []*awaitedClaim) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for claim := range a.open {
 		if claim.renewals++; claim.renewals == 2 {
 			claim.arrived = now
 		}
-		if claim.renewals >= 2 && claim.arrived.age() >= claim.wait {
+		if claim.renewals >= 2 && claim.arrived.Age() >= claim.wait {
 			claims = append(claims, claim)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // A session that was requested while the service was away has its whole TTL when
@@ -28,7 +30,7 @@ func TestSessionBeginsWithWholeTTL(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if left := s.Remaining(); left < ttlDefault-margin(ttlDefault, 0)-time.Second {
+				if left := s.Remaining(); left < ttlDefault-grant.Margin(ttlDefault, 0)-time.Second {
 					t.Errorf("%v are left of %v", left, s.TTL())
 				}
 				s.Detach()

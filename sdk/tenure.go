@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 const releaseFailed = "conclave: a release failed; it is retried, or the session expires"
@@ -14,11 +15,11 @@ const releaseFailed = "conclave: a release failed; it is retried, or the session
 // tenure is the common part of Hold and Term.
 type tenure struct {
 	session *Session
-	*grant
-	kind string // for the observer
+	grant   *grant.Grant
+	kind    string // for the observer
 }
 
-func (s *Session) tenure(of *grant) tenure {
+func (s *Session) tenure(of *grant.Grant) tenure {
 	return tenure{session: s, grant: of}
 }
 
@@ -26,11 +27,11 @@ func (s *Session) tenure(of *grant) tenure {
 // session ends; context.Cause returns the reason. It ends before another session
 // can get the grant, unless an administrator broke it: then within one renewal
 // interval if the service is reachable, and within the TTL in any case.
-func (t *tenure) Context() context.Context { return t.grant.ctx }
+func (t *tenure) Context() context.Context { return t.grant.Ctx }
 
 // Held reports whether the grant is current as far as this process knows; it
 // sends nothing.
-func (t *tenure) Held() bool { return t.grant.ctx.Err() == nil }
+func (t *tenure) Held() bool { return t.grant.Ctx.Err() == nil }
 
 // runUnder calls fn with a context that also ends with the tenures, and leave afterwards. It returns the
 // error for the application, and the loss that is part of it, if any.
@@ -40,28 +41,28 @@ func runUnder(ctx context.Context, fn, leave func(context.Context) error, all ..
 	failure := errUnfinished
 	for _, t := range all {
 		var stop func()
-		both, stop = t.deriveContext(both)
+		both, stop = t.grant.DeriveContext(both)
 		defer stop()
 	}
 	var skipped error
 	defer func() { // also after a panic
 		for _, t := range all {
-			loss = cmp.Or(loss, t.outlasted())
+			loss = cmp.Or(loss, t.grant.Outlasted())
 		}
-		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
+		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), grant.ReleaseTimeout)
 		defer cancel()
 		switch left := leave(bounded); {
 		case fault.IsLoss(left), errors.Is(left, ErrClosed):
 			loss = cmp.Or(loss, left)
 		case left != nil:
-			s.client.warnings.Warn(releaseFailed, "session", s.id, "error", left)
+			s.client.calls.Warnings.Warn(releaseFailed, "session", s.id, "error", left)
 		}
 		observed(failure, loss)
 		if err = blockError(err, loss); skipped != nil {
 			err = notStarted(skipped)
 		}
 	}()
-	skipped = under(func() { err = fn(both) }, each(all, func(t *tenure) *block { return t.newBlock() })...)
+	skipped = grant.Under(func() { err = fn(both) }, each(all, func(t *tenure) *grant.Block { return t.grant.NewBlock() })...)
 	failure = cmp.Or(err, skipped)
 	return err, nil
 }
@@ -93,12 +94,12 @@ func withGrace(ctx context.Context, grace time.Duration) (life context.Context, 
 	lasting, stopLasting := outlast(ctx, grace)
 	life, end := context.WithCancelCause(lasting)
 	ask := func() {
-		if underLostGrant(ctx) {
+		if grant.UnderLostGrant(ctx) {
 			end(context.Cause(ctx))
 		}
 	}
 	leave := context.AfterFunc(ctx, ask)
-	return &liveContext{life, ask}, func() {
+	return grant.Live(life, ask), func() {
 		leave()
 		stopLasting()
 		end(nil)
@@ -113,10 +114,10 @@ func outlast(ctx context.Context, grace time.Duration) (life context.Context, st
 	life, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	over := make(chan struct{})
 	leave := context.AfterFunc(ctx, func() {
-		patience := time.NewTimer(grace)
-		defer patience.Stop()
+		timer := time.NewTimer(grace)
+		defer timer.Stop()
 		select {
-		case <-patience.C:
+		case <-timer.C:
 			end(errStopping)
 		case <-over:
 		}

@@ -10,7 +10,9 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // txnRelease is an operation that ends a hold or a term.
@@ -19,12 +21,12 @@ type txnRelease struct {
 	op    *conclavev1.TxnOp
 	guard Guard
 	// leave ends it without the transaction.
-	leave func(context.Context, *requestID) error
+	leave func(context.Context, *call.RequestID) error
 }
 
-func (r txnRelease) line() lineKey {
-	key := r.grant.currentKey()
-	return lineKey{kind: key.kind, name: key.name}
+func (r txnRelease) queueKey() grant.QueueKey {
+	key := r.grant.CurrentKey()
+	return grant.QueueKey{Kind: key.Kind, Name: key.Name}
 }
 
 func (t *Txn) releases() (all []txnRelease) {
@@ -53,29 +55,29 @@ func addGuard(req *conclavev1.TxnRequest, g Guard) {
 func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1.TxnResponse, error) {
 	all := t.releases()
 	if len(all) == 0 {
-		return mutate(ctx, t.client.caller, procedures.Txn, req, &req.RequestId)
+		return call.Mutate(ctx, t.client.calls, procedures.Txn, req, &req.RequestId)
 	}
 	s := all[0].session
 	if slices.ContainsFunc(all, func(r txnRelease) bool { return r.session != s }) {
 		return nil, fault.Invalidf("the holds and terms that it ends must belong to one session")
 	}
-	ctx, stop := outliving(ctx)
+	ctx, stop := grant.Outliving(ctx)
 	defer stop()
 	var (
 		ending []txnRelease
 		lost   error
 	)
 	for _, r := range all {
-		lost = cmp.Or(lost, r.grant.err())
+		lost = cmp.Or(lost, r.grant.Err())
 	}
 	for _, r := range all {
-		if r.grant.err() != nil { // Unlock reports the loss, too
-			r.codeEnded()
-			r.releaseLost(r.leave)
+		if r.grant.Err() != nil { // Unlock reports the loss, too
+			r.grant.CodeEnded()
+			r.grant.ReleaseLost(r.leave)
 			continue
 		}
-		r.settle(func() {
-			r.grant.end(ErrReleased)
+		r.grant.Settle(func() {
+			r.grant.End(ErrReleased)
 			if ending = append(ending, r); t.branches() {
 				addGuard(req, r.guard) // the branch without the release is fenced, too
 			}
@@ -86,7 +88,7 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 	leaveRest := func(ctx context.Context, res *conclavev1.TxnResponse) (loss error) {
 		for _, e := range ending {
 			if !slices.ContainsFunc(all, func(r txnRelease) bool { return r.tenure == e.tenure && ran(r.op, ops, res) }) {
-				if err := s.leave(ctx, e.leave, e.line()); fault.IsLoss(err) {
+				if err := s.lease.Release(ctx, e.leave, e.queueKey()); fault.IsLoss(err) {
 					loss = err
 				}
 			}
@@ -97,25 +99,25 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 		_ = leaveRest(ctx, nil) // one loss is enough
 		return nil, lost
 	}
-	id := t.client.quickIDs.begin()
-	res, err := mutateAs(ctx, t.client.caller, id, procedures.Txn, req, &req.RequestId)
+	id := t.client.calls.QuickIDs.Begin()
+	res, err := call.MutateAs(ctx, t.client.calls, id, procedures.Txn, req, &req.RequestId)
 	if !errors.Is(err, ErrOutcomeUnknown) || len(ending) == 0 {
-		id.end()
+		id.End()
 		loss := leaveRest(ctx, res)
 		return res, explained(err, loss)
 	}
 	// A second release could end another count of a reentrant hold, so learn the outcome first.
 	resolve := func() error {
-		defer id.end()
-		res, err := mutateAs(s.ctx, t.client.caller, id, procedures.Txn, req, &req.RequestId)
+		defer id.End()
+		res, err := call.MutateAs(s.lease.Ctx, t.client.calls, id, procedures.Txn, req, &req.RequestId)
 		if err == nil || fault.IsOutcome(err) {
-			_ = leaveRest(s.ctx, res) // the caller has left
+			_ = leaveRest(s.lease.Ctx, res) // the caller has left
 			return nil
 		}
 		return err
 	}
-	if !s.releaseInBackground(resolve, each(ending, txnRelease.line)...) {
-		id.end()
+	if !s.lease.ReleaseInBackground(resolve, each(ending, txnRelease.queueKey)...) {
+		id.End()
 	}
 	return nil, err
 }

@@ -55,12 +55,12 @@ func (c *Client) View(ctx context.Context, prefix string) (*View[State], error) 
 // ParsedView is Client.View with a function that turns each state into a value, such as a configuration. If parse
 // fails, the view keeps the last accepted value, and logs the error. If it rejects the first state, ParsedView fails.
 func ParsedView[T any](ctx context.Context, c *Client, prefix string, parse func(State) (T, error)) (*View[T], error) {
-	life, stop := context.WithCancel(c.ctx)
+	life, stop := context.WithCancel(c.calls.Ctx)
 	v := &View[T]{stop: stop, stopped: make(chan struct{}), loops: make(map[chan T]struct{})}
 	u := newViewUpdater(v, c, prefix, parse)
-	if !c.start(func() { defer close(v.stopped); u.run(life) }) {
+	if !c.calls.Start(func() { defer close(v.stopped); u.run(life) }) {
 		stop()
-		return nil, withOp(context.Cause(c.ctx), "view %q", prefix)
+		return nil, withOp(context.Cause(c.calls.Ctx), "view %q", prefix)
 	}
 	var err error
 	select {

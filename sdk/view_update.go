@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 )
 
 // viewProgress is how often the idle stream of a view shows that it is alive.
@@ -29,7 +30,7 @@ type viewUpdater[T any] struct {
 	revision Revision
 	// streams counts the streams since the last load, and messages those of the last one.
 	streams, messages int
-	retries           backoff
+	retries           call.Backoff
 }
 
 func newViewUpdater[T any](v *View[T], c *Client, prefix string, parse func(State) (T, error)) *viewUpdater[T] {
@@ -60,9 +61,9 @@ func (u *viewUpdater[T]) run(ctx context.Context) {
 		u.view.report(time.Time{}, failure)
 		if text := failure.Error(); text != logged {
 			logged = text
-			u.source.client.warnings.Warn("conclave: a view cannot follow its keys; retrying", "prefix", u.source.prefix, "error", failure)
+			u.source.client.calls.Warnings.Warn("conclave: a view cannot follow its keys; retrying", "prefix", u.source.prefix, "error", failure)
 		}
-		pause.For(ctx, u.retries.next(0))
+		pause.For(ctx, u.retries.Next(0))
 	}
 	u.view.report(time.Time{}, nil)
 }
@@ -99,7 +100,7 @@ func (u *viewUpdater[T]) reached(revision Revision) {
 		u.publish()
 	}
 	if u.messages++; u.messages > 1 { // the first one precedes what the stream has to catch up on
-		u.retries.reset()
+		u.retries.Reset()
 		u.view.report(time.Now(), nil)
 	}
 }
@@ -114,7 +115,7 @@ func (u *viewUpdater[T]) publish() {
 	value, rejected := u.parsed(state)
 	u.view.publish(state, value, rejected)
 	if rejected != nil && u.hasLoaded {
-		u.source.client.warnings.Warn("conclave: a view keeps its last value, because the parser rejects the new one",
+		u.source.client.calls.Warnings.Warn("conclave: a view keeps its last value, because the parser rejects the new one",
 			"prefix", u.source.prefix, "revision", state.Revision, "error", rejected)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 func session(t *testing.T, c *Client) *Session {
@@ -38,7 +39,7 @@ func TestWaitMovesToAnotherNodeWithItsPlace(t *testing.T) {
 	second := &fakeNode{acquire: l.acquire, release: l.release}
 	c := dial(t, []string{first.serve(t), second.serve(t)})
 	s := session(t, c)
-	c.endpoints.current.Store(0)
+	c.calls.Endpoints.Current.Store(0)
 
 	go func() {
 		<-dying
@@ -194,8 +195,8 @@ func TestAbandonedPlaceIsGivenUpInTheBackground(t *testing.T) {
 		t.Error("a new place was taken while the old one is being given up")
 	}
 	close(answer)
-	if !s.lines.enter(s.ctx, lineKey{kind: conclavev1.Lost_KIND_MUTEX, name: "a"}) {
-		t.Error(s.err())
+	if !s.lease.Queues.Enter(s.lease.Ctx, grant.QueueKey{Kind: conclavev1.Lost_KIND_MUTEX, Name: "a"}) {
+		t.Error(s.lease.Err())
 	}
 }
 
@@ -211,7 +212,7 @@ func TestSessionEndsItsWaits(t *testing.T) {
 	go func() {
 		<-l.arrived
 		close(gone)
-		s.keeper.check()
+		s.lease.Keeper.Check()
 	}()
 	_, err := s.Mutex("a").Lock(t.Context())
 	if !errors.Is(err, ErrSessionLost) || errors.Is(err, ErrSessionExpired) {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
@@ -155,9 +156,9 @@ func (c *Client) watchIn(ctx context.Context, history *historyID, key string, op
 	return func(yield func(Event, error) bool) {
 		w := newWatch(c, key, opts)
 		var replaced error
-		err := follow(ctx, c.caller, watchKeys, w.open, func(n *watchNews) bool {
+		err := call.Follow(ctx, c.calls, watchKeys, w.open, func(n *watchMessage) bool {
 			replaced = history.check(n.history)
-			return replaced == nil && w.yieldNews(n, yield)
+			return replaced == nil && w.yieldEvents(n, yield)
 		})
 		if err = cmp.Or(err, replaced); err != nil {
 			yield(Event{}, withOp(err, "watch %q", key))
@@ -192,8 +193,8 @@ type streamListener interface {
 	reached(Revision)
 }
 
-// watchNews is a message to one watch, or to several that share it.
-type watchNews struct {
+// watchMessage is a message to one watch, or to several that share it.
+type watchMessage struct {
 	events   []Event
 	revision int64
 	history  historyID
@@ -201,15 +202,15 @@ type watchNews struct {
 
 // newWatches returns the watches of keys at a node, which share a stream.
 func newWatches(pool *connection.Pool, address string, led func(leader []string)) any {
-	return connection.NewWatches(pool, address, newsFrom, led)
+	return connection.NewWatches(pool, address, watchMessageFrom, led)
 }
 
-func watchKeys(s *services, ctx context.Context, req *conclavev1.WatchRequest) (*connection.Watch[watchNews], error) {
-	return s.watches.(*connection.Watches[watchNews]).Open(ctx, s.Services, req)
+func watchKeys(s *call.Streams, ctx context.Context, req *conclavev1.WatchRequest) (*connection.Watch[watchMessage], error) {
+	return s.Watches.(*connection.Watches[watchMessage]).Open(ctx, s.Services, req)
 }
 
-func newsFrom(res *conclavev1.WatchResponse) *watchNews {
-	return &watchNews{events: each(res.GetEvents(), eventFrom), revision: res.GetRevision(), history: historyID(res.GetHistoryId())}
+func watchMessageFrom(res *conclavev1.WatchResponse) *watchMessage {
+	return &watchMessage{events: each(res.GetEvents(), eventFrom), revision: res.GetRevision(), history: historyID(res.GetHistoryId())}
 }
 
 // open returns the request that resumes after the last message.
@@ -223,8 +224,8 @@ func (w *watch) open() *conclavev1.WatchRequest {
 	return req
 }
 
-// yieldNews yields the new changes in a message.
-func (w *watch) yieldNews(n *watchNews, yield func(Event, error) bool) bool {
+// yieldEvents yields the new changes in a message.
+func (w *watch) yieldEvents(n *watchMessage, yield func(Event, error) bool) bool {
 	for i := range n.events {
 		revision := int64(n.events[i].Revision)
 		if revision < w.req.GetStartRevision() {

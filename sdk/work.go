@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // graceToFinish is the default of FinishWithin.
@@ -110,7 +111,7 @@ func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOp
 
 // ended returns nil after the context of Work has ended, unless that ended with the session.
 func (w *Worker) ended() error {
-	if err := w.session.err(); fault.Is(err, fault.SessionLost, fault.SessionExpired) {
+	if err := w.session.lease.Err(); fault.Is(err, fault.SessionLost, fault.SessionExpired) {
 		return withOp(err, "work on %q", w.name)
 	}
 	return nil
@@ -137,7 +138,7 @@ func reserve(ctx context.Context, busy chan struct{}) (free int) {
 // do runs a handler and reports its outcome. work is the context of Work, and life outlasts it by
 // the time to finish. If do returns true, the handler has succeeded, and the caller acks the job.
 func (j *Job) do(work, life context.Context, handle Handler) (ack bool) {
-	ctx, stop := within(life, j.ctx)
+	ctx, stop := grant.Within(life, j.ctx)
 	failure, started := errHandlerExited, false
 	defer func() {
 		stop()
@@ -157,7 +158,7 @@ func (j *Job) do(work, life context.Context, handle Handler) (ack bool) {
 		}
 		j.attemptEnded(failure)
 	}()
-	_ = under(func() { // the error is that of j.ctx
+	_ = grant.Under(func() { // the error is that of j.ctx
 		j.mu.Lock()
 		j.started, j.work, started = true, work, true
 		j.mu.Unlock()
@@ -201,8 +202,8 @@ func (j *Job) conclude(ctx context.Context, failure error, stopped bool) (err er
 
 // reporting returns the context for reporting the outcome of a job.
 func (w *Worker) reporting(ctx context.Context) (_ context.Context, stop func()) {
-	ctx, cancel := context.WithTimeout(ctx, leavePatience)
-	ctx, leave := within(ctx, w.session.ctx) // a lost claim cannot be finished
+	ctx, cancel := context.WithTimeout(ctx, grant.ReleaseTimeout)
+	ctx, leave := grant.Within(ctx, w.session.lease.Ctx) // a lost claim cannot be finished
 	return ctx, func() {
 		leave()
 		cancel()
@@ -230,7 +231,7 @@ func (j *Job) handle(ctx context.Context, handle Handler) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = &panicked{fmt.Sprintf("panic: %v%s", cause, callers()), string(debug.Stack())}
-			j.worker.client.log.Error("a handler panicked", "queue", j.worker.name, "job", j.ID, "error", err)
+			j.worker.client.calls.Log.Error("a handler panicked", "queue", j.worker.name, "job", j.ID, "error", err)
 		}
 	}()
 	return handle(ctx, j)

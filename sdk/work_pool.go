@@ -98,7 +98,7 @@ func (p *handlerPool) abandon(job *Job) {
 	w.session.claims.remove(job)
 	job.attemptEnded(nil)
 	n := p.count(1)
-	w.client.warnings.Error("conclave: abandoning a handler that ignores its canceled context", "queue", w.name, "job", job.ID, "abandoned", n)
+	w.client.calls.Warnings.Error("conclave: abandoning a handler that ignores its canceled context", "queue", w.name, "job", job.ID, "abandoned", n)
 	if n > max(cap(p.busy), minAbandoned) {
 		p.fail(&Error{Reason: fault.HandlersAbandoned, Message: fmt.Sprintf("%d handlers ignore their canceled contexts; restart the process", n)})
 	}

@@ -117,7 +117,7 @@ var exits = map[string]string{
 	"cmd/conclave/internal/runner/keeper/keeper_linux.go":    "the keeper is a program inside of the one that it serves",
 	"test/faults/rig/link/enter.go":                          "the switch is a program inside of the one that it serves",
 	"cluster/internal/raft/enginesettings/enginesettings.go": "runs before main, where nobody could take an error",
-	"sdk/deadline.go": "WithExitOnLoss asks for it, and an application could recover from a panic",
+	"sdk/internal/grant/exit.go":                             "WithExitOnLoss asks for it, and an application could recover from a panic",
 }
 
 // TestExits: only a program may end the process.

@@ -1,0 +1,125 @@
+package call
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/api/procedures"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/connection"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
+)
+
+// Reattach limits one attempt of a wait. The same request is then sent again,
+// which keeps its request ID known to the service and its connection alive in
+// proxies.
+const Reattach = 4 * time.Minute
+
+// Read makes a call that changes nothing.
+func Read[Req, Res procedures.Message](ctx context.Context, c *Client, m procedures.Procedure[Req, Res], req Req) (Res, error) {
+	return Do(ctx, c, Reads, m, req)
+}
+
+// Mutate makes a call that takes effect exactly once. slot is the request's field
+// for its ID.
+func Mutate[Req, Res procedures.Message](ctx context.Context, c *Client, m procedures.Procedure[Req, Res], req Req, slot **conclavev1.RequestId) (Res, error) {
+	id := c.QuickIDs.Begin()
+	defer id.End()
+	return MutateAs(ctx, c, id, m, req, slot)
+}
+
+// MutateAs is mutate with a request ID that the caller ends, so that it can send
+// the request again to learn the outcome.
+func MutateAs[Req, Res procedures.Message](ctx context.Context, c *Client, id *RequestID, m procedures.Procedure[Req, Res], req Req, slot **conclavev1.RequestId) (Res, error) {
+	*slot = id.Proto()
+	a := Attempts{Client: c, Effect: Once, ID: id, Slot: slot}
+	res, err := Retry(ctx, &a, m, req)
+	id.doubted = id.doubted || a.InDoubt()
+	return res, err
+}
+
+// Do makes a call that is answered at once, and retries it.
+func Do[Req, Res procedures.Message](ctx context.Context, c *Client, effect Effect, m procedures.Procedure[Req, Res], req Req) (Res, error) {
+	return Retry(ctx, &Attempts{Client: c, Effect: effect}, m, req)
+}
+
+// Retry is call for a caller that inspects the attempts afterwards.
+func Retry[Req, Res procedures.Message](ctx context.Context, a *Attempts, m procedures.Procedure[Req, Res], req Req) (none Res, _ error) {
+	c := a.Client
+	if err := resolveNamespace(ctx, c, req); err != nil {
+		return none, err
+	}
+	var res Res
+	err := a.Run(ctx, func(at *Node, timeout time.Duration) (err error) {
+		res, err = CallNode(ctx, c, at, at.Quick, timeout, m, a.Effect == Repeats, req)
+		return err
+	})
+	if err != nil {
+		return none, err
+	}
+	return res, nil
+}
+
+// Wait makes a call that may join a wait queue, and retries it. Its request ID lets
+// each attempt find the position that the first one took (promise R4).
+func Wait[Req, Res procedures.Message](ctx context.Context, a *Attempts, m procedures.Procedure[Req, Res], req Req) (none Res, _ error) {
+	c := a.Client
+	if err := resolveNamespace(ctx, c, req); err != nil {
+		return none, err
+	}
+	for {
+		if err := a.ended(ctx); err != nil {
+			return none, err
+		}
+		at, attached, stop := c.Endpoints.Attach(ctx)
+		sent := time.Now()
+		var res Res
+		err := c.Authenticated(attached, at, a.share(ctx), func() (err error) {
+			logins := c.User.Count()
+			res, err = connection.Call(attached, cmp.Or(a.Limit, Reattach), at.Long.Services, m, false, req)
+			// A token can be revoked while the request has its position in the queue.
+			a.Unknown = a.Unknown || err != nil && fault.From(err).Reason == fault.Unauthenticated
+			// It can also expire there, and Call then resends the request with the newer one.
+			a.Unknown = a.Unknown || err != nil && c.User.IsIdentity() && c.User.Count() != logins
+			return err
+		})
+		// The node answers shortly before the attempt times out.
+		again := evicted(attached) || time.Since(sent) >= Reattach-time.Second
+		stop()
+		if err == nil {
+			c.answered()
+			return res, nil
+		}
+		// These end the call, possibly after the request has joined the wait queue.
+		a.queued = a.queued || fault.From(err).Has(fault.ShuttingDown, fault.NoQuorum, fault.Overloaded)
+		if again && ctx.Err() == nil && fault.From(err).Retryable() {
+			c.answered()
+			a.Unknown = true
+			a.backoff.Reset()
+			continue
+		}
+		if err := a.failed(ctx, at, err); err != nil {
+			return none, err
+		}
+	}
+}
+
+// RenewOnce makes one attempt to renew a lease. It shares the stream of the waits,
+// where it does not queue behind calls.
+func (c *Client) RenewOnce(ctx context.Context, at *Node, id int64, check []*conclavev1.Grant) (*conclavev1.RenewLeaseResponse, error) {
+	res, err := CallNode(ctx, c, at, at.Long.Services, Reattach, procedures.RenewLease, false, &conclavev1.RenewLeaseRequest{
+		Namespace: c.NamespaceAddress(),
+		LeaseId:   id,
+		Check:     check,
+	})
+	if err != nil {
+		e := fault.From(err)
+		if ctx.Err() == nil && e.Retryable() && e.RetryOtherNode() {
+			c.Endpoints.FailOver(at)
+		}
+		return nil, e.Err()
+	}
+	c.answered()
+	return res, nil
+}

@@ -1,0 +1,111 @@
+package call
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/conclavehq/conclave/sdk/internal/connection"
+)
+
+// Node is one endpoint.
+//
+// Unary calls share two streams on separate connections: one for calls that are
+// answered at once, one for waits and renewals, so that these never queue behind
+// the former. Watches of keys share a third stream. It and all other streams use
+// the connection of the second: thousands of them need few sockets, and pings
+// find a dead peer.
+//
+// Where shared streams do not work, calls that are answered at once use a pool of
+// HTTP/1.1 connections, which costs a quarter less than HTTP/2 in Go's HTTP
+// library.
+type Node struct {
+	URL string
+	// Address is the URL for HTTP requests.
+	Address string
+	// hinted is set if the node is not among the configured endpoints, but was named as a leader.
+	hinted bool
+	// avoidUntil is when the node may be followed again after a failure, in Unix nanoseconds.
+	avoidUntil atomic.Int64
+
+	Quick *connection.Services
+	Long  *Streams
+	// silent is when a call first ended unanswered since the last answer, in Unix
+	// nanoseconds; 0 if none did.
+	silent atomic.Int64
+
+	mu     sync.Mutex // protects tenant and evict
+	tenant context.Context
+	evict  context.CancelCauseFunc
+}
+
+// Streams has the calls of a node that stay open, and its watches of keys.
+type Streams struct {
+	*connection.Services
+	// Watches is what Config.NewWatches has returned.
+	Watches any
+}
+
+// node returns the node at a URL without connecting to it.
+func (c *Client) node(url string) *Node {
+	address := connection.Address(url)
+	n := &Node{URL: url, Address: address}
+	led := func(leader []string) {
+		if c.Endpoints.follow(n, leader) {
+			c.ConsiderHint(n, leader)
+		}
+	}
+	n.Long = &Streams{c.Connections.Long(address), c.newWatches(c.Connections, address, led)}
+	n.Quick = c.Connections.Quick(address, led)
+	return n
+}
+
+// ErrEvicted is the cause of attached contexts when the client fails over from
+// their node.
+var ErrEvicted = errors.New("the client has moved to another node")
+
+// attach returns a copy of ctx that is also canceled, with ErrEvicted, when the
+// client fails over from the node: a stream or a wait at a node that is cut off
+// from the others would never hear anything. The caller must call stop.
+func (n *Node) attach(ctx context.Context) (attached context.Context, stop func()) {
+	n.mu.Lock()
+	if n.tenant == nil {
+		n.tenant, n.evict = context.WithCancelCause(context.Background())
+	}
+	tenant := n.tenant
+	n.mu.Unlock()
+	return Joined(ctx, tenant)
+}
+
+// evictAll cancels the contexts that are attached to the node.
+func (n *Node) evictAll() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.evict != nil {
+		n.evict(ErrEvicted)
+		n.tenant, n.evict = nil, nil
+	}
+}
+
+// evicted reports whether an attached context was canceled by a failover.
+func evicted(attached context.Context) bool {
+	return context.Cause(attached) == ErrEvicted
+}
+
+func (n *Node) avoid(d time.Duration) { n.avoidUntil.Store(time.Now().Add(d).UnixNano()) }
+
+func (n *Node) avoided() bool { return time.Now().UnixNano() < n.avoidUntil.Load() }
+
+// NodeAt returns the node with a URL, which may be new to the client.
+func (c *Client) NodeAt(endpoint string) (*Node, error) {
+	url, err := parseEndpoint(endpoint, c.scheme)
+	if err != nil {
+		return nil, err
+	}
+	if known := c.Endpoints.find(url); known != nil {
+		return known, nil
+	}
+	return c.node(url), nil
+}

@@ -1,0 +1,3 @@
+package grant_test
+
+import _ "github.com/conclavehq/conclave/sdk" // sets fault.Build and fault.As

@@ -1,0 +1,293 @@
+package grant
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
+)
+
+// lostMemory is how many losses of unknown grants are remembered: a loss may
+// arrive before the response with the grant.
+const lostMemory = 128
+
+// Key identifies a grant: a mutex, an election or a job, and its token.
+type Key struct {
+	Kind  conclavev1.Lost_Kind
+	Name  string
+	Token int64
+	Job   uint64
+	Slot  uint32 // of a hold that shares a mutex
+}
+
+// kindName returns the kind for a message, e.g. "mutex".
+func (k Key) kindName() string {
+	return strings.ToLower(strings.TrimPrefix(k.Kind.String(), "KIND_"))
+}
+
+// Grant is the common part of holds, terms and claims: a context that is canceled
+// when the session ends, when the grant is lost, or when its owner releases it.
+type Grant struct {
+	session *Session
+	Key     Key // that of a hold changes, see rename
+	Ctx     context.Context
+	cancel  context.CancelCauseFunc
+	// pending counts the owner's requests in flight that may end or replace the token. It is
+	// protected by grants.mu.
+	pending [intents]int
+	// code is the block that runs or ran under it, if any.
+	code atomic.Pointer[Block]
+	Once sync.Once // guards the release
+	// Discarded is set once the release of a grant that has ended early is arranged.
+	Discarded atomic.Bool
+}
+
+// Intent is what a request of its owner does to a grant.
+type Intent int
+
+const (
+	// Finishing ends the grant after the owner's work is done: an ack, or leaving a round.
+	Finishing Intent = iota
+	// Upgrading replaces the token, while the owner continues to rely on the hold.
+	Upgrading
+	intents
+)
+
+// Belief is an open grant, with the key that it had when a check began.
+type Belief struct {
+	Grant *Grant
+	Key   Key
+}
+
+// checkOf returns the part of a request that checks grants.
+func checkOf(asked []Belief) []*conclavev1.Grant {
+	check := slices.Grow([]*conclavev1.Grant(nil), len(asked))
+	for _, b := range asked {
+		k := b.Key
+		check = append(check, &conclavev1.Grant{Kind: k.Kind, Name: k.Name, Token: k.Token, JobId: k.Job, Slot: k.Slot})
+	}
+	return check
+}
+
+// Table are those of a session.
+type Table struct {
+	mu   sync.Mutex // protects the fields below
+	open map[Key][]*Grant
+	// named counts the keys in open by their resource.
+	named map[resource]int
+	lost  []lostGrant // oldest first
+}
+
+// resource identifies the resource of a grant.
+type resource struct {
+	kind conclavev1.Lost_Kind
+	name string
+}
+
+type lostGrant struct {
+	key   Key
+	cause error
+}
+
+// add records a grant. ask cancels its context if its time has passed.
+func (g *Table) add(parent context.Context, key Key, ask func()) *Grant {
+	ctx, cancel := context.WithCancelCause(parent)
+	added := &Grant{Key: key, Ctx: &liveContext{ctx, ask}, cancel: cancel}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if i := slices.IndexFunc(g.lost, func(l lostGrant) bool { return l.key == key }); i >= 0 {
+		cancel(g.lost[i].cause)
+		return added
+	}
+	g.list(added)
+	return added
+}
+
+// list puts a grant on the list of open ones.
+func (g *Table) list(added *Grant) {
+	if g.open == nil {
+		g.open, g.named = make(map[Key][]*Grant), make(map[resource]int)
+	}
+	key := added.Key
+	if len(g.open[key]) == 0 {
+		g.named[resource{key.Kind, key.Name}]++
+	}
+	g.open[key] = append(g.open[key], added)
+}
+
+// unlist takes all grants with a key off the list of open ones.
+func (g *Table) unlist(key Key) {
+	if len(g.open[key]) == 0 {
+		return
+	}
+	delete(g.open, key)
+	name := resource{key.Kind, key.Name}
+	if g.named[name]--; g.named[name] == 0 {
+		delete(g.named, name)
+	}
+}
+
+// keyOf returns the current key of a grant.
+func (g *Table) keyOf(of *Grant) Key {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return of.Key
+}
+
+// Rename gives a grant a new key, and reports whether it is still open.
+func (g *Table) Rename(of *Grant, key Key) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !slices.Contains(g.open[of.Key], of) {
+		return false
+	}
+	if of.Key == key {
+		return true
+	}
+	g.drop(of)
+	of.Key = key
+	if i := slices.IndexFunc(g.lost, func(l lostGrant) bool { return l.key == key }); i >= 0 {
+		of.cancel(g.lost[i].cause)
+		return true
+	}
+	g.list(of)
+	return true
+}
+
+// drop takes a grant off the list of open ones.
+func (g *Table) drop(gone *Grant) {
+	rest := slices.DeleteFunc(g.open[gone.Key], func(other *Grant) bool { return other == gone })
+	if len(rest) == 0 {
+		g.unlist(gone.Key)
+	} else {
+		g.open[gone.Key] = rest
+	}
+}
+
+// remove ends a grant that its owner released.
+func (g *Table) remove(gone *Grant, cause error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.drop(gone)
+	gone.cancel(cause)
+}
+
+// Lose ends the grants with that key, now or when they are added.
+func (g *Table) Lose(key Key, cause error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, lost := range g.open[key] {
+		lost.cancel(cause)
+	}
+	g.unlist(key)
+	if len(g.lost) == lostMemory {
+		g.lost = slices.Delete(g.lost, 0, 1)
+	}
+	g.lost = append(g.lost, lostGrant{key, cause})
+}
+
+// Has reports whether the session has a grant of that kind and name.
+func (g *Table) Has(kind conclavev1.Lost_Kind, name string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.named[resource{kind, name}] > 0
+}
+
+// Beliefs returns all open grants.
+func (g *Table) Beliefs() []Belief {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	all := make([]Belief, 0, len(g.open))
+	for key, same := range g.open {
+		for _, open := range same {
+			all = append(all, Belief{open, key})
+		}
+	}
+	return all
+}
+
+// Intend announces a request, so that a check does not mistake its effect for a loss. The caller
+// calls done after it has recorded the outcome; further calls do nothing.
+func (g *Table) Intend(of *Grant, what Intent) (done func()) { return g.IntendAll([]*Grant{of}, what) }
+
+// IntendAll is intend for a request about several grants.
+func (g *Table) IntendAll(all []*Grant, what Intent) (done func()) {
+	count := func(n int) {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		for _, of := range all {
+			of.pending[what] += n
+		}
+	}
+	count(1)
+	return sync.OnceFunc(func() { count(-1) })
+}
+
+// Finding is what it means for a grant that the service no longer has its key.
+type Finding int
+
+const (
+	Refuted      Finding = iota // it is lost
+	Irrelevant                  // its owner no longer relies on that key
+	Inconclusive                // it is either lost or upgraded
+)
+
+// Refute ends a grant that the service no longer has, unless its owner may be the reason.
+func (g *Table) Refute(b Belief, cause error) Finding {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case !slices.Contains(g.open[b.Key], b.Grant), b.Grant.pending[Finishing] > 0:
+		return Irrelevant
+	case b.Grant.pending[Upgrading] > 0:
+		return Inconclusive
+	}
+	g.drop(b.Grant)
+	b.Grant.cancel(cause)
+	return Refuted
+}
+
+// CurrentKey returns the key of a grant that may be renamed.
+func (g *Grant) CurrentKey() Key { return g.session.Grants.keyOf(g) }
+
+// End ends a grant that its owner has released or given up. It sends nothing.
+func (g *Grant) End(cause error) { g.session.Grants.remove(g, cause) }
+
+// Err returns the reason why the grant ended, or nil if it has not.
+func (g *Grant) Err() error {
+	if g.Ctx.Err() == nil {
+		return nil
+	}
+	return context.Cause(g.Ctx)
+}
+
+// Lost returns why the grant ended, or nil if it has not, or the program closed its session.
+func (g *Grant) Lost() error {
+	if lost := g.Err(); !errors.Is(lost, fault.ErrSessionClosed) {
+		return lost
+	}
+	return nil
+}
+
+// Outlasted returns a loss if the grant was held until a close, and hold-until has passed since.
+func (g *Grant) Outlasted() error {
+	closed := g.Err()
+	if !fault.Is(closed, fault.SessionClosed, fault.Closed) || !g.session.Deadline.Lapsed() {
+		return nil
+	}
+	return fault.Info{Reason: fault.SessionExpired, Message: "the session expired before the function returned", Cause: closed}.Err()
+}
+
+// LostUnderCode returns the loss of a grant whose function has just returned, or nil.
+func (g *Grant) LostUnderCode() error { return cmp.Or(g.Outlasted(), g.Lost()) }
+
+// DeriveContext returns a copy of ctx that is also canceled when the grant ends.
+func (g *Grant) DeriveContext(ctx context.Context) (both context.Context, stop func()) {
+	return Within(ctx, g.Ctx)
+}

@@ -1,8 +1,0 @@
-//go:build !linux && !darwin
-
-package conclave
-
-import "time"
-
-// sinceBoot returns 0: there is no portable boot clock.
-func sinceBoot() time.Duration { return 0 }
