@@ -1,6 +1,15 @@
 package conclave
 
-import "context"
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/jobs"
+)
 
 // Observer is told when an operation starts, and returns the function that is told its end. The context that it returns
 // must derive from ctx, and is passed to the application's code. It must be safe for concurrent use. A panic in it is
@@ -57,3 +66,179 @@ const (
 	EndedSkipped   Outcome = "skipped"
 	EndedReturned  Outcome = "returned"
 )
+
+// errUnfinished is the failure of a function that has not returned.
+var errUnfinished = errors.New("the function panicked, or its goroutine exited")
+
+// errSkipped ends the enqueue of a branch that has not run.
+var errSkipped = errors.New("the transaction took another branch")
+
+func unobserved(Outcome, error) {}
+
+// observe starts an operation. Only the first call of end counts.
+func (c *Client) observe(ctx context.Context, op Operation) (observed context.Context, end func(Outcome, error)) {
+	observed, end = ctx, unobserved
+	if c.observer == nil {
+		return observed, end
+	}
+	defer c.survivePanic()
+	observed, ended := c.observer(ctx, op)
+	var once sync.Once
+	return observed, func(outcome Outcome, err error) {
+		defer c.survivePanic()
+		once.Do(func() { ended(outcome, err) })
+	}
+}
+
+func (c *Client) survivePanic() {
+	if cause := recover(); cause != nil {
+		c.calls.Warnings.Error("conclave: the observer panicked", "error", cause)
+	}
+}
+
+// observeLoss reports if the context of a grant or a session ends with a loss. It never blocks the goroutine that cancels it.
+func (c *Client) observeLoss(life context.Context, op Operation) {
+	if c.observer == nil {
+		return
+	}
+	context.AfterFunc(life, func() {
+		if cause := context.Cause(life); errors.Is(cause, ErrLost) {
+			_, end := c.observe(context.Background(), op)
+			end(EndedLost, cause)
+		}
+	})
+}
+
+// observeWait starts the wait for a lock.
+func (c *Client) observeWait(ctx context.Context, kind, name string) (end func(error)) {
+	_, ended := c.observe(ctx, Operation{Type: OperationLockWait, Kind: kind, Name: name})
+	return func(err error) {
+		switch {
+		case err == nil:
+			ended(EndedGranted, nil)
+		case fault.Is(err, fault.WaitTimeout), errors.Is(err, ErrHeld), errors.Is(err, context.DeadlineExceeded):
+			ended(EndedTimeout, err)
+		case ctx.Err() != nil, errors.Is(err, ErrWaitCanceled):
+			ended(EndedCanceled, err)
+		default:
+			ended(EndedFailed, err)
+		}
+	}
+}
+
+// observeBlock starts a block or a term. end takes the error of its function, and the loss of its grant.
+func (t *tenure) observeBlock(ctx context.Context) (observed context.Context, end func(failure, loss error)) {
+	if t.session.client.observer == nil {
+		return ctx, func(error, error) {}
+	}
+	op := t.operation(OperationBlock)
+	if op.Kind == kindTerm {
+		op.Type = OperationTerm
+	}
+	observed, ended := t.session.client.observe(ctx, op)
+	return observed, func(failure, loss error) {
+		stopped := ctx.Err() != nil && errors.Is(failure, ctx.Err()) || errors.Is(loss, ErrPartitionsChanged)
+		switch {
+		case loss != nil && fault.IsLoss(loss):
+			ended(EndedLost, loss)
+		case failure != nil && (!stopped || op.Kind != kindTerm && op.Kind != kindPartitions): // those usually end that way
+			ended(EndedFailed, failure)
+		default:
+			ended(EndedOK, nil)
+		}
+	}
+}
+
+// The kinds of operations.
+const (
+	kindLock       = "lock"
+	kindSemaphore  = "semaphore"
+	kindLocks      = "locks"
+	kindTerm       = "term"
+	kindBarrier    = "barrier"
+	kindPartitions = "partitions"
+)
+
+func (t *tenure) operation(of OperationType) Operation {
+	return Operation{Type: of, Kind: t.kind, Name: t.grant.CurrentKey().Name}
+}
+
+// observedAs names the kind of a new grant, and reports its loss.
+func (t tenure) observedAs(kind string) tenure {
+	if t.kind = kind; t.session.client.observer != nil {
+		t.session.client.observeLoss(t.grant.Ctx, t.operation(OperationBlockLost))
+	}
+	return t
+}
+
+// sending adds the headers of the hook and the observer to a job that is about to be enqueued.
+func (c *Client) sending(ctx context.Context, job *conclavev1.EnqueueRequest) (end func(error)) {
+	c.jobHeaders.AddHeaders(ctx, job)
+	if c.observer == nil {
+		return func(error) {}
+	}
+	ended := unobserved
+	jobs.Hook(func(ctx context.Context, headers map[string]string) {
+		_, ended = c.observe(ctx, Operation{Type: OperationJobSend, Name: job.GetQueue(), Headers: headers})
+	}).AddHeaders(ctx, job)
+	return func(err error) {
+		switch {
+		case err == errSkipped:
+			ended(EndedSkipped, nil)
+		case err != nil:
+			ended(EndedFailed, err)
+		default:
+			ended(EndedOK, nil)
+		}
+	}
+}
+
+// observeAttempt starts the attempt of a job whose handler gets ctx.
+func (j *Job) observeAttempt(ctx context.Context) context.Context {
+	c := j.worker.client
+	if c.observer == nil {
+		return ctx
+	}
+	c.observeLoss(j.ctx, Operation{Type: OperationJobLost, Name: j.worker.name, Job: j})
+	ctx, end := c.observe(ctx, Operation{Type: OperationJob, Name: j.worker.name, Job: j})
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.observed = end
+	return ctx
+}
+
+// recorded notes the outcome that the service has stored, unless err says that it has not. It returns err.
+func (j *Job) recorded(outcome Outcome, err error) error {
+	if err == nil {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.outcome = outcome
+	}
+	return err
+}
+
+// attemptEnded reports the end of a handler's attempt. Without a stored outcome, the job was lost.
+func (j *Job) attemptEnded(failure error) {
+	j.mu.Lock()
+	end, outcome := j.observed, j.outcome
+	j.mu.Unlock()
+	switch {
+	case end == nil:
+	case outcome == EndedDone:
+		end(outcome, nil)
+	case outcome != "":
+		end(outcome, failure)
+	case errors.Is(context.Cause(j.ctx), ErrJobTimeout):
+		end(EndedTimeout, context.Cause(j.ctx))
+	default:
+		end(EndedLost, cmp.Or(failure, context.Cause(j.ctx)))
+	}
+}
+
+// nackOutcome returns the outcome of a job that is returned with a request.
+func nackOutcome(req *conclavev1.NackJobRequest) Outcome {
+	if req.GetNotFailed() {
+		return EndedPostponed
+	}
+	return EndedFailed
+}
