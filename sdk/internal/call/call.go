@@ -29,7 +29,7 @@ func Mutate[Req, Res procedures.Message](ctx context.Context, c *Client, m proce
 	return MutateAs(ctx, c, id, m, req, slot)
 }
 
-// MutateAs is mutate with a request ID that the caller ends, so that it can send
+// MutateAs is Mutate with a request ID that the caller ends, so that it can send
 // the request again to learn the outcome.
 func MutateAs[Req, Res procedures.Message](ctx context.Context, c *Client, id *RequestID, m procedures.Procedure[Req, Res], req Req, slot **conclavev1.RequestId) (Res, error) {
 	*slot = id.Proto()
@@ -44,7 +44,7 @@ func Do[Req, Res procedures.Message](ctx context.Context, c *Client, effect Effe
 	return Retry(ctx, &Attempts{Client: c, Effect: effect}, m, req)
 }
 
-// Retry is call for a caller that inspects the attempts afterwards.
+// Retry is Do for a caller that inspects the attempts afterwards.
 func Retry[Req, Res procedures.Message](ctx context.Context, a *Attempts, m procedures.Procedure[Req, Res], req Req) (none Res, _ error) {
 	c := a.Client
 	if err := resolveNamespace(ctx, c, req); err != nil {

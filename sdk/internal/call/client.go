@@ -112,7 +112,7 @@ func (c *Client) URLs() []string {
 }
 
 // Start runs a task in the background. Close waits for it, so it must end when
-// the client's context is done. start returns false if the client is closed.
+// the client's context is done. Start returns false if the client is closed.
 func (c *Client) Start(task func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

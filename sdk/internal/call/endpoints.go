@@ -53,7 +53,7 @@ func (e *Endpoints) Pick() *Node {
 	return e.configured()
 }
 
-// configured is pick among the configured endpoints.
+// configured is Pick among the configured endpoints.
 func (e *Endpoints) configured() *Node {
 	return e.Nodes[e.Current.Load()]
 }
@@ -67,7 +67,7 @@ func (e *Endpoints) alone() bool { return len(e.Nodes) == 1 && e.direct.Load() =
 func (e *Endpoints) Attach(ctx context.Context) (at *Node, attached context.Context, stop func()) {
 	for {
 		at = e.Pick()
-		attached, stop = at.attach(ctx)
+		attached, stop = at.Attach(ctx)
 		if e.Pick() == at {
 			return at, attached, stop
 		}

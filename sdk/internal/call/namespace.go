@@ -15,7 +15,7 @@ import (
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
-// namespace is a client's namespace. The same name may have belonged to another
+// namespace is that of a client. The same name may have belonged to another
 // namespace before, and may again later. A client therefore resolves the name
 // once and sends the address from then on, so that no watch or session continues,
 // and no retried or late request takes effect, in another namespace.

@@ -66,10 +66,10 @@ func (c *Client) node(url string) *Node {
 // their node.
 var ErrEvicted = errors.New("the client has moved to another node")
 
-// attach returns a copy of ctx that is also canceled, with ErrEvicted, when the
+// Attach returns a copy of ctx that is also canceled, with ErrEvicted, when the
 // client fails over from the node: a stream or a wait at a node that is cut off
 // from the others would never hear anything. The caller must call stop.
-func (n *Node) attach(ctx context.Context) (attached context.Context, stop func()) {
+func (n *Node) Attach(ctx context.Context) (attached context.Context, stop func()) {
 	n.mu.Lock()
 	if n.tenant == nil {
 		n.tenant, n.evict = context.WithCancelCause(context.Background())

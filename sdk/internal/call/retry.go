@@ -74,10 +74,10 @@ type Attempts struct {
 	// Optional is set if the caller can do without a call that the nodes lack, and so does not
 	// wait for their upgrade.
 	Optional bool
-	// ID is the request's ID, if it has one, and slot its field in the request.
+	// ID is the request's ID, if it has one, and Slot its field in the request.
 	ID       *RequestID
 	Slot     **conclavev1.RequestId
-	replaced bool // whether id has been replaced
+	replaced bool // whether ID has been replaced
 
 	backoff Backoff
 

@@ -27,7 +27,7 @@ type Block struct {
 	// running until the release, but does not delay Close.
 	implicit bool
 
-	// The fields below are protected by blocks.mu.
+	// The fields below are protected by Blocks.mu.
 	unwatch []func() bool
 	overrun *time.Timer // runs from the signal to the end of the time to stop
 	due     time.Time   // of overrun
@@ -89,7 +89,7 @@ func (b *Block) begin() {
 	b.watch(b.signal)
 }
 
-// watch needs blocks.mu.
+// watch needs Blocks.mu.
 func (b *Block) watch(ctx context.Context) {
 	b.unwatch = append(b.unwatch, context.AfterFunc(ctx, func() { b.signaled(context.Cause(ctx)) }))
 }

@@ -18,7 +18,7 @@ import (
 //
 //   - A renewal extends hold-until only after the service has confirmed every open grant, or
 //     the grant has been ended here (confirmRenewal).
-//   - A response becomes a grant only in admit, which confirms it first if it may be outdated.
+//   - A response becomes a grant only in Admit, which confirms it first if it may be outdated.
 //
 // Neither depends on the loss stream, or on the user's permissions.
 
@@ -116,7 +116,7 @@ func (s *Session) Confirm(ctx context.Context, asked []Belief) error {
 	return cmp.Or(errs...)
 }
 
-// confirmPart is confirm for at most maxChecked grants.
+// confirmPart is Confirm for at most maxChecked grants.
 func (s *Session) confirmPart(ctx context.Context, part []Belief) error {
 	res, err := call.Read(ctx, s.client, procedures.GetLease, &conclavev1.GetLeaseRequest{
 		Namespace: s.client.NamespaceAddress(), LeaseId: s.id, Check: checkOf(part),

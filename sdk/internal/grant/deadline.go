@@ -26,7 +26,7 @@ func slack(ttl time.Duration) time.Duration { return Margin(ttl, 0) - drift(ttl)
 type Deadline struct {
 	expired func() error // returns the cause; it runs under mu, and must not block
 	cancel  context.CancelCauseFunc
-	Grace   time.Duration // see margin
+	Grace   time.Duration // see Margin
 
 	mu    sync.Mutex // protects the fields below
 	sent  Stamp
@@ -53,7 +53,7 @@ func NewDeadline(parent context.Context, sent Stamp, ttl, grace time.Duration, e
 	}}
 }
 
-// Now returns the time at which a renewal is sent, for extend.
+// Now returns the time at which a renewal is sent, for Extend.
 func (d *Deadline) Now() Stamp {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -97,7 +97,7 @@ func (d *Deadline) Left() time.Duration {
 	return max(0, d.leftLocked())
 }
 
-// Lapsed reports whether hold-until has passed, also after stop.
+// Lapsed reports whether hold-until has passed, also after Stop.
 func (d *Deadline) Lapsed() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -180,7 +180,7 @@ func (o *outage) timeToStop() time.Duration { return o.grace*7/8 - o.since.Age()
 // final reports whether no attachment can end the outage any more. o may be nil.
 func (o *outage) final() bool { return o != nil && o.left() <= 0 }
 
-// disconnect limits hold-until, also after stop, because both streams have been broken since a moment.
+// disconnect limits hold-until, also after Stop, because both streams have been broken since a moment.
 func (d *Deadline) disconnect(since Stamp, grace time.Duration, expired func() error) {
 	d.mu.Lock()
 	d.outage = &outage{since.in(d.sent.Cluster), grace, expired}

@@ -35,11 +35,11 @@ func (k Key) kindName() string {
 // when the session ends, when the grant is lost, or when its owner releases it.
 type Grant struct {
 	session *Session
-	Key     Key // that of a hold changes, see rename
+	Key     Key // that of a hold changes, see Table.Rename
 	Ctx     context.Context
 	cancel  context.CancelCauseFunc
 	// pending counts the owner's requests in flight that may end or replace the token. It is
-	// protected by grants.mu.
+	// protected by Table.mu.
 	pending [intents]int
 	// code is the block that runs or ran under it, if any.
 	code atomic.Pointer[Block]
@@ -75,7 +75,7 @@ func checkOf(asked []Belief) []*conclavev1.Grant {
 	return check
 }
 
-// Table are those of a session.
+// Table has the grants of a session.
 type Table struct {
 	mu   sync.Mutex // protects the fields below
 	open map[Key][]*Grant
@@ -216,7 +216,7 @@ func (g *Table) Beliefs() []Belief {
 // calls done after it has recorded the outcome; further calls do nothing.
 func (g *Table) Intend(of *Grant, what Intent) (done func()) { return g.IntendAll([]*Grant{of}, what) }
 
-// IntendAll is intend for a request about several grants.
+// IntendAll is Intend for a request about several grants.
 func (g *Table) IntendAll(all []*Grant, what Intent) (done func()) {
 	count := func(n int) {
 		g.mu.Lock()

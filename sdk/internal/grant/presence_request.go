@@ -34,7 +34,7 @@ type presenceRequest struct {
 	// exposed is set while a node may report the request's end: from just before it is sent, until a node explains its end.
 	exposed atomic.Bool
 
-	// These belong to presence.run.
+	// These belong to Presence.run.
 	at        *conclavev1.Attachment
 	confirmed time.Time
 	heard     time.Time

@@ -54,7 +54,7 @@ func (l *Queues) Enter(ctx context.Context, key QueueKey) bool {
 	return false
 }
 
-// EnterMutexes is enter for the plain requests of several mutexes, whose cancel releases any
+// EnterMutexes is Enter for the plain requests of several mutexes, whose cancel releases any
 // exclusive hold of the session. It sorts names, so that two callers cannot wait for each other.
 // The caller calls leave in any case.
 func (l *Queues) EnterMutexes(ctx context.Context, names []string) (leave func(), ok bool) {
