@@ -74,7 +74,7 @@ func (b *Balancer) ready(ctx context.Context) error {
 	case <-b.known:
 		return nil
 	case <-ctx.Done():
-		return withOp(fault.Interrupted(ctx, nil, false), "find service %q", b.service)
+		return withOp(call.Interrupted(ctx, nil, false), "find service %q", b.service)
 	case <-b.client.calls.Ctx.Done():
 		return context.Cause(b.client.calls.Ctx)
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
-	"github.com/conclavehq/conclave/sdk/internal/fault"
 	"github.com/conclavehq/conclave/sdk/internal/grant"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
@@ -182,7 +181,7 @@ func (w *Worker) deliver(ctx context.Context, jobs, unconfirmed []*Job) (ready [
 	case len(failed) > 0 && s.lease.Err() != nil:
 		return nil, s.lease.Err()
 	case len(failed) > 0 && ctx.Err() != nil:
-		return nil, fault.Interrupted(ctx, nil, false)
+		return nil, call.Interrupted(ctx, nil, false)
 	}
 	return nil, err
 }

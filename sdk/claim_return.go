@@ -79,7 +79,7 @@ func (s *Session) report(send func(ctx context.Context)) <-chan struct{} {
 	r.reports[done] = struct{}{}
 	r.mu.Unlock()
 	task := func() {
-		ctx, stop := outlast(s.lease.Ctx, grant.ReleaseTimeout)
+		ctx, stop := grant.Outlast(s.lease.Ctx, grant.ReleaseTimeout, errStopping)
 		defer stop()
 		ctx, leave := call.Joined(ctx, s.client.calls.Ctx)
 		defer leave()

@@ -118,7 +118,7 @@ func (c *Client) waitForAnswer(ctx context.Context) error {
 	_, _, err := c.Members(ctx)
 	if err != nil && ctx.Err() != nil && !errors.Is(err, ErrUnavailable) {
 		silence := &fault.Info{Reason: fault.Unavailable, Message: "no response from " + strings.Join(c.Endpoints(), ", ")}
-		return fault.Interrupted(ctx, silence, false)
+		return call.Interrupted(ctx, silence, false)
 	}
 	return err
 }

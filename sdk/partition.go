@@ -127,10 +127,10 @@ func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenur
 	switch {
 	case len(mine) == 0, t.grant.Err() != nil, grant.UnderLostGrant(ctx):
 		<-both.Done()
-		err = fault.Interrupted(both, nil, false)
+		err = call.Interrupted(both, nil, false)
 	case len(mine) < int(share.GetQuota()) && !pause.For(both, *timeout):
 		*timeout -= time.Since(began)
-		err = fault.Interrupted(both, nil, false)
+		err = call.Interrupted(both, nil, false)
 	default:
 		inner, observed := t.observeBlock(both)
 		defer observed(errUnfinished, nil) // unless the function returns
@@ -240,7 +240,7 @@ func (g *Group) depart(ctx context.Context) error {
 	case err := <-left:
 		return err
 	case <-ctx.Done():
-		return fault.Interrupted(ctx, nil, true)
+		return call.Interrupted(ctx, nil, true)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // ErrLimited means that a rate limit is reached; RetryAfter is how long to wait before
@@ -187,12 +188,12 @@ const (
 // returns the token, which takes up to 2 s if the cluster does not respond.
 func (r *Rate) Wait(ctx context.Context) error {
 	if ctx.Err() != nil {
-		return withOp(fault.Interrupted(ctx, nil, false), "take from %q", r.name)
+		return withOp(call.Interrupted(ctx, nil, false), "take from %q", r.name)
 	}
 	defer r.client.rateWaits.add(ctx)()
 
 	// The requests outlast a cancellation: only the response identifies the reservation.
-	requests, stop := outlast(ctx, refundTimeout)
+	requests, stop := grant.Outlast(ctx, refundTimeout, errStopping)
 	defer stop()
 	taken, err := r.reserveBy(ctx, requests)
 	if err != nil || pause.For(ctx, taken.Wait) {
@@ -201,7 +202,7 @@ func (r *Rate) Wait(ctx context.Context) error {
 	if err := r.Cancel(requests, taken); err != nil {
 		r.client.calls.Log.Warn("rate limit: the token of a canceled wait was not returned", "name", r.name, "error", err)
 	}
-	return withOp(fault.Interrupted(ctx, nil, false), "take from %q", r.name)
+	return withOp(call.Interrupted(ctx, nil, false), "take from %q", r.name)
 }
 
 // reserveBy reserves a token that is due by the deadline of ctx, with a request in requests.
@@ -216,7 +217,7 @@ func (r *Rate) reserveBy(ctx, requests context.Context) (Reservation, error) {
 	taken, err := r.Reserve(requests, 1, within)
 	if err != nil && requests.Err() != nil {
 		<-ctx.Done() // requests ends no earlier
-		return taken, fault.Ended(fault.Interrupted(ctx, nil, false), err)
+		return taken, fault.Ended(call.Interrupted(ctx, nil, false), err)
 	}
 	return taken, err
 }

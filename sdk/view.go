@@ -11,7 +11,6 @@ import (
 
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/sdk/internal/call"
-	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // maxViewLag is how many values a loop over a view can be behind before it skips to the newest.
@@ -69,7 +68,7 @@ func ParsedView[T any](ctx context.Context, c *Client, prefix string, parse func
 	select {
 	case err = <-u.loaded:
 	case <-ctx.Done():
-		err = fault.Interrupted(ctx, nil, false)
+		err = call.Interrupted(ctx, nil, false)
 	}
 	if err != nil {
 		stop()

@@ -89,7 +89,7 @@ func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOp
 		opt.applyWork(&cfg)
 	}
 	work, fail := context.WithCancelCause(ctx)
-	life, stop := withGrace(work, cfg.grace)
+	life, stop := grant.WithGrace(work, cfg.grace, errStopping)
 	defer stop()
 
 	p := newHandlerPool(w, n, work, life, fail, handle)

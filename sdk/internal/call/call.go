@@ -46,19 +46,10 @@ func Do[Req, Res procedures.Message](ctx context.Context, c *Client, effect Effe
 
 // Retry is Do for a caller that inspects the attempts afterwards.
 func Retry[Req, Res procedures.Message](ctx context.Context, a *Attempts, m procedures.Procedure[Req, Res], req Req) (none Res, _ error) {
-	c := a.Client
-	if err := resolveNamespace(ctx, c, req); err != nil {
+	if err := resolveNamespace(ctx, a.Client, req); err != nil {
 		return none, err
 	}
-	var res Res
-	err := a.Run(ctx, func(at *Node, timeout time.Duration) (err error) {
-		res, err = CallNode(ctx, c, at, at.Quick, timeout, m, a.Effect == Repeats, req)
-		return err
-	})
-	if err != nil {
-		return none, err
-	}
-	return res, nil
+	return retry(ctx, a, m, req)
 }
 
 // Wait makes a call that may join a wait queue, and retries it. Its request ID lets

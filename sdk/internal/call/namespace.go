@@ -79,14 +79,14 @@ func (c *Client) identify(ctx context.Context) (*string, error) {
 	case c.space.asking <- struct{}{}:
 		defer func() { <-c.space.asking }()
 	case <-ctx.Done():
-		return nil, fault.Interrupted(ctx, nil, false)
+		return nil, Interrupted(ctx, nil, false)
 	case <-c.Ctx.Done():
 		return nil, context.Cause(c.Ctx)
 	}
 	if known := c.space.address.Load(); known != nil {
 		return known, nil
 	}
-	res, err := Read(ctx, c, procedures.ListNamespaces, &conclavev1.ListNamespacesRequest{Name: c.space.name})
+	res, err := retry(ctx, &Attempts{Client: c, Effect: Reads}, procedures.ListNamespaces, &conclavev1.ListNamespacesRequest{Name: c.space.name})
 	if err != nil {
 		return nil, err
 	}

@@ -3,9 +3,11 @@ package call
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/api/sandbox"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -96,7 +98,7 @@ func (a *Attempts) InDoubt() bool { return a.Unknown || a.queued }
 func (a *Attempts) ended(ctx context.Context) error {
 	switch {
 	case ctx.Err() != nil:
-		return fault.Interrupted(ctx, a.last, a.Unknown)
+		return Interrupted(ctx, a.last, a.Unknown)
 	case a.Client.Ctx.Err() != nil:
 		return context.Cause(a.Client.Ctx)
 	case sandbox.Active() && !sandbox.Allows(a.Client.URLs(), a.Client.testEndpoints):
@@ -175,7 +177,7 @@ func (a *Attempts) failed(ctx context.Context, at *Node, err error) error {
 			a.Client.warnThatNoneServes(cmp.Or(a.last, &fault.Info{Message: "timed out waiting for a response"}).Err())
 		}
 		// The context cut the attempt short, so its error adds nothing.
-		return fault.Interrupted(ctx, a.last, a.Unknown)
+		return Interrupted(ctx, a.last, a.Unknown)
 	}
 	// A node without a majority says more than others that cannot be reached. To a wait, it may have
 	// said so long ago.
@@ -215,9 +217,22 @@ func (a *Attempts) failed(ctx context.Context, at *Node, err error) error {
 	}
 	a.Client.Log.Debug("retrying", "endpoint", at.URL, "after", wait, "error", e.Err())
 	if !pause.For(ctx, wait) {
-		return fault.Interrupted(ctx, a.last, a.Unknown)
+		return Interrupted(ctx, a.last, a.Unknown)
 	}
 	return nil
+}
+
+// retry sends a request until it succeeds or may not be retried.
+func retry[Req, Res procedures.Message](ctx context.Context, a *Attempts, m procedures.Procedure[Req, Res], req Req) (none Res, _ error) {
+	var res Res
+	err := a.Run(ctx, func(at *Node, timeout time.Duration) (err error) {
+		res, err = CallNode(ctx, a.Client, at, at.Quick, timeout, m, a.Effect == Repeats, req)
+		return err
+	})
+	if err != nil {
+		return none, err
+	}
+	return res, nil
 }
 
 // Run repeats an attempt of a unary call, with failover, until it succeeds or may not be retried.
@@ -265,4 +280,32 @@ const deadlineSkew = 5 * time.Millisecond
 func EndedByCaller(ctx context.Context) bool {
 	deadline, ok := ctx.Deadline()
 	return ctx.Err() != nil || ok && time.Until(deadline) < deadlineSkew
+}
+
+// Interrupted returns the error of a call whose context is done. It matches the
+// context's error and cause, and the last failure.
+func Interrupted(ctx context.Context, last *fault.Info, unknown bool) error {
+	ended := ctx.Err()
+	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, ended) {
+		ended = fault.Ended(ended, cause)
+	}
+	if last == nil {
+		if !unknown {
+			return ended
+		}
+		last = &fault.Info{Message: "no response yet"}
+	}
+	failure := *last
+	switch {
+	case unknown:
+		if failure.Reason == fault.NoQuorum {
+			// The service's message adds that nothing happened, which is true of one
+			// attempt only.
+			failure = failure.With(fault.NoQuorum, "there is no quorum", failure.Cause)
+		}
+		return fault.UnknownOutcome(fault.Ended(ended, failure.Err()))
+	case failure.Cause != nil:
+		ended = fault.Ended(ended, failure.Cause)
+	}
+	return failure.With(failure.Reason, failure.Message, ended).Err()
 }

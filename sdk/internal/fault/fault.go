@@ -77,44 +77,17 @@ func Is(err error, reasons ...string) bool {
 // Has reports whether the error has one of the reasons.
 func (e Info) Has(reasons ...string) bool { return slices.Contains(reasons, e.Reason) }
 
-// WithUnknownOutcome returns the error of a request that may have taken effect before cause ended it.
+// WithUnknownOutcome is UnknownOutcome, unless cause has that reason already.
 func WithUnknownOutcome(cause error) error {
 	if Is(cause, OutcomeUnknown) {
 		return cause
 	}
-	return unknownOutcome(cause)
+	return UnknownOutcome(cause)
 }
 
-func unknownOutcome(cause error) error {
+// UnknownOutcome returns the error of a request that may have taken effect before cause ended it.
+func UnknownOutcome(cause error) error {
 	return Build(Info{Reason: OutcomeUnknown, Message: "the request may or may not have taken effect", Cause: cause})
-}
-
-// Interrupted returns the error of a call whose context is done. It matches the
-// context's error and cause, and the last failure.
-func Interrupted(ctx context.Context, last *Info, unknown bool) error {
-	ended := ctx.Err()
-	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, ended) {
-		ended = Ended(ended, cause)
-	}
-	if last == nil {
-		if !unknown {
-			return ended
-		}
-		last = &Info{Message: "no response yet"}
-	}
-	failure := *last
-	switch {
-	case unknown:
-		if failure.Reason == NoQuorum {
-			// The service's message adds that nothing happened, which is true of one
-			// attempt only.
-			failure = failure.With(NoQuorum, "there is no quorum", failure.Cause)
-		}
-		return unknownOutcome(Ended(ended, failure.Err()))
-	case failure.Cause != nil:
-		ended = Ended(ended, failure.Cause)
-	}
-	return failure.With(failure.Reason, failure.Message, ended).Err()
 }
 
 // Ended joins the error of a context with the reason behind it.

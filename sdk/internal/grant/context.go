@@ -25,6 +25,11 @@ func (c *liveContext) Err() error {
 	return c.Context.Err()
 }
 
+// DeriveContext returns a copy of ctx that is also canceled when the grant ends.
+func (g *Grant) DeriveContext(ctx context.Context) (both context.Context, stop func()) {
+	return Within(ctx, g.Ctx)
+}
+
 // Within returns a copy of ctx that is also canceled when life ends.
 func Within(ctx, life context.Context) (both context.Context, stop func()) {
 	inner, cancel := context.WithCancelCause(ctx)
@@ -63,4 +68,47 @@ func Outliving(ctx context.Context) (_ context.Context, stop func()) {
 // UnderLostGrant reports whether ctx has ended because an enclosing block has lost its grant.
 func UnderLostGrant(ctx context.Context) bool {
 	return ctx.Err() != nil && errors.Is(context.Cause(ctx), fault.ErrLost)
+}
+
+// WithGrace is Outlast for the context of a block, which gets no grace period after the loss of an enclosing one.
+func WithGrace(ctx context.Context, grace time.Duration, cause error) (life context.Context, stop func()) {
+	if grace <= 0 {
+		return ctx, func() {}
+	}
+	lasting, stopLasting := Outlast(ctx, grace, cause)
+	life, end := context.WithCancelCause(lasting)
+	ask := func() {
+		if UnderLostGrant(ctx) {
+			end(context.Cause(ctx))
+		}
+	}
+	leave := context.AfterFunc(ctx, ask)
+	return Live(life, ask), func() {
+		leave()
+		stopLasting()
+		end(nil)
+	}
+}
+
+// Outlast returns a copy of ctx that ends grace later, with a cause. The caller must call stop.
+func Outlast(ctx context.Context, grace time.Duration, cause error) (life context.Context, stop func()) {
+	if grace <= 0 {
+		return ctx, func() {}
+	}
+	life, end := context.WithCancelCause(context.WithoutCancel(ctx))
+	over := make(chan struct{})
+	leave := context.AfterFunc(ctx, func() {
+		timer := time.NewTimer(grace)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+			end(cause)
+		case <-over:
+		}
+	})
+	return life, func() {
+		leave()
+		close(over)
+		end(nil)
+	}
 }

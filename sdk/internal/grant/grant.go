@@ -286,8 +286,3 @@ func (g *Grant) Outlasted() error {
 
 // LostUnderCode returns the loss of a grant whose function has just returned, or nil.
 func (g *Grant) LostUnderCode() error { return cmp.Or(g.Outlasted(), g.Lost()) }
-
-// DeriveContext returns a copy of ctx that is also canceled when the grant ends.
-func (g *Grant) DeriveContext(ctx context.Context) (both context.Context, stop func()) {
-	return Within(ctx, g.Ctx)
-}

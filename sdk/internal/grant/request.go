@@ -106,7 +106,7 @@ func (w Request[Req, Res]) Do(ctx context.Context) (none Res, _ error) {
 		undo = w.undoWait
 	case err == nil && w.Accept != nil:
 		if w.Forfeit == nil && UnderLostGrant(ctx) {
-			err = fault.Interrupted(ctx, nil, false)
+			err = call.Interrupted(ctx, nil, false)
 		} else {
 			err = w.Accept(both, res, from)
 		}
@@ -134,7 +134,7 @@ func (w Request[Req, Res]) Interrupted(ctx context.Context) error {
 		return err
 	}
 	if ctx.Err() != nil {
-		return fault.Interrupted(ctx, nil, false)
+		return call.Interrupted(ctx, nil, false)
 	}
 	return fault.New(fault.Unavailable, "the request ended without a response")
 }
