@@ -5,11 +5,27 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
-/** A lease that is being renewed: the state behind a session. */
+/**
+ * A lease that is being renewed: the state behind a session.
+ *
+ * <pre>
+ *               close                      the last block has ended
+ *   OPEN -----------------> CLOSING --------------------------------> REVOKED
+ *    |                       |
+ *    | lose                  | lose
+ *    v          close        v
+ *   LOST -----------------> LOST_AND_CLOSED           the client has given up, and the lease is left to expire
+ *    or         close        or
+ *   DISPLACED ------------> DISPLACED_AND_CLOSED      the server has ended the lease
+ * </pre>
+ *
+ * <p>Two signals pass the transitions on to calls and waits, with their reason: {@link #lifetime} aborts when the lease
+ * leaves OPEN, and {@link #validity} when it is neither OPEN nor CLOSING.
+ */
 final class Lease {
     /** How long a revocation may take. Otherwise, the lease expires by itself. */
     private static final double REVOKE_TIMEOUT_MS = 3000;
@@ -40,14 +56,52 @@ final class Lease {
     volatile boolean ofWorker;
 
     private final long clusterId;
-    private final AtomicBoolean closing = new AtomicBoolean();
+    private final AtomicReference<State> state = new AtomicReference<>(State.OPEN);
+    /** Completes when the callers of {@link #close} may return. */
     private final CompletableFuture<@Nullable Void> closed = new CompletableFuture<>();
-    /** Set by the first of a loss and the revocation. */
-    private final AtomicBoolean decided = new AtomicBoolean();
-    /** Whether the server has ended the session, rather than this client. */
-    volatile boolean displaced;
 
-    private volatile boolean lost;
+    private enum State {
+        OPEN,
+        CLOSING,
+        REVOKED,
+        LOST,
+        LOST_AND_CLOSED,
+        DISPLACED,
+        DISPLACED_AND_CLOSED;
+
+        State afterClose() {
+            return switch (this) {
+                case OPEN -> CLOSING;
+                case LOST -> LOST_AND_CLOSED;
+                case DISPLACED -> DISPLACED_AND_CLOSED;
+                default -> this;
+            };
+        }
+
+        State afterLoss(boolean byServer) {
+            return switch (this) {
+                case OPEN -> byServer ? DISPLACED : LOST;
+                case CLOSING -> byServer ? DISPLACED_AND_CLOSED : LOST_AND_CLOSED;
+                default -> this;
+            };
+        }
+
+        boolean valid() {
+            return this == OPEN || this == CLOSING;
+        }
+
+        boolean lost() {
+            return !valid() && this != REVOKED;
+        }
+
+        boolean displaced() {
+            return this == DISPLACED || this == DISPLACED_AND_CLOSED;
+        }
+
+        boolean closed() {
+            return this != OPEN && this != LOST && this != DISPLACED;
+        }
+    }
 
     /** The TTL and the grace period of a session. A grace period of 0 is none. Instances share no session with locks,
      * so that the removal of one costs no lock. */
@@ -96,12 +150,17 @@ final class Lease {
     /** Reads the clock, and reports whether the lease can still be used for cleanup. */
     boolean valid() {
         deadline.poll();
-        return !decided.get();
+        return state.get().valid();
     }
 
     /** Reports whether the lease is left to expire. */
     boolean lost() {
-        return lost;
+        return state.get().lost();
+    }
+
+    /** Reports whether the server has ended the session, rather than this client. */
+    boolean displaced() {
+        return state.get().displaced();
     }
 
     void check() {
@@ -113,7 +172,7 @@ final class Lease {
         ConclaveException reason = holding.lifetime.aborted()
                 ? lifetime.reason()
                 : lifetime.reason().about(holding.key);
-        if (displaced) {
+        if (displaced()) {
             holding.displace(reason);
         } else {
             holding.end(reason);
@@ -173,20 +232,15 @@ final class Lease {
 
     /** Ends the session without a revocation. Unless the server has ended it, that still has the lease. */
     void lose(ConclaveException loss, boolean byServer) {
-        boolean wasClosed = closing.get();
-        boolean first = !decided.getAndSet(true);
-        if (first) {
-            displaced = byServer;
-            lost = true;
-        }
+        State before = state.getAndUpdate(current -> current.afterLoss(byServer));
         lifetime.abort(loss);
-        if (first) {
+        if (before.valid()) {
             deadline.stop();
             validity.abort(loss);
             if (presence != null) {
                 presence.advance();
             }
-            rpc.log.warn(this + ": " + (wasClosed ? "it is closed, but was not revoked: " : "") + loss.getMessage());
+            rpc.log.warn(this + ": " + (before.closed() ? "it is closed, but was not revoked: " : "") + loss.getMessage());
         }
     }
 
@@ -195,7 +249,7 @@ final class Lease {
      * briefly for them. A lost lease is left to expire, because a revocation would start no lock-delay.
      */
     CompletableFuture<?> close(ConclaveException reason) {
-        if (!closing.getAndSet(true)) {
+        if (!state.getAndUpdate(State::afterClose).closed()) {
             running.forEach(blocks -> blocks.count(false));
             List<Holding> held = alive() ? grants.list() : List.of();
             lifetime.abort(reason);
@@ -232,7 +286,7 @@ final class Lease {
             closed.complete(null);
         }
         validity.await(Threads.all(open.stream().map(Blocks::idle).toList()), Time.FOREVER);
-        if (valid() && !decided.getAndSet(true)) {
+        if (valid() && state.compareAndSet(State.CLOSING, State.REVOKED)) {
             deadline.stop();
             validity.abort(lifetime.reason());
             revoke();
