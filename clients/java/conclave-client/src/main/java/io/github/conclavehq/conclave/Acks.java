@@ -9,6 +9,7 @@ import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Future;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -24,7 +25,13 @@ final class Acks {
     /** How many threads return the jobs that have waited. */
     private static final int MAX_RETURNING = 64;
 
-    private final Worker worker;
+    /** Aborts when the worker stops. */
+    private final Signal stop;
+
+    private final Transaction transaction;
+    /** Runs the handler of a slot that has a job. */
+    private final Consumer<Slots.Slot> start;
+
     private final Slots slots;
     private final Threads threads;
     private final Ahead ahead;
@@ -45,10 +52,23 @@ final class Acks {
 
     private record Batch(List<Claim> done, List<Slots.Slot> reserved, int ahead) {}
 
-    Acks(Worker worker, Slots slots, int concurrency) {
-        this.worker = worker;
+    /** Acks jobs, and claims others for the slots and ahead of them. */
+    interface Transaction {
+        Reply ackAndClaim(List<Claim> done, int slots, int ahead);
+    }
+
+    Acks(
+            Threads threads,
+            Signal stop,
+            Slots slots,
+            int concurrency,
+            Transaction transaction,
+            Consumer<Slots.Slot> start) {
+        this.threads = threads;
+        this.stop = stop;
+        this.transaction = transaction;
+        this.start = start;
         this.slots = slots;
-        threads = worker.rpc.threads;
         ahead = new Ahead(concurrency);
         ordered = concurrency == 1;
     }
@@ -119,7 +139,7 @@ final class Acks {
     }
 
     private void returnUnwanted() {
-        if (ahead.size() > 0 && (worker.stop.aborted() || !ahead.allowed || ahead.turnedSlow())) {
+        if (ahead.size() > 0 && (stop.aborted() || !ahead.allowed || ahead.turnedSlow())) {
             Queue<Claim> unwanted = new ConcurrentLinkedQueue<>();
             for (Claim claim = ahead.take(); claim != null; claim = ahead.take()) {
                 unwanted.add(claim);
@@ -148,7 +168,7 @@ final class Acks {
         while (!finished.isEmpty() && done.size() < MAX_ACKS && fitTogether(done.get(0), finished.element())) {
             done.add(finished.remove());
         }
-        int room = worker.stop.aborted() ? 0 : Worker.MAX_JOBS_PER_CALL;
+        int room = stop.aborted() ? 0 : Claim.MAX_JOBS_PER_CALL;
         List<Slots.Slot> reserved = new ArrayList<>();
         while (!idle.isEmpty() && reserved.size() < room) {
             reserved.add(idle.remove());
@@ -173,7 +193,7 @@ final class Acks {
     private void send() {
         Batch batch = takeBatch();
         double began = Time.ms();
-        Reply reply = worker.ackAndClaim(batch.done(), batch.reserved().size(), batch.ahead());
+        Reply reply = transaction.ackAndClaim(batch.done(), batch.reserved().size(), batch.ahead());
         if (!reply.acked()) { // one rejected ack fails all of them
             synchronized (this) {
                 ahead.allowed = false;
@@ -184,7 +204,7 @@ final class Acks {
                     .toList();
             Threads.join(Threads.all(acks), Time.FOREVER);
         }
-        distribute(batch, reply, Time.ms() - began).forEach(worker::start);
+        distribute(batch, reply, Time.ms() - began).forEach(start);
         batch.done().forEach(claim -> claim.observed.end(ClientObserver.Outcome.DONE, null));
         synchronized (this) {
             inFlight--;

@@ -41,13 +41,14 @@ final class Acquisition<O> {
         }
     }
 
-    Result<O> run(Signal signal) {
+    /** Sends the request. If {@code check} throws once the grants have arrived, they are given back. */
+    Result<O> run(Signal signal, Runnable check) {
         O response = null;
         try (Signal scope = new Signal(signal, lease.lifetime)) {
             lease.check();
             response = call.until(scope).send();
             Time received = Time.now();
-            List<Holding> holdings = admit(plan.keys().apply(response), scope);
+            List<Holding> holdings = admit(plan.keys().apply(response), scope, check);
             call.close();
             seat.granted = true;
             return new Result<>(response, holdings, call.firstSent(), received);
@@ -56,11 +57,11 @@ final class Acquisition<O> {
                 lease.loseIfGone(e);
             }
             // The outcome of a request that is undone is not unknown.
-            ConclaveException failure = signal.aborted() ? signal.reason().copy() : Errors.behind(e);
-            failure = lease.alive() ? failure : lease.lifetime.reason().copy();
+            ConclaveException failure = signal.aborted() ? Errors.copy(signal.reason()) : Errors.behind(e);
+            failure = lease.alive() ? failure : Errors.copy(lease.lifetime.reason());
             O known = response;
             seat.leaving = true;
-            if (lease.valid() && (known != null || e.is(Reason.OUTCOME_UNKNOWN))) {
+            if (lease.valid() && (known != null || Errors.is(e, Reason.OUTCOME_UNKNOWN))) {
                 lease.rpc.threads.run(() -> undo(known));
                 Threads.join(seat.freed, UNDO_WAIT_MS);
             } else {
@@ -75,7 +76,7 @@ final class Acquisition<O> {
      * Records the grants of a response, and confirms those that may be outdated: a resent request gets the first
      * response even after a break, and a renewal that passed a slow response has not checked its grants.
      */
-    private List<Holding> admit(List<GrantKey> keys, Signal signal) {
+    private List<Holding> admit(List<GrantKey> keys, Signal signal, Runnable check) {
         if (keys.stream().anyMatch(key -> key.token() <= 0)) {
             throw Errors.of(Reason.INTERNAL, "the response has no valid fencing token");
         }
@@ -89,7 +90,7 @@ final class Acquisition<O> {
         try {
             lease.grants.confirm(doubtful, signal, Time.FOREVER);
             lease.check();
-            Block.checkGrants();
+            check.run();
         } catch (ConclaveException e) {
             holdings.forEach(holding -> holding.end(Errors.RELEASED));
             throw e;
@@ -108,11 +109,13 @@ final class Acquisition<O> {
                 plan.keys().apply(known != null ? known : withdraw()).forEach(this::giveBack);
             } catch (ConclaveException e) {
                 lease.loseIfGone(e);
-                if (Errors.behind(e).is(Reason.PERMISSION_DENIED) && leftNothing()) {
+                if (Errors.is(Errors.behind(e), Reason.PERMISSION_DENIED) && leftNothing()) {
                     return;
                 }
                 // These are the results of an attempt, and not of the request.
-                if (e instanceof AuthException || Errors.isOutage(e) || e.is(Reason.INTERNAL, Reason.UNIMPLEMENTED)) {
+                if (e instanceof AuthException
+                        || Errors.isOutage(e)
+                        || Errors.is(e, Reason.INTERNAL, Reason.UNIMPLEMENTED)) {
                     lease.giveUp("a request for " + seat.name + " could not be undone", e);
                 }
             }
@@ -129,7 +132,7 @@ final class Acquisition<O> {
             try {
                 lease.call(cancel.get(), Time.FOREVER);
             } catch (ConclaveException e) {
-                if (!e.is(Reason.TICKET_NOT_FOUND)) {
+                if (!Errors.is(e, Reason.TICKET_NOT_FOUND)) {
                     throw e;
                 }
             }

@@ -55,7 +55,7 @@ final class Ahead {
         if (!allowed || tookMs >= tripMs || bytes > MAX_BYTES) {
             return 0;
         }
-        return (int) Math.min(1.5 * concurrency * tripMs / tookMs, Worker.MAX_JOBS_PER_CALL);
+        return (int) Math.min(1.5 * concurrency * tripMs / tookMs, Claim.MAX_JOBS_PER_CALL);
     }
 
     int size() {

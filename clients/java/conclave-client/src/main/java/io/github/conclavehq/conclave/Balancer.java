@@ -128,7 +128,8 @@ public final class Balancer {
         List<Instance> all = usable;
         ConclaveException error = failure;
         if (all == null) {
-            throw (error != null ? error : Errors.of(Reason.UNAVAILABLE, "no node has listed it in time")).about(this);
+            throw Errors.about(
+                    error != null ? error : Errors.of(Reason.UNAVAILABLE, "no node has listed it in time"), this);
         }
         return all;
     }

@@ -16,6 +16,7 @@ public final class Block implements AutoCloseable {
     private final Grant grant;
     private final @Nullable Block outer = innermost();
     private final Thread thread = Thread.currentThread();
+    private final Runnable interrupt = this::interrupt;
     private volatile boolean closed;
     private boolean interrupted;
 
@@ -23,7 +24,7 @@ public final class Block implements AutoCloseable {
     Block(Grant grant) {
         this.grant = grant;
         INNERMOST.set(this);
-        grant.holding.blocks.attach(this);
+        grant.holding.blocks.attach(interrupt);
     }
 
     /**
@@ -77,7 +78,7 @@ public final class Block implements AutoCloseable {
         for (Grant enclosing : grants()) {
             ConclaveException loss = enclosing.holding.loss();
             if (loss != null) {
-                throw loss.copy();
+                throw Errors.copy(loss);
             }
         }
     }
@@ -91,7 +92,7 @@ public final class Block implements AutoCloseable {
     }
 
     /** It has the same lock as the end of the block, so that no interrupt reaches the thread's later code. */
-    synchronized void interrupt() {
+    private synchronized void interrupt() {
         if (!closed) {
             interrupted = true;
             thread.interrupt();
@@ -114,7 +115,7 @@ public final class Block implements AutoCloseable {
         if (own) {
             INNERMOST.set(innermost());
         }
-        grant.holding.blocks.detach(this);
+        grant.holding.blocks.detach(interrupt);
         grant.holding.blocks.end();
     }
 }

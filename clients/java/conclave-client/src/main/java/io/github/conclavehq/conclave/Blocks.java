@@ -20,8 +20,8 @@ final class Blocks {
 
     private final Holding holding;
     private final Rpc rpc;
-    /** The blocks that have a thread. */
-    private final Set<Block> entered = ConcurrentHashMap.newKeySet(1);
+    /** Interrupts each block that has a thread. */
+    private final Set<Runnable> entered = ConcurrentHashMap.newKeySet(1);
     /** Their number, plus that of the tasks that wait in an executor. */
     private int open;
 
@@ -61,12 +61,12 @@ final class Blocks {
         ended.complete(null);
     }
 
-    void attach(Block block) {
-        entered.add(block);
+    void attach(Runnable interrupt) {
+        entered.add(interrupt);
     }
 
-    void detach(Block block) {
-        entered.remove(block);
+    void detach(Runnable interrupt) {
+        entered.remove(interrupt);
     }
 
     synchronized void count(boolean running) {
@@ -143,7 +143,7 @@ final class Blocks {
             return;
         }
         // An interrupt closes the thread's channel, which can block.
-        rpc.threads.run(() -> entered.forEach(Block::interrupt));
+        rpc.threads.run(() -> entered.forEach(Runnable::run));
         boolean lost = holding.lifetime.aborted() && holding.lifetime.reason() instanceof LostException;
         double intervalMs =
                 lost ? Math.min(LOST_INTERVAL_MS, holding.lease.deadline.reserveMs() / 4) : KEPT_INTERVAL_MS;

@@ -85,7 +85,7 @@ final class Call<O> implements AutoCloseable {
                 return send();
             } catch (ConclaveException e) {
                 timeoutMs = deadline - Time.ms();
-                if (Errors.behind(e).is(Reason.INTERRUPTED) && timeoutMs > 0 && Thread.interrupted()) {
+                if (Errors.is(Errors.behind(e), Reason.INTERRUPTED) && timeoutMs > 0 && Thread.interrupted()) {
                     throw new InterruptedException();
                 }
                 throw e;
@@ -143,15 +143,16 @@ final class Call<O> implements AutoCloseable {
             }
         }
         unknown |= failure.unknown && !harmless;
-        if (failure.error.is(Reason.NO_QUORUM, Reason.SHUTTING_DOWN, Reason.OVERLOADED)) {
+        if (Errors.is(failure.error, Reason.NO_QUORUM, Reason.SHUTTING_DOWN, Reason.OVERLOADED)) {
             leftWait();
         }
-        if (failure.error.is(Reason.NOT_OWNER) && replaceId()) {
+        if (Errors.is(failure.error, Reason.NOT_OWNER) && replaceId()) {
             rpc.logRetry(method, failure, false);
             return null;
         }
         // A node returns these before it looks up the outcome of earlier attempts, and they can pass.
-        boolean early = unknown && failure.error.is(Reason.NO_SPACE, Reason.QUOTA_EXCEEDED, Reason.NOT_UPGRADED);
+        boolean early =
+                unknown && Errors.is(failure.error, Reason.NO_SPACE, Reason.QUOTA_EXCEEDED, Reason.NOT_UPGRADED);
         if (!failure.retryable() && !early) {
             throw failure;
         }
@@ -175,8 +176,8 @@ final class Call<O> implements AutoCloseable {
     private void pause(Failure failure, double began, double deadline) {
         int nodes = rpc.endpoints.all.size();
         // A node without a quorum explains more than one that cannot be reached.
-        if (last == null || !last.is(Reason.NO_QUORUM) || !failure.error.is(Reason.UNAVAILABLE)) {
-            last = failure.error.is(Reason.OUTCOME_UNKNOWN)
+        if (last == null || !Errors.is(last, Reason.NO_QUORUM) || !Errors.is(failure.error, Reason.UNAVAILABLE)) {
+            last = Errors.is(failure.error, Reason.OUTCOME_UNKNOWN)
                     ? Errors.of(Reason.UNAVAILABLE, "the call timed out: " + failure.getMessage())
                     : failure.error;
         }

@@ -11,7 +11,7 @@ record Caller(Rpc rpc, double timeoutMs) {
         try {
             return call(request);
         } catch (ConclaveException e) {
-            throw e.about(subject);
+            throw Errors.about(e, subject);
         }
     }
 }

@@ -96,9 +96,9 @@ public final class Candidacy extends Loop {
         for (int depth = 0; cause != null && depth < 16; depth++, cause = cause.getCause()) {
             boolean interrupt = cause instanceof InterruptedException
                     || cause instanceof java.nio.channels.ClosedByInterruptException
-                    || (cause instanceof ConclaveException own && own.is(Reason.INTERRUPTED));
+                    || (cause instanceof ConclaveException own && Errors.is(own, Reason.INTERRUPTED));
             if ((interrupt && signal != Errors.RELEASED)
-                    || (cause instanceof ConclaveException own && own.is(signal.reason()))) {
+                    || (cause instanceof ConclaveException own && Errors.is(own, signal.reason()))) {
                 return true;
             }
         }

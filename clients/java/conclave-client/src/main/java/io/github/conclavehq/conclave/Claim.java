@@ -8,7 +8,8 @@ import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 
 /** Keeps a job claimed until its outcome is reported. */
-final class Claim {
+final class Claim implements Holding.TimeLimit {
+    static final int MAX_JOBS_PER_CALL = 1000;
     static final int MAX_REASON_BYTES = 1024;
     private static final int MAX_STACK_BYTES = 8 << 10;
     /** How long a job runs before its claim is confirmed. A shorter one saves that commit. */
@@ -53,18 +54,21 @@ final class Claim {
         return job.timeout == null ? Time.FOREVER : job.timeout.toMillis() - received.ageMs();
     }
 
-    double leftMs() {
+    @Override
+    public double leftMs() {
         Deadline started = deadline;
         return Math.min(limitLeftMs(), started == null ? Time.FOREVER : started.leftMs());
     }
 
-    double stopInMs() {
+    @Override
+    public double stopInMs() {
         Deadline started = deadline;
         return started == null ? Time.FOREVER : started.stopInMs();
     }
 
     /** Reads the clock, and ends the claim if its deadline or the job's time limit has passed. */
-    void poll() {
+    @Override
+    public void poll() {
         Deadline started = deadline;
         if (started != null) {
             started.poll();
@@ -209,14 +213,16 @@ final class Claim {
                 "the outcome of " + holding.key + " was not recorded, so it may run again: " + why.getMessage());
     }
 
-    /** Reports an exception of the handler. */
+    /** Returns the job for a time, without using an attempt. */
+    void postpone(Postpone request, Duration delay) {
+        String reason = Values.clip(request.toString(), MAX_REASON_BYTES);
+        report(giveBack(holding.key).reason(reason).delay(delay), ClientObserver.Outcome.POSTPONED, null);
+    }
+
+    /** Reports any other exception of the handler. */
     void fail(Throwable error) {
         String reason =
                 Values.clip(error instanceof Bury ? Errors.describe(error) : error.toString(), MAX_REASON_BYTES);
-        if (error instanceof Postpone postpone) {
-            report(giveBack(holding.key).reason(reason).delay(postpone.delay), ClientObserver.Outcome.POSTPONED, null);
-            return;
-        }
         String outcome = error instanceof Bury ? " is dead-lettered: " : " failed in attempt " + job.attempt + ": ";
         lease.rpc.log.warn(holding.key + outcome + reason, error);
         StringWriter trace = new StringWriter();

@@ -1,11 +1,14 @@
 package io.github.conclavehq.conclave;
 
 import java.time.Duration;
-import java.util.Arrays;
 import org.jspecify.annotations.Nullable;
 
 /** The base class of the client's errors. An invalid argument causes an {@link IllegalArgumentException} instead. */
 public class ConclaveException extends RuntimeException {
+    static {
+        ExceptionAccess.install(new Exceptions());
+    }
+
     private final Reason reason;
     private volatile boolean ran;
     transient Wire.@Nullable ErrorInfo info;
@@ -35,32 +38,8 @@ public class ConclaveException extends RuntimeException {
         return info == null ? 0 : info.revision;
     }
 
-    boolean is(Reason... reasons) {
-        return Arrays.asList(reasons).contains(reason);
-    }
-
     /** Records that the error has left a block. */
     void leftBlock() {
         ran = true;
-    }
-
-    ConclaveException copy() {
-        return withMessage(getMessage());
-    }
-
-    /** Returns a copy that names its lock, election or queue, and the holder if the server has named one. */
-    ConclaveException about(Object subject) {
-        String message = getMessage().contains(subject.toString()) ? getMessage() : subject + ": " + getMessage();
-        String holder = info == null || info.holder == null ? "" : info.holder.identity;
-        return withMessage(
-                holder.isEmpty() || message.endsWith("; held by " + holder)
-                        ? message
-                        : message + "; held by " + holder);
-    }
-
-    ConclaveException withMessage(String message) {
-        ConclaveException copy = Errors.of(reason, message, getCause());
-        copy.info = info;
-        return copy;
     }
 }

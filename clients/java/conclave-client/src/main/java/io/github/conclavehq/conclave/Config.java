@@ -1,16 +1,12 @@
 package io.github.conclavehq.conclave;
 
-import java.net.InetSocketAddress;
 import java.net.URI;
 import java.net.URISyntaxException;
 import java.security.NoSuchAlgorithmException;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.function.Supplier;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
@@ -29,8 +25,6 @@ record Config(
         Supplier<Map<String, String>> jobHeaders,
         @Nullable ClientObserver observer) {
 
-    private static final Pattern AUTHORITY = Pattern.compile("([\\w.-]+|\\[.+])(?::(\\d{1,5})?)?");
-
     static List<URI> parseEndpoints(String list, boolean secure) {
         List<URI> all = Arrays.stream(list.split(","))
                 .map(String::strip)
@@ -47,26 +41,13 @@ record Config(
         String problem = "endpoint \"" + text + "\" is not a URL such as http://127.0.0.1:7400";
         try {
             URI uri = new URI(text.contains("://") ? text : (secure ? "https://" : "http://") + text);
-            Args.require(address(uri) != null && uri.getQuery() == null, problem);
+            Args.require(Endpoint.address(uri) != null && uri.getQuery() == null, problem);
             Args.require(uri.getScheme().matches("https?") && uri.getPath().matches("/*"), problem);
             Args.require(!secure || uri.getScheme().equals("https"), "the TLS settings require https://, not " + text);
             return new URI(uri.getScheme() + "://" + uri.getRawAuthority());
         } catch (URISyntaxException e) {
             throw new IllegalArgumentException(problem, e);
         }
-    }
-
-    /** Returns null for an invalid host or port. {@link URI#getHost} rejects names such as shop_conclave. */
-    static @Nullable InetSocketAddress address(URI uri) {
-        Matcher parts = AUTHORITY.matcher(Objects.requireNonNullElse(uri.getRawAuthority(), ""));
-        if (!parts.matches()) {
-            return null;
-        }
-        int standard = "https".equals(uri.getScheme()) ? 443 : 80;
-        int port = parts.group(2) == null ? standard : Integer.parseInt(parts.group(2));
-        return port > 65_535
-                ? null
-                : InetSocketAddress.createUnresolved(parts.group(1).replaceAll("[\\[\\]]", ""), port);
     }
 
     static SSLContext defaultTls() {

@@ -49,7 +49,7 @@ public final class Counter {
             caller.call(new Wire.SetCounterRequest().name(name).value(value).ifValue(expected));
             return true;
         } catch (ConclaveException e) {
-            if (e.is(Reason.VALUE_CHANGED)) {
+            if (Errors.is(e, Reason.VALUE_CHANGED)) {
                 return false;
             }
             throw e;
@@ -81,7 +81,7 @@ public final class Counter {
         try (Wait wait = new Wait(leases, subject, timeoutMs, leases.rpc.closing)) {
             return wait.await(null, lease -> plan(lease, wait, atLeast)).value;
         } catch (ConclaveException e) { // a request that does not wait is rejected as out of bounds
-            throw e.is(Reason.OUT_OF_BOUNDS) ? Errors.of(Reason.WAIT_TIMEOUT, e.getMessage(), e) : e;
+            throw Errors.is(e, Reason.OUT_OF_BOUNDS) ? Errors.of(Reason.WAIT_TIMEOUT, e.getMessage(), e) : e;
         }
     }
 

@@ -70,8 +70,8 @@ final class Credentials {
                 return attempt.send(used.text(), Math.max(1, deadline - sent));
             } catch (Failure failure) {
                 // Without a token, the node takes the user from the client certificate.
-                if (!failure.error.is(Reason.UNAUTHENTICATED)
-                        && !(used.text().isEmpty() && failure.error.is(Reason.PERMISSION_DENIED))) {
+                if (!Errors.is(failure.error, Reason.UNAUTHENTICATED)
+                        && !(used.text().isEmpty() && Errors.is(failure.error, Reason.PERMISSION_DENIED))) {
                     throw failure;
                 }
                 token.compareAndSet(used, null);
@@ -122,7 +122,7 @@ final class Credentials {
                     : Duration.between(Instant.now(), response.expires);
             fresh = new Token(response.token, ttl == null ? Time.FOREVER : (double) ttl.toMillis());
         } catch (Failure failure) {
-            if (!failure.error.is(Reason.AUTH_DISABLED)) {
+            if (!Errors.is(failure.error, Reason.AUTH_DISABLED)) {
                 throw new CompletionException(failure);
             }
         }

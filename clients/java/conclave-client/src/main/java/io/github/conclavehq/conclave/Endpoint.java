@@ -12,6 +12,8 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
 import org.apache.hc.core5.http.ClassicHttpResponse;
@@ -29,6 +31,8 @@ final class Endpoint {
     private static final double LOOKUP_WAIT_MS = 50;
     /** How long a connection to one address may take if the name has another. */
     private static final int ADDRESS_TIMEOUT_MS = 1000;
+
+    private static final Pattern AUTHORITY = Pattern.compile("([\\w.-]+|\\[.+])(?::(\\d{1,5})?)?");
 
     final String url;
     final Lane calls;
@@ -53,7 +57,7 @@ final class Endpoint {
     Endpoint(URI uri, Supplier<SSLContext> tls, Threads threads) {
         this.uri = uri;
         this.url = uri.toString();
-        InetSocketAddress address = Objects.requireNonNull(Config.address(uri));
+        InetSocketAddress address = Objects.requireNonNull(address(uri));
         this.host = address.getHostString();
         this.port = address.getPort();
         this.tls = uri.getScheme().equals("https") ? tls : null;
@@ -231,5 +235,18 @@ final class Endpoint {
     void close() {
         renewals.close();
         calls.close();
+    }
+
+    /** Returns null for an invalid host or port. {@link URI#getHost} rejects names such as shop_conclave. */
+    static @Nullable InetSocketAddress address(URI uri) {
+        Matcher parts = AUTHORITY.matcher(Objects.requireNonNullElse(uri.getRawAuthority(), ""));
+        if (!parts.matches()) {
+            return null;
+        }
+        int standard = "https".equals(uri.getScheme()) ? 443 : 80;
+        int port = parts.group(2) == null ? standard : Integer.parseInt(parts.group(2));
+        return port > 65_535
+                ? null
+                : InetSocketAddress.createUnresolved(parts.group(1).replaceAll("[\\[\\]]", ""), port);
     }
 }

@@ -1,9 +1,12 @@
 package io.github.conclavehq.conclave;
 
+import java.util.Arrays;
 import org.jspecify.annotations.Nullable;
 
 /** Creates and classifies errors. */
 final class Errors {
+    private static final ExceptionAccess ACCESS = ExceptionAccess.get();
+
     /** The reason of a signal for a normal end. It is shared, because a stack trace would be costly. */
     static final ConclaveException RELEASED = of(Reason.RELEASED, "the grant has been released");
 
@@ -14,15 +17,40 @@ final class Errors {
     }
 
     static ConclaveException of(Reason reason, String message, @Nullable Throwable cause) {
-        return switch (reason) {
-            case UNAVAILABLE, NO_QUORUM, SHUTTING_DOWN, OVERLOADED -> new UnavailableException(reason, message, cause);
-            case OUTCOME_UNKNOWN, STALE_REQUEST -> new OutcomeUnknownException(reason, message, cause);
-            case LOST, BROKEN, SESSION_LOST, SESSION_EXPIRED, GUARD_FAILED, STALE_TOKEN, STALE_RECEIPT, NOT_HELD ->
-                new LostException(reason, message, cause);
-            case HELD, LOCK_DELAY, WAIT_TIMEOUT, DEADLOCK, RATE_LIMITED -> new BusyException(reason, message, cause);
-            case UNAUTHENTICATED, PERMISSION_DENIED, NOT_OWNER -> new AuthException(reason, message, cause);
-            default -> new ConclaveException(reason, message, cause);
-        };
+        return ACCESS.create(reason, message, cause);
+    }
+
+    /** Returns the details that the server has sent with an error, or null for an error of the client. */
+    static Wire.@Nullable ErrorInfo info(ConclaveException error) {
+        return ACCESS.info(error);
+    }
+
+    static void setInfo(ConclaveException error, Wire.@Nullable ErrorInfo info) {
+        ACCESS.setInfo(error, info);
+    }
+
+    static boolean is(ConclaveException error, Reason... reasons) {
+        return Arrays.asList(reasons).contains(error.reason());
+    }
+
+    static ConclaveException copy(ConclaveException error) {
+        return withMessage(error, error.getMessage());
+    }
+
+    /** Returns a copy that names its lock, election or queue, and the holder if the server has named one. */
+    static ConclaveException about(ConclaveException error, Object subject) {
+        String text = error.getMessage();
+        String message = text.contains(subject.toString()) ? text : subject + ": " + text;
+        Wire.ErrorInfo info = info(error);
+        String holder = info == null || info.holder == null ? "" : info.holder.identity;
+        boolean complete = holder.isEmpty() || message.endsWith("; held by " + holder);
+        return withMessage(error, complete ? message : message + "; held by " + holder);
+    }
+
+    private static ConclaveException withMessage(ConclaveException error, String message) {
+        ConclaveException copy = of(error.reason(), message, error.getCause());
+        setInfo(copy, info(error));
+        return copy;
     }
 
     static ConclaveException interrupted() {
@@ -40,7 +68,7 @@ final class Errors {
 
     /** Returns what has ended a call whose outcome is unknown, and any other error as it is. */
     static ConclaveException behind(ConclaveException error) {
-        return error.is(Reason.OUTCOME_UNKNOWN) && error.getCause() instanceof ConclaveException cause ? cause : error;
+        return is(error, Reason.OUTCOME_UNKNOWN) && error.getCause() instanceof ConclaveException cause ? cause : error;
     }
 
     /** Reports whether an error says nothing about a request, because no response has arrived. */
@@ -52,14 +80,14 @@ final class Errors {
     static boolean isTransient(ConclaveException error) {
         return isOutage(error)
                 || error instanceof LostException
-                || error.is(Reason.LEASE_NOT_FOUND, Reason.WAIT_CANCELED)
-                || error.is(Reason.NO_SPACE, Reason.QUOTA_EXCEEDED, Reason.TOO_MANY);
+                || is(error, Reason.LEASE_NOT_FOUND, Reason.WAIT_CANCELED)
+                || is(error, Reason.NO_SPACE, Reason.QUOTA_EXCEEDED, Reason.TOO_MANY);
     }
 
     /** Reports whether the server has rejected a request because its grant had ended. */
     static boolean isGone(ConclaveException error) {
-        return error.is(Reason.NOT_HELD, Reason.STALE_TOKEN, Reason.NO_LEADER, Reason.STALE_RECEIPT)
-                || error.is(Reason.JOB_NOT_FOUND, Reason.QUEUE_NOT_FOUND, Reason.WRONG_STATE);
+        return is(error, Reason.NOT_HELD, Reason.STALE_TOKEN, Reason.NO_LEADER, Reason.STALE_RECEIPT)
+                || is(error, Reason.JOB_NOT_FOUND, Reason.QUEUE_NOT_FOUND, Reason.WRONG_STATE);
     }
 
     static String describe(Throwable error) {

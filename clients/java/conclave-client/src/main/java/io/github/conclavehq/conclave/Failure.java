@@ -25,12 +25,12 @@ final class Failure extends Exception {
     Failure(ConclaveException error) {
         super(error.getMessage(), null, false, false);
         this.error = error;
-        unknown = error.is(Reason.OUTCOME_UNKNOWN);
-        failOver = retryable() && !error.is(Reason.OVERLOADED);
+        unknown = Errors.is(error, Reason.OUTCOME_UNKNOWN);
+        failOver = retryable() && !Errors.is(error, Reason.OVERLOADED);
     }
 
     boolean retryable() {
-        return error instanceof UnavailableException || error.is(Reason.OUTCOME_UNKNOWN);
+        return error instanceof UnavailableException || Errors.is(error, Reason.OUTCOME_UNKNOWN);
     }
 
     static Failure unavailable(String message) {
@@ -54,9 +54,9 @@ final class Failure extends Exception {
 
     /** Returns the failure of a request that was not sent, because its login or connection has failed in this way. */
     Failure unsent(boolean joinedLate) {
-        Failure copy = error.is(Reason.OUTCOME_UNKNOWN)
+        Failure copy = Errors.is(error, Reason.OUTCOME_UNKNOWN)
                 ? unavailable("the login did not complete: " + getMessage())
-                : new Failure(error.copy());
+                : new Failure(Errors.copy(error));
         copy.failOver = failOver;
         copy.misconfigured = misconfigured && !joinedLate; // the TLS files may have changed since the login began
         return copy;
@@ -124,7 +124,7 @@ final class Failure extends Exception {
                 ? "; check the user and password (CONCLAVE_USER, CONCLAVE_PASSWORD), the ID token or the certificate"
                 : "";
         Failure failure = new Failure(Errors.of(reason, text.replace("; set a wait", "; set a timeout") + advice));
-        failure.error.info = info;
+        Errors.setInfo(failure.error, info);
         // At its connection limit, only this node is overloaded.
         failure.failOver |= reason == Reason.OVERLOADED && code.equals("unavailable");
         return failure;

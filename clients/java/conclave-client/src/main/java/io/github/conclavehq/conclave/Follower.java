@@ -88,8 +88,8 @@ final class Follower<O> implements AutoCloseable {
         misconfigured = failure.misconfigured ? misconfigured + 1 : 0;
         // A stream can outlive its token. Reopening it logs in again.
         boolean resumable = failure.retryable()
-                || failure.error.is(Reason.RESYNC)
-                || (!first && failure.error.is(Reason.UNAUTHENTICATED));
+                || Errors.is(failure.error, Reason.RESYNC)
+                || (!first && Errors.is(failure.error, Reason.UNAUTHENTICATED));
         if (!resumable || misconfigured >= nodes) {
             throw failure.error;
         }

@@ -81,7 +81,7 @@ public abstract sealed class Grant permits Tenure, Job, Round, Share {
         Objects.requireNonNull(listener);
         holding.signal.listen(reason -> {
             if (reason != Errors.RELEASED) {
-                holding.lease.rpc.threads.run(() -> listener.accept(reason.copy()));
+                holding.lease.rpc.threads.run(() -> listener.accept(Errors.copy(reason)));
             }
         });
     }
@@ -110,7 +110,7 @@ public abstract sealed class Grant permits Tenure, Job, Round, Share {
     private void begin() {
         if (!holding.blocks.begin()) {
             check();
-            throw Errors.RELEASED.copy();
+            throw Errors.copy(Errors.RELEASED);
         }
         try {
             check();

@@ -190,7 +190,7 @@ final class Grants {
                 }
             } catch (ConclaveException e) {
                 listening = false;
-                if (e.is(Reason.LEASE_NOT_FOUND, Reason.NAMESPACE_NOT_FOUND)) {
+                if (Errors.is(e, Reason.LEASE_NOT_FOUND, Reason.NAMESPACE_NOT_FOUND)) {
                     lease.keeper.renew(); // the node may be behind
                 }
                 lease.rpc.log.retry(

@@ -7,6 +7,7 @@ import java.net.URI;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
+import java.util.function.BiConsumer;
 import javax.net.ssl.HttpsURLConnection;
 import org.jspecify.annotations.Nullable;
 
@@ -14,18 +15,23 @@ import org.jspecify.annotations.Nullable;
 final class HealthMonitor {
     private static final int FAILURES_UNTIL_DOWN = 2;
 
-    private final Registration registration;
+    /** Aborts when the registration ends. */
+    private final Signal stop;
+
+    private final BiConsumer<Instance.Status, String> report;
     private final HealthCheck check;
     private final long everyMs;
     private final Threads threads;
     private volatile @Nullable Thread caller;
     private int failures;
 
-    HealthMonitor(Registration registration, HealthCheck check, long everyMs) {
-        this.registration = registration;
+    HealthMonitor(
+            Threads threads, Signal stop, BiConsumer<Instance.Status, String> report, HealthCheck check, long everyMs) {
+        this.stop = stop;
+        this.report = report;
         this.check = check;
         this.everyMs = everyMs;
-        threads = registration.rpc.threads;
+        this.threads = threads;
     }
 
     static HealthCheck http(URI url, @Nullable Certificates tls) {
@@ -54,7 +60,7 @@ final class HealthMonitor {
 
     void start() {
         begin();
-        registration.stop.listen(reason -> interrupt());
+        stop.listen(reason -> interrupt());
     }
 
     private void interrupt() {
@@ -65,7 +71,7 @@ final class HealthMonitor {
     }
 
     private void begin() {
-        if (registration.stop.aborted()) {
+        if (stop.aborted()) {
             return;
         }
         CompletableFuture<String> problem = new CompletableFuture<>();
@@ -93,8 +99,8 @@ final class HealthMonitor {
     private void conclude(int count, String problem) {
         failures = count;
         threads.queue(() -> {
-            if (!registration.stop.aborted() && (count == 0 || count == FAILURES_UNTIL_DOWN)) {
-                registration.reportHealth(count == 0 ? Instance.Status.SERVING : Instance.Status.DOWN, problem);
+            if (!stop.aborted() && (count == 0 || count == FAILURES_UNTIL_DOWN)) {
+                report.accept(count == 0 ? Instance.Status.SERVING : Instance.Status.DOWN, problem);
             }
             threads.after(everyMs, this::begin);
         });

@@ -21,7 +21,7 @@ final class Holding {
 
     volatile boolean isPart;
     /** Set for a job. */
-    volatile @Nullable Claim claim;
+    volatile @Nullable TimeLimit claim;
     /** The worker or the election loop that runs its blocks. */
     volatile @Nullable Loop loop;
 
@@ -32,6 +32,16 @@ final class Holding {
 
     private boolean acked;
     private @Nullable ConclaveException deferred;
+
+    /** The time that a grant has apart from that of its session. */
+    interface TimeLimit {
+        /** Reads the clock, and ends the grant if its time is over. */
+        void poll();
+
+        double leftMs();
+
+        double stopInMs();
+    }
 
     Holding(Lease lease, GrantKey key, Request<?> release) {
         this.lease = lease;
@@ -75,7 +85,7 @@ final class Holding {
         if (!lease.alive()) {
             lease.endWithSession(this);
         }
-        Claim job = claim;
+        TimeLimit job = claim;
         if (job != null) {
             job.poll();
         }
@@ -105,7 +115,7 @@ final class Holding {
 
     /** Ends a grant that may already have a successor. A rebalance only signals, because it waits for the code. */
     void displace(ConclaveException loss) {
-        if (loss.is(Reason.PARTITIONS_CHANGED)) {
+        if (Errors.is(loss, Reason.PARTITIONS_CHANGED)) {
             signal.abort(loss);
             return;
         }
@@ -188,13 +198,13 @@ final class Holding {
     }
 
     double leftMs() {
-        Claim job = claim;
+        TimeLimit job = claim;
         return Math.min(lease.deadline.leftMs(), job == null || acked() ? Time.FOREVER : job.leftMs());
     }
 
     /** Returns the time until its blocks must have ended. */
     double stopInMs() {
-        Claim job = claim;
+        TimeLimit job = claim;
         Time since = displaced;
         double ms = Math.min(lease.deadline.stopInMs(), job == null ? Time.FOREVER : job.stopInMs());
         return since == null ? ms : Math.min(ms, Deadline.slackMs(lease.settings.ttlMs()) / 2 - since.ageMs());

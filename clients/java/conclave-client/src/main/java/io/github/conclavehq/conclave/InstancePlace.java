@@ -39,9 +39,9 @@ final class InstancePlace {
             call.until(scope).send();
             registered = true;
         } catch (ConclaveException e) {
-            pending = e.is(Reason.OUTCOME_UNKNOWN) ? call : null;
+            pending = Errors.is(e, Reason.OUTCOME_UNKNOWN) ? call : null;
             lease.loseIfGone(e);
-            throw lease.alive() ? e : lease.lifetime.reason().copy();
+            throw lease.alive() ? e : Errors.copy(lease.lifetime.reason());
         } finally {
             if (pending == null) {
                 call.close();
@@ -85,7 +85,7 @@ final class InstancePlace {
         try {
             lease.call(request, Time.FOREVER);
         } catch (ConclaveException e) {
-            if (!e.is(Reason.INSTANCE_NOT_FOUND, Reason.INSTANCE_EXISTS)) {
+            if (!Errors.is(e, Reason.INSTANCE_NOT_FOUND, Reason.INSTANCE_EXISTS)) {
                 throw e;
             }
         }
@@ -96,7 +96,7 @@ final class InstancePlace {
         try {
             registration.until(lease.validity).timeout(Time.FOREVER).send();
         } catch (ConclaveException e) {
-            if (Errors.isOutage(e) || e.is(Reason.INTERNAL, Reason.UNIMPLEMENTED)) {
+            if (Errors.isOutage(e) || Errors.is(e, Reason.INTERNAL, Reason.UNIMPLEMENTED)) {
                 throw e; // these are the results of an attempt, and not of the request
             }
         }

@@ -120,7 +120,7 @@ public final class JobQueue {
             return Optional.of(
                     new JobInfo(caller.call(new Wire.GetJobRequest().queue(name).jobId(id)).job));
         } catch (ConclaveException e) {
-            if (e.is(Reason.JOB_NOT_FOUND, Reason.QUEUE_NOT_FOUND)) {
+            if (Errors.is(e, Reason.JOB_NOT_FOUND, Reason.QUEUE_NOT_FOUND)) {
                 return Optional.empty();
             }
             throw e;
@@ -275,7 +275,7 @@ public final class JobQueue {
         try {
             return Optional.of(caller.call(this, request));
         } catch (ConclaveException e) {
-            if (e.is(Reason.QUEUE_NOT_FOUND)) {
+            if (Errors.is(e, Reason.QUEUE_NOT_FOUND)) {
                 return Optional.empty();
             }
             throw e;

@@ -169,9 +169,8 @@ final class Lease {
     }
 
     void endWithSession(Holding holding) {
-        ConclaveException reason = holding.lifetime.aborted()
-                ? lifetime.reason()
-                : lifetime.reason().about(holding.key);
+        ConclaveException reason =
+                holding.lifetime.aborted() ? lifetime.reason() : Errors.about(lifetime.reason(), holding.key);
         if (displaced()) {
             holding.displace(reason);
         } else {
@@ -189,7 +188,7 @@ final class Lease {
             return new Call<>(rpc, request).until(scope).timeout(timeoutMs).run();
         } catch (ConclaveException e) {
             loseIfGone(e);
-            throw valid() || !lifetime.aborted() ? e : lifetime.reason().copy();
+            throw valid() || !lifetime.aborted() ? e : Errors.copy(lifetime.reason());
         }
     }
 
@@ -203,7 +202,8 @@ final class Lease {
 
     /** Handles an error of a request that names the lease. Only the server's own errors count. */
     void loseIfGone(ConclaveException error) {
-        if (error.info != null && error.is(Reason.LEASE_NOT_FOUND, Reason.NAMESPACE_NOT_FOUND, Reason.SESSION_LOST)) {
+        if (Errors.info(error) != null
+                && Errors.is(error, Reason.LEASE_NOT_FOUND, Reason.NAMESPACE_NOT_FOUND, Reason.SESSION_LOST)) {
             String message = "the server has ended the session: " + error.getMessage();
             lose(explain(Errors.of(Reason.SESSION_LOST, message)), true);
         }
@@ -240,7 +240,8 @@ final class Lease {
             if (presence != null) {
                 presence.advance();
             }
-            rpc.log.warn(this + ": " + (before.closed() ? "it is closed, but was not revoked: " : "") + loss.getMessage());
+            rpc.log.warn(
+                    this + ": " + (before.closed() ? "it is closed, but was not revoked: " : "") + loss.getMessage());
         }
     }
 
@@ -305,7 +306,7 @@ final class Lease {
                     .timeout(REVOKE_TIMEOUT_MS)
                     .run();
         } catch (ConclaveException e) {
-            if (!e.is(Reason.LEASE_NOT_FOUND, Reason.NAMESPACE_NOT_FOUND)) {
+            if (!Errors.is(e, Reason.LEASE_NOT_FOUND, Reason.NAMESPACE_NOT_FOUND)) {
                 rpc.log.warn(this + " was not revoked, and is left to expire: " + e.getMessage());
             }
         }

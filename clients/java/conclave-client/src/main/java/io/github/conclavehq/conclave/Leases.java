@@ -23,7 +23,9 @@ final class Leases {
     private static final double LOOP_WAIT_MS = Blocks.STOP_WAIT_MS + 1000;
 
     final Rpc rpc;
-    final Set<Loop> loops = ConcurrentHashMap.newKeySet();
+    /** The ends of the running loops. */
+    final Set<CompletableFuture<?>> loops = ConcurrentHashMap.newKeySet();
+
     private final Set<Lease> open = ConcurrentHashMap.newKeySet();
     private final List<Lease> shared = new CopyOnWriteArrayList<>();
     /** Only one caller at a time opens a shared session, which may have room for the others. */
@@ -36,10 +38,10 @@ final class Leases {
     record Place(Lease lease, Seats.Seat seat, boolean reused) {
         /** Reports whether an error means that the session was revoked, or its user deleted, before the request. */
         boolean hadEnded(ConclaveException error) {
-            if (error.is(Reason.NOT_OWNER)) {
+            if (Errors.is(error, Reason.NOT_OWNER)) {
                 lease.seats.retire();
             }
-            return reused && error.is(Reason.SESSION_LOST, Reason.NOT_OWNER);
+            return reused && Errors.is(error, Reason.SESSION_LOST, Reason.NOT_OWNER);
         }
     }
 
@@ -204,7 +206,7 @@ final class Leases {
     void close() {
         ConclaveException reason = rpc.closing.reason();
         open.stream().filter(lease -> !lease.ofWorker).forEach(lease -> lease.close(reason));
-        Threads.join(Threads.all(loops.stream().map(loop -> loop.ended).toList()), LOOP_WAIT_MS);
+        Threads.join(Threads.all(List.copyOf(loops)), LOOP_WAIT_MS);
         List<Lease> all = List.copyOf(open);
         Threads.join(Threads.all(all.stream().map(lease -> lease.close(reason)).toList()), Time.FOREVER);
         Threads.all(all.stream().map(lease -> lease.disposed).toList()).thenRun(rpc::stop);

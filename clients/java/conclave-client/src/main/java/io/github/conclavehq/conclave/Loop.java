@@ -33,13 +33,13 @@ public abstract sealed class Loop implements AutoCloseable permits Candidacy, Me
     final void launch() {
         Thread thread = new Thread(null, this::runToEnd, "conclave " + name, 0, false);
         thread.setDaemon(false);
-        leases.loops.add(this);
+        leases.loops.add(ended);
         thread.start();
     }
 
     /** Is for a loop without a thread, whose {@link #run} only cleans up. */
     final void launchWhenStopped(Executor executor) {
-        leases.loops.add(this);
+        leases.loops.add(ended);
         stop.listen(reason -> executor.execute(this::runToEnd));
     }
 
@@ -58,7 +58,7 @@ public abstract sealed class Loop implements AutoCloseable permits Candidacy, Me
             rpc.log.flush(); // this thread may be the last of the process
             ended.completeExceptionally(failure);
         }
-        leases.loops.remove(this);
+        leases.loops.remove(ended);
     }
 
     /** Begins to stop the loop, and returns at once. */

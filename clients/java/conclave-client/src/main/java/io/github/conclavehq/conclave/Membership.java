@@ -40,8 +40,8 @@ public final class Membership extends Loop {
                 if (stop.aborted()) {
                     break;
                 }
-                if (!Errors.isTransient(e) || e.is(Reason.BROKEN)) {
-                    ConclaveException named = e.about(group);
+                if (!Errors.isTransient(e) || Errors.is(e, Reason.BROKEN)) {
+                    ConclaveException named = Errors.about(e, group);
                     if (ran) {
                         named.leftBlock();
                     }
@@ -155,7 +155,7 @@ public final class Membership extends Loop {
         }
         ConclaveException loss = holding.loss() instanceof LostException lost ? lost : null;
         observed.endBlock(loss, error);
-        boolean changed = holding.signal.aborted() && holding.signal.reason().is(Reason.PARTITIONS_CHANGED);
+        boolean changed = holding.signal.aborted() && Errors.is(holding.signal.reason(), Reason.PARTITIONS_CHANGED);
         if ((loss != null || changed) && !ending.lazy() && !(error instanceof Error)) {
             if (error != null) {
                 rpc.log.warn("the code under " + share + " has failed after its signal", error);

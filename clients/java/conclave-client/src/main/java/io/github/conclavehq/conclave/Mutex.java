@@ -176,7 +176,7 @@ public final class Mutex {
         try {
             return Optional.of(request.get());
         } catch (BusyException e) {
-            if (e.is(Reason.DEADLOCK)) {
+            if (Errors.is(e, Reason.DEADLOCK)) {
                 throw e;
             }
             return Optional.empty();
@@ -239,10 +239,16 @@ public final class Mutex {
     }
 
     private static ClientObserver.Outcome outcomeOf(ConclaveException error) {
-        if (error instanceof BusyException && !error.is(Reason.DEADLOCK)) {
+        if (error instanceof BusyException && !Errors.is(error, Reason.DEADLOCK)) {
             return ClientObserver.Outcome.TIMEOUT;
         }
-        return error.is(Reason.INTERRUPTED, Reason.WAIT_CANCELED, Reason.CLOSED, Reason.SESSION_CLOSED, Reason.STOPPED)
+        return Errors.is(
+                        error,
+                        Reason.INTERRUPTED,
+                        Reason.WAIT_CANCELED,
+                        Reason.CLOSED,
+                        Reason.SESSION_CLOSED,
+                        Reason.STOPPED)
                 ? ClientObserver.Outcome.CANCELED
                 : ClientObserver.Outcome.FAILED;
     }

@@ -47,7 +47,7 @@ final class Observed {
             lifetime.listen(reason -> {
                 if (reason instanceof LostException) {
                     rpc.log.offer(
-                            () -> start(rpc, type, name, kind, job, Map.of()).end(Outcome.LOST, reason.copy()));
+                            () -> start(rpc, type, name, kind, job, Map.of()).end(Outcome.LOST, Errors.copy(reason)));
                 }
             });
         }

@@ -267,7 +267,7 @@ final class Pipeline {
 
     /** Handles the end before any request was sent. Unless the node explains it, the endpoint has no pipelines. */
     private void rejected(Failure why) {
-        if (why.error.info != null && (why.retryable() || why.error instanceof AuthException)) {
+        if (Errors.info(why.error) != null && (why.retryable() || why.error instanceof AuthException)) {
             end(exchange -> why.unsent(false));
         } else {
             lane.fallBack();

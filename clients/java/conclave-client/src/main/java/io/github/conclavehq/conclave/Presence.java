@@ -196,7 +196,7 @@ final class Presence {
             }
         } catch (Failure failure) {
             synchronized (this) {
-                if (failure.error.is(Reason.INVALID_ARGUMENT)) {
+                if (Errors.is(failure.error, Reason.INVALID_ARGUMENT)) {
                     supported = false;
                 } else {
                     ended(slot, failure, stream.sent());
@@ -298,7 +298,8 @@ final class Presence {
             return;
         }
         problem = failure.getMessage();
-        boolean explained = failure.error.info != null && !failure.error.is(Reason.OUTCOME_UNKNOWN, Reason.WRONG_STATE);
+        boolean explained = Errors.info(failure.error) != null
+                && !Errors.is(failure.error, Reason.OUTCOME_UNKNOWN, Reason.WRONG_STATE);
         if (sent && !explained) {
             setBroken(slot, true);
         }

@@ -178,7 +178,7 @@ public final class Registration extends Loop {
         try {
             update(lease);
         } catch (ConclaveException e) {
-            if (e.is(Reason.INSTANCE_NOT_FOUND, Reason.INSTANCE_EXISTS) && hasLease(lease)) {
+            if (Errors.is(e, Reason.INSTANCE_NOT_FOUND, Reason.INSTANCE_EXISTS) && hasLease(lease)) {
                 throw Errors.of(Reason.LOST, "another client has deregistered " + this);
             }
             rpc.log.retry(isRegistered(), "checking " + this + " failed, retrying: " + e.getMessage());
@@ -207,7 +207,7 @@ public final class Registration extends Loop {
             backoff.reset();
             return settings.ttlMs() / 3.0;
         } catch (ConclaveException e) {
-            if (!stop.aborted() && !Errors.isTransient(e) && !e.is(Reason.INSTANCE_EXISTS)) {
+            if (!stop.aborted() && !Errors.isTransient(e) && !Errors.is(e, Reason.INSTANCE_EXISTS)) {
                 throw e;
             }
             boolean expected = stop.aborted() || (standby != null && owner == null);
@@ -266,7 +266,7 @@ public final class Registration extends Loop {
     }
 
     private void abandon(InstancePlace place, ConclaveException why) {
-        if (why.is(Reason.INSTANCE_EXISTS)) {
+        if (Errors.is(why, Reason.INSTANCE_EXISTS)) {
             former.clear();
             standby = place;
             return;

@@ -100,7 +100,8 @@ public final class RegistrationBuilder {
         }
         registration.start();
         if (check != null) {
-            new HealthMonitor(registration, check, everyMs).start();
+            new HealthMonitor(registration.rpc.threads, registration.stop, registration::reportHealth, check, everyMs)
+                    .start();
         }
         return registration;
     }

@@ -54,7 +54,7 @@ public final class Round extends Grant implements AutoCloseable {
                     place.releaseInBackground();
                 }
             });
-            throw e.is(Reason.NOT_HELD, Reason.WAIT_CANCELED) ? holding.key.loss("the round was broken") : e;
+            throw Errors.is(e, Reason.NOT_HELD, Reason.WAIT_CANCELED) ? holding.key.loss("the round was broken") : e;
         }
     }
 

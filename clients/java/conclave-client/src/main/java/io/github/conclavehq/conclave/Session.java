@@ -28,7 +28,7 @@ public final class Session implements AutoCloseable {
     public void onLoss(Consumer<LostException> listener) {
         Objects.requireNonNull(listener);
         lease.lifetime.listen(reason -> {
-            if (reason.copy() instanceof LostException loss) {
+            if (Errors.copy(reason) instanceof LostException loss) {
                 lease.rpc.threads.run(() -> listener.accept(loss));
             }
         });

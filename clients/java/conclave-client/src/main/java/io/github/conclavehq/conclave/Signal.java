@@ -39,7 +39,7 @@ final class Signal implements AutoCloseable {
 
     void check() {
         if (aborted()) {
-            throw reason().copy();
+            throw Errors.copy(reason());
         }
     }
 

@@ -59,7 +59,7 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
         try {
             loss = finish();
         } catch (ConclaveException e) {
-            throw e.about(this);
+            throw Errors.about(e, this);
         }
         if (loss != null) {
             throw new LostException(loss.reason(), loss.getMessage(), null);
@@ -148,13 +148,13 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
             }
             return null;
         } catch (ConclaveException e) {
-            if ((Errors.isOutage(e) || e.is(Reason.INTERRUPTED)) && holding.lease.valid()) {
+            if ((Errors.isOutage(e) || Errors.is(e, Reason.INTERRUPTED)) && holding.lease.valid()) {
                 continueRelease(call);
                 throw e;
             }
             settle(call, e);
             // The server may have ended the session before the block had ended.
-            if (Errors.isGone(e) || e.is(Reason.NAMESPACE_NOT_FOUND) || holding.lease.displaced()) {
+            if (Errors.isGone(e) || Errors.is(e, Reason.NAMESPACE_NOT_FOUND) || holding.lease.displaced()) {
                 return holding.key.loss(e.getMessage());
             }
             throw e;

@@ -42,7 +42,7 @@ record ThreadLock(Mutex mutex) implements Lock {
             }
             return Mutex.unlessBusy(() -> mutex.own(waitMs).locked++).isPresent();
         } catch (ConclaveException e) {
-            if (e.is(Reason.INTERRUPTED) && Thread.interrupted()) {
+            if (Errors.is(e, Reason.INTERRUPTED) && Thread.interrupted()) {
                 throw new InterruptedException("the wait for " + mutex + " was interrupted");
             }
             throw e;

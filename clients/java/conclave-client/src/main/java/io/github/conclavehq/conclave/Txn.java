@@ -86,7 +86,7 @@ public final class Txn {
     private static void begin(Grant grant, List<Grant> begun) {
         if (grant instanceof Tenure tenure) {
             if (!tenure.end()) {
-                throw Errors.RELEASED.copy();
+                throw Errors.copy(Errors.RELEASED);
             }
         } else {
             grant.holding.beginAck();

@@ -85,7 +85,7 @@ public final class View<T> implements Iterable<T>, AutoCloseable {
 
     /** A revision that was read can lie in the future only in another cluster. */
     private static boolean isGap(ConclaveException error) {
-        return error.is(Reason.COMPACTED, Reason.FUTURE_REVISION, Reason.CLUSTER_REPLACED);
+        return Errors.is(error, Reason.COMPACTED, Reason.FUTURE_REVISION, Reason.CLUSTER_REPLACED);
     }
 
     private void startOver() {

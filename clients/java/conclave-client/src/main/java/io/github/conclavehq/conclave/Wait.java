@@ -67,7 +67,7 @@ final class Wait implements AutoCloseable {
     <O> O await(@Nullable Session session, Function<Lease, Acquisition.Plan<O>> plan) {
         return inSession(session, 0, false, (lease, seat) -> {
             O response = new Acquisition<>(lease, seat, plan.apply(lease))
-                    .run(signal)
+                    .run(signal, Block::checkGrants)
                     .response();
             seat.close();
             return response;
@@ -79,7 +79,7 @@ final class Wait implements AutoCloseable {
         try {
             return send(session, ttlMs, shared, send);
         } catch (ConclaveException e) {
-            throw e.about(what);
+            throw Errors.about(e, what);
         }
     }
 
@@ -114,8 +114,9 @@ final class Wait implements AutoCloseable {
     }
 
     private Won acquire(Lease lease, Seats.Seat seat, Function<Lease, Acquisition.Plan<?>> plan) {
-        List<Holding> all =
-                new Acquisition<>(lease, seat, plan.apply(lease)).run(signal).holdings();
+        List<Holding> all = new Acquisition<>(lease, seat, plan.apply(lease))
+                .run(signal, Block::checkGrants)
+                .holdings();
         Holding holding = all.get(0);
         if (all.size() > 1) { // their hold releases the others if one is already lost
             holding.adopt(all.subList(1, all.size()));

@@ -50,7 +50,7 @@ public final class Watch<T> implements Iterable<T>, AutoCloseable {
         try {
             received.addAll(source.get());
         } catch (ConclaveException e) {
-            if (!e.is(Reason.INTERRUPTED)) {
+            if (!Errors.is(e, Reason.INTERRUPTED)) {
                 signal.abort(e);
                 signal.close();
             }
@@ -67,7 +67,7 @@ public final class Watch<T> implements Iterable<T>, AutoCloseable {
             signal.check();
             return true;
         } catch (ConclaveException e) {
-            if (e.is(Reason.CLOSED)) {
+            if (Errors.is(e, Reason.CLOSED)) {
                 return false;
             }
             throw e;

@@ -20,7 +20,6 @@ import org.jspecify.annotations.Nullable;
  * the other claims expire. Closing the client skips the grace period.
  */
 public final class Worker extends Loop {
-    static final int MAX_JOBS_PER_CALL = 1000;
     private static final double MAX_WAIT_MS = 240_000;
     /** Distinguishes this process from containers that have the same host name and PID. */
     private static final String PROCESS = UUID.randomUUID().toString().substring(24);
@@ -38,7 +37,7 @@ public final class Worker extends Loop {
         this.settings = settings;
         this.handler = handler;
         slots = new Slots(settings.concurrency());
-        acks = new Acks(this, slots, settings.concurrency());
+        acks = new Acks(rpc.threads, stop, slots, settings.concurrency(), this::ackAndClaim, this::start);
         handlers = Threads.pool(settings.threads());
     }
 
@@ -90,13 +89,14 @@ public final class Worker extends Loop {
                 Math.min(Math.max(settings.claimMs() / 3.0, 5000), Math.min(settings.claimMs() / 2.0, MAX_WAIT_MS));
         Seats.Seat seat = lease.seats.take(List.of("queue \"" + settings.queue() + "\""), false, stop);
         Acquisition.Plan<Wire.ClaimJobsResponse> plan = new Acquisition.Plan<>(
-                request(lease, Math.min(slots.free(), MAX_JOBS_PER_CALL))
+                request(lease, Math.min(slots.free(), Claim.MAX_JOBS_PER_CALL))
                         .waitField(Time.duration(waitMs))
                         .allowEmpty(true),
                 () -> new Wire.CancelClaimRequest().queue(settings.queue()).leaseId(lease.id),
                 response -> keys(response.jobs),
                 Claim::giveBack);
-        Acquisition.Result<Wire.ClaimJobsResponse> result = new Acquisition<>(lease, seat, plan).run(stop);
+        Acquisition.Result<Wire.ClaimJobsResponse> result =
+                new Acquisition<>(lease, seat, plan).run(stop, Block::checkGrants);
         seat.close();
         claims(result, result.response().jobs).forEach(claim -> start(slots.fill(claim)));
     }
@@ -121,7 +121,7 @@ public final class Worker extends Loop {
                 .toList();
     }
 
-    void start(Slots.Slot slot) {
+    private void start(Slots.Slot slot) {
         try {
             handlers.execute(() -> serve(slot));
         } catch (RuntimeException | Error e) { // there is no thread
@@ -192,6 +192,8 @@ public final class Worker extends Loop {
             claim.observed.end(claim.outcomeAfterItsEnd(), holding.acked() ? null : holding.lifetime.reason());
         } else if (signaled || ending.lazy()) { // a handler that returns after its signal may have ended early
             claim.report(Claim.giveBack(holding.key), ClientObserver.Outcome.RETURNED, error);
+        } else if (error instanceof Postpone postpone) {
+            claim.postpone(postpone, postpone.delay);
         } else if (error != null) {
             claim.fail(error);
         } else if (stop.aborted()) {
@@ -217,7 +219,7 @@ public final class Worker extends Loop {
     }
 
     /** Acks jobs, and claims the next ones for some slots and ahead. If one ack is rejected, none takes effect. */
-    Acks.Reply ackAndClaim(List<Claim> done, int free, int ahead) {
+    private Acks.Reply ackAndClaim(List<Claim> done, int free, int ahead) {
         Lease lease = done.get(0).holding.lease;
         AtomicBoolean acked = new AtomicBoolean();
         Function<Wire.TxnResponse, Wire.ClaimJobsResponse> claimed = response -> {
@@ -236,7 +238,8 @@ public final class Worker extends Loop {
                 Claim::giveBack);
         try {
             Seats.Seat seat = lease.seats.take(List.of("an ack"), true, rpc.closing);
-            Acquisition.Result<Wire.TxnResponse> result = new Acquisition<>(lease, seat, plan).run(rpc.closing);
+            Acquisition.Result<Wire.TxnResponse> result =
+                    new Acquisition<>(lease, seat, plan).run(rpc.closing, Block::checkGrants);
             seat.close();
             Wire.ClaimJobsResponse response = claimed.apply(result.response());
             return new Acks.Reply(true, claims(result, response.jobs), response.allowsAhead);

@@ -43,9 +43,9 @@ class SettingsTest {
         for (String host : List.of("shop_conclave", "node.1a")) {
             assertEquals(
                     InetSocketAddress.createUnresolved(host, 7400),
-                    Config.address(Config.parseEndpoints(host + ":7400", false).get(0)));
+                    Endpoint.address(Config.parseEndpoints(host + ":7400", false).get(0)));
         }
-        assertEquals(InetSocketAddress.createUnresolved("::1", 443), Config.address(URI.create("https://[::1]")));
+        assertEquals(InetSocketAddress.createUnresolved("::1", 443), Endpoint.address(URI.create("https://[::1]")));
     }
 
     @Test
