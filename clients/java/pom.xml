@@ -118,6 +118,7 @@
         <version>3.11.3</version>
         <configuration>
           <doclint>all,-missing</doclint>
+          <excludePackageNames>*.internal,*.internal.*</excludePackageNames>
           <failOnError>${javadoc.strict}</failOnError>
           <failOnWarnings>${javadoc.strict}</failOnWarnings>
           <detectJavaApiLink>false</detectJavaApiLink>

@@ -1,5 +1,12 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.session.Acquisition;
+import io.github.conclavehq.conclave.internal.session.GrantKey;
+import io.github.conclavehq.conclave.internal.session.Lease;
+import io.github.conclavehq.conclave.internal.session.Leases;
+import io.github.conclavehq.conclave.internal.util.Args;
+import io.github.conclavehq.conclave.internal.wire.Request;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;

@@ -1,5 +1,8 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.error.Signal;
+import io.github.conclavehq.conclave.internal.session.Holding;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;

@@ -1,5 +1,10 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.session.Leases;
+import io.github.conclavehq.conclave.internal.util.Backoff;
+import io.github.conclavehq.conclave.internal.util.Time;
 import java.util.Optional;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;

@@ -1,5 +1,14 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.call.Config;
+import io.github.conclavehq.conclave.internal.call.Credentials;
+import io.github.conclavehq.conclave.internal.call.Rpc;
+import io.github.conclavehq.conclave.internal.session.Exit;
+import io.github.conclavehq.conclave.internal.session.Lease;
+import io.github.conclavehq.conclave.internal.util.Args;
+import io.github.conclavehq.conclave.internal.util.Certificates;
+import io.github.conclavehq.conclave.internal.util.Log;
+import io.github.conclavehq.conclave.internal.wire.Values;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;

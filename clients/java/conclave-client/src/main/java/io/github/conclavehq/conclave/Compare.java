@@ -1,5 +1,7 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.wire.Values;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import org.jspecify.annotations.Nullable;
 
 /** A condition of a transaction. A missing key has the version and the revisions 0, and fails any test of its value. */

@@ -1,5 +1,7 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.error.ExceptionAccess;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 

@@ -1,5 +1,14 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.call.Caller;
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.session.Acquisition;
+import io.github.conclavehq.conclave.internal.session.Lease;
+import io.github.conclavehq.conclave.internal.session.Leases;
+import io.github.conclavehq.conclave.internal.util.Args;
+import io.github.conclavehq.conclave.internal.util.Time;
+import io.github.conclavehq.conclave.internal.wire.Request;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Duration;
 import java.util.List;
 import java.util.function.Supplier;

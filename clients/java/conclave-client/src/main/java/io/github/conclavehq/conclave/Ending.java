@@ -1,5 +1,9 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.call.Observed;
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.util.Threads;
+import io.github.conclavehq.conclave.internal.util.Time;
 import java.util.Arrays;
 import java.util.Objects;
 import java.util.Optional;

@@ -1,5 +1,8 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.util.Args;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.Executor;

@@ -1,5 +1,8 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.registry.HealthMonitor;
+import io.github.conclavehq.conclave.internal.util.Args;
+import io.github.conclavehq.conclave.internal.util.Certificates;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.Map;
 
 /** One running copy of a service. Its weight is its relative share of the requests. */

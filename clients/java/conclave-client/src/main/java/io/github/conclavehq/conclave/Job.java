@@ -1,5 +1,9 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.queue.Claim;
+import io.github.conclavehq.conclave.internal.util.Args;
+import io.github.conclavehq.conclave.internal.wire.BodyFormat;
+import io.github.conclavehq.conclave.internal.wire.Values;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.util.HashMap;

@@ -1,5 +1,8 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.wire.Values;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 

@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.Iterator;

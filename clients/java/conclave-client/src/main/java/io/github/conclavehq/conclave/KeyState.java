@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.util.KeyTree;
 import java.util.AbstractMap;
 import java.util.AbstractSet;
 import java.util.ArrayDeque;

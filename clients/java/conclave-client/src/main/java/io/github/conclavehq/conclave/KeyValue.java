@@ -1,5 +1,7 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.wire.Values;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.nio.charset.StandardCharsets;
 
 /** One version of a key. */

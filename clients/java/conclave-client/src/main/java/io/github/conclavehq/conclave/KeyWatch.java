@@ -1,5 +1,10 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.call.Caller;
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.util.Args;
+import io.github.conclavehq.conclave.internal.wire.Request;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

@@ -1,5 +1,8 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.call.Caller;
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;

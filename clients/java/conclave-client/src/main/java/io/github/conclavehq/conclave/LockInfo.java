@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Instant;
 import java.util.List;
 import java.util.Objects;

@@ -1,5 +1,7 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.session.Leases;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.Iterator;

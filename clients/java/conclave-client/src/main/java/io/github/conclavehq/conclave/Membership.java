@@ -1,5 +1,15 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.call.Observed;
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.session.GrantKey;
+import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.session.Lease;
+import io.github.conclavehq.conclave.internal.session.Leases;
+import io.github.conclavehq.conclave.internal.util.Backoff;
+import io.github.conclavehq.conclave.internal.util.Threads;
+import io.github.conclavehq.conclave.internal.util.Time;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.List;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;

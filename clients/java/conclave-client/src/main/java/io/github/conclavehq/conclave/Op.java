@@ -1,5 +1,9 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.queue.Sends;
+import io.github.conclavehq.conclave.internal.util.Args;
+import io.github.conclavehq.conclave.internal.wire.Values;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 

@@ -1,5 +1,8 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.session.Lease;
+import io.github.conclavehq.conclave.internal.session.Leases;
+import io.github.conclavehq.conclave.internal.util.Args;
 import java.time.Duration;
 import java.util.Objects;
 

@@ -1,5 +1,7 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.util.Args;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Duration;
 
 /** A change of a queue's policy. A limit that is not named stays as it is, and zero removes one. */

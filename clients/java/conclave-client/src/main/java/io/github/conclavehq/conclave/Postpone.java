@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.util.Args;
 import java.time.Duration;
 
 /** Returns a job to its queue without using an attempt. A handler throws it or returns it. */

@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;

@@ -1,5 +1,11 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.call.Caller;
+import io.github.conclavehq.conclave.internal.call.RequestIds;
+import io.github.conclavehq.conclave.internal.registry.HealthMonitor;
+import io.github.conclavehq.conclave.internal.session.Lease;
+import io.github.conclavehq.conclave.internal.session.Leases;
+import io.github.conclavehq.conclave.internal.util.Args;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.HexFormat;

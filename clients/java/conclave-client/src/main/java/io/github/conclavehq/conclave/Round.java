@@ -1,5 +1,10 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.error.Signal;
+import io.github.conclavehq.conclave.internal.session.Acquisition;
+import io.github.conclavehq.conclave.internal.session.Lease;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 

@@ -1,5 +1,8 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.call.Caller;
+import io.github.conclavehq.conclave.internal.util.Args;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Instant;
 import java.time.ZoneId;
 import java.util.List;

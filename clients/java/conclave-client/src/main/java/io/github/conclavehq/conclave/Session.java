@@ -1,5 +1,11 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.session.Lease;
+import io.github.conclavehq.conclave.internal.session.Leases;
+import io.github.conclavehq.conclave.internal.util.Args;
+import io.github.conclavehq.conclave.internal.util.Threads;
+import io.github.conclavehq.conclave.internal.util.Time;
 import java.util.Objects;
 import java.util.function.Consumer;
 

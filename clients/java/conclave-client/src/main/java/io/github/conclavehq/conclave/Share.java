@@ -1,5 +1,8 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.util.Args;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;

@@ -1,5 +1,7 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.util.Args;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.Objects;
 
 /** Selects keys. */

@@ -1,5 +1,13 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.call.Caller;
+import io.github.conclavehq.conclave.internal.call.Follower;
+import io.github.conclavehq.conclave.internal.call.Rpc;
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.error.Signal;
+import io.github.conclavehq.conclave.internal.util.Threads;
+import io.github.conclavehq.conclave.internal.util.Time;
+import io.github.conclavehq.conclave.internal.wire.Request;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.Iterator;

@@ -1,5 +1,21 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.error.Signal;
+import io.github.conclavehq.conclave.internal.queue.Acks;
+import io.github.conclavehq.conclave.internal.queue.Claim;
+import io.github.conclavehq.conclave.internal.queue.Slots;
+import io.github.conclavehq.conclave.internal.session.Acquisition;
+import io.github.conclavehq.conclave.internal.session.Blocks;
+import io.github.conclavehq.conclave.internal.session.GrantKey;
+import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.session.Lease;
+import io.github.conclavehq.conclave.internal.session.Leases;
+import io.github.conclavehq.conclave.internal.session.Seats;
+import io.github.conclavehq.conclave.internal.util.Backoff;
+import io.github.conclavehq.conclave.internal.util.Threads;
+import io.github.conclavehq.conclave.internal.util.Time;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

@@ -3,6 +3,7 @@ package io.github.conclavehq.conclave;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import com.fasterxml.jackson.core.JsonParser;
+import io.github.conclavehq.conclave.internal.wire.Json;
 import java.io.IOException;
 import java.time.Instant;
 import java.util.List;

@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.internal.util.Threads;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;

@@ -6,6 +6,10 @@ import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.github.conclavehq.conclave.internal.call.Config;
+import io.github.conclavehq.conclave.internal.transport.Endpoint;
+import io.github.conclavehq.conclave.internal.util.Certificates;
+import io.github.conclavehq.conclave.internal.wire.Values;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.Socket;
@@ -43,7 +47,8 @@ class SettingsTest {
         for (String host : List.of("shop_conclave", "node.1a")) {
             assertEquals(
                     InetSocketAddress.createUnresolved(host, 7400),
-                    Endpoint.address(Config.parseEndpoints(host + ":7400", false).get(0)));
+                    Endpoint.address(
+                            Config.parseEndpoints(host + ":7400", false).get(0)));
         }
         assertEquals(InetSocketAddress.createUnresolved("::1", 443), Endpoint.address(URI.create("https://[::1]")));
     }

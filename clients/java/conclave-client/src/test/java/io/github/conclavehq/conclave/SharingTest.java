@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.github.conclavehq.conclave.internal.error.Errors;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.github.conclavehq.conclave.internal.session.Seats;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;

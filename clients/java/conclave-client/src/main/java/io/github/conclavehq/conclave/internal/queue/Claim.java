@@ -1,0 +1,266 @@
+package io.github.conclavehq.conclave.internal.queue;
+
+import io.github.conclavehq.conclave.Bury;
+import io.github.conclavehq.conclave.ClientObserver;
+import io.github.conclavehq.conclave.ConclaveException;
+import io.github.conclavehq.conclave.Job;
+import io.github.conclavehq.conclave.Postpone;
+import io.github.conclavehq.conclave.internal.call.Observed;
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.error.Signal;
+import io.github.conclavehq.conclave.internal.session.Acquisition;
+import io.github.conclavehq.conclave.internal.session.Deadline;
+import io.github.conclavehq.conclave.internal.session.GrantKey;
+import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.session.Lease;
+import io.github.conclavehq.conclave.internal.util.Threads;
+import io.github.conclavehq.conclave.internal.util.Time;
+import io.github.conclavehq.conclave.internal.wire.Request;
+import io.github.conclavehq.conclave.internal.wire.Traffic;
+import io.github.conclavehq.conclave.internal.wire.Values;
+import io.github.conclavehq.conclave.internal.wire.Wire;
+import java.io.PrintWriter;
+import java.io.StringWriter;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.Future;
+import org.jspecify.annotations.Nullable;
+
+/** Keeps a job claimed until its outcome is reported. */
+public final class Claim implements Holding.TimeLimit {
+    public static final int MAX_JOBS_PER_CALL = 1000;
+    public static final int MAX_REASON_BYTES = 1024;
+    private static final int MAX_STACK_BYTES = 8 << 10;
+    /** How long a job runs before its claim is confirmed. A shorter one saves that commit. */
+    private static final double CONFIRM_AFTER_MS = 250;
+
+    public final Holding holding;
+    public final Wire.ClaimedJob job;
+    public volatile Wire.@Nullable Value result;
+    /** The operation that begins with its handler. */
+    public volatile Observed observed = Observed.NONE;
+
+    private final Lease lease;
+    private final long claimMs;
+    private final Time requested;
+    /** The time limit counts from the arrival of the claim's response. */
+    private final Time received;
+
+    private volatile @Nullable Deadline deadline;
+    private volatile @Nullable Future<?> extension;
+
+    public Claim(Holding holding, Wire.ClaimedJob job, long claimMs, Acquisition.Result<?> acquired) {
+        this.holding = holding;
+        this.job = job;
+        this.claimMs = claimMs;
+        lease = holding.lease;
+        requested = acquired.sent();
+        received = acquired.received();
+        holding.claim = this;
+    }
+
+    /** Returns the request that gives a job back without using an attempt. */
+    public static Wire.NackJobRequest giveBack(GrantKey key) {
+        return new Wire.NackJobRequest()
+                .queue(key.name())
+                .jobId(key.jobId())
+                .receipt(key.token())
+                .notFailed(true)
+                .reason("the worker stopped");
+    }
+
+    private double limitLeftMs() {
+        return job.timeout == null ? Time.FOREVER : job.timeout.toMillis() - received.ageMs();
+    }
+
+    @Override
+    public double leftMs() {
+        Deadline started = deadline;
+        return Math.min(limitLeftMs(), started == null ? Time.FOREVER : started.leftMs());
+    }
+
+    @Override
+    public double stopInMs() {
+        Deadline started = deadline;
+        return started == null ? Time.FOREVER : started.stopInMs();
+    }
+
+    /** Reads the clock, and ends the claim if its deadline or the job's time limit has passed. */
+    @Override
+    public void poll() {
+        Deadline started = deadline;
+        if (started != null) {
+            started.poll();
+        }
+        if (limitLeftMs() <= 0) {
+            lose("timed out", true);
+        }
+    }
+
+    private void lose(String why, boolean byServer) {
+        if (holding.lifetime.aborted() || holding.acked()) {
+            return;
+        }
+        ConclaveException loss = holding.key.loss(why);
+        if (byServer) {
+            holding.displace(loss);
+        } else {
+            holding.end(loss);
+        }
+        lease.rpc.log.warn(loss.getMessage());
+    }
+
+    /** Starts the claim's deadline, which counts from its request. The job may run once this has returned. */
+    public void begin() {
+        boolean stale = (job.unconfirmed && !job.mayStart) || requested.ageMs() > claimMs / 3.0;
+        Time since = stale ? extend(holding.signal, claimMs, "") : requested;
+        String why = "its claim was not extended in time; the cluster was unreachable or the process was paused";
+        Deadline started = new Deadline(lease.rpc.threads, since, claimMs, 0, () -> lose(why, false));
+        deadline = started;
+        started.schedule();
+        Future<?> limit =
+                job.timeout == null ? null : lease.rpc.threads.after(limitLeftMs(), () -> lose("timed out", true));
+        extendLater(started, stale || !job.unconfirmed, 0);
+        holding.lifetime.listen(reason -> {
+            started.stop();
+            Threads.cancel(limit);
+            Threads.cancel(extension);
+        });
+    }
+
+    /** Extends the claim whenever half of its time is left. */
+    private void extendLater(Deadline started, boolean confirmed, double leastMs) {
+        double dueMs = Math.min(started.leftMs() - claimMs / 2.0, confirmed ? Time.FOREVER : CONFIRM_AFTER_MS);
+        extension = lease.rpc.threads.after(
+                Math.max(leastMs, dueMs),
+                () -> lease.rpc.threads.run(() -> {
+                    boolean extended = false;
+                    try {
+                        if (holding.held() && !holding.acked()) {
+                            double timeoutMs = Math.max(1, started.leftMs());
+                            started.extend(extend(holding.lifetime, timeoutMs, "", Traffic.RENEWAL));
+                            extended = true;
+                        }
+                    } catch (ConclaveException e) {
+                        lease.rpc.log.retry(
+                                holding.held() && !Errors.isGone(e),
+                                "extending the claim of " + holding.key + " failed: " + e.getMessage());
+                    }
+                    if (holding.held() && !holding.acked()) {
+                        extendLater(started, confirmed || extended, claimMs / 10.0);
+                    }
+                }));
+    }
+
+    /** Extends the claim, and returns when the request was sent. */
+    public Time extend(Signal signal, double timeoutMs, String note) {
+        return extend(signal, timeoutMs, note, Traffic.CALL);
+    }
+
+    private Time extend(Signal signal, double timeoutMs, String note, Traffic traffic) {
+        Time sent = Time.now();
+        Wire.ExtendClaimRequest request = new Wire.ExtendClaimRequest()
+                .queue(holding.key.name())
+                .jobId(job.jobId)
+                .receipt(job.receipt)
+                .claimFor(Duration.ofMillis(claimMs))
+                .note(note);
+        request.traffic = traffic;
+        try {
+            lease.call(request, signal, timeoutMs);
+            return sent;
+        } catch (ConclaveException e) {
+            if (Errors.isGone(e)) {
+                holding.missing(holding.key.loss(e.getMessage()));
+            }
+            throw e;
+        }
+    }
+
+    public Wire.AckJobRequest ack() {
+        return new Wire.AckJobRequest()
+                .queue(holding.key.name())
+                .jobId(job.jobId)
+                .receipt(job.receipt)
+                .result(result);
+    }
+
+    /** Ends the claim for the handler, and reports whether its outcome is still to be sent. */
+    public boolean end() {
+        boolean open = holding.held() && !holding.acked();
+        holding.end(Errors.RELEASED);
+        return open;
+    }
+
+    /** Tells the observer that the handler starts. */
+    public Observed observe(Job started) {
+        Observed.reportLoss(lease.rpc, holding.lifetime, ClientObserver.Type.JOB_LOST, started.name(), "", started);
+        observed = Observed.start(lease.rpc, ClientObserver.Type.JOB, started.name(), "", started, Map.of());
+        return observed;
+    }
+
+    /** Returns the outcome of a job whose claim has ended before its handler. */
+    public ClientObserver.Outcome outcomeAfterItsEnd() {
+        if (holding.acked()) {
+            return ClientObserver.Outcome.DONE;
+        }
+        return holding.key.timedOut(holding.lifetime.reason())
+                ? ClientObserver.Outcome.TIMEOUT
+                : ClientObserver.Outcome.LOST;
+    }
+
+    /** Returns a job that has not started. */
+    public void report(Request<?> request) {
+        report(request, ClientObserver.Outcome.RETURNED, null);
+    }
+
+    /** Sends the outcome, and reports whether it was recorded. If not, the claim is no longer extended, and expires. */
+    public boolean report(Request<?> request, ClientObserver.Outcome outcome, @Nullable Throwable error) {
+        try {
+            send(request);
+            observed.end(outcome, error);
+            return true;
+        } catch (ConclaveException e) {
+            notRecorded(e);
+            observed.end(ClientObserver.Outcome.LOST, e);
+            return false;
+        }
+    }
+
+    public void notRecorded(ConclaveException why) {
+        lease.rpc.log.warn(
+                "the outcome of " + holding.key + " was not recorded, so it may run again: " + why.getMessage());
+    }
+
+    /** Returns the job for a time, without using an attempt. */
+    public void postpone(Postpone request, Duration delay) {
+        String reason = Values.clip(request.toString(), MAX_REASON_BYTES);
+        report(giveBack(holding.key).reason(reason).delay(delay), ClientObserver.Outcome.POSTPONED, null);
+    }
+
+    /** Reports any other exception of the handler. */
+    public void fail(Throwable error) {
+        String reason =
+                Values.clip(error instanceof Bury ? Errors.describe(error) : error.toString(), MAX_REASON_BYTES);
+        String outcome = error instanceof Bury ? " is dead-lettered: " : " failed in attempt " + job.attempt + ": ";
+        lease.rpc.log.warn(holding.key + outcome + reason, error);
+        StringWriter trace = new StringWriter();
+        error.printStackTrace(new PrintWriter(trace));
+        String stack = Values.clip(trace.toString(), MAX_STACK_BYTES);
+        report(
+                error instanceof Bury
+                        ? new Wire.BuryJobRequest()
+                                .queue(holding.key.name())
+                                .jobId(job.jobId)
+                                .receipt(job.receipt)
+                                .reason(reason)
+                                .stack(stack)
+                        : giveBack(holding.key).notFailed(false).reason(reason).stack(stack),
+                error instanceof Bury ? ClientObserver.Outcome.BURIED : ClientObserver.Outcome.FAILED,
+                error);
+    }
+
+    private void send(Request<?> outcome) {
+        lease.call(outcome, Math.max((double) claimMs, lease.rpc.config.timeoutMs()));
+    }
+}

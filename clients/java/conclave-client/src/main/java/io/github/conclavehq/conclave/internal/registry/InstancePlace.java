@@ -1,0 +1,123 @@
+package io.github.conclavehq.conclave.internal.registry;
+
+import io.github.conclavehq.conclave.ConclaveException;
+import io.github.conclavehq.conclave.Instance;
+import io.github.conclavehq.conclave.Reason;
+import io.github.conclavehq.conclave.internal.call.Call;
+import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.error.Signal;
+import io.github.conclavehq.conclave.internal.session.Lease;
+import io.github.conclavehq.conclave.internal.session.Leases;
+import io.github.conclavehq.conclave.internal.session.Seats;
+import io.github.conclavehq.conclave.internal.util.Threads;
+import io.github.conclavehq.conclave.internal.util.Time;
+import io.github.conclavehq.conclave.internal.wire.Wire;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The place of an instance in a shared session. That session outlasts the registration, so the place stays taken until
+ * the instance is known to be gone. One thread at a time uses it.
+ */
+public final class InstancePlace {
+    /** How long the caller waits for a removal, which then continues in the background. */
+    private static final double REMOVE_WAIT_MS = 3000;
+
+    public final Lease lease;
+    private final Seats.Seat seat;
+    private final Instance instance;
+    /** A registration whose outcome is unknown. */
+    private @Nullable Call<?> pending;
+
+    private boolean registered;
+    private boolean left;
+
+    public InstancePlace(Leases.Place place, Instance instance) {
+        lease = place.lease();
+        seat = place.seat();
+        this.instance = instance;
+    }
+
+    public boolean mayOwn() {
+        return registered || pending != null;
+    }
+
+    public boolean left() {
+        return left;
+    }
+
+    public void register(Wire.RegisterInstanceRequest request, Signal signal, double timeoutMs) {
+        Call<?> call = new Call<>(lease.rpc, request).timeout(timeoutMs);
+        try (Signal scope = new Signal(signal, lease.lifetime)) {
+            call.until(scope).send();
+            registered = true;
+        } catch (ConclaveException e) {
+            pending = Errors.is(e, Reason.OUTCOME_UNKNOWN) ? call : null;
+            lease.loseIfGone(e);
+            throw lease.alive() ? e : Errors.copy(lease.lifetime.reason());
+        } finally {
+            if (pending == null) {
+                call.close();
+            }
+        }
+    }
+
+    /** Removes the instance, unless it ends with its session, and frees the place. Further calls do nothing. */
+    public void leave() {
+        if (left) {
+            return;
+        }
+        left = true;
+        if (mayOwn() && lease.alive() && !lease.rpc.closing.aborted()) {
+            lease.rpc.threads.run(this::remove);
+            Threads.join(seat.freed, REMOVE_WAIT_MS);
+        } else {
+            free();
+        }
+    }
+
+    private void remove() {
+        try {
+            deregister();
+            if (pending != null) {
+                settle(pending);
+                deregister();
+            }
+        } catch (ConclaveException e) {
+            lease.giveUp(seat.name + " could not be removed", e);
+        } finally {
+            free();
+        }
+    }
+
+    private void deregister() {
+        Wire.DeregisterInstanceRequest request = new Wire.DeregisterInstanceRequest()
+                .service(instance.service())
+                .id(instance.id())
+                .leaseId(lease.id);
+        try {
+            lease.call(request, Time.FOREVER);
+        } catch (ConclaveException e) {
+            if (!Errors.is(e, Reason.INSTANCE_NOT_FOUND, Reason.INSTANCE_EXISTS)) {
+                throw e;
+            }
+        }
+    }
+
+    /** Resends a registration until it has a result, because it could otherwise arrive after the removal. */
+    private void settle(Call<?> registration) {
+        try {
+            registration.until(lease.validity).timeout(Time.FOREVER).send();
+        } catch (ConclaveException e) {
+            if (Errors.isOutage(e) || Errors.is(e, Reason.INTERNAL, Reason.UNIMPLEMENTED)) {
+                throw e; // these are the results of an attempt, and not of the request
+            }
+        }
+    }
+
+    private void free() {
+        if (pending != null) {
+            pending.close();
+        }
+        seat.close();
+    }
+}

@@ -1,0 +1,18 @@
+package io.github.conclavehq.conclave.internal.wire;
+
+import com.fasterxml.jackson.core.JsonParser;
+import java.io.IOException;
+import org.jspecify.annotations.Nullable;
+
+/** The request of a call whose response has the type O. */
+public abstract class Request<O> extends Message {
+    public String namespace = "";
+    public Wire.@Nullable RequestId requestId;
+    public Traffic traffic = Traffic.CALL;
+    /** Whether it continues a wait that has had its turn at a Gate. */
+    public volatile boolean resumed;
+
+    public abstract Method method();
+
+    abstract O response(JsonParser in) throws IOException;
+}
