@@ -23,7 +23,7 @@ public final class Block implements AutoCloseable {
     private volatile boolean closed;
     private boolean interrupted;
 
-    /** Opens a block that {@link Blocks#begin} has counted. */
+    /** Opens a block that {@code Blocks.begin} has counted. */
     Block(Grant grant) {
         this.grant = grant;
         INNERMOST.set(this);

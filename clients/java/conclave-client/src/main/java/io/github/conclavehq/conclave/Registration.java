@@ -2,7 +2,7 @@ package io.github.conclavehq.conclave;
 
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
-import io.github.conclavehq.conclave.internal.registry.InstancePlace;
+import io.github.conclavehq.conclave.internal.registry.InstanceReservation;
 import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.session.Leases;
 import io.github.conclavehq.conclave.internal.util.Backoff;
@@ -29,10 +29,10 @@ public final class Registration extends Loop {
     private volatile Instance instance;
     /** The sessions that may own the instance, oldest first. */
     private final List<Long> former = new ArrayList<>();
-    /** The place of the last registration. */
-    private volatile @Nullable InstancePlace owner;
-    /** A place that waits for another process to give up the ID. */
-    private @Nullable InstancePlace standby;
+    /** The reservation of the last registration. */
+    private volatile @Nullable InstanceReservation owner;
+    /** A reservation that waits for another process to give up the ID. */
+    private @Nullable InstanceReservation standby;
     /** Whether the server may have missed a change. */
     private boolean unsent;
 
@@ -56,8 +56,8 @@ public final class Registration extends Loop {
 
     /** Returns the session that has the instance, unless that has ended. */
     private @Nullable Lease session() {
-        InstancePlace place = owner;
-        return place != null && place.lease.alive() ? place.lease : null;
+        InstanceReservation reservation = owner;
+        return reservation != null && reservation.lease.alive() ? reservation.lease : null;
     }
 
     /** Changes the status. If that fails, it is repeated in the background. */
@@ -137,8 +137,10 @@ public final class Registration extends Loop {
 
     /** Schedules the next step, which the end of the session brings forward. */
     private void stepAfter(double ms) {
-        InstancePlace place = owner;
-        Signal due = place == null || place.left() ? new Signal(stop) : new Signal(stop, place.lease.lifetime);
+        InstanceReservation reservation = owner;
+        Signal due = reservation == null || reservation.left()
+                ? new Signal(stop)
+                : new Signal(stop, reservation.lease.lifetime);
         due.abortAfter(rpc.threads, ms, () -> Errors.RELEASED);
         due.listen(reason -> {
             due.close();
@@ -174,9 +176,9 @@ public final class Registration extends Loop {
     }
 
     private void leave() {
-        for (InstancePlace place : new InstancePlace[] {owner, standby}) {
-            if (place != null) {
-                place.leave();
+        for (InstanceReservation reservation : new InstanceReservation[] {owner, standby}) {
+            if (reservation != null) {
+                reservation.leave();
             }
         }
     }
@@ -206,7 +208,7 @@ public final class Registration extends Loop {
 
     /** Makes an attempt to register the instance, and returns the pause until the next step. */
     private double restore() {
-        InstancePlace lost = owner;
+        InstanceReservation lost = owner;
         if (lost != null) {
             lost.leave();
         }
@@ -235,56 +237,58 @@ public final class Registration extends Loop {
         }
         double deadline = Time.ms() + timeoutMs;
         while (true) {
-            Leases.Place place = leases.share(settings, List.of(toString()), false, stop, deadline - Time.ms());
+            Leases.Reservation reservation =
+                    leases.share(settings, List.of(toString()), false, stop, deadline - Time.ms());
             try {
-                register(new InstancePlace(place, instance), deadline - Time.ms());
+                register(new InstanceReservation(reservation, instance), deadline - Time.ms());
                 return;
             } catch (ConclaveException e) {
-                if (!place.hadEnded(e) || stop.aborted()) {
+                if (!reservation.hadEnded(e) || stop.aborted()) {
                     throw e;
                 }
             }
         }
     }
 
-    private void register(InstancePlace place, double timeoutMs) {
+    private void register(InstanceReservation reservation, double timeoutMs) {
         standby = null;
         turn.lock();
         try {
-            Wire.Instance wanted = instance.toWire().leaseId(place.lease.id).card(place.lease.card);
+            Wire.Instance wanted =
+                    instance.toWire().leaseId(reservation.lease.id).card(reservation.lease.card);
             // In a registration, the weight 0 means 1, so such an instance must not serve before the update.
             unsent = wanted.weight == 0;
             // This takes the instance even from a lost session, which is left to expire.
             Wire.RegisterInstanceRequest request = new Wire.RegisterInstanceRequest()
                     .instance(unsent ? wanted.status(Wire.InstanceStatus.STARTING) : wanted)
                     .formerLeaseIds(List.copyOf(former));
-            place.register(request, stop, timeoutMs);
+            reservation.register(request, stop, timeoutMs);
             if (unsent) {
-                update(place.lease);
+                update(reservation.lease);
             }
-            owner = place;
+            owner = reservation;
             former.clear();
-            former.add(place.lease.id);
+            former.add(reservation.lease.id);
         } catch (ConclaveException e) {
-            abandon(place, e);
+            abandon(reservation, e);
             throw e;
         } finally {
             turn.unlock();
         }
     }
 
-    private void abandon(InstancePlace place, ConclaveException why) {
+    private void abandon(InstanceReservation reservation, ConclaveException why) {
         if (Errors.is(why, Reason.INSTANCE_EXISTS)) {
             former.clear();
-            standby = place;
+            standby = reservation;
             return;
         }
-        if (place.mayOwn()) {
-            former.add(place.lease.id);
+        if (reservation.mayOwn()) {
+            former.add(reservation.lease.id);
         }
         if (former.size() > 1 + MAX_FAILED) {
             former.remove(1); // the first one is the last known owner
         }
-        place.leave();
+        reservation.leave();
     }
 }

@@ -105,15 +105,15 @@ final class Wait implements AutoCloseable {
         while (true) {
             double openMs =
                     Math.min(leases.rpc.config.timeoutMs(), blocks() ? Math.max(leftMs(), MIN_OPEN_MS) : Time.FOREVER);
-            Leases.Place place = leases.share(settings, subjects, shared, signal, openMs);
+            Leases.Reservation reservation = leases.share(settings, subjects, shared, signal, openMs);
             try {
                 startTimer();
-                return send.apply(place.lease(), place.seat());
+                return send.apply(reservation.lease(), reservation.seat());
             } catch (ConclaveException e) {
-                if (!place.hadEnded(e) || signal.aborted() || Time.ms() - began > Rpc.ATTEMPT_TIMEOUT_MS) {
+                if (!reservation.hadEnded(e) || signal.aborted() || Time.ms() - began > Rpc.ATTEMPT_TIMEOUT_MS) {
                     throw e;
                 }
-                leases.rpc.log.debug(place.lease() + " has ended; using another");
+                leases.rpc.log.debug(reservation.lease() + " has ended; using another");
             }
         }
     }

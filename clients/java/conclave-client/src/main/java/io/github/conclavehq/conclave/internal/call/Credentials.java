@@ -36,7 +36,7 @@ public final class Credentials {
     private static final Pattern JWT = Pattern.compile("[\\w-]+\\.[\\w-]+\\.[\\w-]*");
 
     /** The sessions with presence streams. They have no time for a login, so it is renewed ahead of its need. */
-    public final AtomicInteger impatient = new AtomicInteger();
+    public final AtomicInteger presenceSessions = new AtomicInteger();
 
     private final Rpc rpc;
     private final @Nullable Login login;
@@ -174,7 +174,7 @@ public final class Credentials {
     private void renew(Token old, int failures) {
         boolean hasIdToken = Objects.requireNonNull(login).idTokenFile() != null;
         double pauseMs = Math.min(old.lifetimeMs() / 20, MAX_RENEWAL_PAUSE_MS);
-        if (!hasIdToken && impatient.get() == 0) {
+        if (!hasIdToken && presenceSessions.get() == 0) {
             scheduleRenewal(old, pauseMs, failures);
             return;
         }

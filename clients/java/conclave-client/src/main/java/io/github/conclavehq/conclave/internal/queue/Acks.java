@@ -173,12 +173,12 @@ public final class Acks {
         while (!finished.isEmpty() && done.size() < MAX_ACKS && fitTogether(done.get(0), finished.element())) {
             done.add(finished.remove());
         }
-        int room = stop.aborted() ? 0 : Claim.MAX_JOBS_PER_CALL;
+        int limit = stop.aborted() ? 0 : Claim.MAX_JOBS_PER_CALL;
         List<Slots.Slot> reserved = new ArrayList<>();
-        while (!idle.isEmpty() && reserved.size() < room) {
+        while (!idle.isEmpty() && reserved.size() < limit) {
             reserved.add(idle.remove());
         }
-        int more = Math.max(0, Math.min(ahead.wanted() - extra(), Math.min(2 * done.size(), room - reserved.size())));
+        int more = Math.max(0, Math.min(ahead.wanted() - extra(), Math.min(2 * done.size(), limit - reserved.size())));
         requested += more;
         starting = false;
         due &= !finished.isEmpty();

@@ -116,7 +116,7 @@ public final class Grants {
 
     /** Ends the grants that a check has not found. */
     void endMissing(Wire.GrantCheck checked) {
-        double patience = Time.ms() + Math.min(EXPLANATION_MS, Deadline.slackMs(lease.settings.ttlMs()));
+        double waitUntil = Time.ms() + Math.min(EXPLANATION_MS, Deadline.slackMs(lease.settings.ttlMs()));
         for (Wire.Lost lost : checked.lost) {
             Holding holding = find(GrantKey.of(lost));
             if (holding == null) {
@@ -124,7 +124,7 @@ public final class Grants {
             }
             try {
                 if (listening && lost.reason.isEmpty() && !holding.acked()) {
-                    holding.lifetime.pause(patience - Time.ms());
+                    holding.lifetime.pause(waitUntil - Time.ms());
                 }
             } finally {
                 holding.missing(GrantKey.lossOf(lost));

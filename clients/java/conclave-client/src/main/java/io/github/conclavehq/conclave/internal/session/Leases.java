@@ -38,14 +38,14 @@ public final class Leases {
 
     private final Set<Lease> open = ConcurrentHashMap.newKeySet();
     private final List<Lease> shared = new CopyOnWriteArrayList<>();
-    /** Only one caller at a time opens a shared session, which may have room for the others. */
+    /** Only one caller at a time opens a shared session, which may have capacity for the others. */
     private final Map<Lease.Settings, CompletableFuture<@Nullable Void>> opening = new ConcurrentHashMap<>();
 
     private final AtomicBoolean sweeping = new AtomicBoolean();
     private final CompletableFuture<String> host;
 
     /** A seat in a session, and whether that was open before the request. */
-    public record Place(Lease lease, Seats.Seat seat, boolean reused) {
+    public record Reservation(Lease lease, Seats.Seat seat, boolean reused) {
         /** Reports whether an error means that the session was revoked, or its user deleted, before the request. */
         public boolean hadEnded(ConclaveException error) {
             if (Errors.is(error, Reason.NOT_OWNER)) {
@@ -140,22 +140,22 @@ public final class Leases {
     }
 
     /** Takes a seat in the first shared session in which the name is unused and whose renewals are on time. */
-    public Place share(
+    public Reservation share(
             Lease.Settings settings, List<String> names, boolean sharedHold, Signal signal, double timeoutMs) {
         double deadline = Time.ms() + timeoutMs;
         while (true) {
             signal.check();
-            Place place = find(settings, names, sharedHold);
-            if (place != null) {
-                return place;
+            Reservation reservation = find(settings, names, sharedHold);
+            if (reservation != null) {
+                return reservation;
             }
             CompletableFuture<@Nullable Void> turn = new CompletableFuture<>();
             CompletableFuture<@Nullable Void> other = opening.putIfAbsent(settings, turn);
             if (other == null) {
                 try {
-                    place = find(settings, names, sharedHold);
-                    return place != null
-                            ? place
+                    reservation = find(settings, names, sharedHold);
+                    return reservation != null
+                            ? reservation
                             : openShared(settings, names, sharedHold, signal, deadline - Time.ms());
                 } finally {
                     opening.remove(settings);
@@ -169,25 +169,25 @@ public final class Leases {
         }
     }
 
-    private @Nullable Place find(Lease.Settings settings, List<String> names, boolean sharedHold) {
+    private @Nullable Reservation find(Lease.Settings settings, List<String> names, boolean sharedHold) {
         for (Lease lease : shared) {
             if (lease.settings.equals(settings) && lease.alive() && lease.deadline.leftMs() > settings.ttlMs() / 2.0) {
                 Seats.Seat seat = lease.seats.tryTake(names, sharedHold);
                 if (seat != null) {
-                    return new Place(lease, seat, true);
+                    return new Reservation(lease, seat, true);
                 }
             }
         }
         return null;
     }
 
-    private Place openShared(
+    private Reservation openShared(
             Lease.Settings settings, List<String> names, boolean sharedHold, Signal signal, double timeoutMs) {
         Lease lease = open(settings, signal, timeoutMs);
         Seats.Seat seat = Objects.requireNonNull(lease.seats.tryTake(names, sharedHold));
         shared.add(lease);
         sweepLater();
-        return new Place(lease, seat, false);
+        return new Reservation(lease, seat, false);
     }
 
     private void sweepLater() {

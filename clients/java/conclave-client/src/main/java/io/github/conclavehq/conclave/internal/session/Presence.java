@@ -83,9 +83,9 @@ final class Presence {
     synchronized CompletableFuture<?> attach(double deadline) {
         started = true;
         openBy = deadline;
-        rpc.credentials.impatient.incrementAndGet();
+        rpc.credentials.presenceSessions.incrementAndGet();
         lease.lifetime.listen(reason -> {
-            rpc.credentials.impatient.decrementAndGet();
+            rpc.credentials.presenceSessions.decrementAndGet();
             ready.complete(reason);
         });
         advance();

@@ -31,7 +31,7 @@ final class Gate {
 
     private record Turn(Request<?> request, Signal signal, CompletableFuture<Double> admittedAt) {}
 
-    /** A request is ended after {@code turnMs} if another needs its place. */
+    /** A request is ended after {@code turnMs} if another needs its connection. */
     Gate(Threads threads, int limit, double turnMs) {
         this.threads = threads;
         this.limit = limit;
@@ -43,7 +43,7 @@ final class Gate {
         return signal.aborted() && signal.reason() == TURN_OVER;
     }
 
-    /** Waits for a place, which the request has until its signal aborts. It reports whether it had to wait. */
+    /** Waits for a permit, which the request has until its signal aborts. It reports whether it had to wait. */
     boolean enter(Request<?> request, Signal signal) throws Failure {
         Turn turn = new Turn(request, signal, new CompletableFuture<>());
         synchronized (this) {
@@ -75,9 +75,9 @@ final class Gate {
 
     private void advance() {
         while (hasWaiters() && admitted.size() < limit) {
-            Set<Turn> line = fresh.isEmpty() ? resumed : fresh;
-            Turn turn = line.iterator().next();
-            line.remove(turn);
+            Set<Turn> queue = fresh.isEmpty() ? resumed : fresh;
+            Turn turn = queue.iterator().next();
+            queue.remove(turn);
             admitted.add(turn);
             turn.admittedAt().complete(Time.ms());
         }

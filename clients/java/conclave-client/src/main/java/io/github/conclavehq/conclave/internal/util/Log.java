@@ -72,7 +72,7 @@ public final class Log {
         Threads.join(CompletableFuture.runAsync(() -> {}, writer), 250);
     }
 
-    /** Each level has its own limit, so that a backlog leaves room for errors. */
+    /** Each level has its own limit, so that a backlog leaves capacity for errors. */
     private void add(System.Logger.Level level, String message, @Nullable Throwable cause, int limit) {
         if (writer.getQueue().size() >= limit) {
             dropped.addAndGet(level == System.Logger.Level.DEBUG ? 0 : 1);

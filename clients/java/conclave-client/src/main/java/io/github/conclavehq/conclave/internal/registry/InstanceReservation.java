@@ -15,10 +15,10 @@ import io.github.conclavehq.conclave.internal.wire.Wire;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The place of an instance in a shared session. That session outlasts the registration, so the place stays taken until
- * the instance is known to be gone. One thread at a time uses it.
+ * The reservation of an instance in a shared session. That session outlasts the registration, so the reservation stays
+ * taken until the instance is known to be gone. One thread at a time uses it.
  */
-public final class InstancePlace {
+public final class InstanceReservation {
     /** How long the caller waits for a removal, which then continues in the background. */
     private static final double REMOVE_WAIT_MS = 3000;
 
@@ -31,9 +31,9 @@ public final class InstancePlace {
     private boolean registered;
     private boolean left;
 
-    public InstancePlace(Leases.Place place, Instance instance) {
-        lease = place.lease();
-        seat = place.seat();
+    public InstanceReservation(Leases.Reservation reservation, Instance instance) {
+        lease = reservation.lease();
+        seat = reservation.seat();
         this.instance = instance;
     }
 
@@ -61,7 +61,7 @@ public final class InstancePlace {
         }
     }
 
-    /** Removes the instance, unless it ends with its session, and frees the place. Further calls do nothing. */
+    /** Removes the instance, unless it ends with its session, and frees the reservation. Further calls do nothing. */
     public void leave() {
         if (left) {
             return;
