@@ -191,7 +191,7 @@ var timerRows = map[string]string{
 	"timerTicketForget": "cancel-acquire name=x lease=110",
 	"timerDedupeClient": "put key=k request=c/1",
 	"timerRate":         "take-rate name=r tokens=1 rate='tokens:1 period_ms:1000 burst:1'",
-	"timerPlace":        "enter-barrier name=x parties=1000 lease=2 wait=1s",
+	"timerOrderedWait":  "enter-barrier name=x parties=1000 lease=2 wait=1s",
 	"timerSettle":       "leave-group name=x lease=110",
 }
 
