@@ -75,21 +75,28 @@ var followCases = map[string]func(*rig){
 			r.require(end.Value == "42" && end.Loss == "", "job %q has the result %q and the loss %q", key, end.Value, end.Loss)
 		}
 	},
-	"AckInATransaction": func(r *rig) {
-		id, worker := r.enqueue(), r.work(1)
-		worker.event("job")
+	"AckInATransaction": ackInATransaction,
+
+	"AckInAResentTransaction": func(r *rig) {
 		r.Once("Txn", func(c *proxy.Call) {
 			c.Fetch()
 			c.Abort()
 		})
-		r.do("step", fields{"of": worker, "job": id, "name": "q"})
-		r.do("finish", fields{"of": worker, "job": id, "value": "a failure after the commit"})
-		worker.event("job")
-		stats, err := r.root.Queue("q").Stats(r.brief())
-		r.must(err)
-		r.require(stats.Enqueued == 2 && stats.Acked == 1, "%d jobs were enqueued and %d acked", stats.Enqueued, stats.Acked)
-		r.require(len(r.Calls("AckJob"))+len(r.Calls("NackJob")) == 0, "the client reported a second outcome")
+		ackInATransaction(r)
 	},
+}
+
+// ackInATransaction requires that a handler's failure after its ack is not reported.
+func ackInATransaction(r *rig) {
+	id, worker := r.enqueue(), r.work(1)
+	worker.event("job")
+	r.do("step", fields{"of": worker, "job": id, "name": "q"})
+	r.do("finish", fields{"of": worker, "job": id, "value": "a failure after the commit"})
+	worker.event("job")
+	stats, err := r.root.Queue("q").Stats(r.brief())
+	r.must(err)
+	r.require(stats.Enqueued == 2 && stats.Acked == 1, "%d jobs were enqueued and %d acked", stats.Enqueued, stats.Acked)
+	r.require(len(r.Calls("AckJob"))+len(r.Calls("NackJob")) == 0, "the client reported a second outcome")
 }
 
 // ackNext claims the next job, and acks it with a result.

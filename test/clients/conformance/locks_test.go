@@ -82,15 +82,7 @@ var lockCases = map[string]func(*rig){
 		lock.ok()
 	},
 
-	"WaitLeavesASilentNode": func(r *rig) {
-		first := r.take("m")
-		lock := r.start("lock", fields{"name": "m", "ttl_ms": r.failoverTTL()})
-		r.waiters("m", 1)
-		calls := r.Calls("AcquireMutex")
-		r.Freeze(calls[len(calls)-1].Node)
-		r.must(first.Unlock(r.brief()))
-		lock.ok()
-	},
+	"WaitLeavesASilentNode": waitLeavesASilentNode,
 
 	// Neither rejection says what has become of the first attempt.
 	"WaitEndedByANode": func(r *rig) {
@@ -336,4 +328,14 @@ var lockCases = map[string]func(*rig){
 		_, err = r.rival().Election("e").Campaign(r.brief(), "rival", conclave.WithWait(ttl/2))
 		r.require(err == nil, "the leader did not resign: %v", err)
 	},
+}
+
+func waitLeavesASilentNode(r *rig) {
+	first := r.take("m")
+	lock := r.start("lock", fields{"name": "m", "ttl_ms": r.failoverTTL()})
+	r.waiters("m", 1)
+	calls := r.Calls("AcquireMutex")
+	r.Freeze(calls[len(calls)-1].Node)
+	r.must(first.Unlock(r.brief()))
+	lock.ok()
 }

@@ -19,7 +19,7 @@ const (
 )
 
 // slowSharing has the cases of this file that do not run for every commit.
-var slowSharing = []string{"Shared/FewConnections", "Shared/SlowWatch", "Shared/Fallback", "Shared/SilentConnection", "Shared/DeniedRelease", "Shared/BrokenLockKeepsItsSession"}
+var slowSharing = []string{"Shared/FewConnections", "Shared/SlowWatch", "Shared/Fallback", "Shared/FallbackLeavesASilentNode", "Shared/SilentConnection", "Shared/DeniedRelease", "Shared/BrokenLockKeepsItsSession"}
 
 func isSharing(name string) bool { return strings.HasPrefix(name, "Shared/") }
 
@@ -182,6 +182,12 @@ var sharingCases = map[string]func(*rig){
 		for _, wait := range waits {
 			wait.ok()
 		}
+	},
+
+	// Without a pipeline, no ping finds the silence.
+	"Shared/FallbackLeavesASilentNode": func(r *rig) {
+		r.RejectPipelines()
+		waitLeavesASilentNode(r)
 	},
 
 	"Shared/OneBrokenLock": func(r *rig) {

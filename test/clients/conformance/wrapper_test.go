@@ -67,6 +67,7 @@ var notForWrapper = map[string]string{
 	"StalledJob":                             "a child cannot check its claim, and a wrapper cannot catch SIGSTOP",
 	"ReplacedCertificates":                   oneCall,
 	"BrokenHoldCommitsNoBranch":              noCommit,
+	"AckInAResentTransaction":                "the CLI's transactions have only keys",
 	"AckInATransaction":                      "the CLI's transactions have only keys",
 	"SilentLeader":                           oneCall,
 	"StoppingLeader":                         oneCall,
