@@ -389,6 +389,19 @@ hunts:
       operations: 1768732
       drills: {clocks: {started: 11, completed: 11}, divergence: {started: 11, completed: 11}, drain: {started: 12, completed: 12}, etcd-maintenance: {started: 12, completed: 12}, etcd-members: {started: 12, completed: 12}, etcd-watches: {started: 12, completed: 12}, finalize: {started: 11, completed: 11}, force-cluster: {started: 13, completed: 13}, full-node: {started: 12, completed: 12}, hung-node: {started: 12, completed: 12}, id-tokens: {started: 12, completed: 12}, large-delete: {started: 11, completed: 11}, old-schedule: {started: 11, completed: 11}, one-clock: {started: 11, completed: 11}, outage: {started: 11, completed: 11}, repair: {started: 12, completed: 12}, rescue-shard: {started: 12, completed: 12}, restore-cluster: {started: 13, completed: 13}, save-stopped: {started: 13, completed: 13}, slow-node: {started: 12, completed: 12}, standby: {started: 13, completed: 13}, tenants: {started: 12, completed: 12}, tokens: {started: 12, completed: 12}}
       waits: {drain: 10.255s, health: 1.569s, moves: 900ms, restart: 8.947s}
+    - commit: 066139b4ab
+      first_seed: 1
+      duration: 30s
+      runs: 20
+      repeated: 1
+      simulated: 30m13.723s
+      cpu: 8m44.965s
+      wall: 22m25s
+      by_fault: {F01: 7, F02: 10, F03: 2, F04: 2, F05: 10, F06: 12, F07: 2, F08: 3, F09: 4, F10: 1, F11: 4, F13: 4, F14: 3, F15: 9, F16: 3, F17: 2, F18: 3, F19: 4, F20: 1, F21: 1, F22: 10, F28: 10, F29: 2, F31: 2, F32: 2, F33: 4, F34: 1, F35: 3, F36: 4, F37: 1, F38: 3, F39: 2, F40: 2, F41: 1, F42: 2, F43: 1, F44: 2, F45: 1}
+      moves: 265
+      operations: 344370
+      drills: {aside-of-five: {started: 1, completed: 1}, aside-of-three: {started: 1, completed: 1}, clocks: {started: 2, completed: 2}, crowded-queues: {started: 1, completed: 1}, divergence: {started: 1, completed: 1}, drain: {started: 2, completed: 2}, etcd-maintenance: {started: 2, completed: 2}, etcd-members: {started: 2, completed: 2}, etcd-watches: {started: 2, completed: 2}, finalize: {started: 1, completed: 1}, force-cluster: {started: 2, completed: 2}, full-node: {started: 1, completed: 1}, full-node-and-placement: {started: 1, completed: 1}, full-node-returns: {started: 1, completed: 1}, hung-node: {started: 1, completed: 1}, id-tokens: {started: 1, completed: 1}, large-delete: {started: 1, completed: 1}, old-schedule: {started: 2, completed: 2}, one-clock: {started: 2, completed: 2}, outage: {started: 2, completed: 2}, repair: {started: 2, completed: 2}, rescue-shard: {started: 2, completed: 2}, restore-cluster: {started: 2, completed: 2}, save-stopped: {started: 2, completed: 2}, slow-node: {started: 1, completed: 1}, standby: {started: 2, completed: 2}, tenants: {started: 1, completed: 1}, tokens: {started: 1, completed: 1}}
+      waits: {drain: 8.919s, health: 367ms, moves: 1ms, restart: 4.366s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
