@@ -54,7 +54,7 @@ type transfer struct {
 
 func newTransfer(t *testing.T, from *server, to *conclave.Client) *transfer {
 	x := &transfer{t: t, client: to, follows: make(chan struct{})}
-	x.config = etcdsource.Config{Endpoints: []string{from.url}, DialTimeout: time.Second, Patience: 3 * time.Second, Note: func(string) {}}
+	x.config = etcdsource.Config{Endpoints: []string{from.url}, DialTimeout: time.Second, Timeout: 3 * time.Second, Note: func(string) {}}
 	return x
 }
 

@@ -273,7 +273,7 @@ func TestTLS(t *testing.T) {
 		},
 	} {
 		x := newTransfer(t, from, to)
-		x.config.Patience = time.Second
+		x.config.Timeout = time.Second
 		change(x)
 		x.fails(want)
 	}
@@ -294,7 +294,7 @@ func TestWrongEndpoints(t *testing.T) {
 		"ftp://127.0.0.1": "is not a URL such as http://127.0.0.1:2379",
 	} {
 		x := newTransfer(t, from, to)
-		x.config.Endpoints, x.config.Patience = []string{endpoint}, time.Second
+		x.config.Endpoints, x.config.Timeout = []string{endpoint}, time.Second
 		x.fails(want)
 	}
 	x := newTransfer(t, from, to)
