@@ -202,7 +202,7 @@ var wrapperCases = map[string]func(*rig){
 	// The next renewal reports the break, when most of the delay has passed.
 	"BreakIsReportedLate": func(r *rig) {
 		r.Handle("WatchLease", (*proxy.Call).Hang)
-		hold := r.stubbornLock(2*ttl, ttl)
+		hold := r.stubbornLock(ttl, ttl)
 		r.breakHold("m")
 		hold.displaced()
 	},
