@@ -43,7 +43,7 @@ func wantedBy(w *storagev1.MutexWaiterRecord, at string) []string {
 	return names
 }
 
-// fits reports whether a request fits a mutex, whoever came before it.
+// fits reports whether a request fits a mutex, regardless of earlier waiters.
 func fits(m *storagev1.MutexRecord, part *logv1.LockPart) bool {
 	switch {
 	case m.LeaseId != 0 || m.Limited && m.Limit == 0:

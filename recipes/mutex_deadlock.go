@@ -23,8 +23,8 @@ const (
 	maxCycleSteps = 10_000
 )
 
-// checkCycle refuses a request that would wait in the queue of a mutex forever, because whoever
-// it waits for waits for a hold that it keeps.
+// checkCycle rejects a request that would wait forever, because the holders that block it
+// wait for a hold that it keeps.
 func checkCycle(tx Tx, at string, w *storagev1.MutexWaiterRecord) *logv1.Refusal {
 	caller := &blocked{&queued[*storagev1.MutexWaiterRecord]{ticket: newest, waiter: w}, at}
 	if !mayCloseCycle(tx, caller) {

@@ -51,7 +51,7 @@ func (a authServer) authHeader(ctx context.Context) (*pb.ResponseHeader, error) 
 	if a.config.Rights.MayBeTenant(ctx) {
 		return a.bareHeader(), nil
 	}
-	return a.presentHeader(auth.Node(ctx), true) // whoever got this far may know the revision
+	return a.presentHeader(auth.Node(ctx), true) // a caller that got this far may know the revision
 }
 
 // changed returns the header after a change, or its error.

@@ -134,7 +134,7 @@ func (c *Client) answered() {
 // warnEvery is how often warnThatNoneServes logs at most.
 const warnEvery = 30 * time.Second
 
-// warnThatNoneServes logs that a call has tried all endpoints in vain, once for
+// warnThatNoneServes logs that a call has failed at all endpoints, once for
 // all calls in the same situation.
 func (c *Client) warnThatNoneServes(last error) {
 	c.mu.Lock()
