@@ -172,7 +172,7 @@ test-timed: build
 
 # The name of these targets is the path of their tests.
 E2E    := $(patsubst %/,%,$(wildcard test/e2e/*/))
-SUITES := $(E2E) test/docs test/released test/released/holds test/rig
+SUITES := $(E2E) test/docs test/released test/rig
 .PHONY: $(SUITES) test/e2e test/clients test/clients/conformance test/clients/database test/compat test/compat/kubernetes test/sim
 
 $(SUITES): build

@@ -20,6 +20,8 @@ type cluster struct {
 	server, client *tls.Config
 	// issuer signs ID tokens for idSubject, whose user has the role of a driver.
 	issuer *oidctest.Issuer
+	// nodes is nil in an open cluster.
+	nodes *profile.Cluster
 }
 
 func openCluster(t *testing.T) *cluster {
@@ -28,13 +30,18 @@ func openCluster(t *testing.T) *cluster {
 
 // productionCluster gives drivers the smallest role for what they do, and endpoints on both ports.
 func productionCluster(t *testing.T) (*cluster, *profile.Cluster) {
+	return productionClusterOf(t, "")
+}
+
+// productionClusterOf is productionCluster with the binary of a release.
+func productionClusterOf(t *testing.T, binary string) (*cluster, *profile.Cluster) {
 	issuer := oidctest.Start(t)
-	p := profile.ForTest(t, profile.Config{Flags: []string{"--auth-issuers", issuer.Setting()}})
+	p := profile.ForTest(t, profile.Config{Binary: binary, Flags: []string{"--auth-issuers", issuer.Setting()}})
 	user, err := p.User(t.Context(), profile.ReadKeys, profile.WriteKeys, profile.Lock, profile.ReadMutexes, profile.Campaign, profile.TakeTokens,
 		profile.ReadElections, profile.Work, profile.Count, profile.Register, profile.ReadServices, profile.EnterBarriers, profile.JoinPartitions, profile.ReadPartitions)
 	testkit.Must(t, err)
 	testkit.Must(t, p.Root.AddUser(t.Context(), "test:"+idSubject, "", user.Name))
-	c := &cluster{issuer: issuer, urls: p.Endpoints(profile.ClientPort), options: p.DialOptions(profile.Root()), env: p.Env(user), client: p.TLS()}
+	c := &cluster{nodes: p, issuer: issuer, urls: p.Endpoints(profile.ClientPort), options: p.DialOptions(profile.Root()), env: p.Env(user), client: p.TLS()}
 	c.urls[0] = p.Nodes[0].URL(profile.EtcdPort)
 	c.server, err = p.ProxyTLS()
 	testkit.Must(t, err)

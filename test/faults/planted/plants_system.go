@@ -9,17 +9,17 @@ var ofSystem = []Plant{
 	{
 		Name: "mutant_76", Bug: "closing a client turns a canceled wait into a hold",
 		Fault: "F01", Workloads: "Shutdowns", Checker: "grant: a zero token; a panic",
-		Package: "./test/released/holds", Test: "TestEmptyResponseGrantsNothing",
+		Package: "./test/clients/conformance", Test: "TestSDKGrants",
 	},
 	{
 		Name: "mutant_77", Bug: "a disconnected waiter believes in a grant that was broken",
 		Fault: "F01", Workloads: "Breaks", Checker: "grant: held for a TTL after the break",
-		Package: "./test/released/holds", Test: "TestRetryDoesNotReviveABrokenGrant",
+		Package: "./test/clients/conformance", Test: "TestSDKGrants",
 	},
 	{
 		Name: "mutant_78", Bug: "a holder with a write-only role misses a break",
 		Fault: "F01", Permissions: true, Workloads: "Breaks", Checker: "grant: held for a TTL after the break",
-		Package: "./test/released/holds", Test: "TestRenewalReportsABreak",
+		Package: "./test/clients/conformance", Test: "TestSDKGrants",
 	},
 	{
 		Name: "mutant_79", Bug: "native streams never open on the etcd port",
@@ -99,7 +99,7 @@ var ofSystem = []Plant{
 	{
 		Name: "mutant_101", Bug: "one closed presence stream disconnects a session",
 		Fault: "F01", Workloads: "Workers", Checker: "two holders; an early end of a session",
-		Package: "./test/released/holds", Test: "TestSessionEndsWithItsSecondStream",
+		Package: "./test/e2e/presence", Test: "TestSessionEndsWithItsSecondStream",
 	},
 	{
 		Name: "mutant_102", Bug: "the server waits for half of the grace period",

@@ -176,6 +176,9 @@ type Response struct {
 	body   []byte
 }
 
+// Unauthenticated reports whether the node has rejected the credentials, and so has not executed the call.
+func (r *Response) Unauthenticated() bool { return r.status == http.StatusUnauthorized }
+
 // NameLeader makes the response name the node at a URL as the leader.
 func (r *Response) NameLeader(url string) { r.header.Set("Conclave-Leader", url) }
 

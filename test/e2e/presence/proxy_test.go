@@ -1,4 +1,4 @@
-package holds
+package presence
 
 import (
 	"errors"
@@ -64,7 +64,7 @@ func (r *rig) startProxy(name, address string) *launch.Process {
 func TestCrashBehindAProxy(t *testing.T) {
 	for name := range httpProxies {
 		t.Run(name, func(t *testing.T) {
-			p, address := newRig(t, false).present(shortGrace), launch.Addresses(1)[0]
+			p, address := newRig(t, profile.Config{}).present(shortGrace), launch.Addresses(1)[0]
 			p.startProxy(name, address)
 			p.proxy = "http://" + address
 			one, err1 := p.tryAttach(0, 0, "")
@@ -81,16 +81,15 @@ func TestCrashBehindAProxy(t *testing.T) {
 
 // A holder survives the restart of its proxy, and is signaled before its successor if that stays down. Promise T5.
 func TestProxyRestart(t *testing.T) {
-	r, address := newRig(t, false), launch.Addresses(1)[0]
-	r.port = profile.ClientPort
-	proxy, next := r.startProxy("haproxy", address), r.session(r.client(profile.Lock), time.Minute)
+	r, address := newRig(t, profile.Config{}), launch.Addresses(1)[0]
+	proxy, next := r.startProxy("haproxy", address), r.session()
 	user := profile.UserFor(profile.Lock)
 	c, err := conclave.Dial(r.ctx, []string{"http://" + address}, conclave.WithUser(user.Name, user.Password))
 	testkit.Must(r.t, err)
 	defer c.Close()
 	s, err := c.NewSession(r.ctx, conclave.WithTTL(time.Hour), conclave.WithReleaseOnDisconnect(8*time.Second))
 	testkit.Must(r.t, err)
-	hold, err := s.Mutex(r.name).Lock(r.ctx)
+	hold, err := s.Mutex(mutex).Lock(r.ctx)
 	testkit.Must(r.t, err)
 	awaitDisconnected := func(want bool) {
 		testkit.Until(r.t, launch.Patience, fmt.Sprint("disconnected=", want), func() bool {
@@ -104,7 +103,7 @@ func TestProxyRestart(t *testing.T) {
 	proxy = r.startProxy("haproxy", address)
 	awaitDisconnected(false)
 	proxy.Kill()
-	_, err = next.Mutex(r.name).Lock(r.ctx)
+	_, err = next.Mutex(mutex).Lock(r.ctx)
 	if testkit.Must(r.t, err); hold.Held() {
 		t.Error("two sessions hold the mutex")
 	}

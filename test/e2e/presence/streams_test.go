@@ -1,14 +1,12 @@
-package holds
+package presence
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
-	"os/exec"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -31,7 +29,7 @@ type presenceStream struct {
 	first  *conclavev1.WatchLeaseResponse
 	cancel context.CancelFunc
 	// ended gets the stream's error.
-	ended      <-chan error
+	ended      chan error
 	heartbeats atomic.Int64
 	// muted drops what the client sends, as if its process were stopped.
 	muted atomic.Bool
@@ -57,19 +55,10 @@ type present struct {
 
 func (r *rig) present(grace time.Duration) *present {
 	r.t.Helper()
-	s := r.session(r.client(profile.Lock), time.Hour)
-	_, err := s.Mutex(r.name).Lock(r.ctx)
+	s := r.session()
+	_, err := s.Mutex(mutex).Lock(r.ctx)
 	testkit.Must(r.t, err)
 	return &present{rig: r, Session: s, user: profile.UserFor(profile.Lock), grace: grace}
-}
-
-// ownRig is newRig with a cluster that the test may change.
-func ownRig(t *testing.T, cfg profile.Config) *rig {
-	t.Parallel()
-	c := profile.ForTest(t, cfg)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*launch.Patience)
-	t.Cleanup(cancel)
-	return &rig{Cluster: c, t: t, ctx: ctx, port: profile.ClientPort, name: "m"}
 }
 
 func (p *present) tryAttach(index uint32, node int, avoid string) (*presenceStream, error) {
@@ -99,14 +88,15 @@ func (p *present) tryAttach(index uint32, node int, avoid string) (*presenceStre
 		return nil, stream.Err()
 	}
 	s.first = stream.Msg()
-	s.ended = async(func() error {
+	s.ended = make(chan error, 1)
+	go func() {
 		for stream.Receive() {
 			if stream.Msg().GetAttached() != nil {
 				s.heartbeats.Add(1)
 			}
 		}
-		return stream.Err()
-	})
+		s.ended <- stream.Err()
+	}()
 	return s, nil
 }
 
@@ -137,7 +127,7 @@ func (p *present) awaitExpiry() {
 func (p *present) wantConnected() {
 	p.t.Helper()
 	other := *p
-	other.Session = p.session(p.client(profile.Lock), time.Hour)
+	other.Session = p.session()
 	other.crash(other.attach(0, 0), other.attach(1, 1))
 	other.awaitExpiry()
 	if lease, err := p.Root.GetLease(p.ctx, p.ID()); err != nil || lease.Disconnected || lease.ReleaseOnDisconnect != p.grace {
@@ -152,14 +142,14 @@ func TestSessionEndsWithItsSecondStream(t *testing.T) {
 	for _, port := range profile.Ports() {
 		for _, http2 := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/http2=%t", port, http2), func(t *testing.T) {
-				p := newRig(t, false).present(shortGrace)
+				p := newRig(t, profile.Config{}).present(shortGrace)
 				p.port, p.http2 = port, http2
 				replaced, one, two := p.attach(1, 1), p.attach(0, 0), p.attach(1, 2)
 				p.crash(replaced, one)
 				p.wantConnected()
 				two.cancel()
 				p.awaitExpiry()
-				_, err := p.session(p.client(profile.Lock), time.Minute).Mutex(p.name).TryLock(p.ctx)
+				_, err := p.session().Mutex(mutex).TryLock(p.ctx)
 				testkit.Must(p.t, err)
 			})
 		}
@@ -169,14 +159,14 @@ func TestSessionEndsWithItsSecondStream(t *testing.T) {
 // A node closes the HTTP/2 connection of a client that does not answer pings. That is a pause, and not a crash.
 // Guarantee L11.
 func TestTimedOutConnectionIsNotReported(t *testing.T) {
-	p := newRig(t, false).present(shortGrace)
+	p := newRig(t, profile.Config{}).present(shortGrace)
 	p.http2 = true
 	streams := []*presenceStream{p.attach(0, 0), p.attach(1, 1)}
 	for _, s := range streams {
 		s.muted.Store(true)
 	}
 	for _, s := range streams {
-		if err := await(p.rig, "the ping timeout", s.ended); err == nil || s.heartbeats.Load() == 0 {
+		if err := <-s.ended; err == nil || p.ctx.Err() != nil || s.heartbeats.Load() == 0 {
 			t.Fatalf("the stream ended with %v after %d heartbeats", err, s.heartbeats.Load())
 		}
 	}
@@ -184,7 +174,7 @@ func TestTimedOutConnectionIsNotReported(t *testing.T) {
 }
 
 func TestRejectedPresenceChangesNothing(t *testing.T) {
-	p := newRig(t, false).present(shortGrace)
+	p := newRig(t, profile.Config{}).present(shortGrace)
 	p.crash(p.attach(0, 0))
 	p.attach(1, 1)
 	if s, err := p.tryAttach(1, 0, p.Nodes[0].Name); err != nil || !s.first.GetAvoided() {
@@ -209,7 +199,7 @@ func TestRejectedPresenceChangesNothing(t *testing.T) {
 
 // Guarantee L11, promise S6.
 func TestPresenceThroughFailures(t *testing.T) {
-	p := ownRig(t, profile.Config{}).present(shortGrace)
+	p := newRig(t, profile.Config{}).present(shortGrace)
 	p.attach(0, 0)
 	p.attach(1, 1)
 	testkit.Must(p.t, errors.Join(p.Nodes[0].Restart(), p.Nodes[1].Restart()))
@@ -233,7 +223,7 @@ func TestPresenceThroughFailures(t *testing.T) {
 
 // One of four nodes has no replica of the session's shard.
 func TestPresenceWithPlacement(t *testing.T) {
-	r := ownRig(t, profile.Config{Size: 4})
+	r := newRig(t, profile.Config{Size: 4})
 	r.cli("placement", "set", "--replicas", "3")
 	testkit.Until(r.t, launch.Patience, "the removal of the fourth replicas", func() bool {
 		placement, err := r.Root.Placement(r.ctx)
@@ -252,32 +242,8 @@ func TestPresenceWithPlacement(t *testing.T) {
 	}
 }
 
-// cli returns the output of a command that root runs, also if it fails.
-func (r *rig) cli(args ...string) string {
-	cmd := exec.CommandContext(r.ctx, launch.Conclave.Path(r.t), args...)
-	cmd.Env = r.CLIEnv(r.port, profile.Root())
-	out, err := cmd.CombinedOutput()
-	r.t.Logf("%v: %s%v", args, out, err)
-	return string(out)
-}
-
-func (r *rig) awaitMetric(line string) {
-	r.t.Helper()
-	testkit.Until(r.t, launch.Patience, line, func() bool {
-		req, err := http.NewRequestWithContext(r.ctx, http.MethodGet, r.Nodes[0].URL(r.port)+"/metrics", nil)
-		testkit.Must(r.t, err)
-		req.SetBasicAuth(profile.Root().Name, profile.Root().Password)
-		res, err := (&http.Transport{TLSClientConfig: r.TLS(), DisableKeepAlives: true}).RoundTrip(req)
-		testkit.Must(r.t, err)
-		defer res.Body.Close()
-		body, err := io.ReadAll(res.Body)
-		testkit.Must(r.t, err)
-		return strings.Contains(string(body), line+"\n")
-	})
-}
-
 func TestDisconnectIsVisible(t *testing.T) {
-	p := ownRig(t, profile.Config{Size: 1}).present(10 * time.Minute)
+	p := newRig(t, profile.Config{Size: 1}).present(10 * time.Minute)
 	shows := func(want string, args ...string) {
 		t.Helper()
 		if !strings.Contains(p.cli(args...), want) {
@@ -294,8 +260,8 @@ func TestDisconnectIsVisible(t *testing.T) {
 	p.awaitMetric(`conclave_sessions_disconnected{ns="default"} 1`)
 	shows("disconnected; in its grace period", "lease", "get", p.ID().String())
 	shows("(disconnected)", "lease", "list")
-	shows("is disconnected, and its session expires in", "why", p.name)
-	if got := p.expect(http.StatusOK, profile.Lock, "LeaseService/RenewLease", `{"lease_id":%d}`, p.ID()); !strings.Contains(got, "disconnected") {
+	shows("is disconnected, and its session expires in", "why", mutex)
+	if got := p.request(p.user, http.MethodPost, "/conclave.v1.LeaseService/RenewLease", fmt.Sprintf(`{"lease_id":%d}`, p.ID())); !strings.Contains(got, "disconnected") {
 		t.Errorf("a renewal in the grace period: %s", got)
 	}
 
@@ -303,5 +269,5 @@ func TestDisconnectIsVisible(t *testing.T) {
 	p.crash(p.attach(0, 0))
 	p.awaitMetric(`conclave_sessions_expired_on_disconnect_total{ns="default"} 1`)
 	shows("because its client disconnected", "lease", "get", p.ID().String())
-	shows("because its session was disconnected", "why", p.name)
+	shows("because its session was disconnected", "why", mutex)
 }
