@@ -27,7 +27,7 @@ func EnterBarrier(tx Tx, cmd *logv1.EnterBarrier) (*logv1.EnterBarrierResult, *l
 		if tx.Get(partyKey(tx, name, r.GetRound(), leaseID)) != nil {
 			return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_ALREADY_HELD, Token: r.GetRound()}
 		}
-		if i := slices.Index(r.GetMissing(), card.GetIdentity()); i >= 0 {
+		if i := b.missingFor(tx, r, card); i >= 0 {
 			r.Missing = slices.Delete(r.Missing, i, i+1)
 			r.Inside++
 			b.admit(tx, r, leaseID, &storagev1.BarrierPartyRecord{Card: card})
@@ -58,6 +58,7 @@ func EnterBarrier(tx Tx, cmd *logv1.EnterBarrier) (*logv1.EnterBarrierResult, *l
 		b.Rounds = append(b.Rounds, r)
 	}
 	r.Inside++
+	b.supersede(tx, r, card)
 	b.readmit(tx, r, card)
 	if complete(r) {
 		b.begin(tx, r)

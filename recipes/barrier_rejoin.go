@@ -1,14 +1,31 @@
 package recipes
 
 import (
+	"fmt"
 	"slices"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
-// A lost party that enters again takes its own place, also if it was restarted before its previous
+// A lost party that enters again counts as the same party, also if it was restarted before its previous
 // session expired. Parties are recognized by their identity.
+
+// supersede ends the wait of the session that has the identity of an entering one, if the round shrinks. Either
+// that party was restarted, or the parties share an identity, and a lost one could not be told from a late one.
+func (b *barrier) supersede(tx Tx, r *storagev1.BarrierRound, entering *logv1.Card) {
+	if !since(tx, format17) || r.GetOnLoss() != logv1.OnLoss_ON_LOSS_SHRINK {
+		return
+	}
+	waiters := waitEntering.at(tx, b.name, r.GetRound())
+	if i := slices.IndexFunc(waiters, func(at orderedWait) bool { return at.waiter.GetCard().GetIdentity() == entering.GetIdentity() }); i >= 0 {
+		waitEntering.leave(tx, b.name, waiters[i], &storagev1.TicketRecord{
+			Outcome: logv1.TicketOutcome_TICKET_OUTCOME_CANCELED,
+			Detail:  fmt.Sprintf("another session has entered as %q; with the policy shrink, give each party its own identity", entering.GetIdentity()),
+		})
+		r.Inside--
+	}
+}
 
 // markAbsent records a waiter that a round is about to shrink for.
 func (b *barrier) markAbsent(tx Tx, r *storagev1.BarrierRound, at orderedWait) {
@@ -46,10 +63,9 @@ func (b *barrier) unmarkPrevious(r Reader, round *storagev1.BarrierRound, lost o
 }
 
 // readmit undoes the shrinking of a round for the absent parties that have returned. entering is
-// the card of a party that has no place yet, or nil.
+// the card of a party that does not wait yet, or nil.
 //
-// Identities need not be unique, and by default they are not. One that several waiters share does
-// not identify a party.
+// Before format 17, several waiters could share an identity. That does not identify a party.
 func (b *barrier) readmit(r Reader, round *storagev1.BarrierRound, entering *logv1.Card) {
 	returns := func(p *storagev1.AbsentParty) bool {
 		return entering != nil && p.GetIdentity() == entering.GetIdentity()
@@ -75,8 +91,30 @@ func (b *barrier) readmit(r Reader, round *storagev1.BarrierRound, entering *log
 	})
 }
 
-// replace gives the place of a lost party to a waiter of the next round with the same
-// identity, and reports whether there is one. Otherwise each round would wait for the other.
+// missingFor returns the index of the missing party that an entering one replaces, or -1.
+func (b *barrier) missingFor(tx Tx, r *storagev1.BarrierRound, entering *logv1.Card) int {
+	if i := slices.Index(r.GetMissing(), entering.GetIdentity()); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(r.GetMissing(), func(lost string) bool { return b.countedTwice(tx, r, lost) })
+}
+
+// countedTwice reports whether a round still has a party with the identity of a lost one. It has then begun with both
+// sessions of a restarted party, and without one that came later, so any session may replace the lost one.
+func (b *barrier) countedTwice(tx Tx, r *storagev1.BarrierRound, lost string) (found bool) {
+	if !since(tx, format17) {
+		return false
+	}
+	b.eachParty(tx, r.GetRound(), func(_ int64, party *storagev1.BarrierPartyRecord) {
+		found = found || party.GetCard().GetIdentity() == lost
+	})
+	return found || slices.ContainsFunc(waitLeaving.at(tx, b.name, r.GetRound()), func(at orderedWait) bool {
+		return at.waiter.GetCard().GetIdentity() == lost
+	})
+}
+
+// replace moves a waiter of the next round into the round of a lost party that it
+// may replace, and reports whether there is one. Otherwise each round would wait for the other.
 func (b *barrier) replace(tx Tx, r *storagev1.BarrierRound, lost *logv1.Card) bool {
 	next := b.gathering()
 	alone := r.GetInside() == 1 && r.GetLeaving() == 0
@@ -84,9 +122,10 @@ func (b *barrier) replace(tx Tx, r *storagev1.BarrierRound, lost *logv1.Card) bo
 		return false
 	}
 	var successor orderedWait
+	anyone := b.countedTwice(tx, r, lost.GetIdentity())
 	waitEntering.between(tx, b.name, next.GetRound(), next.GetRound(), func(at orderedWait) bool {
 		id := at.waiter.GetLeaseId()
-		if at.waiter.GetCard().GetIdentity() == lost.GetIdentity() && leaseExists(tx, id) && tx.Get(partyKey(tx, b.name, r.GetRound(), id)) == nil {
+		if (anyone || at.waiter.GetCard().GetIdentity() == lost.GetIdentity()) && leaseExists(tx, id) && tx.Get(partyKey(tx, b.name, r.GetRound(), id)) == nil {
 			successor = at
 		}
 		return successor.waiter == nil

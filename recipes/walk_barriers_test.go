@@ -77,7 +77,7 @@ func (w *walker) checkBarriers() (parties, waits int) {
 		inside[fmt.Sprint(name, round)]++
 		parties++
 	}
-	living := map[string]int32{}
+	living, identities := map[string]int32{}, map[[2]string]bool{}
 	for _, rec := range w.state.Records(walkNamespace, keys.Place) {
 		kind := rec.Key[keys.HeaderLen]
 		name, rest, _ := keys.ReadName(rec.Key[keys.HeaderLen+1:])
@@ -87,6 +87,12 @@ func (w *walker) checkBarriers() (parties, waits int) {
 		of := fmt.Sprint(name, round)
 		if kind == 2 {
 			inside[of]++
+			// Guarantee W7: under shrink, no two waiters have the same identity.
+			who := [2]string{of, place.GetCard().GetIdentity()}
+			if identities[who] && name == "ON_LOSS_SHRINK" {
+				w.Fatalf("two waiters of %s are %q", of, who[1])
+			}
+			identities[who] = true
 			if w.alive(place.GetLeaseId()) {
 				living[of]++
 			}

@@ -31,7 +31,7 @@ const (
 	WaitOnLoss = OnLoss(conclavev1.OnLoss_ON_LOSS_UNSPECIFIED)
 	// BreakOnLoss ends the round for all parties.
 	BreakOnLoss = OnLoss(conclavev1.OnLoss_ON_LOSS_BREAK)
-	// ShrinkOnLoss lets the remaining parties continue.
+	// ShrinkOnLoss lets the remaining parties continue. Each party needs its own identity; see WithIdentity.
 	ShrinkOnLoss = OnLoss(conclavev1.OnLoss_ON_LOSS_SHRINK)
 )
 

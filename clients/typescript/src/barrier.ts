@@ -15,7 +15,10 @@ const { method } = BarrierService;
 const policies = { wait: OnLoss.UNSPECIFIED, break: OnLoss.BREAK, shrink: OnLoss.SHRINK };
 
 export interface BarrierOptions {
-  /** What the others do if a party is lost: wait for a replacement, end the round, or continue. Default: `wait`. */
+  /**
+   * What the others do if a party is lost: wait for a replacement, end the round, or continue. Default: `wait`.
+   * With `shrink`, each party's client needs its own `identity`.
+   */
   onLoss?: "wait" | "break" | "shrink";
 }
 

@@ -77,8 +77,12 @@ func barrierLosses(t *trial) {
 	t.awaitRounds("W3", "shrink", "[waiting 2/0]")
 	t.OK(b.Close(ctx))
 	b = t.session("b")
-	enter(b)
+	previous := enter(b)
 	t.awaitRounds("W7", "shrink", "[waiting 2/0]") // it does not count as the third party
+	b = t.session("b")
+	enter(b)
+	t.Rejected("W7", "the wait of a party's previous session", errOf(previous()), conclave.ErrWaitCanceled)
+	t.Equal("W7", "the rounds after an early restart", t.rounds("shrink"), "[waiting 2/0]")
 	t.OK(b.Close(ctx))
 	must(enter(t.session("c"))())
 	t.Equal("W3", "the rounds after a loss under shrink", t.rounds("shrink"), "[begun 2/0]")

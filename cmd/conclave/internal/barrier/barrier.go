@@ -67,7 +67,7 @@ A party is lost if it crashes or times out, or if its command fails. --on-loss s
 what the other parties do:
   wait     wait until a process with the same --identity replaces it and reruns the command
   break    abort the round for all parties
-  shrink   continue without it`,
+  shrink   continue without it; each party needs its own --identity`,
 		Args:              cli.ArgsWithCommand("NAME"),
 		ValidArgsFunction: a.Complete(barriers.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -32,7 +32,7 @@ public final class Barrier {
         WAIT,
         /** The round ends for all. */
         BREAK,
-        /** The others continue without it. */
+        /** The others continue without it. Each party's client needs its own identity. */
         SHRINK
     }
 
