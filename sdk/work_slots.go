@@ -49,6 +49,10 @@ func (p *handlerPool) takeLocked() *Job {
 	if len(p.ahead.waiting) == 0 || p.work.Err() != nil {
 		return nil
 	}
+	if p.ahead.outdated() {
+		p.turnSlowLocked()
+		return nil
+	}
 	job := p.ahead.take()
 	if job != nil {
 		p.extra--
@@ -100,6 +104,7 @@ func (p *handlerPool) gather() (done []*Job, want demand) {
 		want.ahead = min(max(p.ahead.wanted(cap(p.busy))-p.extra, 0), 2*n, maxJobsPerCall-want.slots) // it grows gradually
 	}
 	p.free, p.extra = p.free-want.slots, p.extra+want.ahead
+	p.ahead.requested += want.ahead
 	p.sending, p.gathering = p.sending+1, false
 	p.assignLocked()
 	return done, want
@@ -126,8 +131,9 @@ func (p *handlerPool) ack(done []*Job, want demand) {
 	p.sending--
 	p.ahead.trip = averaged(p.ahead.trip, time.Since(began))
 	if want != (demand{}) {
-		p.ahead.allowed = got.allowsAhead
+		p.ahead.allowed, p.ahead.claimed = got.allowsAhead, time.Now()
 	}
+	p.ahead.requested -= want.ahead
 	started, stopping := min(want.slots, len(got.jobs)), p.work.Err() != nil
 	if stopping {
 		started = 0
@@ -162,9 +168,15 @@ func (p *handlerPool) expire() {
 	} else if left := p.ahead.timeLeft(); left > 0 {
 		p.expiry.Reset(left)
 	} else {
-		p.expiry, p.ahead.took = nil, maxAheadWait
-		p.returnLocked(noHandler)
+		p.expiry = nil
+		p.turnSlowLocked()
 	}
+}
+
+// turnSlowLocked returns the waiting jobs, and claims none ahead until the handlers have been fast for a while.
+func (p *handlerPool) turnSlowLocked() {
+	p.ahead.took = maxAheadWait
+	p.returnLocked(noHandler)
 }
 
 // returnLocked returns the waiting jobs to the queue.

@@ -9,6 +9,8 @@ const maxBytes = 1 << 20;
 const maxTripMs = 40;
 /** After this time in a worker, a job is better off with another. */
 const maxWaitMs = 200;
+/** How long after the latest claim a waiting job may start. A more urgent one may have been enqueued since. */
+const maxClaimAgeMs = 40;
 
 function average(before: number | undefined, sample: number): number {
   return before === undefined ? sample : before + (sample - before) / 8;
@@ -28,6 +30,8 @@ export class Ahead {
   readonly #arrivals = new Map<Stamp, number>();
   #bytes = 0;
   #allowed = false;
+  /** When the response to the latest claim arrived, as a time of `performance.now`. */
+  #claimed = 0;
   #tookMs: number | undefined;
   #tripMs: number | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -50,15 +54,17 @@ export class Ahead {
     return Math.max(0, Math.min(wanted - extra, 2 * acks));
   }
 
-  /** Records how long a job has occupied its slot. */
+  /** Records how long a job has occupied its slot. If the worker has stopped claiming, it returns the waiting jobs. */
   handled(ms: number): void {
     this.#tookMs = average(this.#tookMs, ms);
+    if (this.size > 0 && this.requested === 0 && performance.now() - this.#claimed >= maxClaimAgeMs) this.#turnSlow();
   }
 
   /** Records the response to a transaction that acks and claims, with the jobs that have no slot. */
   responded(tripMs: number, allowed: boolean, claims: Claim[]): void {
     this.#tripMs = average(this.#tripMs, Math.min(tripMs, maxTripMs));
     this.#allowed = allowed;
+    this.#claimed = performance.now();
     for (const claim of claims) {
       this.#waiting.push(claim);
       this.#count(claim, 1);
@@ -104,7 +110,10 @@ export class Ahead {
   }
 
   #returnIfLate(): void {
-    if (this.#waitedMs < maxWaitMs) return;
+    if (this.#waitedMs >= maxWaitMs) this.#turnSlow();
+  }
+
+  #turnSlow(): void {
     this.#tookMs = maxWaitMs;
     this.#returnAll("the worker's handlers have become slow");
   }

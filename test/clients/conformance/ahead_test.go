@@ -48,14 +48,19 @@ func (r *rig) workAhead(change func(res *conclavev1.ClaimJobsResponse, ahead []*
 }
 
 // stalled starts a worker, and returns when its handler runs a job that waits for finish. At least one job per body
-// then waits in the worker, and ids has them in that order.
-func (r *rig) stalled(bodies ...string) (worker *operation, running int64, ids []conclave.JobID) {
+// then waits in the worker, and ids has them in that order. later, if set, precedes the response to each later claim.
+func (r *rig) stalled(later func(ahead int), bodies ...string) (worker *operation, running int64, ids []conclave.JobID) {
 	var behind sync.Map
+	var stalls bool
 	r.backlog(500, "fast")
 	worker = r.workAhead(func(_ *conclavev1.ClaimJobsResponse, ahead []*conclavev1.ClaimedJob) {
+		if stalls && later != nil {
+			later(len(ahead))
+		}
 		if len(ahead) <= len(bodies) {
 			return
 		}
+		stalls = true
 		var ids []conclave.JobID
 		for i, body := range append([]string{"stalls"}, bodies...) {
 			ahead[i].Body = &conclavev1.Value{Kind: &conclavev1.Value_Text{Text: body}}
@@ -152,12 +157,18 @@ var aheadCases = map[string]func(*rig){
 	},
 
 	"Ahead/HandlersTurnSlow": func(r *rig) {
-		_, _, waiting := r.stalled("waits")
+		_, _, waiting := r.stalled(nil, "waits")
 		r.returnedUnstarted(waiting[0])
 	},
 
 	"Ahead/Canceled": func(r *rig) {
-		worker, running, waiting := r.stalled("waits")
+		finished := make(chan struct{}) // without a claim in flight, the worker would return the waiting jobs anyway
+		worker, running, waiting := r.stalled(func(int) {
+			select {
+			case <-finished:
+			case <-r.brief().Done():
+			}
+		}, "waits")
 		losses := func() (n int) {
 			for _, c := range r.Calls("WatchLease") {
 				n += c.Messages()
@@ -171,7 +182,22 @@ var aheadCases = map[string]func(*rig){
 		}
 		r.elapse(50 * time.Millisecond)
 		r.do("finish", fields{"of": worker, "job": running})
+		r.elapse(50 * time.Millisecond)
+		close(finished)
 		worker.neverStarts(waiting[0])
+	},
+
+	"Ahead/UrgentJob": func(r *rig) {
+		worker, running, _ := r.stalled(nil, "waits")
+		for r.elapse(ackTime / 2); slices.ContainsFunc(r.Calls("Txn"), (*proxy.Call).Open); {
+			r.elapse(2 * time.Millisecond)
+		}
+		_, err := r.root.Queue("q").Enqueue(r.brief(), []byte("urgent"), conclave.WithPriority(1))
+		r.must(err)
+		r.elapse(60 * time.Millisecond)
+		r.do("finish", fields{"of": worker, "job": running})
+		next := worker.event("job").Value
+		r.require(next == "urgent", "the job %q has started before the urgent one", next)
 	},
 
 	"Ahead/Paused": func(r *rig) {
@@ -192,7 +218,7 @@ var aheadCases = map[string]func(*rig){
 	},
 
 	"Ahead/Stopped": func(r *rig) {
-		worker, running, waiting := r.stalled("waits")
+		worker, running, waiting := r.stalled(nil, "waits")
 		worker.cancel()
 		r.elapse(50 * time.Millisecond)
 		r.do("finish", fields{"of": worker, "job": running})
@@ -205,15 +231,10 @@ var aheadCases = map[string]func(*rig){
 	},
 
 	"Ahead/Bytes": func(r *rig) {
-		worker, running, _ := r.stalled("next", strings.Repeat("x", 1100<<10))
-		r.do("finish", fields{"of": worker, "job": running})
-		r.jobIn(conclave.JobID(running), conclave.JobDone)
-		for _, c := range r.Calls("Txn") {
-			acks := slices.ContainsFunc(c.Request.(*conclavev1.TxnRequest).GetSuccess(), func(op *conclavev1.TxnOp) bool {
-				return op.GetAckJob().GetJobId() == uint64(running)
-			})
-			r.require(!acks || claimOf(c).GetAhead() == 0, "the worker asks for more while over 1 MiB is waiting")
-		}
+		var more atomic.Int64
+		r.stalled(func(ahead int) { more.Add(int64(ahead)) }, "next", strings.Repeat("x", 1100<<10))
+		r.elapse(300 * time.Millisecond)
+		r.require(more.Load() == 0, "the worker asks for more while over 1 MiB is waiting")
 	},
 
 	"Ahead/Priority": func(r *rig) {

@@ -14,6 +14,8 @@ _MAX_WAIT = 0.2
 """How long a job may wait for a handler. It is returned before its claim would be confirmed."""
 _MAX_TRIP = 0.04
 """Caps the time of an ack in the estimate, so that slower handlers never claim ahead."""
+_MAX_CLAIM_AGE = 0.04
+"""How long after the latest claim a waiting job may start. A more urgent one may have been enqueued since."""
 _MAX_BYTES = 1 << 20
 
 
@@ -27,6 +29,10 @@ class Ahead:
     def __init__(self, concurrency: int) -> None:
         self.allowed = False
         """Whether the latest response has said so."""
+        self.claimed = 0.0
+        """When that response arrived."""
+        self.requested = 0
+        """The number of jobs that the requests in flight claim ahead."""
         self.arrivals = OrderedDict[Run, float]()
         self._concurrency = concurrency
         self._took = self._trip = 0.0  # the moving averages of the time of a handler, and of an ack
@@ -52,6 +58,15 @@ class Ahead:
         """The time until a job has waited too long. One must be waiting."""
         return next(iter(self.arrivals.values())) + _MAX_WAIT - now()
 
+    def turned_slow(self) -> bool:
+        """Reports whether the waiting jobs must be returned. The handlers then count as slow."""
+        if not self.arrivals:
+            return False
+        outdated = not self.requested and now() - self.claimed >= _MAX_CLAIM_AGE
+        if slow := outdated or self.time_left <= 0:
+            self._took = _MAX_WAIT
+        return slow
+
     def add(self, run: Run) -> None:
         heapq.heappush(self._queue, (-run.job.priority, next(self._numbers), run))
         self.arrivals[run] = now()
@@ -68,8 +83,6 @@ class Ahead:
         return None
 
     def take_all(self) -> list[Run]:
-        if self.arrivals and self.time_left <= 0:
-            self._took = _MAX_WAIT  # the handlers have become slow, and none may have ended yet
         runs = list(self.arrivals)
         self.arrivals.clear()
         self._queue, self._bytes = [], 0

@@ -66,7 +66,6 @@ class Slots:
         self._ahead = Ahead(worker.concurrency)
         self._free: list[Signal] = []
         self._reserved = 0  # the slots of the claims in flight
-        self._requested = 0  # the jobs that those ask for ahead
         self._unsent = 0  # acks
         self._reporting = 0  # the jobs without a slot whose outcome is not yet recorded
         self._returns: list[Signal] = []  # the ends of the latest returns
@@ -116,12 +115,12 @@ class Slots:
 
     def _give_back_slots(self) -> None:
         """A job that arrives ahead needs a slot, so none leaves while one may."""
-        while self._free and not self._requested and len(self._free) + self._reserved > self._reporting:
+        while self._free and not self._ahead.requested and len(self._free) + self._reserved > self._reporting:
             self._free.pop().fire()
 
     def _dispatch(self) -> None:
         ahead = self._ahead
-        if ahead.arrivals and ahead.time_left <= 0:
+        if ahead.turned_slow():
             self._return_waiting("no handler became free")
         while self._free and (run := ahead.take()):
             self._spawn(self._run(run, self._free.pop()))
@@ -149,7 +148,7 @@ class Slots:
     @property
     def _extra(self) -> int:
         """The number of claims without a slot."""
-        return self._requested + len(self._ahead.arrivals) + max(self._unsent - len(self._free), 0)
+        return self._ahead.requested + len(self._ahead.arrivals) + max(self._unsent - len(self._free), 0)
 
     async def _ack(self, ack: api.AckJobRequest) -> bool:
         """Acks gather while the previous batch is in flight."""
@@ -182,13 +181,13 @@ class Slots:
         slots, self._free = self._free[:MAX_CLAIMS], self._free[MAX_CLAIMS:]
         ahead = max(min(self._ahead.wanted - self._extra, 2 * len(batch.acks), MAX_CLAIMS - len(slots)), 0)
         self._reserved += len(slots)
-        self._requested += ahead
+        self._ahead.requested += ahead
         claimed, sent = None, now()
         try:
             claimed = await self._commit(batch.acks, len(slots), ahead)
         finally:
             self._reserved -= len(slots)
-            self._requested -= ahead
+            self._ahead.requested -= ahead
             batch.acked = claimed is not None
             if claimed is not None:
                 self._ahead.ack_took(now() - sent)
@@ -204,6 +203,7 @@ class Slots:
         self._free += slots[len(runs) :]
         self._expected, self._expected_until = min(len(runs), len(slots)), now() + _QUICK_JOB
         self._complete = Signal()
+        ahead.claimed = now()
         ahead.allowed = claimed.allows_ahead and self._worker.claims_ahead
         if not ahead.allowed:
             self._return_waiting("the queue is paused or limited")

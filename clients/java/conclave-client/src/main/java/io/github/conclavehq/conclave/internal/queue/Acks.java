@@ -45,8 +45,8 @@ public final class Acks {
 
     private final Deque<Claim> finished = new ArrayDeque<>();
     private final Deque<Slots.Slot> idle = new ArrayDeque<>();
-    /** The claims ahead, the transactions and the threads that return jobs that are in progress. */
-    private int requested, inFlight, returning;
+    /** The transactions and the threads that return jobs that are in progress. */
+    private int inFlight, returning;
     /** Whether a thread is about to take a batch, and whether the finished jobs have waited long enough. */
     private boolean starting, due;
 
@@ -106,7 +106,7 @@ public final class Acks {
 
     /** Counts the claims that have no slot. */
     private int extra() {
-        return requested + ahead.size() + finished.size();
+        return ahead.requested + ahead.size() + finished.size();
     }
 
     /** Starts whatever is due. Each change of state ends with it. */
@@ -179,7 +179,7 @@ public final class Acks {
             reserved.add(idle.remove());
         }
         int more = Math.max(0, Math.min(ahead.wanted() - extra(), Math.min(2 * done.size(), limit - reserved.size())));
-        requested += more;
+        ahead.requested += more;
         starting = false;
         due &= !finished.isEmpty();
         advance();
@@ -222,9 +222,12 @@ public final class Acks {
     private synchronized List<Slots.Slot> distribute(Batch batch, Reply reply, double tripMs) {
         if (reply.acked()) {
             ahead.recordTrip(tripMs);
-            ahead.allowed = batch.reserved().size() + batch.ahead() == 0 ? ahead.allowed : reply.allowsAhead();
+            if (batch.reserved().size() + batch.ahead() > 0) {
+                ahead.allowed = reply.allowsAhead();
+                ahead.claimedMs = Time.ms();
+            }
         }
-        requested -= batch.ahead();
+        ahead.requested -= batch.ahead();
         List<Slots.Slot> filled = new ArrayList<>();
         Iterator<Claim> jobs = reply.jobs().iterator();
         for (Slots.Slot slot : batch.reserved()) {

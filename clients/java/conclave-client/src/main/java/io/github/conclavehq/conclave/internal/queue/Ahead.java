@@ -18,6 +18,8 @@ final class Ahead {
     private static final double MAX_WAIT_MS = 200;
     /** Caps the time of an ack in the estimate, so that slower handlers never claim ahead. */
     private static final double MAX_TRIP_MS = 40;
+    /** How long after the latest claim a waiting job may start. A more urgent one may have been enqueued since. */
+    private static final double MAX_CLAIM_AGE_MS = 40;
 
     private static final int MAX_BYTES = 1 << 20;
     private static final Comparator<Waiting> ORDER =
@@ -25,6 +27,10 @@ final class Ahead {
 
     /** Whether the response to the latest claim has allowed it. */
     boolean allowed;
+    /** When that response arrived. */
+    double claimedMs;
+    /** The number of jobs that the requests in flight claim ahead. */
+    int requested;
 
     private final int concurrency;
     private final NavigableSet<Waiting> byPriority = new TreeSet<>(ORDER);
@@ -89,9 +95,9 @@ final class Ahead {
         return byArrival.isEmpty() ? Time.FOREVER : byArrival.iterator().next().arrived() + MAX_WAIT_MS - Time.ms();
     }
 
-    /** Reports whether a job has waited too long. The handlers then count as slow. */
+    /** Reports whether a job has waited too long, or the worker has stopped claiming. The handlers then count as slow. */
     boolean turnedSlow() {
-        boolean overdue = leftMs() <= 0;
+        boolean overdue = leftMs() <= 0 || (requested == 0 && Time.ms() - claimedMs >= MAX_CLAIM_AGE_MS);
         tookMs = overdue ? MAX_WAIT_MS : tookMs;
         return overdue;
     }
