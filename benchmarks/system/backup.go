@@ -40,7 +40,7 @@ func (c *Cluster) Restore(ctx context.Context, file string) (Effort, error) {
 // ForgetPeak makes Usage.Peak begin anew.
 func (c *Cluster) ForgetPeak() error {
 	for _, p := range c.running {
-		if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.cmd.Process.Pid), []byte("5"), 0); err != nil {
+		if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.PID()), []byte("5"), 0); err != nil {
 			return err
 		}
 	}

@@ -241,8 +241,8 @@ func (c *Cluster) awaitReady(ctx context.Context, p *process, n Node) error {
 			return nil
 		}
 		select {
-		case <-p.ended:
-			return fmt.Errorf("%s %s ended while starting: %s", c.system.Name(), n.Name, p.lastWords())
+		case <-p.Ended():
+			return fmt.Errorf("%s %s ended while starting: %s", c.system.Name(), n.Name, p.Tail())
 		case <-ctx.Done():
 			return fmt.Errorf("%s %s does not serve after %s: %w", c.system.Name(), n.Name, readyWithin, err)
 		case <-time.After(20 * time.Millisecond):

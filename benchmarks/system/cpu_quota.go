@@ -11,7 +11,7 @@ import (
 // cpu control group.
 func (c *Cluster) LimitCPU(percent int) error {
 	for _, p := range c.running {
-		pid := p.cmd.Process.Pid
+		pid := p.PID()
 		group := fmt.Sprint("/sys/fs/cgroup/cpu/conclave-benchmarks-", pid)
 		if err := os.Mkdir(group, 0o755); err != nil {
 			return fmt.Errorf("a CPU quota needs root and version 1 of the cpu control group: %w", err)

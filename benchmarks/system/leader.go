@@ -47,16 +47,16 @@ func (c *Cluster) DialNode(ctx context.Context, node int) (Client, error) {
 }
 
 // Kill sends SIGKILL to a node and returns at once. Call Revive before anything else.
-func (c *Cluster) Kill(node int) error { return c.running[node].cmd.Process.Kill() }
+func (c *Cluster) Kill(node int) error { return c.running[node].Signal(syscall.SIGKILL) }
 
 // Terminate is Kill with SIGTERM.
 func (c *Cluster) Terminate(node int) error {
-	return c.running[node].cmd.Process.Signal(syscall.SIGTERM)
+	return c.running[node].Signal(syscall.SIGTERM)
 }
 
 // Revive starts a node again after Kill, and returns when it serves.
 func (c *Cluster) Revive(ctx context.Context, node int) error {
-	<-c.running[node].ended
+	<-c.running[node].Ended()
 	p, err := c.startNode(c.nodes[node])
 	if err != nil {
 		return err

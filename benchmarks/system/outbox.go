@@ -56,7 +56,7 @@ func (c *Cluster) DatabaseCPU(q JobQueue) time.Duration {
 	if own, ok := q.(*outboxQueue); ok {
 		c = own.database
 	}
-	return childrenCPU(c.running[0].cmd.Process.Pid)
+	return childrenCPU(c.running[0].PID())
 }
 
 func (q *outboxQueue) open(ctx context.Context) error {
@@ -99,9 +99,9 @@ func (q *outboxQueue) startRelay(ctx context.Context) error {
 	q.closers = append(q.closers, func() error { relay.terminate(); return relay.wait() })
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for !strings.Contains(relay.lastWords(), "the relay has started") {
+	for !strings.Contains(relay.Tail(), "the relay has started") {
 		if !pause.For(ctx, 10*time.Millisecond) {
-			return fmt.Errorf("the relay did not start: %s", relay.lastWords())
+			return fmt.Errorf("the relay did not start: %s", relay.Tail())
 		}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -71,7 +72,7 @@ func (q riverQueue) Work(ctx context.Context, handlers int, handle func(string))
 		return err
 	}
 	<-ctx.Done()
-	stopping, cancel := context.WithTimeout(context.Background(), stopWithin)
+	stopping, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	return client.Stop(stopping)
 }

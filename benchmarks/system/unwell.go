@@ -19,7 +19,7 @@ import (
 // DelaySyncs delays each fsync of a node. It needs strace.
 func (c *Cluster) DelaySyncs(ctx context.Context, node int, delay time.Duration) error {
 	out, err := exec.CommandContext(ctx, "strace", "-f", "-o", "/dev/null", "-e", "trace=fsync,fdatasync",
-		"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()), "-p", strconv.Itoa(c.running[node].cmd.Process.Pid)).CombinedOutput()
+		"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()), "-p", strconv.Itoa(c.running[node].PID())).CombinedOutput()
 	if ctx.Err() == nil {
 		return fmt.Errorf("strace has ended: %v: %s", err, out)
 	}
@@ -28,7 +28,7 @@ func (c *Cluster) DelaySyncs(ctx context.Context, node int, delay time.Duration)
 
 // Throttle lets a node run for 10 ms in every 100, as a CPU limit of 10 % does to a busy process.
 func (c *Cluster) Throttle(ctx context.Context, node int) (err error) {
-	for process := c.running[node].cmd.Process; err == nil && pause.For(ctx, 10*time.Millisecond); {
+	for process := c.running[node]; err == nil && pause.For(ctx, 10*time.Millisecond); {
 		err = process.Signal(syscall.SIGSTOP)
 		pause.For(ctx, 90*time.Millisecond)
 		err = errors.Join(err, process.Signal(syscall.SIGCONT))

@@ -29,11 +29,11 @@ type Usage struct {
 func (c *Cluster) Usage() (Usage, error) {
 	var sum Usage
 	for _, p := range c.running {
-		u, err := ProcessUsage(p.cmd.Process.Pid)
+		u, err := ProcessUsage(p.PID())
 		if err != nil {
 			return Usage{}, err
 		}
-		sum.CPU += u.CPU + childrenCPU(p.cmd.Process.Pid)
+		sum.CPU += u.CPU + childrenCPU(p.PID())
 		sum.Resident += u.Resident
 		sum.Peak += u.Peak
 		sum.Wakeups += u.Wakeups
@@ -44,7 +44,7 @@ func (c *Cluster) Usage() (Usage, error) {
 // NodeUsages returns the usage of each server's process.
 func (c *Cluster) NodeUsages() (all []Usage, err error) {
 	for _, p := range c.running {
-		u, err := ProcessUsage(p.cmd.Process.Pid)
+		u, err := ProcessUsage(p.PID())
 		if err != nil {
 			return nil, err
 		}
@@ -56,7 +56,7 @@ func (c *Cluster) NodeUsages() (all []Usage, err error) {
 // CPU returns the CPU time of the servers. Unlike Usage, it is exact to a microsecond.
 func (c *Cluster) CPU() (sum time.Duration, err error) {
 	for _, p := range c.running {
-		cpu, err := ProcessCPU(p.cmd.Process.Pid)
+		cpu, err := ProcessCPU(p.PID())
 		if err != nil {
 			return 0, err
 		}
@@ -68,7 +68,7 @@ func (c *Cluster) CPU() (sum time.Duration, err error) {
 // Anonymous returns the anonymous resident memory of the servers, which a memory limit cannot reclaim.
 func (c *Cluster) Anonymous() (bytes int64, err error) {
 	for _, p := range c.running {
-		status, err := readStatus(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+		status, err := readStatus(fmt.Sprintf("/proc/%d/status", p.PID()))
 		if err != nil {
 			return 0, err
 		}

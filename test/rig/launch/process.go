@@ -25,6 +25,7 @@ const readyLine = "ready to serve client requests"
 type Process struct {
 	cmd          *exec.Cmd
 	ready, ended chan struct{}
+	log          string // the file that has the output, if any
 
 	mu     sync.Mutex // protects what follows
 	output bytes.Buffer
@@ -39,6 +40,22 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	if cmd.Stderr != nil {
 		output = io.MultiWriter(p, cmd.Stderr)
 	}
+	return p.start(output)
+}
+
+// StartLogged is Start for a command that appends its output to a file, so that this process
+// spends no CPU time on it. The process is never [Process.Ready].
+func StartLogged(cmd *exec.Cmd, log string) (*Process, error) {
+	output, err := os.OpenFile(log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	defer output.Close()
+	return (&Process{cmd: cmd, ended: make(chan struct{}), log: log}).start(output)
+}
+
+func (p *Process) start(output io.Writer) (*Process, error) {
+	cmd := p.cmd
 	cmd.Stdout, cmd.Stderr = output, output
 	if cmd.Env == nil {
 		cmd.Env = Environment()
@@ -78,6 +95,13 @@ func (p *Process) Write(b []byte) (int, error) {
 func (p *Process) Output() string {
 	if p == nil {
 		return ""
+	}
+	if p.log != "" {
+		text, err := os.ReadFile(p.log)
+		if err != nil {
+			return err.Error()
+		}
+		return string(text)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
