@@ -99,7 +99,7 @@ func TestConfirmedBackupSurvivesARestart(t *testing.T) {
 		if got := a.Stats().Backups.Cluster.Load(); got != want {
 			t.Errorf("the last backup was at %d, want %d", got, want)
 		}
-		if err := os.Truncate(filepath.Join(a.config.Dir, "last-backup"), 40); err != nil {
+		if err := os.Truncate(filepath.Join(a.Config.Dir, "last-backup"), 40); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -20,7 +20,7 @@ func TestRegressionDragonboatHostnameChanged(t *testing.T) {
 	n := newRig(t, 1).nodes[0]
 	n.put("k", "v")
 	n.stop()
-	raft := filepath.Join(n.config.Dir, "raft")
+	raft := filepath.Join(n.Config.Dir, "raft")
 	host, err := os.Hostname()
 	if err != nil {
 		t.Fatal(err)
@@ -29,7 +29,7 @@ func TestRegressionDragonboatHostnameChanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.start()
-	n.ready()
+	n.WaitReady()
 	n.wantValue("k", "v", api.ReadOptions{})
 }
 
@@ -37,7 +37,7 @@ func TestRegressionDragonboatHostnameChanged(t *testing.T) {
 func TestCannotStart(t *testing.T) {
 	n := newRig(t, 1).nodes[0]
 	n.stop()
-	own := n.config
+	own := n.Config
 	damage := func(file string, at int) func(*testing.T) {
 		return func(t *testing.T) {
 			path := filepath.Join(own.Dir, file)
@@ -75,26 +75,26 @@ func TestCannotStart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, "the Raft log in"},
-		{"no port", func(*testing.T) { n.config.PeerListeners = []net.Listener{} }, "needs an address to listen on"},
-		{"bad URL", func(*testing.T) { n.config.InitialCluster = []api.Peer{{Name: "a", URL: "10.0.0.1:7401"}} }, "must look like http://host:7401"},
+		{"no port", func(*testing.T) { n.Config.PeerListeners = []net.Listener{} }, "needs an address to listen on"},
+		{"bad URL", func(*testing.T) { n.Config.InitialCluster = []api.Peer{{Name: "a", URL: "10.0.0.1:7401"}} }, "must look like http://host:7401"},
 		{"directory is a file", func(t *testing.T) {
-			n.config.Dir = filepath.Join(t.TempDir(), "file")
-			if err := os.WriteFile(n.config.Dir, nil, 0o600); err != nil {
+			n.Config.Dir = filepath.Join(t.TempDir(), "file")
+			if err := os.WriteFile(n.Config.Dir, nil, 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}, "cannot create the data directory"},
-		{"not a member", func(*testing.T) { n.config.Name = "z" }, "not in the initial cluster"},
-		{"too many shards", func(*testing.T) { n.config.DataShards = 17 }, "must be 1 to 16"},
+		{"not a member", func(*testing.T) { n.Config.Name = "z" }, "not in the initial cluster"},
+		{"too many shards", func(*testing.T) { n.Config.DataShards = 17 }, "must be 1 to 16"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			n.config = own
+			n.Config = own
 			c.change(t)
-			wantSentence(t, n.try(), c.sentence)
+			wantSentence(t, n.TryStart(), c.sentence)
 		})
 	}
-	n.config = own
+	n.Config = own
 	n.start()
-	n.ready()
+	n.WaitReady()
 }
 
 // Nodes that restart at other addresses find each other, even if all of them have
@@ -111,15 +111,15 @@ func TestAddressesChange(t *testing.T) {
 	for _, n := range r.nodes {
 		ln := testport.Listen(t)
 		listeners = append(listeners, ln)
-		moved = append(moved, api.Peer{Name: n.config.Name, URL: "http://" + ln.Addr().String()})
+		moved = append(moved, api.Peer{Name: n.Config.Name, URL: "http://" + ln.Addr().String()})
 	}
 	for i, n := range r.nodes {
-		n.config.PeerListeners = listeners[i : i+1]
-		n.config.InitialCluster = moved
+		n.Config.PeerListeners = listeners[i : i+1]
+		n.Config.InitialCluster = moved
 		n.start()
 	}
 	for i, n := range r.nodes {
-		n.ready()
+		n.WaitReady()
 		n.wantValue("k", "v", api.ReadOptions{})
 		testkit.Eventually(t, patience, func(context.Context) error {
 			if got := n.Status().Members[i].GetPeerUrl(); got != moved[i].URL {
@@ -141,7 +141,7 @@ func TestRegressionDragonboatCatchUpBySnapshot(t *testing.T) {
 		rest[0].put(numbered("k", i%50), "v")
 	}
 	away.start()
-	away.ready()
+	away.WaitReady()
 	away.wantValue("k0049", "v", api.ReadOptions{})
 	_, hashes, err := rest[0].Hash(within(t), shard)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 )
 
 func (n *node) files(pattern string) []string {
-	files, _ := filepath.Glob(filepath.Join(n.config.Dir, pattern)) // fails only for a malformed pattern
+	files, _ := filepath.Glob(filepath.Join(n.Config.Dir, pattern)) // fails only for a malformed pattern
 	return files
 }
 
@@ -28,7 +28,7 @@ func (n *node) removeFiles(pattern string) {
 	n.rig.t.Helper()
 	files := n.files(pattern)
 	if len(files) == 0 {
-		n.rig.t.Fatalf("node %s has no %s", n.config.Name, pattern)
+		n.rig.t.Fatalf("node %s has no %s", n.Config.Name, pattern)
 	}
 	for _, path := range files {
 		if err := os.Remove(path); err != nil {
@@ -64,7 +64,7 @@ func TestRebuildWaitsForSpaceWithoutHashes(t *testing.T) {
 	n.stop()
 	n.removeFiles("sm/2-*/CURRENT")
 	free["c"].Store(least - 1)
-	n.config.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
+	n.Config.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
 		if strings.Contains(message, "the copy needs") {
 			attempts.Add(1)
 		}
@@ -121,7 +121,7 @@ func TestDamagedFilesYieldToNewReplicas(t *testing.T) {
 			n.stop()
 			n.removeFiles("raft/*/*/logdb-0/CURRENT")
 			n.start()
-			n.ready()
+			n.WaitReady()
 			testkit.Eventually(t, patience, func(context.Context) error {
 				if len(n.files("damaged/0-*/sm")) > 0 || len(n.files("sm/2-*/db-*/*.blob")) == 0 {
 					return errors.New("the damaged files are kept, or the state is not copied")

@@ -25,7 +25,7 @@ func TestRegressionEtcd15247DeposedLeader(t *testing.T) {
 	old := r.leader(r.nodes[0], shard)
 	rest := r.others(old)
 
-	w.isolate(old.config.Name)
+	w.isolate(old.Config.Name)
 	type outcome struct {
 		result *logv1.Result
 		err    error

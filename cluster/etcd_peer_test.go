@@ -22,7 +22,7 @@ func etcdPeerPort(t *testing.T) string {
 
 func TestServedByEtcd(t *testing.T) {
 	n := newRig(t, 1).nodes[0]
-	for url, want := range map[string]bool{etcdPeerPort(t): true, n.url(): false} {
+	for url, want := range map[string]bool{etcdPeerPort(t): true, n.PeerURL(): false} {
 		if got := cluster.ServedByEtcd(within(t), &cluster.Config{}, url); got != want {
 			t.Errorf("%s is served by etcd: %v, want %v", url, got, want)
 		}

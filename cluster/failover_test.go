@@ -33,7 +33,7 @@ func terms(nodes ...*node) (all []uint64) {
 // leadAll makes one node the leader of all shards, and returns when all nodes follow it.
 func (r *rig) leadAll(leader *node) {
 	r.t.Helper()
-	if err := leader.TransferLeader(within(r.t), 0, leader.config.Name); err != nil {
+	if err := leader.TransferLeader(within(r.t), 0, leader.Config.Name); err != nil {
 		r.t.Fatal(err)
 	}
 	for _, n := range r.nodes {
@@ -41,8 +41,8 @@ func (r *rig) leadAll(leader *node) {
 		n.wantValue("k", "before", api.ReadOptions{})
 		testkit.Eventually(r.t, patience, func(context.Context) error {
 			for _, s := range n.Status().Shards {
-				if s.Leader != leader.config.Name {
-					return fmt.Errorf("node %s follows %q in shard %d", n.config.Name, s.Leader, s.Shard)
+				if s.Leader != leader.Config.Name {
+					return fmt.Errorf("node %s follows %q in shard %d", n.Config.Name, s.Leader, s.Shard)
 				}
 			}
 			return nil
@@ -74,7 +74,7 @@ func TestEarlyElection(t *testing.T) {
 				leader[0].kill()
 				for _, n := range r.nodes[1:] {
 					n.wantValue("k", "last", api.ReadOptions{})
-					n.put(n.config.Name, "after")
+					n.put(n.Config.Name, "after")
 				}
 				if _, err := behind[0].CreateNamespace(within(t), "after", api.NamespaceOptions{}); err != nil {
 					t.Fatal(err)

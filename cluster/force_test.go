@@ -18,6 +18,7 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // busy is what some clients know that write through one node.
@@ -116,9 +117,9 @@ func TestForcedNodeGoesOn(t *testing.T) {
 	clients.Wait()
 	survivor.kill()
 
-	survivor.config.ForceNewCluster = true
+	survivor.Config.ForceNewCluster = true
 	survivor.start()
-	survivor.ready()
+	survivor.WaitReady()
 	for key := range seen.written {
 		survivor.wantValue(key, "v", api.ReadOptions{})
 	}
@@ -151,8 +152,8 @@ func wantReplaced(t *testing.T, nodes ...*node) {
 	ctx, stop := context.WithCancel(within(t))
 	var starting, waiting sync.WaitGroup
 	for _, n := range nodes {
-		config := n.config
-		config.PeerListeners = []net.Listener{testkit.Value(net.Listen("tcp", n.address))(t)}
+		config := n.Config
+		config.PeerListeners = []net.Listener{testkit.Value(net.Listen("tcp", n.Address))(t)}
 		waiting.Add(1)
 		done := sync.OnceFunc(waiting.Done)
 		config.Rebuilding = done
@@ -173,10 +174,10 @@ func wantReplaced(t *testing.T, nodes ...*node) {
 
 // rearm starts a stopped node once without --force-new-cluster.
 func (n *node) rearm() {
-	n.config.ForceNewCluster = false
+	n.Config.ForceNewCluster = false
 	n.start()
 	n.kill()
-	n.config.ForceNewCluster = true
+	n.Config.ForceNewCluster = true
 }
 
 // A standby whose voters have become another cluster is outdated, also once they are down. Promise H2
@@ -186,22 +187,22 @@ func TestStandbyOfVotersThatHaveMoved(t *testing.T) {
 	voter, standby := r.nodes[0], r.addLearner("standby")
 	voter.wipe()
 	standby.kill()
-	voter.config.ClusterToken = "restored"
+	voter.Config.ClusterToken = "restored"
 	voter.start()
-	voter.ready()
-	standby.config.ForceNewCluster = true
-	wantParts(t, standby.try(), `node "a" is running`, "another cluster")
+	voter.WaitReady()
+	standby.Config.ForceNewCluster = true
+	wantParts(t, standby.TryStart(), `node "a" is running`, "another cluster")
 
-	standby.config.ForceNewCluster = false
+	standby.Config.ForceNewCluster = false
 	standby.start()
 	testkit.Until(t, patience, "the conflict", func() bool { return len(standby.Status().Conflicts) > 0 })
 	voter.kill()
 	standby.kill()
-	standby.config.ForceNewCluster = true
-	wantParts(t, standby.try(), "node a was last seen in another cluster", "--accept-data-loss")
-	standby.config.AcceptDataLoss = true
+	standby.Config.ForceNewCluster = true
+	wantParts(t, standby.TryStart(), "node a was last seen in another cluster", "--accept-data-loss")
+	standby.Config.AcceptDataLoss = true
 	standby.start()
-	standby.ready()
+	standby.WaitReady()
 }
 
 // Only the former standby is called by the old voters, but every member reports them. Promise H2
@@ -222,30 +223,30 @@ func TestLostNodesComeBack(t *testing.T) {
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
 	a.put("k", "before")
 	c.wantValue("k", "before", api.ReadOptions{}) // the quorum of the put need not include c
-	c.config.ForceNewCluster = true
+	c.Config.ForceNewCluster = true
 	c.stop()
-	if err := c.try(); err == nil || !strings.Contains(err.Error(), "a, b can be reached") {
+	if err := c.TryStart(); err == nil || !strings.Contains(err.Error(), "a, b can be reached") {
 		t.Fatalf("a node leaves a majority: %v", err)
 	}
 	a.kill()
 	b.kill()
-	wantParts(t, c.try(), "rejected at the last start", "a, b can be reached")
+	wantParts(t, c.TryStart(), "rejected at the last start", "a, b can be reached")
 	c.rearm()
 	c.start()
-	c.ready()
+	c.WaitReady()
 	c.wantValue("k", "before", api.ReadOptions{})
 	c.put("k", "after")
 	own := c.Status().ClusterID
 
 	wantReplaced(t, a, b)
 	for _, n := range []*node{a, b} {
-		if err := os.RemoveAll(n.config.Dir); err != nil {
+		if err := os.RemoveAll(n.Config.Dir); err != nil {
 			t.Fatal(err)
 		}
-		testkit.Eventually(t, patience, func(context.Context) error { return second(c.AddMember(within(t), n.config.Name, n.url(), false)) })
-		n.config.JoinExisting = true
+		testkit.Eventually(t, patience, func(context.Context) error { return second(c.AddMember(within(t), n.Config.Name, n.PeerURL(), false)) })
+		n.Config.JoinExisting = true
 		n.start()
-		n.ready()
+		n.WaitReady()
 	}
 	for _, n := range r.nodes {
 		n.kill()
@@ -256,7 +257,7 @@ func TestLostNodesComeBack(t *testing.T) {
 	}
 	a.start()
 	for _, n := range []*node{a, c} {
-		n.ready()
+		n.WaitReady()
 		n.wantValue("k", "after", api.ReadOptions{})
 	}
 }
@@ -270,16 +271,16 @@ func TestForceIsInterrupted(t *testing.T) {
 	for _, n := range r.nodes {
 		n.kill()
 	}
-	whole := a.config.Dir
-	a.config.ForceNewCluster = true
+	whole := a.Config.Dir
+	a.Config.ForceNewCluster = true
 	for step, finished := 1, false; !finished; step++ {
-		a.config.Dir = filepath.Join(t.TempDir(), "a")
-		if err := os.CopyFS(a.config.Dir, os.DirFS(whole)); err != nil {
+		a.Config.Dir = filepath.Join(t.TempDir(), "a")
+		if err := os.CopyFS(a.Config.Dir, os.DirFS(whole)); err != nil {
 			t.Fatal(err)
 		}
 		finished = !interrupt(t, a, step)
 		a.start()
-		a.ready()
+		a.WaitReady()
 		a.wantValue("k", "v", api.ReadOptions{})
 		a.put("k", "w")
 		a.kill()
@@ -295,8 +296,8 @@ func interrupt(t *testing.T, n *node, steps int) bool {
 	t.Helper()
 	ctx, cancel := context.WithCancel(within(t))
 	defer cancel()
-	config := n.config
-	config.Log = testLog().Level(zerolog.DebugLevel).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
+	config := n.Config
+	config.Log = inprocess.Log().Level(zerolog.DebugLevel).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
 		for _, step := range []string{"built a shard", "set aside a part", "moved a part", "installed the new"} {
 			if strings.HasPrefix(message, step) {
 				if steps--; steps == 0 {
@@ -305,7 +306,7 @@ func interrupt(t *testing.T, n *node, steps int) bool {
 			}
 		}
 	}))
-	ln, err := net.Listen("tcp", n.address)
+	ln, err := net.Listen("tcp", n.Address)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -52,7 +52,7 @@ func TestStalledShardDoesNotBlockForwarding(t *testing.T) {
 		if now == leading {
 			return nil
 		}
-		return fmt.Errorf("%s leads: %v", now.config.Name, cluster.RequestTransfer(now.Cluster, blue.GetShardId(), leading.Cluster))
+		return fmt.Errorf("%s leads: %v", now.Config.Name, cluster.RequestTransfer(now.Cluster, blue.GetShardId(), leading.Cluster))
 	})
 
 	var flood sync.WaitGroup

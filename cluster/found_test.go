@@ -25,8 +25,8 @@ func startAll(t *testing.T, nodes ...*node) {
 	var starts sync.WaitGroup
 	for _, n := range nodes {
 		starts.Go(func() {
-			if err := n.try(); err != nil {
-				t.Errorf("node %s does not start: %v", n.config.Name, err)
+			if err := n.TryStart(); err != nil {
+				t.Errorf("node %s does not start: %v", n.Config.Name, err)
 			}
 		})
 	}
@@ -34,7 +34,7 @@ func startAll(t *testing.T, nodes ...*node) {
 		t.FailNow()
 	}
 	for _, n := range nodes {
-		n.ready()
+		n.WaitReady()
 	}
 }
 
@@ -52,8 +52,8 @@ func restoreInto(t *testing.T, backup []byte, nodes ...*node) {
 	t.Helper()
 	for _, n := range nodes {
 		n.kill()
-		n.config.Dir = filepath.Join(t.TempDir(), "restored")
-		if err := cluster.Restore(within(t), n.config, bytes.NewReader(backup)); err != nil {
+		n.Config.Dir = filepath.Join(t.TempDir(), "restored")
+		if err := cluster.Restore(within(t), n.Config, bytes.NewReader(backup)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -64,12 +64,12 @@ func restoreInto(t *testing.T, backup []byte, nodes ...*node) {
 func (n *node) startUntil(text string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	ln, err := net.Listen("tcp", n.address)
+	ln, err := net.Listen("tcp", n.Address)
 	if err != nil {
 		return "", err
 	}
 	said := make(chan string, 1)
-	config := n.config
+	config := n.Config
 	config.PeerListeners = []net.Listener{ln}
 	config.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
 		if strings.Contains(message, text) && ctx.Err() == nil {
@@ -147,14 +147,14 @@ func TestFounderWithoutData(t *testing.T) {
 	r := newRig(t, 3)
 	a, b := r.nodes[0], r.nodes[1]
 	restoreInto(t, backupOf(a), r.nodes...)
-	b.config.Dir = t.TempDir()
+	b.Config.Dir = t.TempDir()
 	listening, waited := make(chan struct{}), make(chan error, 1)
 	ctx, stop := context.WithCancel(within(t))
-	ln, err := net.Listen("tcp", a.address)
+	ln, err := net.Listen("tcp", a.Address)
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := a.config
+	config := a.Config
 	config.PeerListeners = []net.Listener{ln}
 	waits := sync.OnceFunc(func() { close(listening) })
 	config.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
@@ -174,7 +174,7 @@ func TestFounderWithoutData(t *testing.T) {
 	if stop(); <-waited == nil {
 		t.Error("one founder of three has started")
 	}
-	if _, err := os.Stat(filepath.Join(b.config.Dir, "identity")); err == nil {
+	if _, err := os.Stat(filepath.Join(b.Config.Dir, "identity")); err == nil {
 		t.Error("the empty node has an identity")
 	}
 }
@@ -192,7 +192,7 @@ func TestFoundingIsInterrupted(t *testing.T) {
 	}
 	startAll(t, a)
 	a.wantValue("k", "saved", api.ReadOptions{})
-	if _, err := os.Stat(filepath.Join(a.config.Dir, "prepared")); err == nil {
+	if _, err := os.Stat(filepath.Join(a.Config.Dir, "prepared")); err == nil {
 		t.Error("the prepared state is still there")
 	}
 }

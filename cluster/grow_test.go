@@ -19,17 +19,18 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // grow adds a node and waits until it votes.
 func (r *rig) grow(name string) *node {
 	r.t.Helper()
 	n := r.join(name)
-	if _, err := r.nodes[0].AddMember(within(r.t), name, n.url(), false); err != nil {
+	if _, err := r.nodes[0].AddMember(within(r.t), name, n.PeerURL(), false); err != nil {
 		r.t.Fatal(err)
 	}
 	n.start()
-	n.ready()
+	n.WaitReady()
 	r.settled(r.nodes[0], name)
 	return n
 }
@@ -55,7 +56,7 @@ func (r *rig) shrink(from *node, name string) {
 	}
 	n := r.node(name)
 	select {
-	case err := <-n.fatal:
+	case err := <-n.Fatal:
 		wantSentence(r.t, err, "was removed", "conclave member add "+name)
 	case <-within(r.t).Done():
 		r.t.Fatalf("node %s was not told that it is removed", name)
@@ -130,7 +131,7 @@ func TestFromOneNodeToFiveAndBack(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		l.use(slices.DeleteFunc(slices.Clone(r.nodes), func(n *node) bool { return n.config.Name == name }))
+		l.use(slices.DeleteFunc(slices.Clone(r.nodes), func(n *node) bool { return n.Config.Name == name }))
 		r.shrink(r.node("e"), name)
 	}
 	l.stop.Store(true)
@@ -152,7 +153,7 @@ func TestFromOneNodeToFiveAndBack(t *testing.T) {
 		if pass == 0 {
 			last.stop()
 			last.start()
-			last.ready()
+			last.WaitReady()
 		}
 	}
 }
@@ -167,12 +168,12 @@ func TestFirstNodeIsNotAloneAnyMore(t *testing.T) {
 	first.put("k", "v1")
 	for _, name := range []string{"b", "c"} {
 		n := r.join(name)
-		w.configure(&n.config)
-		if _, err := first.AddMember(within(t), name, n.url(), false); err != nil {
+		w.configure(&n.Config)
+		if _, err := first.AddMember(within(t), name, n.PeerURL(), false); err != nil {
 			t.Fatal(err)
 		}
 		n.start()
-		n.ready()
+		n.WaitReady()
 		r.settled(first, name)
 	}
 	if err := first.TransferLeader(within(t), 0, "a"); err != nil {
@@ -212,25 +213,25 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 	}
 	gone.start()
 	select {
-	case err := <-gone.fatal:
+	case err := <-gone.Fatal:
 		wantSentence(t, err, "was removed", "conclave member add c")
 	case <-within(t).Done():
 		t.Fatal("the removed node was not told")
 	}
 	gone.stop()
-	if err := os.RemoveAll(gone.config.Dir); err != nil {
+	if err := os.RemoveAll(gone.Config.Dir); err != nil {
 		t.Fatal(err)
 	}
-	wantSentence(t, gone.try(), "was removed", "conclave member add c")
+	wantSentence(t, gone.TryStart(), "was removed", "conclave member add c")
 
 	// It comes back only as another node.
-	gone.config.JoinExisting = true
-	node, err := r.nodes[0].AddMember(within(t), "c", gone.url(), false)
+	gone.Config.JoinExisting = true
+	node, err := r.nodes[0].AddMember(within(t), "c", gone.PeerURL(), false)
 	if err != nil || node.GetReplicaId() != 4 || node.GetGeneration() != 2 {
 		t.Fatalf("added again: %v, %v", node, err)
 	}
 	gone.start()
-	gone.ready()
+	gone.WaitReady()
 	gone.wantValue("k", "v", api.ReadOptions{})
 }
 
@@ -277,7 +278,7 @@ func TestLearnerIsPromoted(t *testing.T) {
 	r := newRig(t, 1, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 50, 10 })
 	a := r.nodes[0]
 	b := r.join("b")
-	if _, err := a.AddMember(within(t), "b", b.url(), true); err != nil {
+	if _, err := a.AddMember(within(t), "b", b.PeerURL(), true); err != nil {
 		t.Fatal(err)
 	}
 	fill := func(value string) {
@@ -287,21 +288,21 @@ func TestLearnerIsPromoted(t *testing.T) {
 	}
 	fill("v1")
 	b.start()
-	b.ready()
+	b.WaitReady()
 	b.wantValue("k0099", "v1", api.ReadOptions{})
 	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, a.TransferLeader(within(t), 0, "b"))
 
 	b.kill()
 	a.put("k", "without the learner")
 	b.start()
-	b.ready()
+	b.WaitReady()
 	if err := a.PromoteMember(within(t), "b"); err != nil {
 		t.Fatal(err)
 	}
 	for _, value := range []string{"v2", "v3"} {
 		b.kill()
 		b.start()
-		b.ready()
+		b.WaitReady()
 		fill(value) // the second start has a snapshot with its vote
 	}
 	if err := b.TransferLeader(within(t), 0, "b"); err != nil {
@@ -313,7 +314,7 @@ func TestLearnerIsPromoted(t *testing.T) {
 	b.put("k", "alone")
 	b.stop()
 	b.start()
-	b.ready()
+	b.WaitReady()
 	b.wantValue("k", "alone", api.ReadOptions{})
 	b.wantValue("k0099", "v3", api.ReadOptions{})
 }
@@ -332,7 +333,7 @@ func TestMembersChangeWhileLeadersDie(t *testing.T) {
 	})
 	original := slices.Clone(r.nodes)
 	d := r.join("d")
-	d.config.Log = testLog()
+	d.Config.Log = inprocess.Log()
 
 	// insist asks the nodes in turn until an order is carried out, and has each node that makes
 	// a step of it killed and started again.
@@ -365,17 +366,17 @@ func TestMembersChangeWhileLeadersDie(t *testing.T) {
 			}
 		}
 	}
-	insist(func(c *cluster.Cluster) error { return second(c.AddMember(within(t), "d", d.url(), true)) })
+	insist(func(c *cluster.Cluster) error { return second(c.AddMember(within(t), "d", d.PeerURL(), true)) })
 	d.start()
 	insist(func(c *cluster.Cluster) error { return c.PromoteMember(within(t), "d") })
-	d.ready()
+	d.WaitReady()
 	d.put("k", "v")
 	insist(func(c *cluster.Cluster) error { return c.RemoveMember(within(t), "d") })
 	if kills < 6 {
 		t.Errorf("only %d steps were disturbed", kills)
 	}
 	for _, n := range original {
-		n.ready()
+		n.WaitReady()
 		n.wantValue("k", "v", api.ReadOptions{})
 	}
 	testkit.Eventually(t, patience, func(context.Context) error { // the node may still have to hear that d is out

@@ -25,11 +25,11 @@ var localRead = api.ReadOptions{Serializable: true}
 func (r *rig) addLearner(name string) *node {
 	r.t.Helper()
 	n := r.join(name)
-	if _, err := r.nodes[0].AddMember(within(r.t), name, n.url(), true); err != nil {
+	if _, err := r.nodes[0].AddMember(within(r.t), name, n.PeerURL(), true); err != nil {
 		r.t.Fatal(err)
 	}
 	n.start()
-	n.ready()
+	n.WaitReady()
 	return n
 }
 
@@ -84,7 +84,7 @@ func TestLearnerWaitsForTheSoleVotersDisk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := slowRig(t, voters)
 			voter := r.nodes[0]
-			disk := newStallingDisk(t, voter.config.Dir)
+			disk := newStallingDisk(t, voter.Config.Dir)
 			r.startAll(r.nodes...)
 			learner := r.addLearner("l")
 			if voters > 1 {

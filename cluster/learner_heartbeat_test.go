@@ -62,14 +62,14 @@ func (n *node) hasMember(id uint64) error {
 func (r *rig) joinLate(name string, learner bool) *node {
 	r.t.Helper()
 	n := r.join(name)
-	added, err := r.nodes[0].AddMember(within(r.t), name, n.url(), learner)
+	added, err := r.nodes[0].AddMember(within(r.t), name, n.PeerURL(), learner)
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	testkit.Eventually(r.t, patience, func(context.Context) error { return r.nodes[0].hasMember(added.GetReplicaId()) })
 	r.nodes[0].put("k", name)
 	n.start()
-	n.ready()
+	n.WaitReady()
 	n.wantValue("k", name, api.ReadOptions{})
 	return n
 }
@@ -91,7 +91,7 @@ func TestLearnerJoinsAndRestartsUnderReads(t *testing.T) {
 	// Without a write, only a heartbeat tells it who leads.
 	learner.kill()
 	learner.start()
-	learner.ready()
+	learner.WaitReady()
 	learner.wantValue("k", "l", api.ReadOptions{})
 }
 
@@ -135,7 +135,7 @@ func TestReplicaMovesUnderReads(t *testing.T) {
 	with, without := r.split(shard)
 	leader, from, to := with[0], with[1], without[0]
 	for id, n := range map[uint64]*node{shard: leader, api.SystemShard: with[2]} {
-		testkit.Eventually(t, patience, func(context.Context) error { return n.TransferLeader(within(t), id, n.config.Name) })
+		testkit.Eventually(t, patience, func(context.Context) error { return n.TransferLeader(within(t), id, n.Config.Name) })
 	}
 	leader.keepReadPending()
 
@@ -143,7 +143,7 @@ func TestReplicaMovesUnderReads(t *testing.T) {
 	blocked.Store(true)
 	network.set(refusing, ways(with[:1], without)...)
 	network.set(up, ways(with[:1], without)...)
-	if err := leader.Governor().Move(within(t), shard, from.config.Name, to.config.Name); err != nil {
+	if err := leader.Governor().Move(within(t), shard, from.Config.Name, to.Config.Name); err != nil {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, patience, func(context.Context) error {

@@ -95,7 +95,7 @@ func ways(from, to []*node) (all []direction) {
 	for _, a := range from {
 		for _, b := range to {
 			if a != b {
-				all = append(all, direction{a.config.Name, b.config.Name})
+				all = append(all, direction{a.Config.Name, b.Config.Name})
 			}
 		}
 	}

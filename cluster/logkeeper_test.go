@@ -45,7 +45,7 @@ func TestCatchingUpTakesOneSnapshot(t *testing.T) {
 	}
 
 	slow := &rebuilding{rebuilt: make(chan struct{})}
-	away.config.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
+	away.Config.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
 		if c.Shard != shard {
 			return newMachine(c)
 		}
@@ -64,7 +64,7 @@ func TestCatchingUpTakesOneSnapshot(t *testing.T) {
 			}
 			for _, m := range members {
 				if !m.Reachable {
-					return fmt.Errorf("%s does not hear %s", n.config.Name, m.Node.GetName())
+					return fmt.Errorf("%s does not hear %s", n.Config.Name, m.Node.GetName())
 				}
 			}
 		}
@@ -74,7 +74,7 @@ func TestCatchingUpTakesOneSnapshot(t *testing.T) {
 		rest[i%2].put("k", numbered("", i))
 	}
 	close(slow.rebuilt)
-	away.ready()
+	away.WaitReady()
 	away.wantValue("k", "0299", api.ReadOptions{})
 	if n := slow.begun.Load(); n != 1 {
 		t.Errorf("it took %d snapshots to catch up", n)

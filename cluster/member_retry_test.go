@@ -17,14 +17,14 @@ func TestMembershipCallsAreIdempotent(t *testing.T) {
 	a := r.nodes[0]
 	d := r.join("d")
 	for _, name := range []string{"", "d"} {
-		first, err := a.AddMember(within(t), name, d.url(), true)
+		first, err := a.AddMember(within(t), name, d.PeerURL(), true)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if name != "" { // a learner's addition is complete before the node starts
 			r.complete(a, name)
 		}
-		again, err := r.nodes[1].AddMember(within(t), name, d.url(), true)
+		again, err := r.nodes[1].AddMember(within(t), name, d.PeerURL(), true)
 		if err != nil || again.GetReplicaId() != first.GetReplicaId() {
 			t.Fatalf("adding %q again: %v, %v; want %v", name, again, err, first)
 		}
@@ -32,15 +32,15 @@ func TestMembershipCallsAreIdempotent(t *testing.T) {
 			twice(t, func() error { return a.RemoveMember(within(t), first.GetName()) })
 		}
 	}
-	wantRefusal(t, logv1.Reason_REASON_INVALID_ARGUMENT, second(a.AddMember(within(t), "d", d.url(), false)))
+	wantRefusal(t, logv1.Reason_REASON_INVALID_ARGUMENT, second(a.AddMember(within(t), "d", d.PeerURL(), false)))
 	wantRefusal(t, logv1.Reason_REASON_INVALID_ARGUMENT, second(a.AddMember(within(t), "d", "http://127.0.0.1:1", true)))
 	d.start()
-	d.ready()
-	wantRefusal(t, logv1.Reason_REASON_INVALID_ARGUMENT, second(a.AddMember(within(t), "d", d.url(), true)))
+	d.WaitReady()
+	wantRefusal(t, logv1.Reason_REASON_INVALID_ARGUMENT, second(a.AddMember(within(t), "d", d.PeerURL(), true)))
 
 	testkit.Eventually(t, patience, func(context.Context) error { return a.PromoteMember(within(t), "d") })
 	twice(t, func() error { return a.PromoteMember(within(t), "d") })
-	twice(t, func() error { return a.UpdateMember(within(t), "d", d.url()) })
+	twice(t, func() error { return a.UpdateMember(within(t), "d", d.PeerURL()) })
 	d.stop()
 	twice(t, func() error {
 		node, err := a.ReplaceMember(within(t), "d")
@@ -56,7 +56,7 @@ func TestMembershipCallsAreIdempotent(t *testing.T) {
 func TestReplaceBeforeTheFirstStart(t *testing.T) {
 	r := newRig(t, 1)
 	a, b := r.nodes[0], r.join("b")
-	added, err := a.AddMember(within(t), "b", b.url(), false)
+	added, err := a.AddMember(within(t), "b", b.PeerURL(), false)
 	if err != nil {
 		t.Fatal(err)
 	}

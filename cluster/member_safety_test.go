@@ -25,7 +25,7 @@ func TestWrongMemberIsNamed(t *testing.T) {
 		wantSentence(t, second(via.ReplaceMember(within(t), "b")), `"b" is running with its data`)
 		wantSentence(t, via.RemoveMember(within(t), "b"), "conclave member replace c")
 	}
-	wantSentence(t, a.UpdateMember(within(t), "b", c.url()), `is the peer URL of node "c"`)
+	wantSentence(t, a.UpdateMember(within(t), "b", c.PeerURL()), `is the peer URL of node "c"`)
 	for i, name := range []string{"a", "b"} {
 		if err := a.UpdateMember(within(t), name, fmt.Sprintf("http://127.0.0.1:%d", i+1)); err != nil {
 			t.Fatal(err)
@@ -63,7 +63,7 @@ func TestOperatorsAtOnce(t *testing.T) {
 	r.nodes[4].stop()
 	var operators sync.WaitGroup
 	for _, n := range r.nodes[1:4] {
-		name := n.config.Name
+		name := n.Config.Name
 		for _, order := range []func(){ // any of them may be rejected
 			func() { _ = a.RemoveMember(within(t), name) },
 			func() { _, _ = a.ReplaceMember(within(t), name) },
@@ -92,27 +92,27 @@ func TestRestoreUnderOtherNames(t *testing.T) {
 	var peers []api.Peer
 	for _, n := range r.nodes {
 		n.kill()
-		n.config.Name = "new-" + n.config.Name
-		n.config.Dir = filepath.Join(t.TempDir(), "restored")
-		peers = append(peers, api.Peer{Name: n.config.Name, URL: n.url()})
+		n.Config.Name = "new-" + n.Config.Name
+		n.Config.Dir = filepath.Join(t.TempDir(), "restored")
+		peers = append(peers, api.Peer{Name: n.Config.Name, URL: n.PeerURL()})
 	}
 	for _, n := range r.nodes {
-		n.config.InitialCluster = peers
-		if err := cluster.Restore(within(t), n.config, bytes.NewReader(backup.Bytes())); err != nil {
+		n.Config.InitialCluster = peers
+		if err := cluster.Restore(within(t), n.Config, bytes.NewReader(backup.Bytes())); err != nil {
 			t.Fatal(err)
 		}
 	}
 	r.startAll(r.nodes...)
 	// When this returns, the leader has reconciled every record.
 	d := r.join("zz")
-	if _, err := r.nodes[0].AddMember(within(t), "zz", d.url(), true); err != nil {
+	if _, err := r.nodes[0].AddMember(within(t), "zz", d.PeerURL(), true); err != nil {
 		t.Fatal(err)
 	}
 	r.complete(r.nodes[0], "zz")
-	_ = d.config.PeerListeners[0].Close()
+	_ = d.Config.PeerListeners[0].Close()
 	for _, n := range r.nodes[:3] {
-		if err := n.TransferLeader(within(t), 0, n.config.Name); err != nil {
-			t.Errorf("node %s cannot lead: %v", n.config.Name, err)
+		if err := n.TransferLeader(within(t), 0, n.Config.Name); err != nil {
+			t.Errorf("node %s cannot lead: %v", n.Config.Name, err)
 		}
 	}
 }
@@ -121,8 +121,8 @@ func TestRestoreUnderOtherNames(t *testing.T) {
 func twoOfThree(t *testing.T, change ...func(*cluster.Config)) *rig {
 	t.Helper()
 	r := slowRig(t, 3, change...)
-	_ = r.nodes[2].config.PeerListeners[0].Close()
-	r.nodes[2].config.PeerListeners = nil
+	_ = r.nodes[2].Config.PeerListeners[0].Close()
+	r.nodes[2].Config.PeerListeners = nil
 	r.startAll(r.nodes[:2]...)
 	return r
 }
@@ -137,23 +137,23 @@ func TestTwoFoundersServe(t *testing.T) {
 		t.Error(err)
 	}
 	members, err := a.Members(within(t))
-	if err != nil || len(members) != 3 || members[2].Node.GetPeerUrl() != c.url() || members[2].Reachable {
+	if err != nil || len(members) != 3 || members[2].Node.GetPeerUrl() != c.PeerURL() || members[2].Reachable {
 		t.Errorf("members: %v, %v", members, err)
 	}
 	wantSentence(t, a.RemoveMember(within(t), "b"), `"b" cannot be removed`)
 
-	own := c.config
-	c.config.ClusterToken = "typo"
-	wantSentence(t, c.try(), "--initial-cluster-token differs")
-	c.config = own
-	c.config.DataShards = 3
-	wantSentence(t, c.try(), "--data-shards 2")
-	c.config = own
-	c.config.InitialCluster = append(own.InitialCluster[:3:3], api.Peer{Name: "d", URL: "http://127.0.0.1:1"})
-	wantSentence(t, c.try(), "--initial-cluster lists a, b, c, not a, b, c, d")
+	own := c.Config
+	c.Config.ClusterToken = "typo"
+	wantSentence(t, c.TryStart(), "--initial-cluster-token differs")
+	c.Config = own
+	c.Config.DataShards = 3
+	wantSentence(t, c.TryStart(), "--data-shards 2")
+	c.Config = own
+	c.Config.InitialCluster = append(own.InitialCluster[:3:3], api.Peer{Name: "d", URL: "http://127.0.0.1:1"})
+	wantSentence(t, c.TryStart(), "--initial-cluster lists a, b, c, not a, b, c, d")
 
-	c.config = own
-	c.config.ClusterToken, c.config.JoinExisting = "", true
+	c.Config = own
+	c.Config.ClusterToken, c.Config.JoinExisting = "", true
 	r.startAll(c)
 	a.kill()
 	testkit.Eventually(t, patience, func(context.Context) error { return second(c.Propose(within(t), shard, putCommand("k", "v"))) })
@@ -167,14 +167,14 @@ func TestAbsentFounderChanges(t *testing.T) {
 		if err != nil || node.GetReplicaId() != 4 {
 			t.Fatalf("replaced: %v, %v", node, err)
 		}
-		r.nodes[2].config.JoinExisting = true
+		r.nodes[2].Config.JoinExisting = true
 		r.startAll(r.nodes[2])
 		r.nodes[2].put("k", "v")
 	})
 	t.Run("remove", func(t *testing.T) {
 		r := twoOfThree(t)
 		twice(t, func() error { return r.nodes[0].RemoveMember(within(t), "c") })
-		wantSentence(t, r.nodes[2].try(), "was removed")
+		wantSentence(t, r.nodes[2].TryStart(), "was removed")
 		r.nodes = r.nodes[:2]
 		r.grow("d")
 		r.nodes[2].put("k", "v")

@@ -19,10 +19,10 @@ func TestRegressionDragonboatInvalidCommitTo(t *testing.T) {
 	victim, rest := r.nodes[2], r.nodes[:2]
 	rest[0].put("k", "v1")
 	victim.stop()
-	if err := os.RemoveAll(victim.config.Dir); err != nil {
+	if err := os.RemoveAll(victim.Config.Dir); err != nil {
 		t.Fatal(err)
 	}
-	wantSentence(t, victim.try(), `conclave member replace c`, "--initial-cluster-state existing")
+	wantSentence(t, victim.TryStart(), `conclave member replace c`, "--initial-cluster-state existing")
 
 	node, err := rest[0].ReplaceMember(within(t), "c")
 	if err != nil {
@@ -37,9 +37,9 @@ func TestRegressionDragonboatInvalidCommitTo(t *testing.T) {
 	}
 	rest[1].put("k", "v2")
 
-	victim.config.JoinExisting = true
+	victim.Config.JoinExisting = true
 	victim.start()
-	victim.ready()
+	victim.WaitReady()
 	victim.wantValue("k", "v2", api.ReadOptions{})
 	victim.put("k", "v3")
 	rest[0].wantValue("k", "v3", api.ReadOptions{})
@@ -55,7 +55,7 @@ func TestRegressionDragonboatInvalidCommitTo(t *testing.T) {
 
 	victim.stop()
 	victim.start()
-	victim.ready()
+	victim.WaitReady()
 	victim.wantValue("k", "v4", api.ReadOptions{})
 }
 
@@ -67,7 +67,7 @@ func TestAllAreReplaced(t *testing.T) {
 	r.nodes[0].put("k", "v")
 	for _, victim := range r.nodes {
 		victim.stop()
-		if err := os.RemoveAll(victim.config.Dir); err != nil {
+		if err := os.RemoveAll(victim.Config.Dir); err != nil {
 			t.Fatal(err)
 		}
 		var other *node
@@ -76,15 +76,15 @@ func TestAllAreReplaced(t *testing.T) {
 				other = n
 			}
 		}
-		if _, err := other.ReplaceMember(within(t), victim.config.Name); err != nil {
+		if _, err := other.ReplaceMember(within(t), victim.Config.Name); err != nil {
 			t.Fatal(err)
 		}
-		victim.config.JoinExisting = true
+		victim.Config.JoinExisting = true
 		victim.start()
-		victim.ready()
+		victim.WaitReady()
 		victim.wantValue("k", "v", api.ReadOptions{})
 		// The next node joins shards that this one leads.
-		if err := victim.TransferLeader(within(t), 0, victim.config.Name); err != nil {
+		if err := victim.TransferLeader(within(t), 0, victim.Config.Name); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -101,7 +101,7 @@ func TestRegressionDragonboatZombie(t *testing.T) {
 	}
 	victim.start()
 	select {
-	case err := <-victim.fatal:
+	case err := <-victim.Fatal:
 		wantSentence(t, err, "replaced")
 	case <-within(t).Done():
 		t.Fatal("the replaced node was not told")
@@ -117,14 +117,14 @@ func TestLostDiskUnseen(t *testing.T) {
 	r.nodes[0].put("k", "v")
 	victim := r.nodes[2]
 	victim.stop()
-	if err := os.RemoveAll(victim.config.Dir); err != nil {
+	if err := os.RemoveAll(victim.Config.Dir); err != nil {
 		t.Fatal(err)
 	}
 	w.isolate("c")
 	victim.start()
 	w.heal()
 	select {
-	case err := <-victim.fatal:
+	case err := <-victim.Fatal:
 		wantSentence(t, err, "conclave member replace c")
 	case <-within(t).Done():
 		t.Fatal("the wiped node was not refused")
@@ -137,11 +137,11 @@ func TestRegressionDragonboatLostPart(t *testing.T) {
 		for _, size := range []int{1, 3} {
 			n := newRig(t, size).nodes[0]
 			n.stop()
-			if err := os.RemoveAll(n.config.Dir + "/" + part); err != nil {
+			if err := os.RemoveAll(n.Config.Dir + "/" + part); err != nil {
 				t.Fatal(err)
 			}
 			if size == 1 {
-				wantSentence(t, n.try(), "was lost", "conclave snapshot restore")
+				wantSentence(t, n.TryStart(), "was lost", "conclave snapshot restore")
 				continue
 			}
 			n.start()
@@ -164,13 +164,13 @@ func TestOtherCluster(t *testing.T) {
 	r := newRig(t, 3, w.configure)
 	stranger := r.nodes[2]
 	stranger.stop()
-	stranger.config.Dir = t.TempDir()
-	stranger.config.ClusterToken = "other"
+	stranger.Config.Dir = t.TempDir()
+	stranger.Config.ClusterToken = "other"
 	w.isolate("c")
 	stranger.start()
 	w.heal()
 	select {
-	case err := <-stranger.fatal:
+	case err := <-stranger.Fatal:
 		wantSentence(t, err, "cluster")
 	case <-within(t).Done():
 		t.Fatal("the stranger was not refused")
@@ -182,13 +182,13 @@ func TestWrongDirectory(t *testing.T) {
 	r := newRig(t, 3)
 	a, b := r.nodes[0], r.nodes[1]
 	a.stop()
-	own := a.config
+	own := a.Config
 
-	a.config.Dir = b.config.Dir
-	wantSentence(t, a.try(), "in use by another process")
+	a.Config.Dir = b.Config.Dir
+	wantSentence(t, a.TryStart(), "in use by another process")
 	b.stop()
-	wantSentence(t, a.try(), `belongs to node "b"`)
-	a.config = own
+	wantSentence(t, a.TryStart(), `belongs to node "b"`)
+	a.Config = own
 	a.start()
 }
 
@@ -200,12 +200,12 @@ func TestConfiguredMembersOfARestart(t *testing.T) {
 	r.nodes[0].put("k", "v1")
 	for i, n := range r.nodes {
 		n.stop()
-		n.config.InitialCluster = []api.Peer{{Name: n.config.Name, URL: "http://" + n.address}}
+		n.Config.InitialCluster = []api.Peer{{Name: n.Config.Name, URL: "http://" + n.Address}}
 		if i == 2 {
-			n.config.InitialCluster = append(n.config.InitialCluster, api.Peer{Name: "gone", URL: "http://127.0.0.1:1"})
+			n.Config.InitialCluster = append(n.Config.InitialCluster, api.Peer{Name: "gone", URL: "http://127.0.0.1:1"})
 		}
 		n.start()
-		n.ready()
+		n.WaitReady()
 	}
 	r.nodes[2].wantValue("k", "v1", api.ReadOptions{})
 	if members := r.nodes[2].Status().Members; len(members) != 3 {

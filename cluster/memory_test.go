@@ -40,7 +40,7 @@ func TestMemoryLimit(t *testing.T) {
 		testkit.Eventually(t, patience, func(context.Context) error {
 			for _, n := range r.nodes {
 				if got := n.Status().NoMemory; !slices.Equal(got, names) {
-					return fmt.Errorf("%s reports %v", n.config.Name, got)
+					return fmt.Errorf("%s reports %v", n.Config.Name, got)
 				}
 			}
 			return nil
@@ -66,12 +66,12 @@ func TestMemoryLimit(t *testing.T) {
 		for _, cmd := range []*logv1.Command{grant(10), {Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{}}}} {
 			err := propose(n, cmd)
 			if full, ok := errors.AsType[*api.MemoryError](err); !ok || full.Node != "b" || !errors.Is(err, api.ErrNoSpace) {
-				t.Errorf("%T through %s: %v", cmd.GetBody(), n.config.Name, err)
+				t.Errorf("%T through %s: %v", cmd.GetBody(), n.Config.Name, err)
 			}
 		}
 		for _, cmd := range append(harmless(), putCommand("k", "cold"), pause, resume, limited) {
 			if err := propose(n, cmd); err != nil {
-				t.Errorf("%T through %s: %v", cmd.GetBody(), n.config.Name, err)
+				t.Errorf("%T through %s: %v", cmd.GetBody(), n.Config.Name, err)
 			}
 		}
 		n.wantValue("k", "cold", api.ReadOptions{})
@@ -95,12 +95,12 @@ func TestMemoryLimitWithPlacement(t *testing.T) {
 	with, without := r.split(shard)
 	fill := func(n *node) {
 		n.stop()
-		n.config.StateMemory = 1
+		n.Config.StateMemory = 1
 		r.startAll(n)
 		testkit.Eventually(t, patience, func(context.Context) error {
 			for _, other := range r.nodes {
-				if got := other.Status().NoMemory; !slices.Contains(got, n.config.Name) {
-					return fmt.Errorf("%s reports %v", other.config.Name, got)
+				if got := other.Status().NoMemory; !slices.Contains(got, n.Config.Name) {
+					return fmt.Errorf("%s reports %v", other.Config.Name, got)
 				}
 			}
 			return nil
@@ -113,14 +113,14 @@ func TestMemoryLimitWithPlacement(t *testing.T) {
 	fill(without[0])
 	for i, n := range r.nodes {
 		if err := grant(n, int64(1+i)); err != nil {
-			t.Errorf("through %s, while a node without a replica is full: %v", n.config.Name, err)
+			t.Errorf("through %s, while a node without a replica is full: %v", n.Config.Name, err)
 		}
 	}
 	fill(with[0])
 	for _, n := range r.nodes {
 		err := grant(n, 9)
-		if full, ok := errors.AsType[*api.MemoryError](err); !ok || full.Node != with[0].config.Name {
-			t.Errorf("through %s, while a node with a replica is full: %v", n.config.Name, err)
+		if full, ok := errors.AsType[*api.MemoryError](err); !ok || full.Node != with[0].Config.Name {
+			t.Errorf("through %s, while a node with a replica is full: %v", n.Config.Name, err)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func TestBacklogStopsNoLock(t *testing.T) {
 	for _, n := range blue.rig.nodes {
 		testkit.Eventually(t, patience, func(context.Context) error {
 			if status := n.Status(); len(status.NoMemory) != 3 || status.MostMemory[status.NoMemory[0]].GetKind() != "jobs" {
-				return fmt.Errorf("%s reports %v and %v", n.config.Name, status.NoMemory, status.MostMemory)
+				return fmt.Errorf("%s reports %v and %v", n.Config.Name, status.NoMemory, status.MostMemory)
 			}
 			return nil
 		})

@@ -60,7 +60,7 @@ func TestNamespaceDeletedDuringBackup(t *testing.T) {
 	}
 	next := prepareRig(t, 1)
 	a = next.nodes[0]
-	if err := cluster.Restore(within(t), a.config, bytes.NewReader(file)); err != nil {
+	if err := cluster.Restore(within(t), a.Config, bytes.NewReader(file)); err != nil {
 		t.Fatal(err)
 	}
 	next.startAll(a)
@@ -118,10 +118,10 @@ func TestEmptyFounderJoinsRestoredPlacedCluster(t *testing.T) {
 	}
 	next := prepareRig(t, 3)
 	late := next.nodes[2]
-	_ = late.config.PeerListeners[0].Close()
-	late.config.PeerListeners, late.config.JoinExisting = nil, true
+	_ = late.Config.PeerListeners[0].Close()
+	late.Config.PeerListeners, late.Config.JoinExisting = nil, true
 	for _, n := range next.others(late) {
-		if err := cluster.Restore(within(t), n.config, bytes.NewReader(file.Bytes())); err != nil {
+		if err := cluster.Restore(within(t), n.Config, bytes.NewReader(file.Bytes())); err != nil {
 			t.Fatal(err)
 		}
 	}

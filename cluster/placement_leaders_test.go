@@ -17,7 +17,7 @@ func TestReadyNodeKnowsRemoteLeaders(t *testing.T) {
 	outside := without[0]
 	outside.stop()
 	outside.start()
-	outside.ready()
+	outside.WaitReady()
 	if standing := outside.RaftView(shard); standing.LeaderID == 0 || standing.Term == 0 {
 		t.Errorf("standing: %+v", standing)
 	}
@@ -32,8 +32,8 @@ func TestNodeWasDownWhenPlacementBegan(t *testing.T) {
 	testkit.Eventually(t, patience, func(context.Context) error { // otherwise the planner may keep its replicas
 		for _, n := range r.nodes[:3] {
 			for _, peer := range n.Governor().Placement().Nodes {
-				if peer.Reachable == (peer.Name == down.config.Name) {
-					return fmt.Errorf("node %s sees %+v", n.config.Name, peer)
+				if peer.Reachable == (peer.Name == down.Config.Name) {
+					return fmt.Errorf("node %s sees %+v", n.Config.Name, peer)
 				}
 			}
 		}
@@ -47,7 +47,7 @@ func TestNodeWasDownWhenPlacementBegan(t *testing.T) {
 		}
 	}
 	down.start()
-	down.ready()
+	down.WaitReady()
 	down.wantValue("k", "v", api.ReadOptions{})
 	r.placed()
 }

@@ -50,7 +50,7 @@ func restorePlaced(t *testing.T, size int, file []byte) *rig {
 	t.Helper()
 	r := prepareRig(t, size)
 	for _, n := range r.nodes {
-		if err := cluster.Restore(within(t), n.config, bytes.NewReader(file)); err != nil {
+		if err := cluster.Restore(within(t), n.Config, bytes.NewReader(file)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -88,14 +88,14 @@ func TestShardLosesItsQuorum(t *testing.T) {
 	if err := outside.Backups().Backup(within(t), io.Discard); err == nil || !strings.Contains(err.Error(), "namespaces: default") {
 		t.Errorf("a backup without shard %d: %v", shard, err)
 	}
-	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, outside.RemoveMember(within(t), with[1].config.Name))
+	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, outside.RemoveMember(within(t), with[1].Config.Name))
 
 	var file bytes.Buffer
-	if err := cluster.Rescue(within(t), survivor.config, cluster.RescueRequest{Dirs: []string{survivor.config.Dir}, Namespace: "default"}, &file); err == nil || !strings.Contains(err.Error(), "stop the node") {
+	if err := cluster.Rescue(within(t), survivor.Config, cluster.RescueRequest{Dirs: []string{survivor.Config.Dir}, Namespace: "default"}, &file); err == nil || !strings.Contains(err.Error(), "stop the node") {
 		t.Errorf("saving from a running node: %v", err)
 	}
 	survivor.stop()
-	if err := cluster.Rescue(within(t), survivor.config, cluster.RescueRequest{Dirs: []string{survivor.config.Dir}, Namespace: "default"}, &file); err != nil {
+	if err := cluster.Rescue(within(t), survivor.Config, cluster.RescueRequest{Dirs: []string{survivor.Config.Dir}, Namespace: "default"}, &file); err != nil {
 		t.Fatal(err)
 	}
 	r.startAll(survivor)
@@ -132,15 +132,15 @@ func TestRescuePlacedCluster(t *testing.T) {
 		n.kill()
 	}
 	lacking := without[0]
-	lacking.config.ForceNewCluster = true
-	if err := lacking.try(); err == nil || !strings.Contains(err.Error(), "namespaces: default") {
+	lacking.Config.ForceNewCluster = true
+	if err := lacking.TryStart(); err == nil || !strings.Contains(err.Error(), "namespaces: default") {
 		t.Errorf("--force-new-cluster without a shard: %v", err)
 	}
 	var file bytes.Buffer
-	if err := cluster.Rescue(within(t), lacking.config, cluster.RescueRequest{Dirs: []string{lacking.config.Dir}}, &file); err == nil || !strings.Contains(err.Error(), "namespaces: default") || file.Len() > 0 {
+	if err := cluster.Rescue(within(t), lacking.Config, cluster.RescueRequest{Dirs: []string{lacking.Config.Dir}}, &file); err == nil || !strings.Contains(err.Error(), "namespaces: default") || file.Len() > 0 {
 		t.Errorf("saving without a shard: %v", err)
 	}
-	if err := cluster.Rescue(within(t), lacking.config, cluster.RescueRequest{Dirs: []string{lacking.config.Dir, with[0].config.Dir}}, &file); err != nil {
+	if err := cluster.Rescue(within(t), lacking.Config, cluster.RescueRequest{Dirs: []string{lacking.Config.Dir, with[0].Config.Dir}}, &file); err != nil {
 		t.Fatal(err)
 	}
 	restorePlaced(t, 3, file.Bytes()).nodes[0].wantIn("default", "k", "v")
@@ -155,7 +155,7 @@ func TestForcePlacedNodeWithEveryShard(t *testing.T) {
 	for _, n := range r.nodes {
 		n.kill()
 	}
-	a.config.ForceNewCluster = true
+	a.Config.ForceNewCluster = true
 	r.startAll(a)
 	a.wantIn("blue", "k", "v")
 	a.ownShard("green")

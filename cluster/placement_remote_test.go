@@ -97,14 +97,14 @@ func TestRemoteEventsNeverGoBack(t *testing.T) {
 	if behind == r.leader(with[0], shard) {
 		behind = with[1]
 	}
-	gates[behind.config.Name].Lock()
-	resume := sync.OnceFunc(gates[behind.config.Name].Unlock)
+	gates[behind.Config.Name].Lock()
+	resume := sync.OnceFunc(gates[behind.Config.Name].Unlock)
 	defer resume()
 	outside.put("k", "v")
 	outside.wantValue("k", "v", api.ReadOptions{})
 	for _, n := range with {
 		if n != behind {
-			w.separate(outside.config.Name, n.config.Name)
+			w.separate(outside.Config.Name, n.Config.Name)
 		}
 	}
 

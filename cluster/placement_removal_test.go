@@ -20,17 +20,17 @@ import (
 // that gives the replica a place, or needs none, must be possible meanwhile.
 func TestBlockedRemovalAllowsOtherChanges(t *testing.T) {
 	for name, unblock := range map[string]func(r *rig, via, dead *node) error{
-		"remove": func(r *rig, via, dead *node) error { return via.RemoveMember(within(r.t), dead.config.Name) },
+		"remove": func(r *rig, via, dead *node) error { return via.RemoveMember(within(r.t), dead.Config.Name) },
 		"replace": func(r *rig, via, dead *node) error {
-			err := errors.Join(second(via.ReplaceMember(within(r.t), dead.config.Name)), os.RemoveAll(dead.config.Dir))
-			if dead.config.JoinExisting = true; err == nil {
+			err := errors.Join(second(via.ReplaceMember(within(r.t), dead.Config.Name)), os.RemoveAll(dead.Config.Dir))
+			if dead.Config.JoinExisting = true; err == nil {
 				r.startAll(dead)
 			}
 			return err
 		},
 		"add": func(r *rig, via, _ *node) error {
 			added := r.join("e")
-			_, err := via.AddMember(within(r.t), "e", added.url(), false)
+			_, err := via.AddMember(within(r.t), "e", added.PeerURL(), false)
 			if err == nil {
 				r.startAll(added)
 			}
@@ -40,13 +40,13 @@ func TestBlockedRemovalAllowsOtherChanges(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newPlacedRig(t, 4, func(c *cluster.Config) { c.DataShards = 1 })
 			with, without := r.split(shard)
-			via, leaver, dead := with[0], with[1].config.Name, without[0]
+			via, leaver, dead := with[0], with[1].Config.Name, without[0]
 			via.put("k", "v")
 			dead.kill()
 			testkit.Eventually(t, patience, func(context.Context) error { // or the replica would begin to move there
 				for _, n := range with {
-					if !slices.ContainsFunc(n.Governor().Placement().Nodes, func(n api.PlacedNode) bool { return n.Name == dead.config.Name && !n.Reachable }) {
-						return fmt.Errorf("%s has not noticed the failure", n.config.Name)
+					if !slices.ContainsFunc(n.Governor().Placement().Nodes, func(n api.PlacedNode) bool { return n.Name == dead.Config.Name && !n.Reachable }) {
+						return fmt.Errorf("%s has not noticed the failure", n.Config.Name)
 					}
 				}
 				return nil
@@ -108,7 +108,7 @@ func TestRemovedWhileDeletingAReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	select {
-	case err := <-r.node("c").fatal:
+	case err := <-r.node("c").Fatal:
 		wantSentence(t, err, "was removed")
 	case <-within(t).Done():
 		t.Fatal("the removed node keeps running")

@@ -23,13 +23,13 @@ func (r *rig) replicated(count int, nodes []*node) {
 				zones := make(map[string]int)
 				for _, replica := range s.Replicas {
 					if replica.Role == "voting" && slices.Contains(nodes, r.node(replica.Node)) {
-						zones[r.node(replica.Node).config.Zone]++
+						zones[r.node(replica.Node).Config.Zone]++
 					} else {
-						return fmt.Errorf("node %s: not settled: %+v", n.config.Name, s)
+						return fmt.Errorf("node %s: not settled: %+v", n.Config.Name, s)
 					}
 				}
 				if len(s.Replicas) != count || len(zones) != 3 || s.Leader == "" || hosts(s, n) != n.HasReplica(s.ID) {
-					return fmt.Errorf("node %s: want %d replicas in three zones: %+v", n.config.Name, count, s)
+					return fmt.Errorf("node %s: want %d replicas in three zones: %+v", n.Config.Name, count, s)
 				}
 			}
 		}
@@ -74,13 +74,13 @@ func TestFiveReplicasSurviveTwoFailures(t *testing.T) {
 	r.nodes[0].putIn("default", "k", "before")
 	with, _ := r.split(shard)
 	leader := r.leader(r.nodes[0], shard)
-	second := with[slices.IndexFunc(with, func(n *node) bool { return n.config.Zone != leader.config.Zone })]
+	second := with[slices.IndexFunc(with, func(n *node) bool { return n.Config.Zone != leader.Config.Zone })]
 	alive := slices.DeleteFunc(r.others(leader), func(n *node) bool { return n == second })
 	leader.kill()
 	second.kill()
 	for _, n := range alive {
 		n.wantIn("default", "k", "before")
-		n.putIn("default", n.config.Name, "v")
+		n.putIn("default", n.Config.Name, "v")
 	}
 
 	testkit.Eventually(t, patience, func(context.Context) error {
@@ -92,5 +92,5 @@ func TestFiveReplicasSurviveTwoFailures(t *testing.T) {
 	r.startAll(leader, second)
 	r.place(api.PlacementChange{Replicas: 3, RepairAfter: time.Minute})
 	r.placed()
-	leader.wantIn("default", alive[0].config.Name, "v")
+	leader.wantIn("default", alive[0].Config.Name, "v")
 }

@@ -30,13 +30,13 @@ func TestForceWhileOthersServeAShard(t *testing.T) {
 	for _, n := range append(without, a) {
 		n.kill()
 	}
-	a.config.ForceNewCluster = true
-	if err := a.try(); err == nil || !strings.Contains(err.Error(), "would continue to serve shard 2") {
+	a.Config.ForceNewCluster = true
+	if err := a.TryStart(); err == nil || !strings.Contains(err.Error(), "would continue to serve shard 2") {
 		t.Fatalf("--force-new-cluster beside a working shard: %v", err)
 	}
 	with[1].kill()
 	// A plain start would give the other survivor time to get ahead.
-	testkit.Must(t, os.Remove(filepath.Join(a.config.Dir, "rejected-force")))
+	testkit.Must(t, os.Remove(filepath.Join(a.Config.Dir, "rejected-force")))
 	r.startAll(a)
 	a.wantValue("k", "v", api.ReadOptions{})
 }
@@ -49,7 +49,7 @@ func TestRescuePrefersTheLatestDirectory(t *testing.T) {
 	left.putIn("default", "k", "old")
 	copied.stop()
 	stale := filepath.Join(t.TempDir(), "stale")
-	if err := os.CopyFS(stale, os.DirFS(copied.config.Dir)); err != nil {
+	if err := os.CopyFS(stale, os.DirFS(copied.Config.Dir)); err != nil {
 		t.Fatal(err)
 	}
 	r.startAll(copied)
@@ -61,16 +61,16 @@ func TestRescuePrefersTheLatestDirectory(t *testing.T) {
 		n.kill()
 	}
 	rescue := func(out io.Writer, dirs ...string) error {
-		return cluster.Rescue(within(t), left.config, cluster.RescueRequest{Dirs: dirs, Namespace: "default"}, out)
+		return cluster.Rescue(within(t), left.Config, cluster.RescueRequest{Dirs: dirs, Namespace: "default"}, out)
 	}
 	if err := rescue(io.Discard, stale, stale+"/"); err == nil || !strings.Contains(err.Error(), "given twice") {
 		t.Errorf("the same directory twice: %v", err)
 	}
-	if err := rescue(io.Discard, left.config.Dir); err == nil || !strings.Contains(err.Error(), "nodes: "+min(copied.config.Name, joined.config.Name)) {
+	if err := rescue(io.Discard, left.Config.Dir); err == nil || !strings.Contains(err.Error(), "nodes: "+min(copied.Config.Name, joined.Config.Name)) {
 		t.Errorf("a directory without the shard: %v", err)
 	}
 	next := startRig(t, 1).nodes[0]
-	for name, dirs := range map[string][]string{"first": {stale, left.config.Dir, joined.config.Dir}, "last": {joined.config.Dir, stale}} {
+	for name, dirs := range map[string][]string{"first": {stale, left.Config.Dir, joined.Config.Dir}, "last": {joined.Config.Dir, stale}} {
 		var file bytes.Buffer
 		if err := rescue(&file, dirs...); err != nil {
 			t.Fatal(err)
@@ -108,13 +108,13 @@ func TestRescueWithoutALostShard(t *testing.T) {
 	}
 	var file bytes.Buffer
 	var warnings []string
-	req := cluster.RescueRequest{Dirs: []string{survivor.config.Dir}, Warn: func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }}
-	wantSentence(t, cluster.Rescue(within(t), survivor.config, req, &file), "--drop-lost")
+	req := cluster.RescueRequest{Dirs: []string{survivor.Config.Dir}, Warn: func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }}
+	wantSentence(t, cluster.Rescue(within(t), survivor.Config, req, &file), "--drop-lost")
 	req.DropLost = true
-	if err := cluster.Rescue(within(t), survivor.config, req, &file); err != nil {
+	if err := cluster.Rescue(within(t), survivor.Config, req, &file); err != nil {
 		t.Fatal(err)
 	}
-	if len(warnings) != 3 || !strings.Contains(warnings[0], "namespaces: default") || !strings.Contains(warnings[2], "comes from "+survivor.config.Dir) {
+	if len(warnings) != 3 || !strings.Contains(warnings[0], "namespaces: default") || !strings.Contains(warnings[2], "comes from "+survivor.Config.Dir) {
 		t.Errorf("the warnings: %q", warnings)
 	}
 	a := restorePlaced(t, 3, file.Bytes()).nodes[0]
@@ -146,17 +146,17 @@ func TestRescueFromARunningSurvivor(t *testing.T) {
 	stale, complete, lost, outsider := with[0], with[1], with[2], without[0]
 	if err := errors.Join(
 		second(lost.CreateNamespace(within(t), "neighbor", api.NamespaceOptions{})),
-		outsider.TransferLeader(within(t), api.SystemShard, outsider.config.Name), lost.TransferLeader(within(t), shard, lost.config.Name),
+		outsider.TransferLeader(within(t), api.SystemShard, outsider.Config.Name), lost.TransferLeader(within(t), shard, lost.Config.Name),
 	); err != nil {
 		t.Fatal(err)
 	}
 	lost.putIn("neighbor", "k", "first")
 	lost.putIn("default", "applied", "v")
 	complete.wantIn("default", "applied", "v")
-	w.separate(stale.config.Name, lost.config.Name)
-	w.separate(stale.config.Name, complete.config.Name)
-	gates[complete.config.Name].Lock()
-	defer gates[complete.config.Name].Unlock()
+	w.separate(stale.Config.Name, lost.Config.Name)
+	w.separate(stale.Config.Name, complete.Config.Name)
+	gates[complete.Config.Name].Lock()
+	defer gates[complete.Config.Name].Unlock()
 	lost.putIn("neighbor", "k", "second")
 	lost.putIn("default", "logged", "v")
 	lost.kill()
@@ -167,15 +167,15 @@ func TestRescueFromARunningSurvivor(t *testing.T) {
 		if err := through.Backups().RescueNamespace(within(t), "default", &file); err != nil {
 			t.Fatal(err)
 		}
-		if ns := listed(t, file.Bytes())[0]; ns.RescuedFrom != complete.config.Name || ns.Keys != 2 {
+		if ns := listed(t, file.Bytes())[0]; ns.RescuedFrom != complete.Config.Name || ns.Keys != 2 {
 			t.Errorf("the rescue has %+v", ns)
 		}
-		if _, err := next.Backups().RestoreNamespace(within(t), through.config.Name, 1, &file); err != nil {
+		if _, err := next.Backups().RestoreNamespace(within(t), through.Config.Name, 1, &file); err != nil {
 			t.Fatal(err)
 		}
-		next.wantIn(through.config.Name, "logged", "v")
+		next.wantIn(through.Config.Name, "logged", "v")
 	}
-	if left, err := os.ReadDir(filepath.Join(complete.config.Dir, "scratch")); err != nil || len(left) > 0 {
+	if left, err := os.ReadDir(filepath.Join(complete.Config.Dir, "scratch")); err != nil || len(left) > 0 {
 		t.Errorf("the rescue left %v (%v)", left, err)
 	}
 }

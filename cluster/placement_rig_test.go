@@ -24,7 +24,7 @@ func newPlacedRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig 
 		for _, n := range r.nodes {
 			seen := n.Governor().Placement().Nodes
 			if len(seen) != size || slices.ContainsFunc(seen, func(other api.PlacedNode) bool { return !other.Reachable }) {
-				return fmt.Errorf("node %s does not reach all nodes: %+v", n.config.Name, seen)
+				return fmt.Errorf("node %s does not reach all nodes: %+v", n.Config.Name, seen)
 			}
 		}
 		return nil
@@ -49,7 +49,7 @@ func (r *rig) placed(nodes ...*node) {
 	testkit.Eventually(r.t, patience, func(context.Context) error {
 		for _, n := range nodes {
 			if err := n.matchesTable(); err != nil {
-				return fmt.Errorf("node %s: %w", n.config.Name, err)
+				return fmt.Errorf("node %s: %w", n.Config.Name, err)
 			}
 		}
 		return nil
@@ -67,14 +67,14 @@ func (n *node) matchesTable() error {
 			want++
 		}
 	}
-	if files, err := os.ReadDir(filepath.Join(n.config.Dir, "sm")); err != nil || len(files) != 2*want { // a state and its mark
+	if files, err := os.ReadDir(filepath.Join(n.Config.Dir, "sm")); err != nil || len(files) != 2*want { // a state and its mark
 		return fmt.Errorf("%d replicas have the files %v: %v", want, files, err)
 	}
 	return nil
 }
 
 func hosts(s api.PlacedShard, n *node) bool {
-	return slices.ContainsFunc(s.Replicas, func(r api.PlacedReplica) bool { return r.Node == n.config.Name })
+	return slices.ContainsFunc(s.Replicas, func(r api.PlacedReplica) bool { return r.Node == n.Config.Name })
 }
 
 func (n *node) row(id uint64) api.PlacedShard {
@@ -102,7 +102,7 @@ func (r *rig) split(id uint64) (with, without []*node) {
 // move moves a replica and waits until all nodes have followed.
 func (r *rig) move(id uint64, from, to *node) {
 	r.t.Helper()
-	if err := to.Governor().Move(within(r.t), id, from.config.Name, to.config.Name); err != nil {
+	if err := to.Governor().Move(within(r.t), id, from.Config.Name, to.Config.Name); err != nil {
 		r.t.Fatal(err)
 	}
 	testkit.Eventually(r.t, patience, func(context.Context) error {
@@ -135,7 +135,7 @@ func (n *node) putIn(name, key, value string) int64 {
 	cmd.NamespaceId = ns.ID
 	result, err := n.Propose(within(n.rig.t), ns.Shard, cmd)
 	if err != nil || result.GetRefusal() != nil {
-		n.rig.t.Fatalf("put in %s through %s: %v %v", name, n.config.Name, err, result.GetRefusal())
+		n.rig.t.Fatalf("put in %s through %s: %v %v", name, n.Config.Name, err, result.GetRefusal())
 	}
 	return result.GetRevision()
 }
@@ -150,7 +150,7 @@ func (n *node) wantIn(name, key, value string) {
 	q.NamespaceId = ns.ID
 	answer, err := n.Query(within(n.rig.t), ns.Shard, api.ReadOptions{}, q)
 	if kvs := answer.GetRange().GetKvs(); err != nil || len(kvs) != 1 || string(kvs[0].GetValue()) != value {
-		n.rig.t.Fatalf("%s in %s through %s: %v, %v; want %q", key, name, n.config.Name, answer, err, value)
+		n.rig.t.Fatalf("%s in %s through %s: %v, %v; want %q", key, name, n.Config.Name, answer, err, value)
 	}
 }
 

@@ -25,14 +25,14 @@ func TestRemoteReadsNeverGoBack(t *testing.T) {
 	}
 	outside.put("k", "old")
 	behind.wantValue("k", "old", api.ReadOptions{})
-	w.isolate(behind.config.Name)
+	w.isolate(behind.Config.Name)
 	outside.put("k", "new")
 	outside.wantValue("k", "new", api.ReadOptions{})
 
 	for _, n := range with {
-		w.isolate(n.config.Name)
+		w.isolate(n.Config.Name)
 	}
-	w.reconnect(behind.config.Name)
+	w.reconnect(behind.Config.Name)
 	ctx, cancel := timeLimit(t, 2*time.Second)
 	defer cancel()
 	if answer, err := outside.Query(ctx, shard, api.ReadOptions{Serializable: true}, rangeQuery("k")); err == nil {
@@ -49,7 +49,7 @@ func TestOldTableDeletesNoReplica(t *testing.T) {
 	n := without[0]
 	with[0].put("k", "v")
 	n.stop()
-	states, old := filepath.Join(n.config.Dir, "sm"), t.TempDir()
+	states, old := filepath.Join(n.Config.Dir, "sm"), t.TempDir()
 	copySystemState(t, states, old)
 	r.startAll(n)
 	r.move(shard, with[0], n)
@@ -59,7 +59,7 @@ func TestOldTableDeletesNoReplica(t *testing.T) {
 	replay := make(chan struct{})
 	resume := sync.OnceFunc(func() { close(replay) })
 	defer resume()
-	n.config.NewMachine = hookShard(api.SystemShard, func() { <-replay }, func(string) {})
+	n.Config.NewMachine = hookShard(api.SystemShard, func() { <-replay }, func(string) {})
 	n.start()
 	if row := n.row(shard); len(row.Replicas) == 0 || hosts(row, n) {
 		t.Fatalf("the node does not have the old table: %+v", row)

@@ -73,12 +73,12 @@ func watchUntilEnd(t *testing.T, n *node, w *feed.Watcher, last int64) {
 	for {
 		batch, err := w.Next(t.Context())
 		if err != nil {
-			t.Errorf("the watch on %s ended after revision %d: %v", n.config.Name, last, err)
+			t.Errorf("the watch on %s ended after revision %d: %v", n.Config.Name, last, err)
 			return
 		}
 		for _, event := range batch.Events {
 			if last++; event.GetKv().GetModRevision() != last {
-				t.Errorf("the watch on %s got revision %d, want %d", n.config.Name, event.GetKv().GetModRevision(), last)
+				t.Errorf("the watch on %s got revision %d, want %d", n.Config.Name, event.GetKv().GetModRevision(), last)
 				return
 			}
 			if string(event.GetKv().GetKey()) == "end" {
@@ -91,7 +91,7 @@ func watchUntilEnd(t *testing.T, n *node, w *feed.Watcher, last int64) {
 // writeAndRead checks that no call fails, and that a serializable read is never older than the read
 // before it. It returns the longest time of one round.
 func writeAndRead(ctx context.Context, t *testing.T, n *node) (longest time.Duration) {
-	name := n.config.Name
+	name := n.Config.Name
 	for i := uint64(1); pause.For(ctx, 5*time.Millisecond); i++ {
 		began, value := time.Now(), fmt.Sprint(i)
 		// Without a request ID, as from etcd's clients, an unknown outcome cannot be retried.
@@ -119,7 +119,7 @@ func TestFloorTravelsWithRemoteData(t *testing.T) {
 	outside := without[0]
 	outside.kill()
 	outside.start()
-	outside.ready()
+	outside.WaitReady()
 	for _, cmd := range []*logv1.Command{
 		{Body: &logv1.Command_AddUser{AddUser: &logv1.AddUser{Name: "root", Roles: []string{"root"}}}},
 		{Body: &logv1.Command_EnableAuth{EnableAuth: &logv1.EnableAuth{TokenKey: []byte("key")}}},
@@ -167,7 +167,7 @@ func TestGrowDrainAndRemove(t *testing.T) {
 	a.put("k", "v")
 	wantRefusal(t, logv1.Reason_REASON_WRONG_STATE, a.Governor().Drain(within(t), "b", false))
 	d := r.join("d")
-	if _, err := a.AddMember(within(t), "d", d.url(), false); err != nil {
+	if _, err := a.AddMember(within(t), "d", d.PeerURL(), false); err != nil {
 		t.Fatal(err)
 	}
 	r.startAll(d)
@@ -235,10 +235,10 @@ func TestReplacePlacedNode(t *testing.T) {
 	a.put("k", "v")
 	c.kill()
 	testkit.Eventually(t, patience, func(context.Context) error { return second(a.ReplaceMember(within(t), "c")) })
-	if err := os.RemoveAll(c.config.Dir); err != nil {
+	if err := os.RemoveAll(c.Config.Dir); err != nil {
 		t.Fatal(err)
 	}
-	c.config.JoinExisting = true
+	c.Config.JoinExisting = true
 	r.startAll(c)
 	r.placed()
 	c.wantValue("k", "v", api.ReadOptions{})
@@ -254,7 +254,7 @@ func TestKillsDuringMoves(t *testing.T) {
 		with, without := r.split(shard)
 		from, to := with[i%3], without[0]
 		victim := []*node{from, to, r.leader(from, shard), r.leader(from, api.SystemShard)}[i%4]
-		if err := from.Governor().Move(within(t), shard, from.config.Name, to.config.Name); err != nil {
+		if err := from.Governor().Move(within(t), shard, from.Config.Name, to.Config.Name); err != nil {
 			t.Fatal(err)
 		}
 		pause.For(t.Context(), rand.N(200*time.Millisecond))
@@ -262,7 +262,7 @@ func TestKillsDuringMoves(t *testing.T) {
 		r.startAll(victim)
 		testkit.Eventually(t, patience, func(context.Context) error {
 			if row := r.nodes[0].row(shard); hosts(row, from) || !hosts(row, to) {
-				return fmt.Errorf("after a kill of %s: %+v", victim.config.Name, row)
+				return fmt.Errorf("after a kill of %s: %+v", victim.Config.Name, row)
 			}
 			return nil
 		})
@@ -280,7 +280,7 @@ func TestOwnShardsLeaveNothingBehind(t *testing.T) {
 		id := n.ownShard(name)
 		var watchers []*feed.Watcher
 		for _, other := range r.nodes {
-			other.putIn(name, other.config.Name, "v")
+			other.putIn(name, other.Config.Name, "v")
 			ns, _ := other.Namespace(within(t), name)
 			w, err := other.Watch(within(t), id, feed.WatchRequest{Namespace: ns.ID, Key: []byte("k")})
 			if err != nil {

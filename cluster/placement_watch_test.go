@@ -92,12 +92,12 @@ func TestWatchBeginsAfterRemoteRead(t *testing.T) {
 	<-reached.Done()
 	r.move(shard, leaving, arriving)
 	testkit.Eventually(t, patience, func(context.Context) error {
-		if arriving.get("probe", api.ReadOptions{}); lastReader.Load() != arriving.config.Name {
+		if arriving.get("probe", api.ReadOptions{}); lastReader.Load() != arriving.Config.Name {
 			return errors.New("the node does not read its new replica")
 		}
 		return nil
 	})
-	frozen.Store(arriving.config.Name)
+	frozen.Store(arriving.Config.Name)
 	timer := time.AfterFunc(5*time.Second, thaw) // in case the node has become the leader
 	defer timer.Stop()
 	leader.put("k", "new")

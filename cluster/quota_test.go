@@ -105,7 +105,7 @@ func TestSizeQuota(t *testing.T) {
 	for _, n := range blue.rig.nodes {
 		testkit.Eventually(t, patience, func(context.Context) error {
 			if used, most, err := n.NamespaceUsage(within(t), blue.Namespace); err != nil || used > limit || most != limit {
-				return fmt.Errorf("node %s: %d of %d bytes, %v", n.config.Name, used, most, err)
+				return fmt.Errorf("node %s: %d of %d bytes, %v", n.Config.Name, used, most, err)
 			}
 			return nil
 		})
@@ -149,7 +149,7 @@ func TestWriteQuota(t *testing.T) {
 	for _, n := range blue.rig.nodes {
 		testkit.Eventually(t, patience, func(context.Context) error {
 			if stats := n.TenantStats(); len(stats) > 0 {
-				return fmt.Errorf("node %s still follows %v", n.config.Name, stats)
+				return fmt.Errorf("node %s still follows %v", n.Config.Name, stats)
 			}
 			return nil
 		})

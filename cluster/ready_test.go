@@ -29,7 +29,7 @@ func TestReadyNodeKnowsItsProgram(t *testing.T) {
 		c.NewMachine = func(c cluster.MachineConfig) cluster.Machine { return slowNamespaces{newMachine(c)} }
 	})
 	b := r.join("b")
-	if _, err := r.nodes[0].AddMember(within(t), "b", b.url(), true); err != nil {
+	if _, err := r.nodes[0].AddMember(within(t), "b", b.PeerURL(), true); err != nil {
 		t.Error(err)
 	}
 }

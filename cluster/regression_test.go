@@ -34,7 +34,7 @@ func TestRegressionEtcd20418NoReadWithoutAMajority(t *testing.T) {
 			alone = r.others(alone)[0]
 		}
 		alone.wantValue("k", "before", api.ReadOptions{})
-		w.isolate(alone.config.Name)
+		w.isolate(alone.Config.Name)
 		for range 10 { // until long after the leader has stepped down
 			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 			_, err := alone.Query(ctx, shard, api.ReadOptions{}, rangeQuery("k"))
@@ -150,7 +150,7 @@ func TestRegressionDragonboatRestartedNodeLeads(t *testing.T) {
 			n.start()
 		}
 		for _, n := range r.nodes {
-			n.ready()
+			n.WaitReady()
 		}
 		for _, n := range r.nodes {
 			n.wantValue("k", value, api.ReadOptions{})

@@ -183,7 +183,7 @@ func TestRestoreMustFit(t *testing.T) {
 		for _, n := range r.nodes {
 			_, err := n.Backups().RestoreNamespace(within(t), "copy", 1000, bytes.NewReader(file.Bytes()))
 			if large, ok := errors.AsType[*api.FitError](err); !ok || large.Node != "b" || large.Resource != resource {
-				t.Errorf("%s, through %s: %v", resource, n.config.Name, err)
+				t.Errorf("%s, through %s: %v", resource, n.Config.Name, err)
 			}
 			if _, err := n.Namespace(within(t), "copy"); err == nil {
 				t.Error("the rejected restore left a namespace")
@@ -203,7 +203,7 @@ func TestBackupOfALaterFormat(t *testing.T) {
 		return bytes.NewReader(out.Bytes())
 	}
 	r := prepareRig(t, 1)
-	if err := cluster.Restore(within(t), r.nodes[0].config, file()); !errors.Is(err, backup.ErrVersion) {
+	if err := cluster.Restore(within(t), r.nodes[0].Config, file()); !errors.Is(err, backup.ErrVersion) {
 		t.Errorf("a cluster restore: %v", err)
 	}
 	r.startAll(r.nodes...)

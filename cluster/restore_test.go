@@ -39,15 +39,15 @@ func TestRestoredCluster(t *testing.T) {
 
 	for _, n := range r.nodes {
 		n.kill()
-		n.config.Dir = filepath.Join(t.TempDir(), "restored")
+		n.Config.Dir = filepath.Join(t.TempDir(), "restored")
 		cut := bytes.NewReader(backup.Bytes()[:backup.Len()-1])
-		if err := cluster.Restore(within(t), n.config, cut); err == nil {
+		if err := cluster.Restore(within(t), n.Config, cut); err == nil {
 			t.Error("a damaged backup is restored")
 		}
-		if err := cluster.Restore(within(t), n.config, bytes.NewReader(backup.Bytes())); err != nil {
+		if err := cluster.Restore(within(t), n.Config, bytes.NewReader(backup.Bytes())); err != nil {
 			t.Fatal(err)
 		}
-		if err := cluster.Restore(within(t), n.config, bytes.NewReader(backup.Bytes())); err == nil || !strings.Contains(err.Error(), "is not empty") {
+		if err := cluster.Restore(within(t), n.Config, bytes.NewReader(backup.Bytes())); err == nil || !strings.Contains(err.Error(), "is not empty") {
 			t.Errorf("a second restore into one directory: %v", err)
 		}
 	}

@@ -4,25 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"os"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
-	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/statemachine"
-	"github.com/conclavehq/conclave/statemachine/store"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -38,12 +32,8 @@ type rig struct {
 
 // node is a node that may be stopped and started again.
 type node struct {
-	*cluster.Cluster
-	rig    *rig
-	config cluster.Config
-	fatal  chan error
-
-	address string // where it listens unless config says otherwise
+	inprocess.Node
+	rig *rig
 }
 
 // newRig is startRig, but marks a test with several nodes as slow.
@@ -74,31 +64,10 @@ func slowRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 func prepareRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 	t.Helper()
 	r := &rig{t: t}
-	var peers []api.Peer
-	var listeners []net.Listener
-	for i := range size {
-		ln := testport.Listen(t)
-		listeners = append(listeners, ln)
-		peers = append(peers, api.Peer{Name: string(rune('a' + i)), URL: "http://" + ln.Addr().String()})
-	}
-	base := t.TempDir()
-	for i, p := range peers {
-		n := &node{rig: r, fatal: make(chan error, 1), address: listeners[i].Addr().String()}
-		n.config = cluster.Config{
-			Name:           p.Name,
-			Dir:            filepath.Join(base, p.Name),
-			PeerListeners:  []net.Listener{listeners[i]},
-			InitialCluster: peers,
-			ClientURLs:     []string{"http://" + p.Name},
-			NewMachine:     newMachine,
-			Tick:           5 * time.Millisecond,
-			HeartbeatTicks: 4,
-			ElectionTicks:  40,
-			Fatal:          func(err error) { n.fatal <- err },
-			Log:            testLog(),
-		}
+	for _, prepared := range inprocess.Prepare(t, size) {
+		n := &node{prepared, r}
 		for _, f := range change {
-			f(&n.config)
+			f(&n.Config)
 		}
 		r.nodes = append(r.nodes, n)
 	}
@@ -108,98 +77,38 @@ func prepareRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 // startAll starts nodes in parallel, and waits until they are ready.
 func (r *rig) startAll(nodes ...*node) {
 	r.t.Helper()
-	var starts sync.WaitGroup
+	var all []*inprocess.Node
 	for _, n := range nodes {
-		starts.Go(func() {
-			if err := n.try(); err != nil {
-				r.t.Errorf("node %s does not start: %v", n.config.Name, err)
-			}
-		})
+		all = append(all, &n.Node)
 	}
-	if starts.Wait(); r.t.Failed() {
-		r.t.FailNow()
-	}
-	for _, n := range nodes {
-		n.ready()
-	}
+	inprocess.StartAll(r.t, all...)
 }
 
 // join configures a node that joins the cluster, as `member add` says.
 func (r *rig) join(name string) *node {
 	r.t.Helper()
-	ln := testport.Listen(r.t)
-	first := r.nodes[0]
-	n := &node{rig: r, fatal: make(chan error, 1), address: ln.Addr().String()}
-	n.config = first.config
-	n.config.Name = name
-	n.config.Dir = filepath.Join(filepath.Dir(first.config.Dir), name)
-	n.config.PeerListeners = []net.Listener{ln}
-	n.config.AdvertisePeerURL = ""
-	n.config.InitialCluster = []api.Peer{{Name: name, URL: n.url()}}
+	first := r.nodes[0].Config
+	n := &node{inprocess.NewNode(r.t, first, filepath.Dir(first.Dir), name), r}
+	n.Config.AdvertisePeerURL = ""
+	n.Config.InitialCluster = []api.Peer{{Name: name, URL: n.PeerURL()}}
 	for _, other := range r.nodes {
-		n.config.InitialCluster = append(n.config.InitialCluster, api.Peer{Name: other.config.Name, URL: other.url()})
+		n.Config.InitialCluster = append(n.Config.InitialCluster, api.Peer{Name: other.Config.Name, URL: other.PeerURL()})
 	}
-	n.config.ClientURLs = []string{"http://" + name}
-	n.config.JoinExisting = true
-	n.config.Fatal = func(err error) { n.fatal <- err }
+	n.Config.JoinExisting = true
 	r.nodes = append(r.nodes, n)
 	return n
 }
 
-func (n *node) url() string { return "http://" + n.address }
-
-func newMachine(c cluster.MachineConfig) cluster.Machine {
-	return statemachine.New(statemachine.Config{
-		Shard: c.Shard, Replica: c.Replica, Dir: c.Dir, Existing: c.Existing, Results: c.Results, Log: c.Log,
-		Store: store.Options{Damaged: c.Damaged},
-	})
-}
-
-func testLog() zerolog.Logger {
-	if os.Getenv("CONCLAVE_TEST_LOG") == "" {
-		return zerolog.Nop()
-	}
-	return zerolog.New(os.Stderr).With().Timestamp().Logger()
-}
+// newMachine returns the real state machine, which many tests wrap.
+var newMachine = inprocess.NewMachine
 
 func within(t *testing.T) context.Context { return testkit.Within(t, patience) }
 
 // start starts the node or fails the test.
 func (n *node) start() {
 	n.rig.t.Helper()
-	if err := n.try(); err != nil {
-		n.rig.t.Fatalf("node %s does not start: %v", n.config.Name, err)
-	}
-}
-
-func (n *node) try() error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	if n.config.PeerListeners == nil {
-		ln, err := net.Listen("tcp", n.address)
-		if err != nil {
-			return err
-		}
-		n.config.PeerListeners = []net.Listener{ln}
-	}
-	c, err := cluster.Start(ctx, n.config)
-	n.config.PeerListeners = nil // it closes them
-	if err != nil {
-		return err
-	}
-	n.Cluster = c
-	n.rig.t.Cleanup(n.kill)
-	return nil
-}
-
-func (n *node) ready() {
-	n.rig.t.Helper()
-	select {
-	case <-n.Ready():
-	case err := <-n.fatal:
-		n.rig.t.Fatalf("node %s must stop: %v", n.config.Name, err)
-	case <-within(n.rig.t).Done():
-		n.rig.t.Fatalf("node %s is not ready: %+v", n.config.Name, n.Status())
+	if err := n.TryStart(); err != nil {
+		n.rig.t.Fatalf("node %s does not start: %v", n.Config.Name, err)
 	}
 }
 
@@ -217,7 +126,7 @@ func (n *node) stop() {
 
 func (r *rig) node(name string) *node {
 	for _, n := range r.nodes {
-		if n.config.Name == name {
+		if n.Config.Name == name {
 			return n
 		}
 	}
@@ -271,10 +180,10 @@ func (n *node) put(key, value string) *logv1.Result {
 	n.rig.t.Helper()
 	result, err := n.Propose(within(n.rig.t), shard, putCommand(key, value))
 	if err != nil {
-		n.rig.t.Fatalf("put through %s: %v", n.config.Name, err)
+		n.rig.t.Fatalf("put through %s: %v", n.Config.Name, err)
 	}
 	if result.GetRefusal() != nil {
-		n.rig.t.Fatalf("put through %s: %v", n.config.Name, result.GetRefusal())
+		n.rig.t.Fatalf("put through %s: %v", n.Config.Name, result.GetRefusal())
 	}
 	return result
 }
@@ -284,7 +193,7 @@ func (n *node) get(key string, opts api.ReadOptions) *logv1.KeyValue {
 	n.rig.t.Helper()
 	answer, err := n.Query(within(n.rig.t), shard, opts, rangeQuery(key))
 	if err != nil || answer.GetRefusal() != nil {
-		n.rig.t.Fatalf("get through %s: %v %v", n.config.Name, err, answer.GetRefusal())
+		n.rig.t.Fatalf("get through %s: %v %v", n.Config.Name, err, answer.GetRefusal())
 	}
 	for _, kv := range answer.GetRange().GetKvs() {
 		return kv
@@ -307,7 +216,7 @@ func timeLimit(t *testing.T, d time.Duration) (context.Context, context.CancelFu
 func (n *node) wantValue(key, value string, opts api.ReadOptions) {
 	n.rig.t.Helper()
 	if kv := n.get(key, opts); string(kv.GetValue()) != value {
-		n.rig.t.Fatalf("%s read through %s: %q, want %q", key, n.config.Name, kv.GetValue(), value)
+		n.rig.t.Fatalf("%s read through %s: %q, want %q", key, n.Config.Name, kv.GetValue(), value)
 	}
 }
 

@@ -47,9 +47,9 @@ func TestNoRoomForASnapshot(t *testing.T) {
 	for i := range 200 {
 		rest[0].put(numbered("k", i), large+numbered("", i))
 	}
-	free[away.config.Name].Store(16 << 20)
+	free[away.Config.Name].Store(16 << 20)
 	refused := make(sentence, 1)
-	away.config.Log = zerolog.New(refused)
+	away.Config.Log = zerolog.New(refused)
 	away.start()
 	select {
 	case <-refused:
@@ -62,8 +62,8 @@ func TestNoRoomForASnapshot(t *testing.T) {
 	if got := rest[0].Status().NoSpace; len(got) != 0 {
 		t.Errorf("%q have no space", got)
 	}
-	free[away.config.Name].Store(1 << 50)
-	away.ready()
+	free[away.Config.Name].Store(1 << 50)
+	away.WaitReady()
 	away.wantValue("after", large, api.ReadOptions{})
 }
 
@@ -94,14 +94,14 @@ func TestNoRoomForASnapshotOnANewNode(t *testing.T) {
 	free["c"].Store(16 << 20)
 	proceed, release := context.WithCancel(t.Context())
 	defer release()
-	n.config.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
+	n.Config.NewMachine = func(c cluster.MachineConfig) cluster.Machine {
 		if c.Shard != api.SystemShard || c.Replica == 3 {
 			return newMachine(c)
 		}
 		return stalledMachine{newMachine(c).(*statemachine.Machine), proceed}
 	}
 	rejected := make(sentence, 1)
-	n.config.Log = zerolog.New(rejected)
+	n.Config.Log = zerolog.New(rejected)
 	n.start()
 	select {
 	case <-rejected:
@@ -110,7 +110,7 @@ func TestNoRoomForASnapshotOnANewNode(t *testing.T) {
 	}
 	release()
 	free["c"].Store(1 << 50)
-	n.ready()
+	n.WaitReady()
 	n.wantValue(numbered("k", 0), large, api.ReadOptions{})
 }
 
@@ -146,7 +146,7 @@ func TestSnapshotOfUnknownSize(t *testing.T) {
 	}
 	slow.Store(true) // not earlier, because log compactions need the size too
 	var rejected atomic.Bool
-	away.config.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
+	away.Config.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
 		if strings.Contains(message, "did not report the size") {
 			rejected.Store(true)
 		}
@@ -162,6 +162,6 @@ func TestSnapshotOfUnknownSize(t *testing.T) {
 		t.Error("the node has applied the snapshot")
 	}
 	release()
-	away.ready()
+	away.WaitReady()
 	away.wantValue(numbered("k", 199), "v", api.ReadOptions{})
 }

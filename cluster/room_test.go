@@ -41,7 +41,7 @@ func (r *rig) wantShort(names ...string) {
 	testkit.Eventually(r.t, patience, func(context.Context) error {
 		for _, n := range r.nodes {
 			if got := n.Status().NoSpace; !slices.Equal(got, names) {
-				return errors.New(n.config.Name + " believes otherwise")
+				return errors.New(n.Config.Name + " believes otherwise")
 			}
 		}
 		return nil
@@ -68,12 +68,12 @@ func TestNoSpace(t *testing.T) {
 		for _, n := range r.nodes {
 			for _, cmd := range growing() {
 				if _, err := n.Propose(within(t), shard, cmd); !errors.Is(err, api.ErrNoSpace) {
-					t.Errorf("%s is short, %T through %s: %v", name, cmd.GetBody(), n.config.Name, err)
+					t.Errorf("%s is short, %T through %s: %v", name, cmd.GetBody(), n.Config.Name, err)
 				}
 			}
 			for _, cmd := range harmless() {
 				if _, err := n.Propose(within(t), shard, cmd); err != nil {
-					t.Errorf("%s is short, %T through %s: %v", name, cmd.GetBody(), n.config.Name, err)
+					t.Errorf("%s is short, %T through %s: %v", name, cmd.GetBody(), n.Config.Name, err)
 				}
 			}
 			n.wantValue("k", "before", api.ReadOptions{})
@@ -189,12 +189,12 @@ func TestNoSpaceForDeletes(t *testing.T) {
 			r.nodes[0].wantValue("large/0000", strings.Repeat("v", 64<<10), api.ReadOptions{})
 			for _, cmd := range deletesOf("large/", "large0") {
 				if _, err := n.Propose(within(t), shard, cmd); !errors.Is(err, api.ErrNoSpace) {
-					t.Errorf("%s has nothing to spare, %T through %s: %v", name, cmd.GetBody(), n.config.Name, err)
+					t.Errorf("%s has nothing to spare, %T through %s: %v", name, cmd.GetBody(), n.Config.Name, err)
 				}
 			}
 			for _, cmd := range slices.Concat(deletesOf("large/0000x", ""), harmless()) {
 				if _, err := n.Propose(within(t), shard, cmd); err != nil {
-					t.Errorf("%s has nothing to spare, %T through %s: %v", name, cmd.GetBody(), n.config.Name, err)
+					t.Errorf("%s has nothing to spare, %T through %s: %v", name, cmd.GetBody(), n.Config.Name, err)
 				}
 			}
 		}

@@ -51,7 +51,7 @@ func TestReplicaIsRemovedDuringStart(t *testing.T) {
 	})
 	removed := r.leader(r.nodes[0], api.SystemShard)
 	awaitUnload := func() {
-		closed, _ := unloaded.Load(removed.config.Name)
+		closed, _ := unloaded.Load(removed.Config.Name)
 		select {
 		case <-closed.(chan struct{}):
 		case <-time.After(patience):
@@ -67,8 +67,8 @@ func TestReplicaIsRemovedDuringStart(t *testing.T) {
 	}
 
 	listener := testport.Listen(t)
-	removed.config.PeerListeners = []net.Listener{listener}
-	c, err := cluster.Start(stallingContext{within(t), awaitUnload}, removed.config)
+	removed.Config.PeerListeners = []net.Listener{listener}
+	c, err := cluster.Start(stallingContext{within(t), awaitUnload}, removed.Config)
 	if err == nil {
 		c.Kill()
 	}

@@ -27,7 +27,7 @@ func TestSingleNode(t *testing.T) {
 
 	n.stop()
 	n.start()
-	n.ready()
+	n.WaitReady()
 	n.wantValue("last", "1", api.ReadOptions{})
 	n.wantValue("k0099", "v", api.ReadOptions{})
 	if got := n.put("last", "2").GetRevision(); got != last.GetRevision()+1 {
@@ -41,7 +41,7 @@ func TestSingleNodeLeadsAtOnce(t *testing.T) {
 	n.put("k", "v")
 	n.stop()
 	n.start()
-	n.ready()
+	n.WaitReady()
 	n.wantValue("k", "v", api.ReadOptions{})
 }
 
@@ -68,11 +68,11 @@ func TestRegressionDragonboatReadRightAfterACrash(t *testing.T) {
 // stop has written.
 func (n *node) crash() {
 	n.rig.t.Helper()
-	left := n.config.Dir + ".left"
-	err := os.CopyFS(left, os.DirFS(n.config.Dir))
+	left := n.Config.Dir + ".left"
+	err := os.CopyFS(left, os.DirFS(n.Config.Dir))
 	n.kill()
 	if err == nil {
-		err = errors.Join(os.RemoveAll(n.config.Dir), os.Rename(left, n.config.Dir))
+		err = errors.Join(os.RemoveAll(n.Config.Dir), os.Rename(left, n.Config.Dir))
 	}
 	if err != nil {
 		n.rig.t.Fatal(err)
@@ -85,7 +85,7 @@ func TestDefaultNamespaceAtOnce(t *testing.T) {
 	n := newRig(t, 1).nodes[0]
 	for range 5 {
 		n.stop()
-		if err := os.RemoveAll(n.config.Dir); err != nil {
+		if err := os.RemoveAll(n.Config.Dir); err != nil {
 			t.Fatal(err)
 		}
 		n.start()

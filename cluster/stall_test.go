@@ -140,7 +140,7 @@ func TestLargeCommandsAcrossAFailover(t *testing.T) {
 		t.Fatalf("the delete returned %v, %v", result, err)
 	}
 	first.start()
-	first.ready()
+	first.WaitReady()
 	testkit.Eventually(t, patience, func(context.Context) error {
 		head, err := first.Query(within(t), shard, api.ReadOptions{},
 			&queryv1.Query{NamespaceId: namespace, Body: &queryv1.Query_GetHead{GetHead: &queryv1.GetHead{}}})

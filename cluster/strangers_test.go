@@ -26,13 +26,13 @@ func TestStrangersLeavePeersAlone(t *testing.T) {
 	dialed := wires.dialed()
 	for i := range 300 {
 		for _, n := range r.nodes {
-			conn, err := net.Dial("tcp", n.address)
+			conn, err := net.Dial("tcp", n.Address)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer func() { _ = conn.Close() }()
 			_ = conn.SetDeadline(time.Now().Add(patience))
-			_, _ = fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: %s\r\n\r\n", n.address)
+			_, _ = fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: %s\r\n\r\n", n.Address)
 			if _, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil {
 				t.Fatalf("stranger %d gets no answer: %v", i, err)
 			}
@@ -65,7 +65,7 @@ func TestStrangersCannotStopReplicas(t *testing.T) {
 	transport := &http.Transport{Protocols: protocols}
 	defer transport.CloseIdleConnections()
 	client := &http.Client{Transport: member{transport, fmt.Sprintf("%016x", r.nodes[0].Status().ClusterID)}}
-	peer := peerv1connect.NewPeerServiceClient(client, "http://"+r.nodes[0].address, connect.WithGRPC())
+	peer := peerv1connect.NewPeerServiceClient(client, "http://"+r.nodes[0].Address, connect.WithGRPC())
 	newer, err := (&logv1.Command{NamespaceId: namespace, Body: &logv1.Command_Put{Put: &logv1.Put{Key: []byte("k")}}}).MarshalVT()
 	if err != nil {
 		t.Fatal(err)

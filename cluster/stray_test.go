@@ -23,7 +23,7 @@ import (
 func (n *node) wipe() {
 	n.rig.t.Helper()
 	n.kill()
-	if err := os.RemoveAll(n.config.Dir); err != nil {
+	if err := os.RemoveAll(n.Config.Dir); err != nil {
 		n.rig.t.Fatal(err)
 	}
 }
@@ -49,7 +49,7 @@ func (r *rig) wantConflict(n *node, with string) {
 	testkit.Eventually(r.t, patience, func(context.Context) error {
 		conflicts := n.Status().Conflicts
 		if len(conflicts) != 1 || conflicts[0].Node != with || !strings.Contains(conflicts[0].Reason, "conclave member replace "+with) {
-			return fmt.Errorf("conflicts of node %s: %v, want one with %s", n.config.Name, conflicts, with)
+			return fmt.Errorf("conflicts of node %s: %v, want one with %s", n.Config.Name, conflicts, with)
 		}
 		return nil
 	})
@@ -59,16 +59,16 @@ func (r *rig) wantConflict(n *node, with string) {
 func (n *node) wantStop(parts ...string) {
 	t := n.rig.t
 	t.Helper()
-	err := n.try()
+	err := n.TryStart()
 	if err == nil {
 		select {
-		case err = <-n.fatal:
+		case err = <-n.Fatal:
 		case <-within(t).Done():
 		}
 		n.kill()
 	}
 	select {
-	case <-n.fatal: // Start has returned the same error
+	case <-n.Fatal: // Start has returned the same error
 	default:
 	}
 	wantSentence(t, err, parts...)
@@ -77,8 +77,8 @@ func (n *node) wantStop(parts ...string) {
 func (n *node) wantRunning() {
 	n.rig.t.Helper()
 	select {
-	case err := <-n.fatal:
-		n.rig.t.Fatalf("node %s must stop: %v", n.config.Name, err)
+	case err := <-n.Fatal:
+		n.rig.t.Fatalf("node %s must stop: %v", n.Config.Name, err)
 	default:
 	}
 }
@@ -86,14 +86,14 @@ func (n *node) wantRunning() {
 // logs makes a node report whether it has logged a text since its next start.
 func (n *node) logs(text string) func(context.Context) error {
 	var seen atomic.Bool
-	n.config.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, msg string) {
+	n.Config.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, msg string) {
 		if strings.Contains(msg, text) {
 			seen.Store(true)
 		}
 	}))
 	return func(context.Context) error {
 		if !seen.Load() {
-			return fmt.Errorf("node %s has not logged %q", n.config.Name, text)
+			return fmt.Errorf("node %s has not logged %q", n.Config.Name, text)
 		}
 		return nil
 	}
@@ -108,8 +108,8 @@ func TestStrayStopsNoMajority(t *testing.T) {
 		"reinstalled as a cluster of one": func(r *rig) {
 			c := r.nodes[2]
 			c.wipe()
-			c.config.InitialCluster, c.config.ClusterToken = c.config.InitialCluster[2:], "other"
-			c.config.AdvertisePeerURL = c.url()
+			c.Config.InitialCluster, c.Config.ClusterToken = c.Config.InitialCluster[2:], "other"
+			c.Config.AdvertisePeerURL = c.PeerURL()
 			r.nodes[0].kill()
 			r.nodes[1].kill()
 			r.startAll(c)
@@ -130,7 +130,7 @@ func TestStrayStopsNoMajority(t *testing.T) {
 			a.start()
 			testkit.Eventually(t, patience, rejected)
 			r.startAll(b)
-			a.ready()
+			a.WaitReady()
 			a.wantValue("k", "v", api.ReadOptions{})
 			a.wantRunning()
 			b.wantRunning()
@@ -173,8 +173,8 @@ func TestStaleRemovalStopsNobody(t *testing.T) {
 	})
 	w.isolate("c") // from a and b; d dials directly
 	d.wipe()
-	d.config.Dial = nil
-	testkit.Eventually(t, patience, func(context.Context) error { return second(a.AddMember(within(t), "d", d.url(), true)) })
+	d.Config.Dial = nil
+	testkit.Eventually(t, patience, func(context.Context) error { return second(a.AddMember(within(t), "d", d.PeerURL(), true)) })
 	r.startAll(d)
 	d.kill()
 	r.startAll(d)
@@ -201,18 +201,18 @@ func TestForeignDirectory(t *testing.T) {
 	c := r.nodes[2]
 	for _, n := range r.nodes {
 		n.kill()
-		n.config.Dir += ".new"
-		n.config.ClusterToken = "new"
+		n.Config.Dir += ".new"
+		n.Config.ClusterToken = "new"
 	}
 	r.startAll(r.nodes...)
 	c.kill()
-	c.config.Dir = strings.TrimSuffix(c.config.Dir, ".new")
-	wantSentence(t, c.try(), "peers are in another cluster", "(a, b)", "conclave member replace c")
+	c.Config.Dir = strings.TrimSuffix(c.Config.Dir, ".new")
+	wantSentence(t, c.TryStart(), "peers are in another cluster", "(a, b)", "conclave member replace c")
 	w.isolate("c")
 	c.start()
 	w.heal()
 	select {
-	case err := <-c.fatal:
+	case err := <-c.Fatal:
 		wantSentence(t, err, "peers are in another cluster", "(a, b)")
 	case <-within(t).Done():
 		t.Fatal("the node goes on")
@@ -232,21 +232,21 @@ func TestFirstNodeLosesItsDisk(t *testing.T) {
 	// It learns that before it serves, or later, and with any token.
 	for _, token := range []string{"", "other"} {
 		a.wipe()
-		a.config.ClusterToken, a.config.FoundingDelay = token, 0
+		a.Config.ClusterToken, a.Config.FoundingDelay = token, 0
 		a.wantStop("does not start a second cluster", "conclave member replace a")
 	}
 	b.kill()
 	c.kill()
-	wantSentence(t, a.try(), "does not start a second cluster", filepath.Join(a.config.Dir, "superseded"))
+	wantSentence(t, a.TryStart(), "does not start a second cluster", filepath.Join(a.Config.Dir, "superseded"))
 	r.startAll(b, c)
 
 	if _, err := b.ReplaceMember(within(t), "a"); err != nil {
 		t.Fatal(err)
 	}
 	a.wipe()
-	a.config.ClusterToken, a.config.FoundingDelay = "", patience
-	wantSentence(t, a.try(), "does not start a second cluster")
-	a.config.InitialCluster, a.config.JoinExisting = c.config.InitialCluster, true
+	a.Config.ClusterToken, a.Config.FoundingDelay = "", patience
+	wantSentence(t, a.TryStart(), "does not start a second cluster")
+	a.Config.InitialCluster, a.Config.JoinExisting = c.Config.InitialCluster, true
 	r.startAll(a)
 	a.wantValue("k", "v", api.ReadOptions{})
 }
@@ -255,7 +255,7 @@ func TestFirstNodeLosesItsDisk(t *testing.T) {
 func TestConfiguredNonMembers(t *testing.T) {
 	a := newRig(t, 1).nodes[0]
 	a.stop()
-	a.config.InitialCluster = append(a.config.InitialCluster, api.Peer{Name: "b", URL: "http://127.0.0.1:1"})
+	a.Config.InitialCluster = append(a.Config.InitialCluster, api.Peer{Name: "b", URL: "http://127.0.0.1:1"})
 	warned := a.logs("not members of this node's cluster: b")
 	a.start()
 	testkit.Eventually(t, patience, warned)

@@ -21,12 +21,13 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/raft/datadir"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
+	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // spoil applies a change to each file of a stopped node that matches a pattern.
 func (n *node) spoil(t *testing.T, pattern string, change func(path string) error) {
 	t.Helper()
-	paths, _ := filepath.Glob(filepath.Join(n.config.Dir, pattern))
+	paths, _ := filepath.Glob(filepath.Join(n.Config.Dir, pattern))
 	if len(paths) == 0 {
 		t.Fatalf("no file matches %s", pattern)
 	}
@@ -59,14 +60,14 @@ func rescued(t *testing.T, from ...*node) (restored *node, warnings string) {
 	t.Helper()
 	req := cluster.RescueRequest{Warn: func(format string, args ...any) { warnings += fmt.Sprintf(format+"\n", args...) }}
 	for _, n := range from {
-		req.Dirs = append(req.Dirs, n.config.Dir)
+		req.Dirs = append(req.Dirs, n.Config.Dir)
 	}
 	var file bytes.Buffer
-	if err := cluster.Rescue(within(t), from[0].config, req, &file); err != nil {
+	if err := cluster.Rescue(within(t), from[0].Config, req, &file); err != nil {
 		t.Fatal(err)
 	}
 	r := prepareRig(t, 1)
-	if err := cluster.Restore(within(t), r.nodes[0].config, bytes.NewReader(file.Bytes())); err != nil {
+	if err := cluster.Restore(within(t), r.nodes[0].Config, bytes.NewReader(file.Bytes())); err != nil {
 		t.Fatal(err)
 	}
 	r.startAll(r.nodes...)
@@ -98,11 +99,11 @@ func TestRescueCombinesStateAndLog(t *testing.T) {
 	damaged.stop()
 	damaged.spoil(t, fmt.Sprintf("sm/%d-*/db-*/*.blob", shard), flipMiddle)
 
-	damaged.config.ForceNewCluster, damaged.config.AcceptDataLoss = true, true
-	wantParts(t, damaged.try(), fmt.Sprintf("the state of shard %d", shard), "conclave snapshot save")
+	damaged.Config.ForceNewCluster, damaged.Config.AcceptDataLoss = true, true
+	wantParts(t, damaged.TryStart(), fmt.Sprintf("the state of shard %d", shard), "conclave snapshot save")
 	restored, warnings := rescued(t, damaged, behind)
 	restored.wantValue("k", "new", api.ReadOptions{})
-	wantParts(t, warnings, "is damaged", "the state in "+behind.config.Dir+" and the log in "+damaged.config.Dir)
+	wantParts(t, warnings, "is damaged", "the state in "+behind.Config.Dir+" and the log in "+damaged.Config.Dir)
 }
 
 // Damage in one namespace does not keep another of its shard from being saved. Promise S7
@@ -120,7 +121,7 @@ func TestRescueOfASparedNamespace(t *testing.T) {
 
 	var stopped, running bytes.Buffer
 	save := func(name string) error {
-		return cluster.Rescue(within(t), n.config, cluster.RescueRequest{Dirs: []string{n.config.Dir}, Namespace: name}, &stopped)
+		return cluster.Rescue(within(t), n.Config, cluster.RescueRequest{Dirs: []string{n.Config.Dir}, Namespace: name}, &stopped)
 	}
 	wantParts(t, save("default"), "with an intact state")
 	if err := save("blue"); err != nil {
@@ -146,11 +147,11 @@ func TestForceRejectsASurvivorThatIsBehind(t *testing.T) {
 	ahead.put("k", "v")
 	r.nodes[2].kill()
 	r.nodes[3].kill()
-	behind.config.ForceNewCluster = true
-	wantParts(t, behind.try(), fmt.Sprintf("node b is ahead in shard %d", shard), "--accept-data-loss")
+	behind.Config.ForceNewCluster = true
+	wantParts(t, behind.TryStart(), fmt.Sprintf("node b is ahead in shard %d", shard), "--accept-data-loss")
 
 	ahead.kill()
-	behind.config.ForceNewCluster, ahead.config.ForceNewCluster = false, true
+	behind.Config.ForceNewCluster, ahead.Config.ForceNewCluster = false, true
 	behind.start()
 	r.startAll(ahead)
 	ahead.wantValue("k", "v", api.ReadOptions{})
@@ -159,13 +160,13 @@ func TestForceRejectsASurvivorThatIsBehind(t *testing.T) {
 // startWithoutLog deletes the log of a stopped node, and returns when the node waits for its rebuild.
 func startWithoutLog(t *testing.T, damaged *node) {
 	damaged.spoil(t, "raft", os.RemoveAll)
-	listener, err := net.Listen("tcp", damaged.address)
+	listener, err := net.Listen("tcp", damaged.Address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	waiting, signal := context.WithCancel(within(t))
 	defer signal()
-	config := damaged.config
+	config := damaged.Config
 	config.PeerListeners, config.Rebuilding = []net.Listener{listener}, signal
 	var starting sync.WaitGroup
 	t.Cleanup(starting.Wait)
@@ -182,13 +183,13 @@ func TestRescueBesideADamagedSurvivor(t *testing.T) {
 	with[1].kill()
 	with[2].kill()
 	startWithoutLog(t, with[1])
-	wantParts(t, with[0].Backups().RescueNamespace(within(t), "default", new(bytes.Buffer)), "node "+with[1].config.Name+" is damaged", "--data-dir")
+	wantParts(t, with[0].Backups().RescueNamespace(within(t), "default", new(bytes.Buffer)), "node "+with[1].Config.Name+" is damaged", "--data-dir")
 	testkit.Eventually(t, patience, func(context.Context) error {
 		_, err := with[0].Governor().Drop(within(t), shard, api.DropOptions{Lost: true})
 		if strings.Contains(fmt.Sprint(err), "still has a quorum or a leader") {
 			return err
 		}
-		wantParts(t, err, "node "+with[1].config.Name+" is damaged")
+		wantParts(t, err, "node "+with[1].Config.Name+" is damaged")
 		return nil
 	})
 }
@@ -208,7 +209,7 @@ func TestDropBesideAQuarantinedSurvivor(t *testing.T) {
 			if strings.Contains(fmt.Sprint(err), "still has a quorum or a leader") {
 				return err
 			}
-			wantParts(t, err, "node "+with[0].config.Name+" has a quarantined replica", "--discard-quarantined")
+			wantParts(t, err, "node "+with[0].Config.Name+" has a quarantined replica", "--discard-quarantined")
 			return nil
 		})
 	}
@@ -228,8 +229,8 @@ func TestForceBesideADamagedSurvivor(t *testing.T) {
 	}
 	startWithoutLog(t, damaged)
 
-	forced.config.ForceNewCluster = true
-	wantParts(t, forced.try(), "node a is running", "--accept-data-loss")
+	forced.Config.ForceNewCluster = true
+	wantParts(t, forced.TryStart(), "node a is running", "--accept-data-loss")
 }
 
 // Each shard reports its own time, however recent the writes of the others are.
@@ -259,8 +260,8 @@ func TestForceReportsTheLossOfEachShard(t *testing.T) {
 
 	var reported sync.Map
 	line := regexp.MustCompile(`may lack writes to shard \d+ \(namespaces: (\w+)\) from (.*) UTC onward`)
-	n.config.ForceNewCluster = true
-	n.config.Log = testLog().Level(zerolog.WarnLevel).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
+	n.Config.ForceNewCluster = true
+	n.Config.Log = inprocess.Log().Level(zerolog.WarnLevel).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
 		if match := line.FindStringSubmatch(message); match != nil {
 			reported.Store(match[1], match[2])
 		}

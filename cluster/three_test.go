@@ -37,13 +37,13 @@ func TestLeaderURLs(t *testing.T) {
 	r := newRig(t, 3)
 	leader := r.leader(r.nodes[0], shard)
 	for _, n := range r.nodes {
-		want := leader.config.ClientURLs
+		want := leader.Config.ClientURLs
 		if n == leader {
 			want = nil
 		}
 		testkit.Eventually(t, patience, func(context.Context) error {
 			if got := n.LeaderURLs(shard); !cmp.Equal(got, want) {
-				return fmt.Errorf("node %s says %q, want %q", n.config.Name, got, want)
+				return fmt.Errorf("node %s says %q, want %q", n.Config.Name, got, want)
 			}
 			return nil
 		})
@@ -109,7 +109,7 @@ func TestLeaderDies(t *testing.T) {
 	}
 
 	leader.start()
-	leader.ready()
+	leader.WaitReady()
 	if v := leader.get("k", api.ReadOptions{}).GetVersion(); v != clients*each {
 		t.Errorf("version %d on the node that came back", v)
 	}
@@ -124,9 +124,9 @@ func TestStopHandsOver(t *testing.T) {
 	rest := r.others(leader)
 	for _, n := range rest { // they would wait for 20 s at least before an election
 		n.stop()
-		n.config.ElectionTicks = 4000
+		n.Config.ElectionTicks = 4000
 		n.start()
-		n.ready()
+		n.WaitReady()
 	}
 	leader.stop()
 	began := time.Now()
@@ -178,15 +178,15 @@ func TestTransferLeader(t *testing.T) {
 	testtier.Timed(t)
 	r := newRig(t, 3)
 	for _, to := range r.nodes {
-		if err := r.nodes[0].TransferLeader(within(t), 0, to.config.Name); err != nil {
+		if err := r.nodes[0].TransferLeader(within(t), 0, to.Config.Name); err != nil {
 			t.Fatal(err)
 		}
 		for _, s := range []uint64{1, 2, 4} {
 			if leader := r.leader(r.nodes[0], s); leader != to {
-				t.Errorf("shard %d is led by %s, want %s", s, leader.config.Name, to.config.Name)
+				t.Errorf("shard %d is led by %s, want %s", s, leader.Config.Name, to.Config.Name)
 			}
 		}
-		r.nodes[1].put("k", to.config.Name)
+		r.nodes[1].put("k", to.Config.Name)
 	}
 	wantRefusal(t, logv1.Reason_REASON_NODE_NOT_FOUND, r.nodes[0].TransferLeader(within(t), 0, "nobody"))
 }
@@ -257,7 +257,7 @@ func TestLeadershipWanders(t *testing.T) {
 		})
 	}
 	for i := range 9 {
-		if err := r.nodes[0].TransferLeader(within(t), shard, r.nodes[i%3].config.Name); err != nil {
+		if err := r.nodes[0].TransferLeader(within(t), shard, r.nodes[i%3].Config.Name); err != nil {
 			t.Error(err)
 		}
 	}

@@ -16,30 +16,30 @@ func TestTokenOnlyAppliesAtBootstrap(t *testing.T) {
 	a := r.nodes[0]
 	r.startAll(a)
 	b := r.join("b")
-	b.config.ClusterToken = ""
-	wantSentence(t, b.try(), "does not expect node", "conclave member add b --peer-urls "+b.url())
+	b.Config.ClusterToken = ""
+	wantSentence(t, b.TryStart(), "does not expect node", "conclave member add b --peer-urls "+b.PeerURL())
 
 	if _, err := a.AddMember(within(t), "b", "http://127.0.0.1:1", false); err != nil {
 		t.Fatal(err)
 	}
-	wantSentence(t, b.try(), `expects node "b" at http://127.0.0.1:1`)
+	wantSentence(t, b.TryStart(), `expects node "b" at http://127.0.0.1:1`)
 	if err := a.RemoveMember(within(t), "b"); err != nil {
 		t.Fatal(err)
 	}
 
-	if _, err := a.AddMember(within(t), "", b.url(), false); err != nil {
+	if _, err := a.AddMember(within(t), "", b.PeerURL(), false); err != nil {
 		t.Fatal(err)
 	}
-	b.config.JoinExisting = false
-	wantSentence(t, b.try(), "start this node with --initial-cluster-state existing")
-	b.config.JoinExisting = true
+	b.Config.JoinExisting = false
+	wantSentence(t, b.TryStart(), "start this node with --initial-cluster-state existing")
+	b.Config.JoinExisting = true
 	r.startAll(b)
 	r.settled(a, "b")
 	b.put("k", "v")
 
 	a.stop()
 	b.stop()
-	a.config.ClusterToken, b.config.ClusterToken = "", "other"
+	a.Config.ClusterToken, b.Config.ClusterToken = "", "other"
 	r.startAll(a, b)
 	a.wantValue("k", "v", api.ReadOptions{})
 }
@@ -51,13 +51,13 @@ func TestRebuildInPlace(t *testing.T) {
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
 	a.put("k", "old")
 	for _, n := range r.nodes {
-		n.config.ClusterToken = "new"
+		n.Config.ClusterToken = "new"
 	}
 	a.wipe()
 	waits := a.logs("waiting for the other founding members")
 	var first sync.WaitGroup
 	first.Go(func() {
-		if err := a.try(); err != nil {
+		if err := a.TryStart(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -67,8 +67,8 @@ func TestRebuildInPlace(t *testing.T) {
 	if first.Wait(); t.Failed() {
 		t.FailNow()
 	}
-	a.ready()
-	b.ready()
+	a.WaitReady()
+	b.WaitReady()
 	a.wantValue("k", "", api.ReadOptions{})
 	a.put("k", "new")
 	c.wipe()
@@ -79,7 +79,7 @@ func TestRebuildInPlace(t *testing.T) {
 // A node that is to join an etcd cluster says so.
 func TestJoiningEtcd(t *testing.T) {
 	a := prepareRig(t, 1).nodes[0]
-	a.config.InitialCluster = append(a.config.InitialCluster, api.Peer{Name: "b", URL: etcdPeerPort(t)})
-	a.config.JoinExisting = true
-	wantSentence(t, a.try(), "is an etcd cluster", "conclave import etcd")
+	a.Config.InitialCluster = append(a.Config.InitialCluster, api.Peer{Name: "b", URL: etcdPeerPort(t)})
+	a.Config.JoinExisting = true
+	wantSentence(t, a.TryStart(), "is an etcd cluster", "conclave import etcd")
 }

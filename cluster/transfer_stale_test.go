@@ -28,7 +28,7 @@ func TestTransferReadsLatestMembers(t *testing.T) {
 	})
 	leader := r.leader(r.nodes[0], api.SystemShard)
 	behind := r.others(leader)[0]
-	frozen.Store(behind.config.Name)
+	frozen.Store(behind.Config.Name)
 	defer time.AfterFunc(time.Second, thaw).Stop()
 	if _, err := leader.AddMember(within(t), "learner", "http://"+testport.Listen(t).Addr().String(), true); err != nil {
 		t.Fatal(err)

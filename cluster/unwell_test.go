@@ -25,13 +25,13 @@ func wantAside(t *testing.T, nodes []*node, n *node, why condition.Condition) {
 	t.Helper()
 	want := map[string]condition.Condition{}
 	if n != nil {
-		want[n.config.Name] = why
+		want[n.Config.Name] = why
 	}
 	testkit.Eventually(t, patience, func(context.Context) error {
 		for _, observer := range nodes {
 			got := observer.Conditions()
 			if maps.DeleteFunc(got, func(_ string, c condition.Condition) bool { return c.Slow() }); !maps.Equal(got, want) {
-				return fmt.Errorf("%s reports %v", observer.config.Name, got)
+				return fmt.Errorf("%s reports %v", observer.Config.Name, got)
 			}
 		}
 		return nil
@@ -49,7 +49,7 @@ func TestFullNodeStepsAside(t *testing.T) {
 	r := newRig(t, 3, watch)
 	full := r.leader(r.nodes[0], shard)
 	rest := r.others(full)
-	free[full.config.Name].Store(least / 2)
+	free[full.Config.Name].Store(least / 2)
 	wantAside(t, r.nodes, full, condition.LowDisk)
 	r.wantShort()
 	testkit.Eventually(t, patience, func(context.Context) error {
@@ -59,18 +59,18 @@ func TestFullNodeStepsAside(t *testing.T) {
 		return nil
 	})
 	rest[0].put("k", "2")
-	if err := rest[0].TransferLeader(within(t), shard, full.config.Name); err == nil {
+	if err := rest[0].TransferLeader(within(t), shard, full.Config.Name); err == nil {
 		t.Error("a node that is aside became the leader")
 	}
 
 	rest[1].kill()
 	r.nodes = []*node{full, rest[0]}
-	r.wantShort(full.config.Name)
+	r.wantShort(full.Config.Name)
 	full.wantValue("k", "2", api.ReadOptions{})
 	if _, err := rest[0].Propose(within(t), shard, putCommand("k", "3")); !errors.Is(err, api.ErrNoSpace) {
 		t.Errorf("while the quorum needs the full node: %v", err)
 	}
-	free[full.config.Name].Store(4 * least)
+	free[full.Config.Name].Store(4 * least)
 	r.wantShort()
 	wantAside(t, r.nodes, nil, condition.Well)
 	full.put("k", "4")
@@ -167,8 +167,8 @@ func TestLearnerDoesNotLimitTheVoters(t *testing.T) {
 	testtier.Timed(t)
 	r := newRig(t, 1)
 	learner := r.join("b")
-	learner.config.StateMemory = 1
-	testkit.Value(r.nodes[0].AddMember(within(t), "b", learner.url(), true))(t)
+	learner.Config.StateMemory = 1
+	testkit.Value(r.nodes[0].AddMember(within(t), "b", learner.PeerURL(), true))(t)
 	r.startAll(learner)
 	testkit.Eventually(t, patience, func(ctx context.Context) error {
 		for _, m := range r.nodes[0].MembersView(ctx) {

@@ -66,10 +66,10 @@ func TestWorksWithoutMajority(t *testing.T) {
 	r := newRig(t, 3, w.configure)
 	leader := r.leader(r.nodes[0], shard)
 	for _, n := range []*node{leader, r.others(leader)[0]} {
-		w.isolate(n.config.Name)
+		w.isolate(n.Config.Name)
 		for range 2 { // before and after it notices
 			if err := n.Works(within(t)); err != nil {
-				t.Errorf("node %s: %v", n.config.Name, err)
+				t.Errorf("node %s: %v", n.Config.Name, err)
 			}
 		}
 		w.heal()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
@@ -60,7 +61,7 @@ func serveConfig(t *testing.T, n *cluster.Cluster, config rpc.Config) *site {
 		config.Rights = newGuard(t, n)
 	}
 	s.server = rpc.New(config)
-	listener := inprocess.Listen(t)
+	listener := testport.Listen(t)
 	s.url = "http://" + listener.Addr().String()
 	web := rpc.HTTPServer(s.server.Handler())
 	done := make(chan struct{})

@@ -16,11 +16,11 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/auth"
 	"github.com/conclavehq/conclave/rpc/etcd"
-	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // Without users, authentication is off: its status says so, and there is nobody to list.
@@ -55,7 +55,7 @@ func guardedPort(t *testing.T, s *site) *grpc.ClientConn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := inprocess.Listen(t)
+	port := testport.Listen(t)
 	served := make(chan struct{})
 	go func() {
 		defer close(served)

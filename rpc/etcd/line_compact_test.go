@@ -8,11 +8,11 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/etcd"
 	"github.com/conclavehq/conclave/statemachine/feed"
-	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // forgetful is a node on which something happens, and is compacted, whenever a
@@ -45,7 +45,7 @@ func serveOver(t *testing.T, c etcd.Cluster) *grpc.ClientConn {
 	mux := http.NewServeMux()
 	api.Mount(mux)
 	web := rpc.HTTPServer(mux)
-	l := inprocess.Listen(t)
+	l := testport.Listen(t)
 	served := make(chan struct{})
 	go func() {
 		_ = web.Serve(l)

@@ -11,11 +11,11 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/etcd"
-	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // serving is one port of a server, with a page for HTTP/1.1.
@@ -37,7 +37,7 @@ func servePortAt(t *testing.T, s *site, gate secure.Gate) *serving {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &serving{api: api, where: inprocess.Listen(t), ended: make(chan error, 1)}
+	p := &serving{api: api, where: testport.Listen(t), ended: make(chan error, 1)}
 	p.web = rpc.HTTPServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "page") }))
 	go func() { p.ended <- api.Serve(p.where, gate, p.web) }()
 	t.Cleanup(func() {

@@ -21,6 +21,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -108,7 +109,7 @@ func (s *site) serveConfig(config etcd.Config) {
 		mux.ServeHTTP(w, &counted)
 	}))
 	var serving sync.WaitGroup
-	client, port := inprocess.Listen(s.t), inprocess.Listen(s.t)
+	client, port := testport.Listen(s.t), testport.Listen(s.t)
 	serving.Go(func() { _ = web.Serve(client) })
 	serving.Go(func() { _ = s.api.Serve(port, secure.Gate{}, web) })
 	s.plain = "http://" + client.Addr().String()

@@ -10,9 +10,9 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
 
+	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/rpc/etcd"
-	"github.com/conclavehq/conclave/test/rig/inprocess"
 )
 
 // watching is an open stream of watches and what it has told.
@@ -148,7 +148,7 @@ func (s *site) also(config etcd.Config) *grpc.ClientConn {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	l, served := inprocess.Listen(s.t), make(chan error, 1)
+	l, served := testport.Listen(s.t), make(chan error, 1)
 	go func() { served <- api.Serve(l, secure.Gate{}, &http.Server{}) }()
 	conn := dial(s.t, l)
 	s.ends = append(s.ends, func() {

@@ -17,6 +17,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testport"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rpc/etcdv2"
@@ -44,7 +45,7 @@ func newSites(t *testing.T, n int) []*site {
 	var fronts []net.Listener
 	var urls []string
 	for i := range n {
-		fronts = append(fronts, inprocess.Listen(t))
+		fronts = append(fronts, testport.Listen(t))
 		urls = append(urls, "http://"+fronts[i].Addr().String())
 	}
 	var sites []*site
