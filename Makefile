@@ -5,9 +5,9 @@ SHELL       := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help build packages image manifest run demo fuzz soak generate bench profile clean ci ci-full
-.PHONY: test test-product test-cluster test-timed test-system test-libraries test-java test-production test-remote test-harness test-packages
-.PHONY: sim sim-short faults race race-build bench-database lint lint-code lint-java lint-windows check-generated check-breaking console docs vuln
+.PHONY: help test ci ci-full build run demo lint generate docs packages image bench
+.PHONY: manifest console vuln profile bench-database sim faults fuzz soak clean
+.PHONY: check test-product test-timed test-system test-libraries test-variants test-harness test-packages sim-short race
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
 # compiles all dependencies again. The binary is stripped, so the compiler need not write DWARF.
@@ -75,8 +75,19 @@ SCRIPTS := benchmarks/contenders/contender.py benchmarks/contenders/recipes.py b
 GOFILES = $$(find . -name '*.go' -not -path './proto/gen/*' -not -path '*/node_modules/*')
 
 help:
-	@awk -F ':.*## ' '/^[a-z0-9\/-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
-	@echo 'One suite: make test/e2e/process. CI steps: .ci/run --list. See docs/contributing/testing.md.'
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@echo 'To repeat one step of CI, or to run one suite, see docs/contributing/testing.md.'
+
+# It has only the core, because compiling and linking a package's tests takes longer than running them.
+test: ## After every change: run the fast tests of the core packages; needs only Go
+	@echo 'Running the fast tests. `make ci` runs those that a merge needs.'
+	@$(GOTEST) -vet=off -short -p=3 $(CORE)
+
+ci: ## Before a merge: run the linters and the regular tests; needs root on Debian
+	.ci/run
+
+ci-full: ## Before a release: run every test; takes hours
+	.ci/run --keep-going --full
 
 # What `conclave version` says.
 VERSION ?= $(shell sed -n 's/^var Version = "\(.*\)"/\1/p' internal/version/version.go)
@@ -135,52 +146,44 @@ run: ## Start a single node that keeps its data in ./default.conclave
 demo: ## Start a node with workers and a few problems, and print the console's address
 	go run ./examples/demo
 
-# Tests (docs/contributing/testing.md).
+# The steps of .ci/run (docs/contributing/testing.md).
 
 # go test reports packages in the order of its arguments, so the quickest come first.
 CORE := ./internal/... ./recipes/... ./statemachine/... ./cluster ./rpc/etcd ./sdk ./sdk/servertest
 
-# Several goroutines share state in these packages, and in ./cluster, whose tests run by themselves.
+# These packages have tests with tight wall-clock bounds, so nothing runs beside them.
+TIMED   := ./cluster ./rpc ./cmd/conclave/internal/runner
+UNTIMED  = $$(go list -e $(1) | grep -vxF $(TIMED:./%=-e $(MODULE)/%))
+
+# Several goroutines share state in these packages.
 CONCURRENT := ./cluster/internal/... ./rpc/... ./sdk/... ./statemachine/...
 PRODUCT    := $(sort $(CONCURRENT) ./cmd/... ./conclavetest/... ./embed/... ./examples/... \
               ./internal/... ./node/... ./recipes/...)
 
-# TIER skips tests by what they declare (internal/dev/testtier). The default is to run all.
+# TIER=regular limits a step to what `make ci` runs: it skips the tests that call testtier.Full.
 TIER :=
-$(if $(filter-out regular full timed,$(TIER)),$(error TIER must be regular, full or timed))
+$(if $(filter-out regular,$(TIER)),$(error TIER must be regular or empty))
+REGULAR = $(TIER)
 
 # CI replaces GOTEST to record timings. `make lint` runs go vet. The result cache is off where
 # tests start the binary, because it does not notice that the binary has changed.
 GOTEST ?= go test
 TEST    = CONCLAVE_TEST_BINARY=$(BINARY) CONCLAVE_TEST_TIER=$(TIER) $(GOTEST) -vet=off -count=1 -timeout=15m
 
-# It has only the core, because compiling and linking a package's tests takes longer than running them.
-test: ## Run the fast tests of the core packages; needs only Go
-	@echo 'Running the fast tests. `make help` lists the other tiers.'
-	@$(GOTEST) -vet=off -short -p=3 $(CORE)
+# The tests beside the product's code.
+test-product: build
+	$(TEST) -p=3 $(call UNTIMED,$(PRODUCT))
 
-test-product: TIER := regular
-test-product: build ## Run the tests beside the product's code, with random walks and CLI scripts
-	$(TEST) -p=3 $(PRODUCT)
-
-test-cluster: ## Run the tests of replication and membership, one at a time
-	$(TEST) ./cluster
-
-test-timed: TIER := timed
 test-timed: build
-	$(TEST) -p=1 $(sort $(dir $(shell grep -rl --include='*_test.go' 'testtier\.Timed' ./cluster $(PRODUCT:/...=))))
+	$(TEST) $(if $(REGULAR),,-timeout=30m) -p=1 $(TIMED)
 
 # The name of these targets is the path of their tests.
-E2E    := $(patsubst %/,%,$(wildcard test/e2e/*/))
-SUITES := $(E2E) test/docs test/released test/rig
-.PHONY: $(SUITES) test/e2e test/clients test/clients/conformance test/clients/database test/compat test/compat/kubernetes test/sim
+SUITES := $(patsubst %/,%,$(wildcard test/e2e/*/)) test/docs test/released
+.PHONY: $(SUITES) test/clients/conformance test/clients/database test/compat test/compat/kubernetes test/sim
 
 $(SUITES): build
 	$(NEEDS) $(TEST) -p=1 ./$@/...
 
-test/e2e: $(E2E) ## Test real processes: failures, permissions, scaling, the console; needs root
-test/docs: ## Run the commands of the manual; needs root
-test/released: ## Test against the releases; needs the git history
 test/e2e/console: $(VITE)
 test/e2e/site: docs
 test/e2e/shop: $(TSC)
@@ -190,22 +193,14 @@ test/e2e/shop: NEEDS = $(PYTHON)
 test-system: build
 	$(TEST) $(if $(REGULAR),,-timeout=30m) -p=2 ./test/e2e/discovery ./test/e2e/monitoring ./test/e2e/rights ./test/docs/... ./test/released ./test/rig/...
 
-test/clients: test-libraries test-java test/clients/conformance test/clients/database ## Test all clients, also with databases; needs Node.js, Maven and micromamba
-
-# The unit tests of the Python and TypeScript clients.
+# The unit tests of the Python, TypeScript and Java clients.
 test-libraries: build $(BUF) $(TSC)
 	$(COMPILE_PYTHON)
 	$(PYTHON) CONCLAVE_TEST_BINARY=$(BINARY) clients/python/check
 	cd clients/typescript && npm run --silent generate && CONCLAVE_TEST_BINARY=$(BINARY) npm --silent test
-
-# The unit tests of the Java libraries. The stress tests are in the full tier.
-test-java: build
 	CONCLAVE_TEST_BINARY=$(BINARY) $(MAVEN) test $(if $(REGULAR),-DexcludedGroups=stress)
 
-# The regular tier needs neither Kubernetes nor MySQL.
-REGULAR = $(filter regular,$(TIER))
-
-# With an empty build cache, the full tier takes about 70 minutes on two cores.
+# The regular tier needs no Kubernetes. With an empty build cache, all tests take about 70 minutes on two cores.
 test/clients/conformance: build $(BUF) $(TSC) $(JAR)
 	$(COMPILE_PYTHON)
 	cd clients/typescript && npm run --silent generate
@@ -217,22 +212,20 @@ test/clients/database: build $(BUF) $(TSC) $(JAR) $(ORMS) $(if $(REGULAR),,$(OLD
 	cd clients/typescript && npm run --silent generate
 	cd $@ && $(PYTHON) $(DJANGO_TASKS) $(if $(REGULAR),,$(MYSQL) $(LIBRARIES) $(NEWEST_JAVA)) $(TEST) $(if $(REGULAR),-parallel=8,-parallel=3 -timeout=60m) ./...
 
-test/compat: build test/compat/kubernetes ## Run etcd's tools and clients, Kubernetes and the Helm chart; needs root
+# Run etcd's tools and clients, Kubernetes and the Helm chart; needs root.
+test/compat: build test/compat/kubernetes
 	cd $@ && $(TEST) -p=2 ./clientv3 ./converting ./differential ./etcdctl ./gateway ./gozero ./programs ./transcript ./tutorials
 	cd $@/importing && $(TEST) ./...
 
 test/compat/kubernetes: build
 	cd test/compat && $(KUBERNETES) $(DEPLOY_TOOLS) $(TEST) -timeout=40m -parallel=3 ./kubernetes
 
-# Repeats the tests of the SDK, the CLI and the examples in the production profile.
-test-production: build
+# Repeat tests in the production profile, and then through a node that does not use its replicas directly.
+# TestOverload has wall-clock bounds.
+test-variants: build
 	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 ./sdk ./sdk/servertest ./cmd/conclave ./examples/...
-
-# Repeats the tests of the APIs and permissions through a node that does not use its replicas directly.
-test-remote: TIER := regular
-test-remote: build
-	CONCLAVE_TEST_REMOTE=1 $(TEST) -p=2 ./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/dns ./rpc/auth ./sdk/servertest
-	CONCLAVE_TEST_REMOTE=1 $(MAKE) --no-print-directory test/e2e/rights
+	CONCLAVE_TEST_REMOTE=1 $(TEST) -p=2 -skip='^TestOverload$$' ./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/dns ./rpc/auth ./sdk/servertest
+	CONCLAVE_TEST_REMOTE=1 $(TEST) ./test/e2e/rights/...
 	cd test/compat && CONCLAVE_TEST_REMOTE=1 $(TEST) -run='^TestConclave$$' ./differential -args -seeds 1-6
 
 # Test the fault harness, the fuzz runner, the soak and the benchmarks; needs root.
@@ -240,8 +233,9 @@ test-harness: build
 	$(TEST) -p=2 ./test/faults/... ./test/fuzz ./test/e2e/soak
 	cd benchmarks && $(TEST) ./...
 
-# Install the packages and run the image for this platform; needs root and docker.
+# Vet the clients for Windows, install the packages and run the image for this platform; needs root and docker.
 test-packages:
+	GOOS=windows go vet ./sdk/... ./cmd/conclave/...
 	cd deploy && $(TEST) ./...
 	$(MAKE) --no-print-directory packages PLATFORMS="linux/$$(go env GOARCH)"
 	deploy/check
@@ -250,15 +244,18 @@ test-packages:
 soak: build
 	$(TEST) -timeout=0 -v ./test/e2e/soak -duration=$(SOAKTIME)
 
-fuzz: ## Run each fuzz target for FUZZTIME (10m)
+# Run each fuzz target for FUZZTIME (10m).
+fuzz:
 	go run ./test/fuzz -time $(FUZZTIME) $(ARGS)
 
-faults: build ## Inject every fault into real processes; needs root
+# Inject every fault into real processes; needs root.
+faults: build
 	go run ./test/faults run --quiet --binary $(BINARY) --out $(FAULTS_OUT) \
 		--spec "$$(ls test/faults/specs/*.yaml test/faults/specs/regress/*.yaml | paste -sd,)" \
 		--at-least-operations 125000 --at-least-injections 60
 
-sim: ## Simulate clusters under faults, with fixed seeds
+# Simulate clusters under faults, with fixed seeds.
+sim:
 	go run ./test/faults sim --out $(FAULTS_OUT) $(ARGS)
 
 sim-short:
@@ -269,22 +266,14 @@ test/sim:
 	$(TEST) -timeout=40m -p=1 ./test/sim/...
 	go run ./test/faults run --sim --out $(FAULTS_OUT) --spec test/faults/specs/sim/moves.yaml,test/faults/specs/sim/damage.yaml
 
-# The tests of cluster and the timed tier have wall-clock bounds, so nothing runs beside them.
-RACE = CGO_ENABLED=1 $(GOTEST) -vet=off -race -short -timeout=25m
 # Run the tests of the concurrent packages under the race detector.
+race: RACE = CGO_ENABLED=1 $(GOTEST) -vet=off -race -short -timeout=25m
 race:
-	$(RACE) ./cluster
-	CONCLAVE_TEST_TIER=timed $(RACE) ./rpc
-	CONCLAVE_TEST_TIER=regular $(RACE) -p=2 $(CONCURRENT)
+	$(RACE) -p=1 ./cluster ./rpc
+	CONCLAVE_TEST_TIER=regular $(RACE) -p=2 $(call UNTIMED,$(CONCURRENT))
 
-# Fills the build cache for `race`.
-race-build:
-	CGO_ENABLED=1 go list -race -test -export ./cluster $(CONCURRENT) >/dev/null
-
-lint: lint-code lint-java ## Run the formatters and analyzers, and check the rules in internal/dev/lint
-	$(TEST) ./internal/dev/lint
-
-lint-code: $(BUF) $(VITE) $(TSC) $(SITE)
+# The regular tier leaves internal/dev/lint to test-product.
+lint: $(BUF) $(VITE) $(TSC) $(SITE) ## Run the formatters and analyzers, and check the rules in internal/dev/lint
 	@unformatted=$$(gofmt -l $(GOFILES)); [ -z "$$unformatted" ] || { echo "not gofmt'ed: $$unformatted"; exit 1; }
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
@@ -299,22 +288,13 @@ lint-code: $(BUF) $(VITE) $(TSC) $(SITE)
 	vet=$$(go -C tools tool -n $(MODULE)/tools/vet) && for module in $(MODULES); do (cd "$$module" && GOGC=200 "$$vet" ./...); done
 	GOGC=400 $(TOOL) staticcheck ./... # a third less CPU time
 	staticcheck=$$($(TOOL) -n staticcheck) && for module in test/clients/database examples/gocron examples/outbox; do (cd "$$module" && GOGC=400 "$$staticcheck" ./...); done
-
-# Check the format, and compile with Error Prone. The compiler's own warnings fail every build.
-lint-java:
 	$(MAVEN) -Plint spotless:check compile
+	$(if $(REGULAR),,$(TEST) ./internal/dev/lint)
 
-# Vet the SDK and the CLI for Windows.
-lint-windows:
-	GOOS=windows go vet ./sdk/... ./cmd/conclave/...
-
-# Check that the generated code and pages are committed.
-check-generated: generate console
+# Check that the generated code and pages are committed, and that the protos are compatible with the releases.
+check: generate console
 	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/api/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md rpc/console/dist); \
 		[ -z "$$changed" ] || { printf 'Commit the output of `make generate console`:\n%s\n' "$$changed"; exit 1; }
-
-# Check that the protos are compatible with the releases.
-check-breaking: $(BUF)
 	.ci/breaking
 
 generate: $(BUF) ## Generate the Go code from proto/conclave, and the references in docs
@@ -355,15 +335,10 @@ bench-database: build
 	CONCLAVE_TEST_BINARY=$(BINARY) go -C test/clients/database test -vet=off -run='^$$' -bench=. -benchtime=1x
 	go -C benchmarks run . -conclave $(BINARY) -workloads 'river-outbox-*' $(ARGS)
 
-clean: ## Remove what was built; data directories stay
+# Remove what was built; data directories stay.
+clean:
 	rm -rf bin dist tools/buf/node_modules rpc/console/node_modules clients/typescript/node_modules test/clients/database/*/node_modules clients/java/target clients/java/*/target
 	rm -rf tools/site/dist tools/site/node_modules tools/site/.vitepress/.temp
-
-ci: ## Run what CI runs; needs root on Debian
-	.ci/run
-
-ci-full: ## Run ci, and then everything else
-	.ci/run --keep-going --full
 
 # npm carries buf as a prebuilt binary: no install script runs.
 $(BUF): tools/buf/package-lock.json

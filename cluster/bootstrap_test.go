@@ -100,7 +100,7 @@ func TestCannotStart(t *testing.T) {
 // Nodes that restart at other addresses find each other, even if all of them have
 // moved.
 func TestAddressesChange(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	r.nodes[0].put("k", "v")
 	for _, n := range r.nodes {
@@ -132,7 +132,7 @@ func TestAddressesChange(t *testing.T) {
 
 // A follower that was down while the log was compacted gets the state in a snapshot.
 func TestRegressionDragonboatCatchUpBySnapshot(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 20, 5 })
 	away := r.others(r.leader(r.nodes[0], shard))[0]
 	rest := r.others(away)

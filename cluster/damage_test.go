@@ -16,6 +16,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/statemachine"
 )
 
@@ -51,6 +52,7 @@ func (m hashCounter) AwaitHash(ctx context.Context, index uint64, background boo
 // A comparison reads the whole state of each intact replica at full speed, so a rebuild that waits for disk
 // space does not repeat it. Promise S7
 func TestRebuildWaitsForSpaceWithoutHashes(t *testing.T) {
+	testtier.Full(t)
 	free, watch := watched("a", "b", "c")
 	var hashes, attempts atomic.Int64
 	r := newRig(t, 3, watch, func(c *cluster.Config) {
@@ -91,6 +93,7 @@ func TestRebuildWaitsForSpaceWithoutHashes(t *testing.T) {
 
 // A node that has replaced itself deletes its damaged files if the new replicas need their space. Promise S7
 func TestDamagedFilesYieldToNewReplicas(t *testing.T) {
+	testtier.Full(t)
 	for name, test := range map[string]struct {
 		start func(*testing.T, int, ...func(*cluster.Config)) *rig
 		// spread is the number of different bytes in a value.

@@ -18,7 +18,7 @@ import (
 // certainly not applied, so the new leader serves their callers, even without a request
 // ID. Promise T2
 func TestRegressionEtcd15247DeposedLeader(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	w := newNetwork()
 	r := newRig(t, 3, w.configure)
 	r.nodes[0].put("k", "before")
@@ -59,7 +59,7 @@ func TestRegressionEtcd15247DeposedLeader(t *testing.T) {
 // A lease does not end early, and ends soon after its time, even if the leader dies
 // meanwhile: the clock stands still without a leader. Promises T1, T3
 func TestExpiryAcrossFailover(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	leader := r.leader(r.nodes[0], shard)
 	rest := r.others(leader)

@@ -53,7 +53,7 @@ func (r *rig) leadAll(leader *node) {
 // When the leader's process ends, all shards get a new one before any election timeout: with three and
 // five nodes, behind a proxy, and if the follower with the lowest ID lacks entries.
 func TestEarlyElection(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	for _, size := range []int{3, 5} {
 		for _, proxy := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%d nodes, proxy %t", size, proxy), func(t *testing.T) {
@@ -89,6 +89,7 @@ func TestEarlyElection(t *testing.T) {
 
 // An election that fails leaves all replicas without a leader. The best one still campaigns early.
 func TestEarlyElectionAfterFailedElection(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	network := newLinks(0)
 	r := newRig(t, 3, withLongTimeout, network.configure)
@@ -116,7 +117,7 @@ func TestEarlyElectionAfterFailedElection(t *testing.T) {
 
 // Failed links that leave the leader with a quorum, in either direction, start no election.
 func TestHealthyLeaderIsNotDeposed(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
 			t.Parallel()

@@ -90,7 +90,7 @@ func (b *busy) work(ctx context.Context, n *cluster.Cluster, client int) {
 // A node goes on alone with all that it had in its log when the others died at some write.
 // With one follower dead before, that is all that was acknowledged. Promises D1, R2, R3
 func TestForcedNodeGoesOn(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 50, 10 })
 	leader := r.leader(r.nodes[0], shard)
 	rest := r.others(leader)
@@ -182,7 +182,7 @@ func (n *node) rearm() {
 
 // A standby whose voters have become another cluster is outdated, also once they are down. Promise H2
 func TestStandbyOfVotersThatHaveMoved(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 1)
 	voter, standby := r.nodes[0], r.addLearner("standby")
 	voter.wipe()
@@ -207,6 +207,7 @@ func TestStandbyOfVotersThatHaveMoved(t *testing.T) {
 
 // Only the former standby is called by the old voters, but every member reports them. Promise H2
 func TestEveryMemberReportsTheOldCluster(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	testkit.Until(t, patience, "the conflict", func() bool {
 		cluster.NoteFormer(r.nodes[0].Cluster, "old")
@@ -218,7 +219,7 @@ func TestEveryMemberReportsTheOldCluster(t *testing.T) {
 // A rejected flag does not apply later. The nodes that were taken for lost come back, and do not serve. Then
 // they join the new cluster, while the flag is still there. Promise H2
 func TestLostNodesComeBack(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
 	a.put("k", "before")
@@ -264,7 +265,7 @@ func TestLostNodesComeBack(t *testing.T) {
 
 // Whenever the process ends while it makes a new cluster, the next start goes on.
 func TestForceIsInterrupted(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	r := newRig(t, 2, func(c *cluster.Config) { c.DataShards = 1 })
 	a := r.nodes[0]
 	a.put("k", "v")

@@ -13,6 +13,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // pausable is a machine that applies nothing while its lock is held.
@@ -30,6 +31,7 @@ func (m pausable) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
 // All shards with the same leader share a follower's stream. The messages for one that is stalled do not
 // hold up the others.
 func TestStalledShardDoesNotBlockForwarding(t *testing.T) {
+	testtier.Full(t)
 	const messages = 1200
 	var paused sync.RWMutex
 	r := newRig(t, 3, func(c *cluster.Config) {

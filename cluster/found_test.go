@@ -106,6 +106,7 @@ func (n *node) token(lease int64) int64 {
 // higher. Two founders suffice, the third joins late, and a node of the first restore that still
 // runs does not interfere.
 func TestRestoredTwice(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
 	a.put("k", "saved")
@@ -143,7 +144,7 @@ func TestRestoredTwice(t *testing.T) {
 
 // A node whose restore was forgotten does not begin an empty cluster.
 func TestFounderWithoutData(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	a, b := r.nodes[0], r.nodes[1]
 	restoreInto(t, backupOf(a), r.nodes...)

@@ -108,7 +108,7 @@ func (l *load) use(nodes []*node) {
 // A cluster grows from one node to five and shrinks to one while clients write through all of
 // its nodes. No acknowledged write is lost, and none is applied twice. Promises D1, D5
 func TestFromOneNodeToFiveAndBack(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	r := newRig(t, 1)
 	l := r.write(4)
 	for _, name := range []string{"b", "c", "d", "e"} {
@@ -161,7 +161,7 @@ func TestFromOneNodeToFiveAndBack(t *testing.T) {
 // A read through the first node of a grown cluster sees what was written through others, also
 // when the node is cut off. Promise D2
 func TestFirstNodeIsNotAloneAnyMore(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	w := newNetwork()
 	r := newRig(t, 1, w.configure)
 	first := r.nodes[0]
@@ -199,7 +199,7 @@ func TestFirstNodeIsNotAloneAnyMore(t *testing.T) {
 // A removed node does not come back, neither with its old directory nor with an empty one, and
 // whatever its flags say. Promise S2
 func TestRemovedNodeStaysOut(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	w := newNetwork()
 	r := newRig(t, 3, w.configure)
 	r.nodes[0].put("k", "v")
@@ -237,7 +237,7 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 
 // Changes that could leave no majority are refused, and say why.
 func TestUnsafeChangesOfMembers(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	a, c := r.nodes[0], r.nodes[2]
 	c.stop()
@@ -274,7 +274,7 @@ func TestUnsafeChangesOfMembers(t *testing.T) {
 // A learner has all data and no vote. It gets one when it is promoted, and keeps it through
 // restarts, with and without a snapshot in between. Promise D1
 func TestLearnerIsPromoted(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 1, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 50, 10 })
 	a := r.nodes[0]
 	b := r.join("b")
@@ -322,7 +322,7 @@ func TestLearnerIsPromoted(t *testing.T) {
 // A change of members goes on when the node dies that has just made a step of it, after each
 // step. Promise D1
 func TestMembersChangeWhileLeadersDie(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	steps := make(chan string, 100)
 	r := newRig(t, 3, func(c *cluster.Config) {
 		c.Log = zerolog.New(io.Discard).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, msg string) {

@@ -79,10 +79,10 @@ func (f stallingFile) Write(p []byte) (int, error) {
 //
 // Promise D4.
 func TestLearnerWaitsForTheSoleVotersDisk(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	for name, voters := range map[string]int{"founded alone": 1, "shrunk to one voter": 2} {
 		t.Run(name, func(t *testing.T) {
-			r := slowRig(t, voters)
+			r := prepareRig(t, voters)
 			voter := r.nodes[0]
 			disk := newStallingDisk(t, voter.Config.Dir)
 			r.startAll(r.nodes...)
@@ -121,9 +121,10 @@ func TestLearnerWaitsForTheSoleVotersDisk(t *testing.T) {
 
 // The learner of a sole voter gets each commit as soon as it is durable.
 func TestLearnerDoesNotWaitForHeartbeats(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	const heartbeat = 400 * time.Millisecond
-	r := slowRig(t, 1, func(c *cluster.Config) { c.HeartbeatTicks, c.ElectionTicks = 80, 800 })
+	r := prepareRig(t, 1, func(c *cluster.Config) { c.HeartbeatTicks, c.ElectionTicks = 80, 800 })
 	r.startAll(r.nodes...)
 	learner := r.addLearner("l")
 	var lags []time.Duration

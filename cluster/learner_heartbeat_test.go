@@ -13,6 +13,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -75,6 +76,7 @@ func (r *rig) joinLate(name string, learner bool) *node {
 }
 
 func TestMemberJoinsUnderReads(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	r := farApartRig(t, 3)
 	r.nodes[0].keepReadPending()
@@ -83,6 +85,7 @@ func TestMemberJoinsUnderReads(t *testing.T) {
 }
 
 func TestLearnerJoinsAndRestartsUnderReads(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	r := farApartRig(t, 3)
 	r.nodes[0].keepReadPending()
@@ -97,6 +100,7 @@ func TestLearnerJoinsAndRestartsUnderReads(t *testing.T) {
 
 // A read that is pending when the last other voter leaves must not withhold heartbeats forever.
 func TestLearnerJoinsAfterShrinkingUnderReads(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	r := farApartRig(t, 2)
 	stop := r.nodes[0].keepReadPending()
@@ -119,6 +123,7 @@ func (c raftFilter) Write(p []byte) (int, error) {
 }
 
 func TestReplicaMovesUnderReads(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	network := newLinks(farApart)
 	var blocked atomic.Bool

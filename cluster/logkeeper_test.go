@@ -35,7 +35,7 @@ func (m *rebuilding) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) erro
 // A replica that catches up by snapshot needs one, however many entries are logged while
 // it rebuilds its state.
 func TestCatchingUpTakesOneSnapshot(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 20, 5 })
 	away := r.others(r.leader(r.nodes[0], shard))[0]
 	rest := r.others(away)

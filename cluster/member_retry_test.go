@@ -12,7 +12,7 @@ import (
 
 // A client that gets no response repeats its call, possibly after the change is complete.
 func TestMembershipCallsAreIdempotent(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	a := r.nodes[0]
 	d := r.join("d")

@@ -17,6 +17,7 @@ import (
 
 // With one node of three down, no command that names another one costs the quorum.
 func TestWrongMemberIsNamed(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
 	wantSentence(t, second(a.ReplaceMember(within(t), "b")), `"b" is running with its data`, "conclave member list")
@@ -43,6 +44,7 @@ func TestWrongMemberIsNamed(t *testing.T) {
 
 // A node that responds but has the wrong data does not count for the quorum, and can be replaced.
 func TestStrayDoesNotCountForTheQuorum(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	old := r.refound()
 	a := r.nodes[0]
@@ -57,7 +59,7 @@ func TestStrayDoesNotCountForTheQuorum(t *testing.T) {
 
 // Of five nodes, one is down. Whatever operators order at the same time, the others keep a quorum.
 func TestOperatorsAtOnce(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 5)
 	a := r.nodes[0]
 	r.nodes[4].stop()
@@ -84,6 +86,7 @@ func TestOperatorsAtOnce(t *testing.T) {
 // The founders of a restored cluster get the replica IDs that the nodes of the backup had. They
 // are not removed in their place.
 func TestRestoreUnderOtherNames(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	var backup bytes.Buffer
 	if err := r.nodes[0].Backups().Backup(within(t), &backup); err != nil {
@@ -120,7 +123,7 @@ func TestRestoreUnderOtherNames(t *testing.T) {
 // twoOfThree returns a cluster whose founder c has never started.
 func twoOfThree(t *testing.T, change ...func(*cluster.Config)) *rig {
 	t.Helper()
-	r := slowRig(t, 3, change...)
+	r := prepareRig(t, 3, change...)
 	_ = r.nodes[2].Config.PeerListeners[0].Close()
 	r.nodes[2].Config.PeerListeners = nil
 	r.startAll(r.nodes[:2]...)
@@ -130,7 +133,7 @@ func twoOfThree(t *testing.T, change ...func(*cluster.Config)) *rig {
 // Two founders of three serve commands of the newest format, and the third can start late, with
 // or without the cluster's token.
 func TestTwoFoundersServe(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := twoOfThree(t, func(c *cluster.Config) { c.ClusterToken = "prod" })
 	a, c := r.nodes[0], r.nodes[2]
 	if err := a.Tables().ChangeRights(within(t), &logv1.Command{Body: &logv1.Command_AddRole{AddRole: &logv1.AddRole{Name: "r"}}}); err != nil {
@@ -161,6 +164,7 @@ func TestTwoFoundersServe(t *testing.T) {
 
 // A founder that has never started can be replaced or removed, and its replica ID is not reused.
 func TestAbsentFounderChanges(t *testing.T) {
+	testtier.Full(t)
 	t.Run("replace", func(t *testing.T) {
 		r := twoOfThree(t)
 		node, err := r.nodes[0].ReplaceMember(within(t), "c")
@@ -184,6 +188,7 @@ func TestAbsentFounderChanges(t *testing.T) {
 // A member that was down, or had never started, while another one was added catches up although
 // that one leads.
 func TestAbsentMemberFindsNewLeader(t *testing.T) {
+	testtier.Full(t)
 	for name, start := range map[string]func(*testing.T) *rig{
 		"down": func(t *testing.T) *rig {
 			r := newRig(t, 3)

@@ -15,6 +15,7 @@ import (
 // A node whose disk is lost cannot restart under its old name: it refuses to start and
 // names the remedy. After that, it joins as a new replica and has all data. Promise S2
 func TestRegressionDragonboatInvalidCommitTo(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	victim, rest := r.nodes[2], r.nodes[:2]
 	rest[0].put("k", "v1")
@@ -62,7 +63,7 @@ func TestRegressionDragonboatInvalidCommitTo(t *testing.T) {
 // Every node is replaced in turn. Nodes that join later accept the replaced ones as
 // members, even as leaders. Promise S2
 func TestAllAreReplaced(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	r.nodes[0].put("k", "v")
 	for _, victim := range r.nodes {
@@ -92,7 +93,7 @@ func TestAllAreReplaced(t *testing.T) {
 
 // A process that still runs on replaced data is refused and stops. Promise S2
 func TestRegressionDragonboatZombie(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	victim := r.nodes[2]
 	victim.stop()
@@ -111,7 +112,7 @@ func TestRegressionDragonboatZombie(t *testing.T) {
 // A wiped node that reaches no peer at its start is refused as soon as it does. Promise
 // S2
 func TestLostDiskUnseen(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	w := newNetwork()
 	r := newRig(t, 3, w.configure)
 	r.nodes[0].put("k", "v")
@@ -133,6 +134,7 @@ func TestLostDiskUnseen(t *testing.T) {
 
 // A data directory with missing parts is rebuilt if other nodes have the data. Promise S2
 func TestRegressionDragonboatLostPart(t *testing.T) {
+	testtier.Full(t)
 	for _, part := range []string{"raft", "sm/2-1"} {
 		for _, size := range []int{1, 3} {
 			n := newRig(t, size).nodes[0]
@@ -160,6 +162,7 @@ func TestRegressionDragonboatLostPart(t *testing.T) {
 // A founder with another token that cannot ask its peers first stops when it meets them in Raft's
 // handshake.
 func TestOtherCluster(t *testing.T) {
+	testtier.Full(t)
 	w := newNetwork()
 	r := newRig(t, 3, w.configure)
 	stranger := r.nodes[2]
@@ -179,6 +182,7 @@ func TestOtherCluster(t *testing.T) {
 
 // A directory belongs to one node of one cluster.
 func TestWrongDirectory(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	a, b := r.nodes[0], r.nodes[1]
 	a.stop()
@@ -196,6 +200,7 @@ func TestWrongDirectory(t *testing.T) {
 // since. kubeadm's upgrade configures a node alone, and a flag may still name a former
 // member.
 func TestConfiguredMembersOfARestart(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	r.nodes[0].put("k", "v1")
 	for i, n := range r.nodes {

@@ -18,7 +18,7 @@ import (
 // While one node's in-memory state is at its limit, every node rejects what adds to that state and
 // names that node. Everything else continues, and writes resume when the state shrinks.
 func TestMemoryLimit(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	const limit = 64 << 10
 	r := newRig(t, 3, func(c *cluster.Config) {
 		if c.Name == "b" {
@@ -91,6 +91,7 @@ func TestMemoryLimit(t *testing.T) {
 
 // With placement, a node at its memory limit only affects the shards that it has a replica of.
 func TestMemoryLimitWithPlacement(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 4, func(c *cluster.Config) { c.DataShards = 1 })
 	with, without := r.split(shard)
 	fill := func(n *node) {
@@ -127,7 +128,7 @@ func TestMemoryLimitWithPlacement(t *testing.T) {
 
 // Guarantee S8: a backlog stops no lock, and the rejection names it, through every node.
 func TestBacklogStopsNoLock(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	blue := newTenant(t, api.NamespaceOptions{}, func(c *cluster.Config) { c.StateMemory = 64 << 10 })
 	enqueue := func() error {
 		return second(blue.try(&logv1.Command{Body: &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: "q"}}}))
@@ -157,7 +158,7 @@ func TestBacklogStopsNoLock(t *testing.T) {
 
 // Guarantee S8: no limit stops delayed jobs from becoming ready, so they must not take more memory then.
 func TestDueJobsTakeNoMoreMemory(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	blue := newTenant(t, api.NamespaceOptions{})
 	const jobs = 20
 	for i := range jobs {
@@ -175,7 +176,7 @@ func TestDueJobsTakeNoMoreMemory(t *testing.T) {
 
 // Guarantee S8: no limit stops a retry either.
 func TestRetriesTakeNoMoreMemory(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	blue := newTenant(t, api.NamespaceOptions{})
 	const jobs = 100
 	blue.must(&logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: 7, TtlMs: 600_000}}})

@@ -27,6 +27,7 @@ func farRig(t *testing.T) (*rig, *links) {
 
 // A command does not wait for another entry's round trip.
 func TestEntriesOverlap(t *testing.T) {
+	testtier.Full(t)
 	t.Parallel()
 	r, _ := farRig(t)
 	const puts = 20
@@ -54,8 +55,7 @@ func TestEntriesOverlap(t *testing.T) {
 // Raft drops entries during a leadership transfer, and accepts later ones when it aborts the transfer. The
 // commands still take effect once, in the order of their submission.
 func TestOrderAcrossDroppedEntries(t *testing.T) {
-	testtier.Timed(t)
-	t.Parallel()
+	testtier.Slow(t)
 	r, network := farRig(t)
 	n, before := r.nodes[0], terms(r.nodes[0])
 	network.set(refusing, ways(r.nodes[:1], r.nodes[2:])...)

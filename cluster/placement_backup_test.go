@@ -12,6 +12,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/format/backup"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -71,6 +72,7 @@ func TestNamespaceDeletedDuringBackup(t *testing.T) {
 }
 
 func TestShardsChangeDuringBackup(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 4)
 	id := r.nodes[0].ownShard("blue")
 	r.nodes[0].putIn("blue", "k", "v")
@@ -107,6 +109,7 @@ func TestShardsChangeDuringBackup(t *testing.T) {
 
 // A founder of a restored cluster may join with an empty directory, as it can without placement.
 func TestEmptyFounderJoinsRestoredPlacedCluster(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 3)
 	r.nodes[0].put("k", "v")
 	var file bytes.Buffer

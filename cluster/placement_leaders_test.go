@@ -8,10 +8,12 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // etcd clients that require a leader are rejected by a node that knows none.
 func TestReadyNodeKnowsRemoteLeaders(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 4)
 	_, without := r.split(shard)
 	outside := without[0]
@@ -25,6 +27,7 @@ func TestReadyNodeKnowsRemoteLeaders(t *testing.T) {
 
 // The node starts its data replica without knowing of placement, and that replica gets no leader.
 func TestNodeWasDownWhenPlacementBegan(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 4, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 20, 5 })
 	a, down := r.nodes[0], r.nodes[3]
 	a.put("k", "v")

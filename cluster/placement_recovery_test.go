@@ -20,7 +20,7 @@ import (
 
 // A backup through a node that lacks shards has them all, and each restored node keeps only its own.
 func TestRestorePlacedCluster(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newPlacedRig(t, 4)
 	r.nodes[0].ownShard("blue")
 	before := r.nodes[0].putIn("default", "k", "v")
@@ -61,6 +61,7 @@ func restorePlaced(t *testing.T, size int, file []byte) *rig {
 
 // The steps of docs/scaling.md for a shard that has lost two of its three nodes.
 func TestShardLosesItsQuorum(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 5)
 	with, without := r.split(shard)
 	survivor, outside := with[0], without[0]
@@ -124,6 +125,7 @@ func TestShardLosesItsQuorum(t *testing.T) {
 
 // No node has every shard, so --force-new-cluster fails, and several directories together restore the cluster.
 func TestRescuePlacedCluster(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 4)
 	r.nodes[0].putIn("default", "k", "v")
 	with, without := r.split(shard)
@@ -147,6 +149,7 @@ func TestRescuePlacedCluster(t *testing.T) {
 }
 
 func TestForcePlacedNodeWithEveryShard(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 3)
 	a := r.nodes[0]
 	a.ownShard("blue")

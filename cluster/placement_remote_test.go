@@ -16,11 +16,13 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/statemachine"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
 func TestRemoteWatchersShareOneStream(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 4)
 	_, without := r.split(shard)
 	outside := without[0]
@@ -45,6 +47,7 @@ func TestRemoteWatchersShareOneStream(t *testing.T) {
 }
 
 func TestRemoteReadsReuseStreams(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 4)
 	with, without := r.split(shard)
 	outside := without[0]
@@ -86,6 +89,7 @@ func callsOf(function string) int {
 
 // Promise D4. Events do not come from a replica that is behind what the node has returned.
 func TestRemoteEventsNeverGoBack(t *testing.T) {
+	testtier.Full(t)
 	w, gates := newNetwork(), make(map[string]*sync.Mutex)
 	r := newPlacedRig(t, 4, w.configure, func(c *cluster.Config) {
 		gate := new(sync.Mutex)
@@ -123,6 +127,7 @@ func TestRemoteEventsNeverGoBack(t *testing.T) {
 }
 
 func TestBackupNamesTheErrorOfARemoteReplica(t *testing.T) {
+	testtier.Full(t)
 	if testing.Short() {
 		t.Skip("the backup tries other replicas for 10 s")
 	}

@@ -13,12 +13,14 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // A removal waits, because the only node that could take a replica is dead. Each membership change
 // that gives the replica a place, or needs none, must be possible meanwhile.
 func TestBlockedRemovalAllowsOtherChanges(t *testing.T) {
+	testtier.Full(t)
 	for name, unblock := range map[string]func(r *rig, via, dead *node) error{
 		"remove": func(r *rig, via, dead *node) error { return via.RemoveMember(within(r.t), dead.Config.Name) },
 		"replace": func(r *rig, via, dead *node) error {
@@ -84,6 +86,7 @@ func (m closingMachine) Close() error { return m.around(m.Machine.Close) }
 
 // A node leaves the system shard while it still deletes its last data replica, and must exit as removed.
 func TestRemovedWhileDeletingAReplica(t *testing.T) {
+	testtier.Full(t)
 	left := make(chan struct{})
 	leave := sync.OnceFunc(func() { close(left) })
 	r := newPlacedRig(t, 3, func(c *cluster.Config) {

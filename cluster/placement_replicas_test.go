@@ -11,6 +11,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // replicated waits until some nodes agree that each shard has a leader and count voters in three
@@ -51,6 +52,7 @@ func inThreeZones(c *cluster.Config) { c.Zone = fmt.Sprint("z", (c.Name[0]-'a')%
 
 // Promise D4.
 func TestChangeReplicaCountUnderLoad(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 7, inThreeZones, func(c *cluster.Config) { c.ElectionTicks = 200 })
 	ctx, stop := context.WithCancel(t.Context())
 	var writers sync.WaitGroup
@@ -68,6 +70,7 @@ func TestChangeReplicaCountUnderLoad(t *testing.T) {
 }
 
 func TestFiveReplicasSurviveTwoFailures(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 7, inThreeZones)
 	r.place(api.PlacementChange{Replicas: 5})
 	r.replicated(5, r.nodes)

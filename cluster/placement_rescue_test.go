@@ -15,6 +15,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine"
@@ -22,6 +23,7 @@ import (
 
 // The system shard has lost its quorum, but two other survivors would still grant the locks of a data shard.
 func TestForceWhileOthersServeAShard(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 6, func(c *cluster.Config) { c.DataShards = 1 })
 	with, without := r.split(shard)
 	a := with[0]
@@ -43,6 +45,7 @@ func TestForceWhileOthersServeAShard(t *testing.T) {
 
 // In any order of the directories, a shard comes from the latest, here a replica that has joined.
 func TestRescuePrefersTheLatestDirectory(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 4)
 	with, without := r.split(shard)
 	left, joined, copied := with[0], without[0], with[1]
@@ -69,7 +72,7 @@ func TestRescuePrefersTheLatestDirectory(t *testing.T) {
 	if err := rescue(io.Discard, left.Config.Dir); err == nil || !strings.Contains(err.Error(), "nodes: "+min(copied.Config.Name, joined.Config.Name)) {
 		t.Errorf("a directory without the shard: %v", err)
 	}
-	next := startRig(t, 1).nodes[0]
+	next := newRig(t, 1).nodes[0]
 	for name, dirs := range map[string][]string{"first": {stale, left.Config.Dir, joined.Config.Dir}, "last": {joined.Config.Dir, stale}} {
 		var file bytes.Buffer
 		if err := rescue(&file, dirs...); err != nil {
@@ -84,6 +87,7 @@ func TestRescuePrefersTheLatestDirectory(t *testing.T) {
 
 // The only survivor lacks the shard of the default namespace. The rest of the cluster is recovered.
 func TestRescueWithoutALostShard(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 4)
 	_, without := r.split(shard)
 	survivor := without[0]
@@ -131,6 +135,7 @@ func TestRescueWithoutALostShard(t *testing.T) {
 // One survivor has an acknowledged write only in its log, and the other lacks it. Through any node, the
 // rescue has that write.
 func TestRescueFromARunningSurvivor(t *testing.T) {
+	testtier.Full(t)
 	w, gates := newNetwork(), make(map[string]*sync.Mutex)
 	r := newPlacedRig(t, 5, w.configure, func(c *cluster.Config) {
 		gate := new(sync.Mutex)
@@ -161,7 +166,7 @@ func TestRescueFromARunningSurvivor(t *testing.T) {
 	lost.putIn("default", "logged", "v")
 	lost.kill()
 
-	next := startRig(t, 1).nodes[0]
+	next := newRig(t, 1).nodes[0]
 	for _, through := range []*node{outsider, complete} {
 		var file bytes.Buffer
 		if err := through.Backups().RescueNamespace(within(t), "default", &file); err != nil {

@@ -14,7 +14,7 @@ import (
 
 // Promise D2. A node without a replica does not fall back to one that is behind what it has returned.
 func TestRemoteReadsNeverGoBack(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	w := newNetwork()
 	r := newPlacedRig(t, 4, w.configure)
 	with, without := r.split(shard)
@@ -44,6 +44,7 @@ func TestRemoteReadsNeverGoBack(t *testing.T) {
 
 // The state has no write-ahead log, so after a crash a node's table can be older than its replicas.
 func TestOldTableDeletesNoReplica(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 4)
 	with, without := r.split(shard)
 	n := without[0]

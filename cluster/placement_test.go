@@ -28,7 +28,7 @@ import (
 // Promise D4. Every node writes, reads and watches while replicas move among them. CONCLAVE_TEST_MOVES
 // sets the number of moves.
 func TestMovesUnderLoad(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newPlacedRig(t, 4, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 50, 10 })
 	ctx, stop := context.WithCancel(t.Context())
 	var writers, watchers sync.WaitGroup
@@ -114,6 +114,7 @@ func writeAndRead(ctx context.Context, t *testing.T, n *node) (longest time.Dura
 // Promise A2. A node without a replica denies until it has read the shard, and then knows the floor
 // of what it has read.
 func TestFloorTravelsWithRemoteData(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 4)
 	with, without := r.split(shard)
 	outside := without[0]
@@ -161,7 +162,7 @@ func TestFloorTravelsWithRemoteData(t *testing.T) {
 }
 
 func TestGrowDrainAndRemove(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newPlacedRig(t, 3, func(c *cluster.Config) { c.DataShards = 4 })
 	a := r.nodes[0]
 	a.put("k", "v")
@@ -209,6 +210,7 @@ func TestGrowDrainAndRemove(t *testing.T) {
 }
 
 func TestRepairAndReturn(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 4)
 	r.place(api.PlacementChange{RepairAfter: 100 * time.Millisecond})
 	r.nodes[0].put("k", "1")
@@ -229,7 +231,7 @@ func TestRepairAndReturn(t *testing.T) {
 }
 
 func TestReplacePlacedNode(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newPlacedRig(t, 3)
 	a, c := r.nodes[0], r.nodes[2]
 	a.put("k", "v")
@@ -247,7 +249,7 @@ func TestReplacePlacedNode(t *testing.T) {
 
 // Each party of a move is killed at another point of it, and the move completes.
 func TestKillsDuringMoves(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newPlacedRig(t, 4)
 	for i := range countFromEnv("CONCLAVE_TEST_KILLS", 6) {
 		r.nodes[0].putIn("default", "k", fmt.Sprint(i))
@@ -274,6 +276,7 @@ func TestKillsDuringMoves(t *testing.T) {
 
 // CONCLAVE_TEST_SHARDS sets the number of shards.
 func TestOwnShardsLeaveNothingBehind(t *testing.T) {
+	testtier.Full(t)
 	r := newPlacedRig(t, 4)
 	cycle := func(i int) {
 		n, name := r.nodes[i%4], numbered("own", i)
@@ -346,6 +349,7 @@ func shardGoroutines() (count int) {
 }
 
 func TestAddAndDropShards(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	a := r.nodes[0]
 	r.place(api.PlacementChange{Replicas: 3, DryRun: true})

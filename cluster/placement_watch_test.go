@@ -13,6 +13,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine"
 	"github.com/conclavehq/conclave/statemachine/feed"
@@ -50,6 +51,7 @@ func (m hookedMachine) QueryAll(ctx context.Context, queries []*queryv1.Query, a
 // Promise D4. A watch without a start revision reads the current one first. If a replica arrives during that
 // remote read, the watch's first bookmark must not be older: the changes in between are never delivered.
 func TestWatchBeginsAfterRemoteRead(t *testing.T) {
+	testtier.Full(t)
 	var frozen, lastReader atomic.Value // names of nodes
 	reached, reach := context.WithCancel(within(t))
 	released, release := context.WithCancel(t.Context())

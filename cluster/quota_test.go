@@ -27,7 +27,7 @@ type tenant struct {
 }
 
 func newTenant(t *testing.T, opts api.NamespaceOptions, change ...func(*cluster.Config)) tenant {
-	r := startRig(t, 3, append(change, func(c *cluster.Config) { c.DataShards = 1 })...)
+	r := newRig(t, 3, append(change, func(c *cluster.Config) { c.DataShards = 1 })...)
 	follower := r.others(r.leader(r.nodes[0], shard))[0]
 	var created *logv1.Namespace
 	testkit.Eventually(t, patience, func(context.Context) (err error) { // until all nodes have reported their format
@@ -83,7 +83,7 @@ func (b tenant) cleanUp(token int64) {
 }
 
 func TestSizeQuota(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	const limit = 1 << 20
 	blue := newTenant(t, api.NamespaceOptions{MaxBytes: limit})
 	token := blue.lock()
@@ -113,7 +113,7 @@ func TestSizeQuota(t *testing.T) {
 }
 
 func TestRaisedSizeQuotaAdmitsTheNextWrite(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	blue := newTenant(t, api.NamespaceOptions{MaxBytes: 1})
 	blue.node = blue.rig.leader(blue.node, blue.Shard) // it knows the new quota when SetQuota returns
 	for range 3 {
@@ -130,7 +130,7 @@ func TestRaisedSizeQuotaAdmitsTheNextWrite(t *testing.T) {
 }
 
 func TestWriteQuota(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	blue := newTenant(t, api.NamespaceOptions{MaxBytes: 1 << 30})
 	token := blue.lock()
 	if ns, err := blue.SetQuota(within(t), "blue", nil, new(int64(1))); err != nil || ns.GetQuota().GetMaxBytes() != 1<<30 {
@@ -250,7 +250,7 @@ func TestIdleTenantIsNotMeasured(t *testing.T) {
 
 // Guarantee Q23: however fast they arrive, retained jobs neither stop the locks nor are removed.
 func TestJobsAreRejectedBeforeTheSizeQuota(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	const limit, size = 2 << 20, 16 << 10
 	for _, retainMS := range []int64{0, 3_600_000} {
 		blue := newTenant(t, api.NamespaceOptions{MaxBytes: limit})

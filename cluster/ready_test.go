@@ -24,7 +24,7 @@ func (m slowNamespaces) Query(ctx context.Context, query *queryv1.Query) (*query
 // A node that is ready knows that its own program is not an old one, also if it finds the default
 // namespace sooner than its own record. Otherwise it refuses what is new.
 func TestReadyNodeKnowsItsProgram(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	r := newRig(t, 1, func(c *cluster.Config) {
 		c.NewMachine = func(c cluster.MachineConfig) cluster.Machine { return slowNamespaces{newMachine(c)} }
 	})

@@ -24,7 +24,7 @@ import (
 // one, neither the leader in the moment before it steps down nor a follower.
 // TestRegressionEtcd20418LeaderIsPaused in test/sim/cases does it with SIGSTOP.
 func TestRegressionEtcd20418NoReadWithoutAMajority(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	for _, role := range []string{"leader", "follower"} {
 		w := newNetwork()
 		r := newRig(t, 3, w.configure)
@@ -52,7 +52,7 @@ func TestRegressionEtcd20418NoReadWithoutAMajority(t *testing.T) {
 // that came and went a lease never ended. The log clock goes on where it was, however
 // much has passed before.
 func TestRegressionEtcd9395LeaseAcrossLeaders(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	leader := r.leader(r.nodes[0], shard)
 	rest := r.others(leader)
@@ -95,7 +95,7 @@ func TestRegressionEtcd9395LeaseAcrossLeaders(t *testing.T) {
 // overwrote each other. Compares are decided in apply: of those who increment what
 // they have read, through any node, none is lost.
 func TestRegressionComparesAreDecidedInApply(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	r.nodes[0].put("n", "0")
 	var done atomic.Int64
@@ -136,6 +136,7 @@ func incremented(key string, revision int64, value int) *logv1.Command {
 // only after its claim, which is behind all of that; so does one that is alone, see
 // TestRegressionDragonboatReadRightAfterACrash.
 func TestRegressionDragonboatRestartedNodeLeads(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	for i := range 3 {
 		value := strconv.Itoa(i)

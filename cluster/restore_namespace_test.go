@@ -28,7 +28,7 @@ func in(ns api.Namespace, command *logv1.Command) *logv1.Command {
 // that are larger than a log entry together. Nobody holds in it what they held at the time of the
 // backup. Promises R2, R3
 func TestRestoredNamespace(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	a, b := r.nodes[0], r.nodes[1]
 	propose := func(command *logv1.Command, where uint64) *logv1.Result {
@@ -156,7 +156,7 @@ func (f readerFunc) Read(into []byte) (int, error) { return f(into) }
 
 // A restore that would bring any node to a limit is rejected before it writes a record. Promise S6
 func TestRestoreMustFit(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	source := newRig(t, 1).nodes[0]
 	for range 100 {
 		job := &logv1.Command_Enqueue{Enqueue: &logv1.Enqueue{Queue: strings.Repeat("q", 250), Group: strings.Repeat("g", 250)}}

@@ -15,7 +15,7 @@ import (
 // A backup becomes a new cluster with the same keys, in which nobody holds what they held at
 // the time of the backup, or got later. Promises R2, R3
 func TestRestoredCluster(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	a := r.nodes[0]
 	propose := func(n *node, command *logv1.Command) *logv1.Result {

@@ -18,7 +18,7 @@ import (
 // Promise R2: the tokens and job IDs of a recreated namespace are above all earlier ones of that name.
 // A watch from its first revision sees the jump, and an import still keeps the revisions of its source.
 func TestRecreatedNamespace(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	create := func(name string) (propose func(*logv1.Command) *logv1.Result, where api.Namespace) {
 		t.Helper()

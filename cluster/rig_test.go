@@ -13,7 +13,6 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
-	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/test/rig/inprocess"
@@ -36,28 +35,12 @@ type node struct {
 	rig *rig
 }
 
-// newRig is startRig, but marks a test with several nodes as slow.
+// newRig configures nodes named a, b, c … and starts them.
 func newRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
-	t.Helper()
-	if size > 1 {
-		testtier.Slow(t)
-	}
-	return startRig(t, size, change...)
-}
-
-// startRig configures nodes named a, b, c … and starts them.
-func startRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
 	t.Helper()
 	r := prepareRig(t, size, change...)
 	r.startAll(r.nodes...)
 	return r
-}
-
-// slowRig is prepareRig for a slow test.
-func slowRig(t *testing.T, size int, change ...func(*cluster.Config)) *rig {
-	t.Helper()
-	testtier.Slow(t)
-	return prepareRig(t, size, change...)
 }
 
 // prepareRig configures nodes named a, b, c … without starting them.

@@ -34,7 +34,7 @@ func (s sentence) Write(line []byte) (int, error) {
 // A follower rejects a snapshot until it has disk space for a second state, and the other nodes
 // keep serving. Promise S5
 func TestNoRoomForASnapshot(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch, func(c *cluster.Config) {
 		c.SnapshotEntries, c.CompactionOverhead = 20, 5
@@ -80,6 +80,7 @@ func (m stalledMachine) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
 
 // A new node checks its disk space although it has not yet read the members from the system shard. Promise S5
 func TestNoRoomForASnapshotOnANewNode(t *testing.T) {
+	testtier.Full(t)
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch, func(c *cluster.Config) {
 		c.SnapshotEntries, c.CompactionOverhead = 100, 5 // the system shard keeps its log
@@ -130,6 +131,7 @@ func (m slowSizeMachine) SnapshotBytes() int64 {
 
 // A snapshot is rejected until its sender reports the size. Promise S5
 func TestSnapshotOfUnknownSize(t *testing.T) {
+	testtier.Full(t)
 	proceed, release := context.WithCancel(t.Context())
 	defer release()
 	var slow atomic.Bool

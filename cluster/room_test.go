@@ -51,7 +51,7 @@ func (r *rig) wantShort(names ...string) {
 // While any node has no room, every leader refuses commands that grow the state, and no
 // others, through any node. Afterwards they work again. Promise S5
 func TestNoSpace(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch)
 	r.nodes[0].put("k", "before")
@@ -103,7 +103,7 @@ func (m reclaims) Reclaim(ctx context.Context, least int64) (int64, error) {
 // Tables are rewritten without regard to how much is deleted only while writes are refused: a disk
 // may be rather full for years.
 func TestTablesAreRewrittenForRoom(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	free, watch := watched("a")
 	asked := make(chan int64)
 	free["a"].Store(least + least/2)
@@ -162,6 +162,7 @@ func TestNoSpaceForSomeOfMany(t *testing.T) {
 
 // A dead node with a full disk does not block the others.
 func TestNoSpaceOfALostNode(t *testing.T) {
+	testtier.Full(t)
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch)
 	free["c"].Store(0)
@@ -176,7 +177,7 @@ func TestNoSpaceOfALostNode(t *testing.T) {
 // any node, also in a transaction. Small deletes still work, and with room all do.
 // Promise S5
 func TestNoSpaceForDeletes(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch)
 	for i := range 4 {

@@ -11,6 +11,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testport"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // observedMachine reports when Raft closes it.
@@ -38,6 +39,7 @@ func (c stallingContext) Done() <-chan struct{} {
 // A replica that replays its own removal is unloaded by Raft. Start reports the removal even
 // if that happens before Start has loaded the tables.
 func TestReplicaIsRemovedDuringStart(t *testing.T) {
+	testtier.Full(t)
 	var unloaded sync.Map // by node name, the channel of its system shard's machine
 	r := newRig(t, 2, func(c *cluster.Config) {
 		c.ElectionTicks = 200

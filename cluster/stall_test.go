@@ -82,7 +82,7 @@ func TestShardsApplyIndependently(t *testing.T) {
 
 // Promise T6: a stall that outlasts the TTL expires only the lease that was not renewed.
 func TestRenewalSurvivesAStall(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	const ttl, renewed, abandoned = 3 * time.Second, 7, 8
 	n, stall := stallable(t)
 	grant(t, n, abandoned, ttl)
@@ -111,7 +111,7 @@ func TestRenewalSurvivesAStall(t *testing.T) {
 // A compaction in steps continues under the next leader, a streamed delete in between is applied by all
 // replicas, and a node that was down catches up. Promise S1
 func TestLargeCommandsAcrossAFailover(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	first := r.leader(r.nodes[0], shard)
 	rest := r.others(first)

@@ -10,6 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/peer/v1/peerv1connect"
@@ -18,6 +19,7 @@ import (
 // Idle connections of strangers to the peer ports displace each other, while the nodes
 // keep their connections to each other.
 func TestStrangersLeavePeersAlone(t *testing.T) {
+	testtier.Full(t)
 	wires := newNetwork()
 	r := newRig(t, 3, wires.configure)
 	for i := range 30 {

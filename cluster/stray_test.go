@@ -102,7 +102,7 @@ func (n *node) logs(text string) func(context.Context) error {
 // A stray node at a member's address stops neither a majority that serves, nor one whose nodes
 // start one after the other.
 func TestStrayStopsNoMajority(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	for name, stray := range map[string]func(*rig){
 		"from an earlier cluster with the same flags": func(r *rig) { r.refound().start() },
 		"reinstalled as a cluster of one": func(r *rig) {
@@ -160,6 +160,7 @@ func (r *rig) shrinkTo(n *node) {
 // A member that is behind still has a node's name as removed. That does not stop the node that has
 // the name now.
 func TestStaleRemovalStopsNobody(t *testing.T) {
+	testtier.Full(t)
 	w := newNetwork()
 	r := newRig(t, 3, w.configure)
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
@@ -196,6 +197,7 @@ func reachable(t *testing.T, from *node, name string) error {
 // A node with the data directory of another cluster does not start, or stops once it meets a
 // majority.
 func TestForeignDirectory(t *testing.T) {
+	testtier.Full(t)
 	w := newNetwork()
 	r := newRig(t, 3, w.configure)
 	c := r.nodes[2]
@@ -223,7 +225,8 @@ func TestForeignDirectory(t *testing.T) {
 // The first node of a grown cluster lists only itself. Without its data, it does not serve as a
 // second cluster, also not after a restart while its peers are down. Promise S2
 func TestFirstNodeLosesItsDisk(t *testing.T) {
-	r := slowRig(t, 1)
+	testtier.Full(t)
+	r := prepareRig(t, 1)
 	a := r.nodes[0]
 	r.startAll(a)
 	b, c := r.grow("b"), r.grow("c")

@@ -85,7 +85,7 @@ func wantParts(t *testing.T, got any, parts ...string) {
 
 // The state of a node that was behind and the log of a node whose state is damaged have all writes. Promise D1
 func TestRescueCombinesStateAndLog(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3, func(c *cluster.Config) { c.SnapshotEntries, c.CompactionOverhead = 20, 1000 })
 	damaged, lost, behind := r.nodes[0], r.nodes[1], r.nodes[2]
 	damaged.putRandom()
@@ -108,7 +108,7 @@ func TestRescueCombinesStateAndLog(t *testing.T) {
 
 // Damage in one namespace does not keep another of its shard from being saved. Promise S7
 func TestRescueOfASparedNamespace(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	r := newRig(t, 1, func(c *cluster.Config) { c.DataShards = 1 })
 	n := r.nodes[0]
 	if _, err := n.CreateNamespace(within(t), "blue", api.NamespaceOptions{}); err != nil {
@@ -140,7 +140,7 @@ func TestRescueOfASparedNamespace(t *testing.T) {
 
 // Promise D1.
 func TestForceRejectsASurvivorThatIsBehind(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	r := newRig(t, 4)
 	behind, ahead := r.nodes[0], r.nodes[1]
 	behind.stop()
@@ -176,7 +176,7 @@ func startWithoutLog(t *testing.T, damaged *node) {
 
 // A shard is neither rescued nor dropped without the data of a node that waits for its rebuild. Promise D1
 func TestRescueBesideADamagedSurvivor(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	r := newPlacedRig(t, 5)
 	with, _ := r.split(shard)
 	with[0].putIn("default", "k", "v")
@@ -196,7 +196,7 @@ func TestRescueBesideADamagedSurvivor(t *testing.T) {
 
 // A rescue cannot read a quarantined replica, so only an explicit request deletes it. Promise D1
 func TestDropBesideAQuarantinedSurvivor(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	r := newPlacedRig(t, 5)
 	with, without := r.split(shard)
 	with[1].kill()
@@ -220,7 +220,7 @@ func TestDropBesideAQuarantinedSurvivor(t *testing.T) {
 
 // A peer that waits for the rebuild of its log has no vote, but its state may be ahead. Promise D1
 func TestForceBesideADamagedSurvivor(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	r := newRig(t, 3)
 	damaged, forced := r.nodes[0], r.nodes[1]
 	damaged.put("k", "v")
@@ -235,7 +235,7 @@ func TestForceBesideADamagedSurvivor(t *testing.T) {
 
 // Each shard reports its own time, however recent the writes of the others are.
 func TestForceReportsTheLossOfEachShard(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	r := newRig(t, 2)
 	n := r.nodes[0]
 	blue, err := n.CreateNamespace(within(t), "blue", api.NamespaceOptions{})

@@ -20,8 +20,8 @@ import (
 // Every node serves every request, and a read through any node sees what was
 // acknowledged through any other. Promise D2
 func TestAnyNodeServes(t *testing.T) {
-	testtier.Timed(t)
-	r := startRig(t, 3) // the smoke test of make test
+	testtier.Slow(t)
+	r := newRig(t, 3) // the smoke test of make test
 	for i := range 30 {
 		r.nodes[i%3].put("k", fmt.Sprint(i))
 		r.nodes[(i+1)%3].wantValue("k", fmt.Sprint(i), api.ReadOptions{})
@@ -34,6 +34,7 @@ func TestAnyNodeServes(t *testing.T) {
 
 // A node that does not lead knows the client URLs of the leader.
 func TestLeaderURLs(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	leader := r.leader(r.nodes[0], shard)
 	for _, n := range r.nodes {
@@ -56,7 +57,7 @@ func TestLeaderURLs(t *testing.T) {
 // Concurrent commands through all nodes are all applied, once each, and the
 // replicas agree on the result.
 func TestConcurrentCommands(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	var writers sync.WaitGroup
 	for i := range 300 {
@@ -80,7 +81,7 @@ func TestConcurrentCommands(t *testing.T) {
 // When the leader dies, commands with request IDs take effect exactly once, through any
 // node. Promises D1, D5
 func TestLeaderDies(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	leader := r.leader(r.nodes[0], shard)
 	rest := r.others(leader)
@@ -118,7 +119,7 @@ func TestLeaderDies(t *testing.T) {
 // A leader that stops gracefully hands over first, so that the other nodes hardly
 // notice, and its own callers get ErrStopped.
 func TestStopHandsOver(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	leader := r.leader(r.nodes[0], shard)
 	rest := r.others(leader)
@@ -142,7 +143,7 @@ func TestStopHandsOver(t *testing.T) {
 // Commands through the other nodes succeed while a leader stops gracefully, also those
 // without a request ID, which cannot be retried if their outcome is unknown.
 func TestStopFailsNoCommand(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	leader := r.leader(r.nodes[0], shard)
 	rest := r.others(leader)
@@ -175,7 +176,7 @@ func TestStopFailsNoCommand(t *testing.T) {
 
 // Leadership can be transferred, and all nodes see it.
 func TestTransferLeader(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	for _, to := range r.nodes {
 		if err := r.nodes[0].TransferLeader(within(t), 0, to.Config.Name); err != nil {
@@ -193,7 +194,7 @@ func TestTransferLeader(t *testing.T) {
 
 // Without a majority nothing is acknowledged, and calls fail in time.
 func TestNoMajority(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	n := r.nodes[0]
 	for _, other := range r.others(n) {
@@ -220,6 +221,7 @@ func TestNoMajority(t *testing.T) {
 
 // All nodes are on record with their addresses, and Members shows which ones answer.
 func TestMembers(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	r.nodes[2].kill()
 	members, err := r.nodes[0].Members(within(t))
@@ -239,6 +241,7 @@ func TestMembers(t *testing.T) {
 // While the leadership moves, commands without a request ID are also applied exactly
 // once: those that a leader could not get applied are retried. Promise T2
 func TestLeadershipWanders(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	stop := make(chan struct{})
 	var count atomic.Int64

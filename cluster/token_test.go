@@ -7,12 +7,14 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // A member joins without the cluster's token if the cluster expects it at its URL, and restarts
 // with any token.
 func TestTokenOnlyAppliesAtBootstrap(t *testing.T) {
-	r := slowRig(t, 1, func(c *cluster.Config) { c.ClusterToken = "prod" })
+	testtier.Full(t)
+	r := prepareRig(t, 1, func(c *cluster.Config) { c.ClusterToken = "prod" })
 	a := r.nodes[0]
 	r.startAll(a)
 	b := r.join("b")
@@ -47,6 +49,7 @@ func TestTokenOnlyAppliesAtBootstrap(t *testing.T) {
 // Each node in turn is stopped, wiped and started with a new token. The first waits, and the new
 // cluster serves once the second is there.
 func TestRebuildInPlace(t *testing.T) {
+	testtier.Full(t)
 	r := newRig(t, 3)
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
 	a.put("k", "old")

@@ -9,11 +9,13 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/dev/testport"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // A node whose member table is behind catches up before it rejects a transfer.
 func TestTransferReadsLatestMembers(t *testing.T) {
+	testtier.Full(t)
 	var frozen atomic.Value // the name of a node
 	thawed, thaw := context.WithCancel(t.Context())
 	defer thaw()

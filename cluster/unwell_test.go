@@ -41,7 +41,7 @@ func wantAside(t *testing.T, nodes []*node, n *node, why condition.Condition) {
 // Guarantee N1: one full disk stops no write, and the node keeps its reserve. It limits the writes while the
 // quorum needs it (S5), and catches up once it has room.
 func TestFullNodeStepsAside(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	free, watch := watched("a", "b", "c")
 	for _, disk := range free {
 		disk.Store(4 * least)
@@ -79,7 +79,7 @@ func TestFullNodeStepsAside(t *testing.T) {
 // Guarantee N1: a full node has missed more entries than its disk holds, and the quorum needs it. It returns
 // with a snapshot. If that does not fit either, it reports how much space it lacks.
 func TestFullNodeCatchesUpWithinItsSpace(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	const space, entries = 16 << 20, 80
 	for name, stored := range map[string]bool{"small state": false, "large state": true} {
 		t.Run(name, func(t *testing.T) {
@@ -127,7 +127,7 @@ func TestFullNodeCatchesUpWithinItsSpace(t *testing.T) {
 
 // Guarantees N1 and N2: a leader that cannot apply notices that, hands over, and returns by itself.
 func TestHungNodeStepsAside(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	machine := &stalling{stalled: make(chan struct{}), resume: make(chan struct{})}
 	r := newRig(t, 3, func(c *cluster.Config) {
 		if c.Name != "c" {
@@ -164,7 +164,7 @@ func TestHungNodeStepsAside(t *testing.T) {
 
 // Guarantee N3.
 func TestLearnerDoesNotLimitTheVoters(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	r := newRig(t, 1)
 	learner := r.join("b")
 	learner.Config.StateMemory = 1

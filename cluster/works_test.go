@@ -11,6 +11,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // hanging is a machine that applies nothing while its test holds the lock.
@@ -62,6 +63,7 @@ func TestWorksUnlessItHangs(t *testing.T) {
 
 // A node that is cut off works: it would not get better by a restart.
 func TestWorksWithoutMajority(t *testing.T) {
+	testtier.Full(t)
 	w := newNetwork()
 	r := newRig(t, 3, w.configure)
 	leader := r.leader(r.nodes[0], shard)

@@ -63,7 +63,7 @@ func (f *flood) note(reply *conclavev1.Reply, took time.Duration) {
 // is done soon, the rest is refused at once, with a reason and when to come again;
 // and afterwards all is as it was.
 func TestOverload(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	limits := rpc.Limits{Calls: 256, Bytes: 4 << 20, Unary: 8}
 	t.Run("latency", func(t *testing.T) {
 		f := serveWithin(t, newSite(t).node, limits).flood()

@@ -89,7 +89,7 @@ func TestChildIsStoppedWithUs(t *testing.T) {
 // TestChildHasItsTime: a command that is told to stop may take longer than one whose lock
 // is lost.
 func TestChildHasItsTime(t *testing.T) {
-	testtier.Timed(t)
+	testtier.Slow(t)
 	t.Parallel()
 	signals := make(chan os.Signal, 1)
 	read, write := io.Pipe()
