@@ -19,7 +19,7 @@ import {
 import { type Dialect, maxHolds, NestedError, peek, type Query, type Row, type Stamp } from "./dialect.js";
 import { dialectNamed } from "./dialects.js";
 import { Gate } from "./gate.js";
-import { asOrm, isTransaction, queryOf, surviveEviction, transact, warnIfUnsafe } from "./orms.js";
+import { asOrm, isTransaction, queryOf, requireCheckable, surviveEviction, transact, warnIfUntested } from "./orms.js";
 
 /** The database has a token of another namespace or cluster. The message says how to reset it. */
 export class FenceOriginError extends ConclaveError {}
@@ -82,7 +82,7 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
     const holds = checkHolds(hold);
     checkFunction("the callback", callback);
     if (options && !asOrm(this.#database)) throw invalid("only the transaction of an ORM takes options");
-    warnIfUnsafe(this.#database, holds[0]?.fencing.log);
+    warnIfUntested(this.#database, holds[0]?.fencing.log);
     // The second round records the token in another database, or after its row was deleted.
     for (const trust of [true, false]) {
       for (const each of holds) await this.#advance(each, trust);
@@ -105,13 +105,15 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
 
   /**
    * Fences the rest of a transaction that the caller has begun after `advance`. Roll back if this rejects. Reads
-   * before it are not fenced. Call it again before the commit, to roll back after a known loss.
+   * before it are not fenced. Call it again before the commit, to roll back after a known loss. It rejects the
+   * transactions of Prisma and postgres.js, which need `transaction`.
    */
   async check(tx: SqlDatabase | SqlOrm, hold: Holds): Promise<void> {
     const [holds, dialect] = [checkHolds(hold), this.#dialect];
     const query = queryOf(tx, dialect);
+    requireCheckable(tx);
     holds.forEach(throwIfEnded);
-    warnIfUnsafe(tx, holds[0]?.fencing.log);
+    warnIfUntested(tx, holds[0]?.fencing.log);
     surviveEviction(tx);
     await dialect.requireTransaction(query);
     for (const each of holds) {

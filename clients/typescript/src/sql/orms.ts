@@ -57,14 +57,26 @@ export function queryOf(tx: unknown, dialect: Dialect): Query {
 
 const tested = ["NodePgSession", "PostgresJsSession", "MySql2Session", "@prisma/adapter-pg"];
 
-/** Warns if statements may follow the end of a transaction of this database, or that of this `tx`. */
-export function warnIfUnsafe(database: SqlDatabase | SqlOrm, log: Log | undefined): void {
+function driverOf({ session, _engineConfig: config }: Orm): string {
+  const drizzle = session && Reflect.get(session.constructor, Symbol.for("drizzle:entityKind"));
+  return drizzle ?? config?.adapter?.adapterName;
+}
+
+export function warnIfUntested(database: SqlDatabase | SqlOrm, log: Log | undefined): void {
   const orm = asOrm(database);
-  const drizzle = orm?.session && Reflect.get(orm.session.constructor, Symbol.for("drizzle:entityKind"));
-  if (!(orm ? tested.includes(drizzle ?? orm._engineConfig?.adapter?.adapterName) : isKnown(database as SqlDatabase))) {
+  if (!(orm ? tested.includes(driverOf(orm)) : isKnown(database as SqlDatabase))) {
     log?.warnOnce("the SQL fence is not tested with this driver, which may commit after a rollback");
-  } else if (orm && isTransaction(orm) && !running.getStore() && (!drizzle || drizzle === "PostgresJsSession")) {
-    log?.warnOnce("`check` cannot keep Prisma or postgres.js from committing after a rollback; use `transaction`");
+  }
+}
+
+/** The transactions that a fence has begun. */
+const begun = new WeakSet<Orm>();
+
+/** Prisma and postgres.js can send statements after their transaction has ended, unless a gate stops them. */
+export function requireCheckable(tx: SqlDatabase | SqlOrm): void {
+  const orm = asOrm(tx);
+  if (orm && !begun.has(orm) && (orm.$queryRawUnsafe || driverOf(orm) === "PostgresJsSession")) {
+    throw invalid("`check` cannot fence a transaction of Prisma or postgres.js; replace it by `fence.transaction`");
   }
 }
 
@@ -94,7 +106,11 @@ export function surviveEviction(tx: unknown): void {
 /** Runs a transaction of the ORM. It ends after the callback's operations, and this returns after the callback. */
 export function transact<T>(orm: Orm, dialect: Dialect, options: Options, gate: Gate, body: Body<T>): Promise<T> {
   const begin = orm.$queryRawUnsafe ? inPrisma<T> : inDrizzle<T>;
-  return running.run({ gate }, begin, orm, dialect, options, gate, body).finally(() => gate.end());
+  const noted: Body<T> = (query, tx) => {
+    begun.add(tx);
+    return body(query, tx);
+  };
+  return running.run({ gate }, begin, orm, dialect, options, gate, noted).finally(() => gate.end());
 }
 
 function ownQuery(tx: Orm, dialect: Dialect, gate: Gate): Query {

@@ -23,4 +23,5 @@ export const balances: { balance: number }[][] = [
   }),
 ];
 await new SqlFence(mysql, "mysql").transaction(hold, (tx) => tx.rollback());
-await prisma.$transaction((tx) => new SqlFence(prisma, "postgres").check(tx, hold));
+await db.transaction((tx) => new SqlFence(db, "postgres").check(tx, hold));
+await new SqlFence(prisma, "postgres").transaction(hold, (tx) => new SqlFence(prisma, "postgres").check(tx, hold));

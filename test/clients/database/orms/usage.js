@@ -28,12 +28,22 @@ function scenario(name, balance, body) {
   });
 }
 
-scenario("two steps", 10, async (hold) => {
-  const checked = () => orm.transaction((tx) => fence.check(tx, hold).then(() => pay(tx)));
-  await assert.rejects(checked, /call `advance`/);
-  await fence.advance(hold);
-  await checked();
-});
+const checked = (hold) => orm.transaction((tx) => fence.check(tx, hold).then(() => pay(tx)));
+
+if (style === "drizzle") {
+  scenario("two steps", 10, async (hold) => {
+    await assert.rejects(checked(hold), /call `advance`/);
+    await fence.advance(hold);
+    await checked(hold);
+  });
+} else {
+  // Promise R8.
+  scenario("check needs a transaction of the fence", 10, async (hold) => {
+    await fence.advance(hold);
+    await assert.rejects(checked(hold), /`fence.transaction`/);
+    await fenced(hold, (tx) => fence.check(tx, hold).then(() => pay(tx)));
+  });
+}
 
 scenario("several holds, and deleted rows", 10, async (hold, sandbox) => {
   const other = await sandbox.client.lock("account/2", { ttlMs: 120_000 });
@@ -77,9 +87,8 @@ scenario("warnings", 0, async (_, sandbox) => {
   const client = sandbox.connect({ logger: { debug() {}, warn: (message) => warnings.emit("warn", message) } });
   const hold = await client.lock("warned", { ttlMs: 120_000 });
   await fenced(hold, (tx) => fence.check(tx, hold));
-  await orm.transaction((tx) => fence.check(tx, hold));
+  if (style === "drizzle") await orm.transaction((tx) => fence.check(tx, hold));
   await assert.rejects(new SqlFence({ query: () => Promise.reject(new Error("down")) }, dialect).transaction(hold, pay));
-  if (style !== "drizzle") assert.match((await seen.next()).value[0], /`check` cannot keep/);
   assert.match((await seen.next()).value[0], /not tested with this driver/);
 });
 
