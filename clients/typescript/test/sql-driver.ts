@@ -218,6 +218,16 @@ async function handle(request: Request, connection: SqlDatabase | undefined): Pr
       return prepared.execute([]);
     case "close":
       return prepared.close();
+    case "bypass": {
+      const pool = database as unknown as Record<string, ((text?: string) => unknown) | undefined>;
+      const calls = [
+        ...["query", "execute", "batch"].map((name) => pool[name]?.bind(pool, request.text)),
+        ...["connect", "getConnection"].map((name) => pool[name]?.bind(pool)),
+      ];
+      return Promise.any(calls.filter((call) => call !== undefined).map(async (call) => call())).catch((all) => [
+        ...new Set(all.errors.map(String)),
+      ]);
+    }
     case "late":
       return firstValue(last, request.text);
     case "sql":

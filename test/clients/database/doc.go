@@ -11,6 +11,7 @@
 //	sql       returns a statement's first value; with escape, an error leaves the transaction's block
 //	enqueue   adds a job to the outbox, with a hexadecimal body, fixed options and a hook for headers
 //	late      runs a statement with what the last block was given, after its end
+//	bypass    in TypeScript: calls each method of the pool inside the block, and returns their errors
 //	prepare   with mysql2 and mariadb: prepares a statement in the block, for the requests execute and close
 //	commit    returns from the block, and responds once the transaction has ended
 //	rollback  the same, but the block fails

@@ -71,6 +71,7 @@ var cases = []struct {
 	{"open transaction", openTransaction},
 	{"shared connection", sharedConnection},
 	{"commit inside the block", commitInside},
+	{"pool inside the block", poolInside},
 	{"statement after the block", statementAfter},
 	{"prepared statement after the block", preparedStatementAfter},
 	{"ignored error", ignoredError},

@@ -182,6 +182,21 @@ func statementAfter(s *scene) {
 	s.wantCounter(0)
 }
 
+// The pool would run the statement on another connection, without a fence.
+func poolInside(s *scene) {
+	if s.w.language != "typescript" || !s.w.pooled() {
+		s.Skip("only TypeScript's fence knows the callback that uses a pool")
+	}
+	s.lock()
+	s.do(begin)
+	const want = "InvalidArgumentError: `pool` is not fenced; use the callback's `tx`"
+	if got := s.do(request{Op: "bypass", Text: add.Text}); got != want {
+		s.Fatalf("the pool's methods fail with %q, want %q", got, want)
+	}
+	s.do(commit, add)
+	s.wantCounter(1)
+}
+
 func preparedStatementAfter(s *scene) {
 	if s.w.language != "typescript" || s.db.server == postgres {
 		s.Skip("only mysql2 and mariadb return statements that the fence must end")

@@ -7,6 +7,7 @@ import type { Hold } from "../lock.js";
 import { checkOptions } from "../options.js";
 import { Tenure } from "../tenure.js";
 import { checkFunction, checkMs, invalid } from "../util/arguments.js";
+import { exempt, forbidding } from "./bypass.js";
 import {
   borrow,
   checkDatabase,
@@ -19,7 +20,16 @@ import {
 import { type Dialect, maxHolds, NestedError, peek, type Query, type Row, type Stamp } from "./dialect.js";
 import { dialectNamed } from "./dialects.js";
 import { Gate } from "./gate.js";
-import { asOrm, isTransaction, queryOf, requireCheckable, surviveEviction, transact, warnIfUntested } from "./orms.js";
+import {
+  asOrm,
+  entrancesOf,
+  isTransaction,
+  queryOf,
+  requireCheckable,
+  surviveEviction,
+  transact,
+  warnIfUntested,
+} from "./orms.js";
 
 /** The database has a token of another namespace or cluster. The message says how to reset it. */
 export class FenceOriginError extends ConclaveError {}
@@ -83,12 +93,13 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
     checkFunction("the callback", callback);
     if (options && !asOrm(this.#database)) throw invalid("only the transaction of an ORM takes options");
     warnIfUntested(this.#database, holds[0]?.fencing.log);
+    const guarded = forbidding(entrancesOf(this.#database));
     // The second round records the token in another database, or after its row was deleted.
     for (const trust of [true, false]) {
       for (const each of holds) await this.#advance(each, trust);
       const outcome = await this.#run(this.#idleOf(...holds), holds, options, async (_, tx, gate, rows) => {
         for (const [i, each] of holds.entries()) if (!isRowOf(each, rows[i])) return { rejected: each, found: rows[i] };
-        const value = await gate.run(() => callback(tx as never));
+        const value = await gate.run(() => guarded(() => callback(tx as never)));
         holds.forEach(throwIfLost);
         return { value };
       });
@@ -175,7 +186,7 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
       // Drizzle's `deferrable` then has no effect.
       const readOnly = dialect.name === "postgres" && options && Reflect.get(options, "accessMode") === "read only";
       const given = readOnly ? { ...options, accessMode: "read write" } : options;
-      return transact(orm, dialect, given, gate, async (query, tx) => {
+      const fenced = async (query: Query, tx: object) => {
         await dialect.watch(query, idleMs);
         const rows = [];
         for (const stamp of stamps) rows.push(await dialect.lock(query, idleMs, stamp));
@@ -183,9 +194,10 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
         const result = await body(query, tx, gate, rows);
         await dialect.probe?.(query);
         return result;
-      });
+      };
+      return exempt(() => transact(orm, dialect, given, gate, fenced));
     }
-    await using borrowed = await borrow(this.#database as SqlDatabase, dialect);
+    await using borrowed = await exempt(() => borrow(this.#database as SqlDatabase, dialect));
     try {
       const rows = await dialect.begin(borrowed, idleMs, stamps);
       const result = await body(borrowed.query, lend(borrowed.connection, gate), gate, rows);

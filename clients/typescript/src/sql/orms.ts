@@ -4,6 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { Log } from "../log.js";
 import { onAbort } from "../util/abort.js";
 import { invalid } from "../util/arguments.js";
+import { guardPool, rejectBypass } from "./bypass.js";
 import { checkDatabase, isKnown, isPool, type SqlDatabase, type SqlOrm } from "./connection.js";
 import type { Dialect, Query } from "./dialect.js";
 import { Gate, transactionEnded } from "./gate.js";
@@ -80,8 +81,16 @@ export function requireCheckable(tx: SqlDatabase | SqlOrm): void {
   }
 }
 
-/** The fenced transaction. Its callback must not use Drizzle's session `outer`, and `isOwn` marks the fence's queries. */
-const running = new AsyncLocalStorage<{ gate: Gate; outer?: object; isOwn?: boolean }>();
+/** Returns the objects through which statements reach a database outside its transactions, and guards its pool. */
+export function entrancesOf(database: SqlDatabase | SqlOrm): object[] {
+  const orm = asOrm(database);
+  const driver = orm ? orm.session?.client : (database as SqlDatabase);
+  const pool = driver && isPool(driver) ? guardPool(driver) : undefined;
+  return [pool, orm?.$queryRawUnsafe ? orm._requestHandler : orm?.session].filter((each) => each !== undefined);
+}
+
+/** The fenced transaction. `isOwn` marks the fence's queries. */
+const running = new AsyncLocalStorage<{ gate: Gate; isOwn?: boolean }>();
 const guarded = new WeakSet<object>();
 
 const unsupported = (name: string) => invalid(`the fence does not support this version of the ORM: it lacks "${name}"`);
@@ -129,7 +138,11 @@ function guardPrisma({ _requestHandler: handler = {}, _engine: engine }: Orm): M
       gates.set(id, scope.gate);
       onAbort(scope.gate.ended, () => gates.delete(id)); // Prisma then rejects the ID itself
     }
-    return gates.get(id)?.pass(send, scope?.isOwn) ?? send();
+    const gate = gates.get(id);
+    if (gate) return gate.pass(send, scope?.isOwn);
+    const isLate = typeof id === "string" && scope?.gate.ended.aborted;
+    if (!isLate) rejectBypass(handler, "prisma");
+    return send();
   });
   // `$disconnect` rolls back all transactions.
   wrap(engine, "stop", (stop) => Promise.all([...gates.values()].map((gate) => gate.close())).then(() => stop()));
@@ -219,7 +232,7 @@ async function inDrizzle<T>(orm: Orm, dialect: Dialect, options: Options, gate: 
     try {
       surviveEviction(guardDrizzle(tx, gate));
       const query = ownQuery(tx, dialect, gate);
-      const work = running.run({ gate, outer }, body, query, tx);
+      const work = running.run({ gate }, body, query, tx);
       if (dialect.probe) return await work;
       committed = { value: await endAfter(work, tx, dialect, query) };
       return committed.value;
@@ -230,8 +243,7 @@ async function inDrizzle<T>(orm: Orm, dialect: Dialect, options: Options, gate: 
     }
   };
   guardSession(outer, (start) => {
-    const scope = running.getStore();
-    if (scope?.outer === outer && scope.gate.isOpen) throw invalid("`db` is not fenced; use the callback's `tx`");
+    rejectBypass(outer, "db");
     return start();
   });
   return orm.transaction(callback, options).catch((error) => {

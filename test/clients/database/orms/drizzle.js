@@ -8,6 +8,8 @@ export const account = table("account", { id: integer().primaryKey(), balance: i
 export const db = drizzle(url);
 db.$client.on("error", console.error);
 
+/** Returns a database with the same pool, which no fence has seen. */
+export const another = () => drizzle(db.$client);
 export const connect = async () => drizzle(await (isPostgres ? db.$client.connect() : db.$client.promise().getConnection()));
 
 export const orm = {

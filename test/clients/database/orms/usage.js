@@ -133,15 +133,34 @@ if (style === "prisma") {
   });
 
   scenario("a timeout frees the rows, and the callback is awaited", 10, async (hold) => {
+    const other = connect();
+    after(() => other.$disconnect());
     let hasEnded = false;
     const slow = async (tx) => {
       await orm.write(tx, 1);
-      await orm.write(orm.db, 10); // waits for the rollback
+      await orm.write(other, 10); // waits for the rollback
       await assert.rejects(orm.write(tx, 2), /has ended|closed/);
+      await assert.rejects(orm.write(orm.db, 3), /`prisma` is not fenced/);
       hasEnded = true;
     };
     await assert.rejects(fence.transaction(hold, slow, { timeout: 2000 }), { code: "P2028" });
     assert.ok(hasEnded);
+  });
+
+  // Promise R8.
+  scenario("prisma instead of tx", 10, async (hold) => {
+    const db = orm.db;
+    for (const bypass of [
+      () => db.account.findUnique({ where: { id: 1 } }),
+      () => orm.write(db, 1),
+      () => orm.write(db.$extends({}), 1),
+      () => orm.execute(db, "UPDATE account SET balance = 1"),
+      () => orm.transaction(pay),
+      () => db.$transaction([1, 2].map((balance) => db.account.updateMany({ data: { balance } }))),
+    ]) {
+      await assert.rejects(fenced(hold, bypass), /`prisma` is not fenced/);
+    }
+    await fenced(hold, pay);
   });
 
   scenario("an extended client", 10, (hold) => {
@@ -151,7 +170,7 @@ if (style === "prisma") {
 }
 
 if (style === "drizzle") {
-  const { account, connect } = await import("./drizzle.js");
+  const { account, another, connect } = await import("./drizzle.js");
   scenario("a late prepared statement, and a single connection", 0, async (hold) => {
     const late = await fenced(hold, (tx) => tx.update(account).set({ balance: 1 }).prepare());
     await assert.rejects(async () => late.execute(), /has ended/);
@@ -160,11 +179,38 @@ if (style === "drizzle") {
     single.$client.release();
   });
 
+  scenario("a statement that was prepared on db", 0, async (hold) => {
+    const db = another();
+    const early = db.update(account).set({ balance: 1 }).prepare();
+    await assert.rejects(
+      new SqlFence(db, dialect).transaction(hold, () => early.execute()),
+      (error) => /is not fenced/.test((error.cause ?? error).message),
+    );
+  });
+
   scenario("read only", 10, async (hold) => {
     const options = { accessMode: "read only", isolationLevel: "repeatable read" };
     assert.equal(await fence.transaction(hold, orm.read, options), 0);
     await assert.rejects(fence.transaction(hold, pay, options), (error) => /read.only/i.test((error.cause ?? error).message));
     await fenced(hold, pay);
+  });
+}
+
+// postgres.js has only one connection here.
+if (style !== "postgresjs") {
+  scenario("other tasks, later work and nested fences can use the database", 20, async (hold) => {
+    const events = new EventEmitter();
+    const beside = once(events, "begun").then(() => orm.read(orm.db));
+    let later;
+    await fenced(hold, async () => {
+      later = once(events, "ended").then(() => pay(orm.db));
+      events.emit("begun");
+      await beside;
+      await fenced(hold, pay);
+      await assert.rejects(pay(orm.db), /is not fenced/);
+    });
+    events.emit("ended");
+    await later;
   });
 }
 
