@@ -1,5 +1,6 @@
 """The SQL fence in SQLAlchemy's transactions. With asyncio, the same code runs under `run_sync`."""
 
+import re
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from typing import Any
@@ -20,6 +21,8 @@ _UNFENCED = (
     "the session has changes that are based on reads without the fence; "
     "load and change objects after the fence, or flush unrelated changes first"
 )
+_LOCKS_NOTHING = re.compile(r"\s*(SELECT\b(?!.*\bFOR\b)|SET\b|SHOW\b)", re.IGNORECASE | re.DOTALL)
+"""A wrong match only postpones the fence until the commit."""
 
 
 def _connections(session: orm.Session) -> set[Connection]:
@@ -108,12 +111,19 @@ class _Link(Link):
 
 
 class _Guard:
-    """Watches the transactions of a session or a connection, for as long as that exists."""
+    """Watches the transactions of a session or a connection, for as long as that exists.
+
+    A holder that has fenced one transaction also fences the later ones, until its block ends. Those are
+    checked at their first write or their commit: if the row still has the token then, no successor has run
+    since their reads. An earlier check would make the successor wait for a session that has only read.
+    """
 
     def __init__(self, owner: orm.Session | Connection) -> None:
         self.blocks = 0
         self.tokens: list[Token] = []
         self.confirms: list[Callable[[], None]] = []
+        self._kept: dict[Tenure, Token] = {}
+        self._is_fencing = False
         if isinstance(owner, orm.Session):
             event.listen(owner, "before_commit", self._before_commit)
             event.listen(owner, "after_begin", self._after_begin)
@@ -124,12 +134,44 @@ class _Guard:
         if not event.contains(connection, "commit", self._commit):
             event.listen(connection, "commit", self._commit)
             event.listen(connection, "rollback", self._clear)
+            event.listen(connection, "before_cursor_execute", self._before_statement)
+
+    @contextmanager
+    def fencing(self) -> Iterator[None]:
+        """Marks the fence's own statements."""
+        before, self._is_fencing = self._is_fencing, True
+        try:
+            yield
+        finally:
+            self._is_fencing = before
+
+    def join(self, link: Link, tokens: list[Token], record: bool) -> None:
+        with self.fencing():
+            self.confirms.append(link.join(tokens, record))
+        self.tokens += tokens
+        self._kept |= {token.holder: token for token in tokens}
+        self.watch(link.raw)
+
+    def _due(self) -> list[Token]:
+        """Returns the tokens of earlier transactions that the current one has yet to check."""
+        self._kept = {holder: token for holder, token in self._kept.items() if token.is_in_use()}
+        checked = {token.holder for token in self.tokens}
+        return [token for holder, token in self._kept.items() if holder not in checked]
+
+    def _catch_up(self, connection: Connection) -> None:
+        if not self._is_fencing and (due := self._due()):
+            # Recording a token now would not protect the earlier reads.
+            self.join(_Link(connection, None), due, record=False)
+
+    def _before_statement(self, connection: Connection, cursor: object, text: str, *_: object) -> None:
+        if self._kept and not _LOCKS_NOTHING.match(text):
+            self._catch_up(connection)
 
     def _clear(self, *_: object) -> None:
         self.tokens, self.confirms = [], []
 
     def _before_attach(self, session: orm.Session, instance: Any) -> None:
-        if self.tokens and inspect(instance).detached:
+        if (self.tokens or self._due()) and inspect(instance).detached:
             raise InvalidArgument(
                 f"another session has loaded this {type(instance).__name__}, so it may be stale; "
                 "add it to the session before the fence, or load it with `session.get`"
@@ -139,10 +181,15 @@ class _Guard:
         if transaction.parent is None:
             self._clear()
 
-    def _after_begin(self, session: orm.Session, *_: object) -> None:
+    def _after_begin(self, session: orm.Session, transaction: object, connection: Connection) -> None:
+        self._require_one_transaction(session)
+        if self._due():
+            self.watch(connection)
+
+    def _require_one_transaction(self, session: orm.Session) -> None:
         if self.blocks and not self.tokens:
             raise Error(ENDED)
-        if self.tokens and len(_connections(session)) > 1:
+        if (self.tokens or self._due()) and len(_connections(session)) > 1:
             raise InvalidArgument(_SECOND)
 
     def _before_commit(self, session: orm.Session) -> None:
@@ -150,16 +197,18 @@ class _Guard:
             return
         if self.blocks:
             raise InvalidArgument(_COMMIT)
-        self._after_begin(session)
-        raise_if_lost(self.tokens)
+        self._require_one_transaction(session)
+        raise_if_lost(self.tokens + self._due())
 
     def _commit(self, connection: Connection) -> None:
         """Runs after the last flush."""
         try:
             if self.blocks:
                 raise InvalidArgument(_COMMIT)
-            for confirm in reversed(self.confirms):
-                confirm()
+            self._catch_up(connection)
+            with self.fencing():
+                for confirm in reversed(self.confirms):
+                    confirm()
         except BaseException:
             connection.invalidate()  # SQLAlchemy assumes that a failed commit has ended the transaction
             raise
@@ -214,7 +263,8 @@ class Alchemy(Orm):
         elif bind.in_transaction():
             return False
         else:
-            _Link(bind, self._dialect).advance(tokens)
+            with _guard_of(owner).fencing():
+                _Link(bind, self._dialect).advance(tokens)
         return True
 
     def join(self, tokens: list[Token]) -> None:
@@ -236,11 +286,9 @@ class Alchemy(Orm):
             if len(_connections(owner)) > 1:
                 raise InvalidArgument(_SECOND)
             _expire(owner)  # the predecessor may have changed what was loaded earlier
-        guard.confirms.append(link.join(tokens))
+        guard.join(link, tokens, record=True)
         if isinstance(owner, Connection):  # a session can be created later
             guard.confirms.append(lambda: _require_no_session(link.raw))
-        guard.tokens += tokens
-        guard.watch(link.raw)
 
     @contextmanager
     def block(self, tokens: list[Token]) -> Iterator[Any]:

@@ -37,12 +37,12 @@ class Link(Connection):
         for token in tokens:
             complete(token.advance(self))
 
-    def join(self, tokens: list[Token]) -> Callable[[], None]:
+    def join(self, tokens: list[Token], record: bool = True) -> Callable[[], None]:
         """Fences the open transaction. The result raises if that must not commit."""
         warn_if_untested(self._driver)
         complete(self.sql.require_transaction())
         for token in tokens:
-            complete(token.check(self, record=True))
+            complete(token.check(self, record))
         name = f"conclave_{next(_serial)}"
         complete(self.sql.watch(name))
 

@@ -48,6 +48,15 @@ class Token:
         self.row = Row(tenure.namespace, tenure.token)
         self.idle: float = idle or tenure._ttl
 
+    @property
+    def holder(self) -> Tenure:
+        return self._tenure
+
+    def is_in_use(self) -> bool:
+        """Whether the holder's block has yet to end, or its release to begin. It may have been lost."""
+        running = self._tenure._running
+        return not running.stopped.fired and not running.is_gone()
+
     def stale(self) -> Stale | None:
         grant = self._tenure._grant
         if grant.alive() or not isinstance(loss := grant.ended.error, Lost):

@@ -72,7 +72,8 @@ class Fence:
     def check(self, hold: "_Holder", *more: "_Holder") -> None:
         """Fences the rest of the open transaction, which the caller ends. Roll back if this raises.
 
-        A driver's connection needs `advance` first. Reads before this call are not fenced.
+        A driver's connection needs `advance` first. Reads before this call are not fenced. With SQLAlchemy,
+        the later transactions are fenced too, until the lock's block ends.
         """
         complete(self._adapt(False).check(self._tokens(hold, *more)))
 

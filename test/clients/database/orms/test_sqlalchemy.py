@@ -5,12 +5,12 @@ from contextlib import suppress
 
 import pytest
 from models import Account, asyncio_engine, blocking_engine
-from sqlalchemy import __version__, update
+from sqlalchemy import __version__, text, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, registry, scoped_session, sessionmaker
 from sqlalchemy.orm.exc import StaleDataError
 
-from conclave import Error, Hold, InvalidArgument
+from conclave import Error, Hold, InvalidArgument, LockLost
 from conclave.sql import Fence, OriginMismatch, Outbox, Stale
 from conclave.testing import Sandbox
 from conftest import DIALECT, booked, observer, sql
@@ -54,8 +54,78 @@ def test_known_loss(hold: Hold, conclave_sandbox: Sandbox) -> None:
             pay(session)
             conclave_sandbox.break_lock(hold.name)
             assert hold.lost.wait(60)
+        with pytest.raises(Stale), session.begin():
+            pay(session)
+        with pytest.raises(LockLost):
+            hold.release()
         with session.begin():
             pay(session)
+    assert booked() == (10, 1)
+
+
+def succeed(hold: Hold, sandbox: Sandbox) -> None:
+    """Commits as a successor would, without a wait for the holder."""
+    sql("UPDATE conclave_fence SET token = token + 1")
+    sql("UPDATE account SET balance = balance + 100")
+    sandbox.break_lock(hold.name)
+
+
+# Promise R8.
+@pytest.mark.parametrize("first", ["commit", "rollback", "transaction"])
+def test_later_transaction_in_the_block_of_the_lock(
+    hold: Hold, conclave_sandbox: Sandbox, first: str
+) -> None:
+    with sessions() as session:
+        with pytest.raises(Stale), hold:
+            if first == "transaction":
+                with Fence(session, DIALECT).transaction(hold):
+                    pass
+            else:
+                Fence(session, DIALECT).check(hold)
+                getattr(session, first)()
+            pay(session)
+            session.commit()
+            account = session.get_one(Account, 1)
+            succeed(hold, conclave_sandbox)
+            account.balance += 10
+            session.commit()
+        session.rollback()
+        assert booked() == (110, 1)
+        pay(session)
+        session.commit()
+    assert booked() == (120, 2)
+
+
+# The database rejects the holder, which knows of no loss.
+@pytest.mark.parametrize("core", [False, True])
+@pytest.mark.parametrize("statement", ["UPDATE account SET balance = 10", "SELECT 1"])
+def test_later_transaction_checks_the_row(hold: Hold, core: bool, statement: str) -> None:
+    with engine.connect() if core else sessions() as owner:
+        Fence(owner, DIALECT).check(hold)
+        owner.commit()
+        owner.execute(text("SELECT 1"))
+        sql("UPDATE conclave_fence SET token = token + 1")
+        with pytest.raises(OriginMismatch):
+            owner.execute(text(statement))
+            owner.commit()
+    sql("DELETE FROM conclave_fence")
+    assert booked() == (0, 0)
+
+
+def test_later_transaction_delays_a_successor_after_its_first_write(hold: Hold) -> None:
+    probe = "SELECT count(*) FROM (SELECT id FROM conclave_fence FOR UPDATE SKIP LOCKED) AS free"
+    with sessions() as session:
+        Fence(session, DIALECT).check(hold)
+        session.commit()
+        account, rows = session.get_one(Account, 1), sql("SELECT count(*) FROM conclave_fence")
+        assert sql(probe) == rows
+        with suppress(KeyError), session.begin_nested():
+            account.balance = 5
+            session.flush()
+            raise KeyError
+        assert sql(probe) == rows - 1
+        pay(session)
+        session.commit()
     assert booked() == (10, 1)
 
 
@@ -255,3 +325,30 @@ def test_asyncio(hold: Hold) -> None:
 
     asyncio.run(main())
     assert booked() == (0, 2)
+
+
+# Promise R8.
+@pytest.mark.skipif(DIALECT != "postgres", reason="the asyncio driver is asyncpg")
+def test_later_transaction_with_asyncio(hold: Hold, conclave_sandbox: Sandbox) -> None:
+    async def main() -> None:
+        engine = asyncio_engine()
+        async with AsyncSession(engine) as session:
+            with pytest.raises(Stale), hold:
+                await Fence(session, DIALECT).check_async(hold)
+                await session.commit()
+                await session.run_sync(pay_directly)
+                await session.commit()
+                account = await session.get_one(Account, 1)
+                succeed(hold, conclave_sandbox)
+                account.balance += 10
+                await session.commit()
+            await session.rollback()
+            await session.run_sync(pay_directly)
+            await session.commit()
+        await engine.dispose()
+
+    def pay_directly(session: Session) -> None:
+        session.get_one(Account, 1).balance += 10
+
+    asyncio.run(main())
+    assert booked() == (120, 0)
