@@ -181,10 +181,20 @@ def test_enqueue_that_did_not_run_is_skipped(seen: Recorder) -> None:
     assert seen.outcomes("job.send") == ["ok", "ok", "skipped", "skipped"]
 
 
-def test_each_job_of_a_batch_is_one_send(seen: Recorder) -> None:
+def test_batch_is_one_send(seen: Recorder) -> None:
+    seen.client.queue("q").enqueue_many(["x"] * 129)
     with pytest.raises(conclave.PartlyEnqueued):
         seen.client.queue("q").enqueue_many([*["x"] * 128, ("x", {"group": "g" * 5000})])
-    assert seen.outcomes("job.send") == ["ok"] * 128 + ["failed"]
+    assert seen.outcomes("job.send") == ["ok", "failed"]
+
+
+def test_each_job_of_a_batch_carries_the_trace(settings: dict[str, Any]) -> None:
+    observer = conclave.otel.observer(tracer_provider=TracerProvider())
+    with conclave.Client(**settings, observer=observer) as client:
+        client.queue("q").enqueue_many(["a", "b"])
+        parents: list[str] = []
+        client.queue("q").work(lambda job: parents.append(job.headers["traceparent"]), until_idle=True)
+    assert len(parents) == 2 and parents[0] == parents[1]
 
 
 def test_busy_lock_is_no_error_span(settings: dict[str, Any]) -> None:

@@ -40,8 +40,11 @@ export interface JobHooks {
   readonly telemetry: Telemetry | undefined;
 }
 
-/** Returns a job with the headers of the hook and the observer that fit. The job's own take precedence. */
-export type WithHeaders = (job: NewJob) => JobRequest;
+/**
+ * Returns a job with the headers of the hook and the observer that fit. The job's own take precedence.
+ * With `joins`, the job is a part of the previous one's operation.
+ */
+export type WithHeaders = (job: NewJob, joins?: boolean) => JobRequest;
 
 /** Runs a call that sends jobs. It must pass each of them through `withHeaders`. `ran` gets their positions in that order. */
 export function sending<T>(
@@ -51,9 +54,12 @@ export function sending<T>(
 ): Promise<T> {
   if (!jobHeaders && !telemetry) return send(toRequest);
   const started: Observed[] = [];
-  const withHeaders: WithHeaders = (job) => {
-    const headers: Record<string, string> = {};
-    if (telemetry) started.push(telemetry.start({ type: "conclave.job.send", name: job.queue ?? "", headers }));
+  let headers: Record<string, string> = {};
+  const withHeaders: WithHeaders = (job, joins) => {
+    if (telemetry && !joins) {
+      headers = {};
+      started.push(telemetry.start({ type: "conclave.job.send", name: job.queue ?? "", headers }));
+    }
     const hooked: Record<string, string> = {};
     jobHeaders?.(hooked);
     return toRequest({
@@ -67,8 +73,6 @@ export function sending<T>(
       for (const [position, observed] of started.entries()) observed.end(ran(result, position) ? "ok" : "skipped");
       return result;
     } catch (error) {
-      const added = error instanceof PartlyEnqueuedError ? error.enqueued.length : 0;
-      for (const observed of started.splice(0, added)) observed.end("ok");
       for (const observed of started) observed.end("failed", error);
       throw error;
     }

@@ -81,7 +81,10 @@ export class Queue<T, R = unknown> {
       const { data, ...own } = job;
       return this.job(data, own);
     });
-    return await sending(rpc, (withHeaders) => sendAll(rpc, requests.map(withHeaders), options));
+    return await sending(rpc, (withHeaders) => {
+      const batch = requests.map((job, position) => withHeaders(job, position > 0));
+      return sendAll(rpc, batch, options);
+    });
   }
 
   /** Describes a job for a transaction or a schedule. It sends nothing. */

@@ -170,6 +170,15 @@ test("an enqueue in a branch that did not run is skipped", async () => {
   await expect("job.send skipped", "job.send ok", "job.send ok");
 });
 
+test("a batch is one send", async () => {
+  const { c, expect } = observed();
+  await using _ = c;
+  const [queue, jobs] = [c.queue("batches"), Array(129).fill({ data: "x" })];
+  await queue.enqueueMany(jobs);
+  await assert.rejects(queue.enqueueMany([...jobs, { data: "x", priority: 5000 }]));
+  await expect("job.send ok", "job.send failed");
+});
+
 test("a member joins again if its own write finds the loss of its session", async () => {
   await using c = node.connect();
   const api = c.api(LeaseService);

@@ -283,7 +283,7 @@ class Client:
         """Returns a barrier. `timeout` limits the wait to enter it, and the wait to leave it.
 
         If a party is lost, the others "wait" for one with the same identity, the round is ended for all
-        ("break"), or they continue without it ("shrink"), for which each party's client needs its own `identity`.
+        ("break"), or they continue without it ("shrink"), which needs an `identity` for each party.
         """
         return Barrier(self._source(ttl, release_on_disconnect), name, parties, on_loss, timeout, stop)
 

@@ -1,6 +1,6 @@
 """The request that adds a job."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TypedDict
 
@@ -87,22 +87,23 @@ def check_hook(hook: JobHeaders | None) -> JobHeaders | None:
 
 
 @contextmanager
-def observed_send(telemetry: Telemetry, requests: Sequence[api.EnqueueRequest]) -> Iterator[dict[int, str]]:
-    """Reports one operation for each request, and adds its headers to that request.
+def observed_send(telemetry: Telemetry, batches: list[list[api.EnqueueRequest]]) -> Iterator[dict[int, str]]:
+    """Reports one operation for each batch of a queue's jobs, and adds its headers to those jobs.
 
     The caller gets a dict for the outcomes that differ from that of the whole call, by position.
     """
     outcomes: dict[int, str] = {}
-    observed = requests if telemetry.observer else ()
-    sends = [telemetry.observe("conclave.job.send", request["queue"]) for request in observed]
+    observed = batches if telemetry.observer else ()
+    sends = [telemetry.observe("conclave.job.send", batch[0]["queue"]) for batch in observed]
     try:
-        for request, send in zip(observed, sends, strict=True):
+        for batch, send in zip(observed, sends, strict=True):
             send.start()
-            request["headers"] = fit_headers(request["headers"], send.headers)
+            for request in batch:
+                request["headers"] = fit_headers(request["headers"], send.headers)
         yield outcomes
     except BaseException as error:
-        for position, send in enumerate(sends):
-            send.end(outcomes.get(position, "failed"), None if position in outcomes else error)
+        for send in sends:
+            send.end("failed", error)
         raise
     for position, send in enumerate(sends):
         send.end(outcomes.get(position, "ok"))

@@ -14,7 +14,7 @@ from ._follow import JobEnd, JobInfo, job_info, selector, wait_for_job
 from ._job import Job
 from ._kv import Guards
 from ._lifetime import DEFAULT_TTL, MAX_TTL, MIN_TTL
-from ._produce import Enqueued, PartlyEnqueued, send, send_all
+from ._produce import Enqueued, send, send_all
 from ._queue_bulk import JobPages, JobState, kick, purge_lane
 from ._queue_stats import Lane, QueueStats, queue_stats
 from ._results import outcome
@@ -84,7 +84,7 @@ class Queue:
             headers=headers,
         )
         requests = [with_headers(request, self._job_headers)]
-        with observed_send(self._caller.core.telemetry, requests):
+        with observed_send(self._caller.core.telemetry, [requests]):
             return (await send(self._caller, requests, guard))[0].id
 
     @blocking
@@ -107,12 +107,8 @@ class Queue:
         pairs = (job if isinstance(job, tuple) else (job, JobOptions()) for job in jobs)
         plain = (job_request(self.name, body, **(options | own)) for body, own in pairs)
         requests = [with_headers(each, self._job_headers) for each in plain]
-        with observed_send(self._caller.core.telemetry, requests) as outcomes:
-            try:
-                return await send_all(self._caller, requests, guard)
-            except PartlyEnqueued as error:
-                outcomes.update(dict.fromkeys(range(len(error.enqueued)), "ok"))
-                raise
+        with observed_send(self._caller.core.telemetry, [requests] if requests else []):
+            return await send_all(self._caller, requests, guard)
 
     @blocking
     async def get(self, id: int | None = None, *, dedup_id: str = "") -> JobInfo | None:

@@ -198,7 +198,7 @@ async def _commit(
             for op in acks:
                 op._job._grant.acking = True
             jobs = [op["enqueue"] for op in (*request["success"], *request["failure"]) if "enqueue" in op]
-            with observed_send(caller.core.telemetry, jobs) as outcomes:
+            with observed_send(caller.core.telemetry, [[job] for job in jobs]) as outcomes:
                 result = _result(await fence.call(caller, api.TXN, request))
                 split = sum("enqueue" in op for op in request["success"])
                 outcomes.update(dict.fromkeys(range(split, len(jobs)) if result else range(split), "skipped"))

@@ -17,6 +17,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Consumer;
@@ -67,12 +68,14 @@ public final class JobQueue {
      * @throws OutcomeUnknownException also if a commit fails after an earlier one has succeeded
      */
     public List<Enqueued> enqueueAll(List<NewJob> jobs, Guard... guards) {
-        return Sends.during(leases.rpc, sends -> sendInBatches(jobs, sends, guards));
+        return jobs.isEmpty()
+                ? List.of()
+                : Sends.during(leases.rpc, sends -> sendInBatches(jobs, sends.headers(name), guards));
     }
 
-    private List<Enqueued> sendInBatches(List<NewJob> jobs, Sends sends, Guard... guards) {
+    private List<Enqueued> sendInBatches(List<NewJob> jobs, Map<String, String> headers, Guard... guards) {
         List<Wire.EnqueueRequest> requests =
-                jobs.stream().map(job -> job.toWire(name, sends.headers(name))).toList();
+                jobs.stream().map(job -> job.toWire(name, headers)).toList();
         List<Enqueued> added = new ArrayList<>();
         List<Wire.EnqueueRequest> batch = new ArrayList<>();
         int bytes = 0;
@@ -89,7 +92,6 @@ public final class JobQueue {
             }
             added.addAll(batch.isEmpty() ? List.of() : send(batch, guards));
         } catch (ConclaveException e) {
-            sends.added(added.size());
             String message = "only the first " + added.size() + " jobs are known to be added: " + e.getMessage();
             throw added.isEmpty() ? e : Errors.of(Reason.OUTCOME_UNKNOWN, message, e);
         }

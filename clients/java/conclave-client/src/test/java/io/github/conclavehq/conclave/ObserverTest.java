@@ -130,7 +130,9 @@ final class ObserverTest extends ClientTestBase {
                     .commit();
             expect("job.send ok", "job.send ok", "job.send skipped", "job.send skipped");
             own.queue("a").enqueueAll(List.of(job, job));
-            expect("job.send ok", "job.send ok");
+            own.queue("a").enqueue(job);
+            own.mutex("m").run(hold -> {});
+            expect("job.send ok", "job.send ok", "lock.wait granted", "block ok");
         }
     }
 

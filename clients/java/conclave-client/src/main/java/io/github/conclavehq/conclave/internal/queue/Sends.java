@@ -10,7 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
 
-/** The jobs that one call adds. It reports one operation for each of them. */
+/** The jobs that one call adds. It reports one operation for each job or batch. */
 public final class Sends {
     private final Rpc rpc;
     private final List<Observed> operations = new ArrayList<>();
@@ -31,11 +31,6 @@ public final class Sends {
         }
     }
 
-    /** Ends the operations of the first jobs, which are added even if the call fails. */
-    public void added(int count) {
-        operations.subList(0, count).forEach(operation -> operation.end(ClientObserver.Outcome.OK, null));
-    }
-
     /** Ends the operations of the branch that has not run. Those of the success branch have started first. */
     public void skipBranch(Wire.TxnRequest txn, boolean succeeded) {
         int split = (int) txn.success.stream().filter(op -> op.enqueue != null).count();
@@ -43,7 +38,7 @@ public final class Sends {
         skipped.forEach(operation -> operation.end(ClientObserver.Outcome.SKIPPED, null));
     }
 
-    /** Starts the operation of one more job, and returns its headers. */
+    /** Starts the operation of one more job or batch, and returns its headers. */
     public Map<String, String> headers(String queue) {
         Map<String, String> all = new HashMap<>();
         operations.add(Observed.start(rpc, ClientObserver.Type.JOB_SEND, queue, "", null, all));
