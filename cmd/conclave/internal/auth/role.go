@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -86,7 +87,7 @@ func newRoleGrantCommand(a *cli.App) *cobra.Command {
 		Use:   "grant ROLE RIGHTS RESOURCE",
 		Short: "Grant a permission to a role, creating the role if necessary",
 		Long: `Grant a permission to a role, creating the role if necessary. RIGHTS replaces any rights
-that the role has for exactly the same names.
+that the role has for exactly the same names. To exchange one right for another, revoke it first.
 
 ` + rightsHelp,
 		Example: `  conclave role grant billing read,write key --prefix billing/ -n default
@@ -99,11 +100,30 @@ that the role has for exactly the same names.
 			}
 			p.Rights = strings.Split(args[1], ",")
 			return applyChange(a, cmd, fmt.Sprintf("%s may %s %s", args[0], strings.Join(p.Rights, " and "), describePermission(p)),
-				func(c *conclave.Client, ctx context.Context) error { return c.GrantPermission(ctx, args[0], p) })
+				func(c *conclave.Client, ctx context.Context) error { return grant(ctx, c, args[0], p) })
 		},
 	}
 	n.flags(cmd)
 	return cmd
+}
+
+// grant grants a permission, unless it exchanges read for write or the reverse. Its user has then probably meant to add a right.
+func grant(ctx context.Context, c *conclave.Client, role string, p conclave.Permission) error {
+	other := map[string]string{"read": "write", "write": "read"}[strings.Join(p.Rights, ",")]
+	if other == "" {
+		return c.GrantPermission(ctx, role, p)
+	}
+	roles, err := c.Roles(ctx)
+	if err != nil {
+		return err
+	}
+	replaced := func(old conclave.Permission) bool {
+		return describePermission(old) == describePermission(p) && slices.Equal(old.Rights, []string{other})
+	}
+	if slices.ContainsFunc(roles, func(r conclave.RoleInfo) bool { return r.Name == role && slices.ContainsFunc(r.Permissions, replaced) }) {
+		return fmt.Errorf("%s could no longer %s %s: grant read,write to keep that, or revoke the permission first", role, other, describePermission(p))
+	}
+	return c.GrantPermission(ctx, role, p)
 }
 
 func newRoleRevokeCommand(a *cli.App) *cobra.Command {
