@@ -43,7 +43,7 @@ metadata:
   labels: {app.kubernetes.io/name: conclave}
 data:
   CONCLAVE_INITIAL_CLUSTER: conclave-0=https://conclave-0.conclave-nodes:7401,conclave-1=https://conclave-1.conclave-nodes:7401,conclave-2=https://conclave-2.conclave-nodes:7401
-  CONCLAVE_INITIAL_CLUSTER_STATE: new # change to "existing" once all pods are ready
+  CONCLAVE_INITIAL_CLUSTER_STATE: new # the key FOUNDED, which a Job adds, overrides it
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -51,7 +51,7 @@ metadata:
   name: conclave
   labels: {app.kubernetes.io/name: conclave}
   annotations:
-    conclave/template: "1c60b55fb1c49146"
+    conclave/template: "3ce89ccd8183f1cf"
 spec:
   serviceName: conclave-nodes
   replicas: 3
@@ -117,6 +117,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            - name: CONCLAVE_INITIAL_CLUSTER_STATE
+              valueFrom: {configMapKeyRef: {name: conclave, key: FOUNDED, optional: true}}
             # For `kubectl exec`, as the user "exec".
             - {name: CONCLAVE_ENDPOINTS, value: "https://127.0.0.1:7400"}
             - {name: CONCLAVE_CACERT, value: /etc/conclave/ca.pem}
@@ -311,3 +313,78 @@ spec:
           configMap: {name: conclave-config-a73325ba}
         - name: certificates
           secret: {secretName: conclave-root, defaultMode: 0440}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: conclave-founded
+  labels: {app.kubernetes.io/name: conclave-founded}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: conclave-founded
+  labels: {app.kubernetes.io/name: conclave-founded}
+rules:
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [conclave], verbs: [get]}
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [conclave], verbs: [patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: conclave-founded
+  labels: {app.kubernetes.io/name: conclave-founded}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: conclave-founded}
+subjects:
+  - {kind: ServiceAccount, name: conclave-founded}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: conclave-founded-a8538e2c # a Job cannot change, so a new one replaces it
+  labels: {app.kubernetes.io/name: conclave-founded}
+spec:
+  backoffLimit: 10 # it fails while the API server is unreachable
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: conclave-founded}
+    spec:
+      restartPolicy: Never
+      serviceAccountName: conclave-founded
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: mark
+          image: conclave:0.7.0-dev
+          command:
+            - conclave
+            - mark-founded
+            - https://kubernetes.default.svc/apis/apps/v1/namespaces/default/statefulsets/conclave
+            - https://kubernetes.default.svc/api/v1/namespaces/default/configmaps/conclave
+            - /etc/conclave-account
+          resources:
+            limits:
+              memory: 256Mi
+            requests:
+              cpu: 100m
+              memory: 64Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: account, mountPath: /etc/conclave-account, readOnly: true}
+      volumes:
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}

@@ -19,6 +19,7 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/counter"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/election"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/founded"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/kv"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/mutex"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/outbox"
@@ -113,7 +114,7 @@ func newRootCommand(a *cli.App) *cobra.Command {
 	add("recipes", mutex.Commands(a), election.Commands(a), queue.Commands(a), registry.Commands(a), rate.Commands(a),
 		counter.Commands(a), barrier.Commands(a), partition.Commands(a), outbox.Commands(a), why.Commands(a))
 	add("cluster", server.Commands(), admin.Commands(a), auth.Commands(a, server.ResetRootCommand(a)), snapshot.Commands(a),
-		apply.Commands(a), bench.Commands(a), []*cobra.Command{newVersionCommand(a), newManCommand()})
+		apply.Commands(a), bench.Commands(a), []*cobra.Command{newVersionCommand(a), newManCommand(), founded.NewCommand()})
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {

@@ -13,7 +13,7 @@ image:
 replicas: 3
 
 # What a pod with an empty volume does: "new" bootstraps a cluster, and "existing" only joins one.
-# Set "existing" once all pods are ready.
+# "new" applies only until all pods have been ready. Scaling and recoveries require "existing".
 clusterState: new
 
 auth:
@@ -48,6 +48,9 @@ guards:
   # `helm template` cannot see the cluster, so it renders these checks as ValidatingAdmissionPolicies, for
   # Kubernetes 1.30 or later. They are cluster-scoped. `helm install` and `helm upgrade` create none.
   admissionPolicy: true
+  # With clusterState=new, a Job records in the ConfigMap NAME that the cluster exists. It needs a Role. With false,
+  # set clusterState=existing once all pods are ready, or pods that lose their volumes can found an empty cluster.
+  markFounded: true
   # Allow a rollout while a pod is not ready. That can cost the quorum until the rollout ends.
   allowUnready: false
 

@@ -56,6 +56,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
         - name: ZONE
           valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ .Values.zones.podLabel }}']"}}
+        - name: CONCLAVE_INITIAL_CLUSTER_STATE
+          valueFrom: {configMapKeyRef: {name: {{ $name }}, key: FOUNDED, optional: true}}
         {{- if and .Values.forceNewCluster (include "conclave.admission" .) }}
         - name: CONCLAVE_FORCE_NEW_CLUSTER
           valueFrom: {configMapKeyRef: {name: {{ $name }}, key: FORCE_NEW_CLUSTER, optional: true}}

@@ -11,7 +11,7 @@ metadata:
   {{- end }}
 data:
   CONCLAVE_INITIAL_CLUSTER: {{ include "conclave.members" . }}
-  CONCLAVE_INITIAL_CLUSTER_STATE: {{ .Values.clusterState }} # change to "existing" once all pods are ready
+  CONCLAVE_INITIAL_CLUSTER_STATE: {{ .Values.clusterState }} # the key FOUNDED, which a Job adds, overrides it
   {{- if and .Values.forceNewCluster (include "conclave.admission" .) }}
   FORCE_NEW_CLUSTER: "true" # has no effect unless the policy admits the StatefulSet that refers to it
   {{- else if .Values.forceNewCluster }}

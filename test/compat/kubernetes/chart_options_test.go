@@ -36,6 +36,7 @@ func TestChartOptions(t *testing.T) {
 	s.step("helm install locks deploy/helm -f values.yaml; kubectl rollout status statefulset locks")
 	s.wantOwnKeys()
 	s.awaitLog("locks-0", `256 ?MiB|268435456`)
+	s.eventually("kubectl get configmap locks -o jsonpath={.data.FOUNDED}", "existing")
 	s.rejected("change --set replicas=4", "requires clusterState=existing")
 	s.step("kubectl exec locks-0 -- conclave put greeting hello")
 	rename := strings.NewReplacer("conclave-", "locks-").Replace

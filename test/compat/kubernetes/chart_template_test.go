@@ -75,3 +75,21 @@ func TestChartWithoutLookup(t *testing.T) {
 
 // awaitUnready waits until the StatefulSet has noticed that one of three pods is not ready.
 func (s *site) awaitUnready() { s.eventually("kubectl get statefulset "+s.release, " 2/3 ") }
+
+// With the default clusterState, pods that have lost all volumes wait for their cluster, also after further syncs.
+func TestLostVolumesFoundNoCluster(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, "conclave")
+	s.step(s.blocks("Install the chart", 3)[0])
+	s.write("values.yaml", "auth: {required: false}")
+	sync := s.blocks("Argo CD and helm template", 1)[0] + "sync\n"
+	s.step(sync + "kubectl wait --for condition=Complete job -l app.kubernetes.io/name=conclave-founded --timeout 90s")
+	s.step(s.cli(0, "put greeting hello"))
+	s.step(sync)
+
+	s.step("kubectl delete {pvc/data-,pod/}conclave-{0,1,2}")
+	for _, pod := range []string{"conclave-0", "conclave-1", "conclave-2"} {
+		s.awaitLog(pod, "waiting for a member of the existing cluster")
+	}
+	s.eventually("kubectl get statefulset conclave", " 0/3 ")
+}
