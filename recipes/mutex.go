@@ -113,7 +113,7 @@ func AcquireLocks(tx Tx, cmd *logv1.AcquireLocks) (*logv1.AcquireLocksResult, *l
 		if m.LeaseId != 0 {
 			emitMutex(tx, at, m)
 		}
-		handOn(tx, more...)
+		grantToWaiters(tx, more...)
 		return &logv1.AcquireLocksResult{Token: int64(tx.NextRevision()), Slots: slots}, nil
 	}
 	m := loadMutex(tx, busy)

@@ -90,7 +90,7 @@ func breakShares(tx Tx, cmd *logv1.BreakMutex, m *storagev1.MutexRecord) (*logv1
 		}
 		freeShare(tx, name, m, slots[i], share, false)
 	}
-	handOn(tx, handOver(tx, name, m)...)
+	grantToWaiters(tx, grantAndSave(tx, name, m)...)
 	return result, nil
 }
 
@@ -197,7 +197,7 @@ func sharerStopped(tx Tx, name string, m *storagev1.MutexRecord, slot uint32, sh
 	until := Clock(share.Broken.LockDelayUntilMs)
 	if until <= tx.Clock() {
 		stopShareDelay(tx, name, m, slot, share)
-		handOn(tx, handOver(tx, name, m)...)
+		grantToWaiters(tx, grantAndSave(tx, name, m)...)
 		return
 	}
 	clearTimer(tx, Clock(share.DelayedUntilMs), timerShareDelay, shareColumns(name, slot))

@@ -36,7 +36,7 @@ func upgrade(tx Tx, cmd *logv1.ChangeLock, m *storagev1.MutexRecord) (*logv1.Cha
 	share := loadShare(tx, name, slot)
 	switch {
 	case m.Used == share.Units:
-		becomeAlone(tx, name, m, slot, share, 0)
+		makeExclusive(tx, name, m, slot, share, 0)
 		saveMutex(tx, name, m)
 		emitMutex(tx, name, m)
 		return &logv1.ChangeLockResult{Token: m.Token}, nil
@@ -79,7 +79,7 @@ func downgrade(tx Tx, name string, m *storagev1.MutexRecord) (*logv1.ChangeLockR
 	m.Upgradable = upgradable
 	addShare(tx, name, m, 0, share)
 	emitHold(tx, name, shareHold(tx, 0, share))
-	handOn(tx, handOver(tx, name, m)...)
+	grantToWaiters(tx, grantAndSave(tx, name, m)...)
 	return &logv1.ChangeLockResult{Token: share.Token}, nil
 }
 
@@ -95,6 +95,6 @@ func SetMutexLimit(tx Tx, cmd *logv1.SetMutexLimit) (*logv1.SetMutexLimitResult,
 	if cmd.GetRemove() {
 		m.Limit = 0
 	}
-	handOn(tx, handOver(tx, cmd.GetName(), m)...)
+	grantToWaiters(tx, grantAndSave(tx, cmd.GetName(), m)...)
 	return &logv1.SetMutexLimitResult{}, nil
 }

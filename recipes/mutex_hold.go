@@ -44,7 +44,7 @@ func clearHold(m *storagev1.MutexRecord) {
 	m.Upgradable = 0
 }
 
-// stopDelay disarms a mutex's delay, whether it is a lock-delay or keeps the mutex for somebody.
+// stopDelay disarms a mutex's delay, whether it is a lock-delay or a reservation.
 func stopDelay(tx Tx, name string, m *storagev1.MutexRecord) {
 	if m.DelayedUntilMs != 0 {
 		clearTimer(tx, Clock(m.DelayedUntilMs), timerMutexDelay, nameColumn(name))
@@ -61,7 +61,7 @@ func stopDelay(tx Tx, name string, m *storagev1.MutexRecord) {
 // record of at, and saved by the caller.
 func takeParts(tx Tx, w *storagev1.MutexWaiterRecord, ticket int64, at string, m *storagev1.MutexRecord) (slots []uint32, more []string) {
 	if len(w.GetParts()) == 0 {
-		stopDelay(tx, at, m) // it may be kept for a request that came later
+		stopDelay(tx, at, m) // it may be reserved for a request that came later
 		holdMutex(tx, at, m, w, ticket)
 		return nil, nil
 	}
@@ -159,14 +159,14 @@ func removeShare(tx Tx, name string, m *storagev1.MutexRecord, slot uint32, unit
 	}
 }
 
-// becomeAlone makes the only share of a mutex a hold of all of it, with a new token: others may
+// makeExclusive makes the only share of a mutex a hold of all of it, with a new token: others may
 // have shared it, and left, since the share was granted.
-func becomeAlone(tx Tx, name string, m *storagev1.MutexRecord, slot uint32, share *storagev1.MutexShareRecord, ticket int64) {
+func makeExclusive(tx Tx, name string, m *storagev1.MutexRecord, slot uint32, share *storagev1.MutexShareRecord, ticket int64) {
 	upgradable := m.Upgradable == slot+1
 	disown(tx, share.LeaseId, ownedShare, askColumns(name, share.Ask, int64(slot)))
 	removeShare(tx, name, m, slot, share.Units)
 	retireTicket(tx, share.Ticket)
-	stopDelay(tx, name, m) // it may be kept for a request that waits for others, too
+	stopDelay(tx, name, m) // it may be reserved for a request that waits for others, too
 	holdMutex(tx, name, m, &storagev1.MutexWaiterRecord{
 		LeaseId: share.LeaseId, Card: share.Card, LockDelayMs: share.LockDelayMs, Ask: share.Ask,
 	}, ticket)

@@ -36,9 +36,9 @@ func dropMutexWaiter(tx Tx, name string, ticket int64, outcome logv1.TicketOutco
 	}
 	saveMutex(tx, name, m)
 	if m.Used > 0 && headIsAlive(tx, name, m) {
-		handOn(tx, name) // it may have stood before others that fit
+		grantToWaiters(tx, name) // it may have stood before others that fit
 	}
-	handOn(tx, stopKeeping(tx, p, name)...)
+	grantToWaiters(tx, endReservations(tx, p, name)...)
 }
 
 // headIsAlive reports whether the first waiter has a live session. If it is
@@ -52,19 +52,19 @@ func headIsAlive(r Reader, name string, m *storagev1.MutexRecord) bool {
 	return head != nil && leaseExists(r, head.waiter.LeaseId)
 }
 
-// handOn grants mutexes to the waiters that fit them, and so on with the mutexes
+// grantToWaiters grants mutexes to the waiters that fit them, and so on with the mutexes
 // in which this freed capacity for others.
-func handOn(tx Tx, names ...string) {
+func grantToWaiters(tx Tx, names ...string) {
 	for len(names) > 0 {
-		names = append(names[1:], handOver(tx, names[0], loadMutex(tx, names[0]))...)
+		names = append(names[1:], grantAndSave(tx, names[0], loadMutex(tx, names[0]))...)
 	}
 }
 
-// handOver does so for one mutex, saves it, and returns those to go on with.
-func handOver(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
+// grantAndSave does so for one mutex, saves it, and returns those to go on with.
+func grantAndSave(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
 	had := m.LeaseId
-	more = serve(tx, name, m)
-	more = append(more, serveSharers(tx, name, m)...)
+	more = grantInOrder(tx, name, m)
+	more = append(more, grantToSharers(tx, name, m)...)
 	saveMutex(tx, name, m)
 	if had == 0 && m.LeaseId != 0 {
 		emitMutex(tx, name, m)
@@ -72,10 +72,10 @@ func handOver(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
 	return more
 }
 
-// serve grants a mutex to its waiters, in their order, until the next one does not fit.
+// grantInOrder grants a mutex to its waiters, in their order, until the next one does not fit.
 // Nobody passes another. It returns the other mutexes of which a part was granted: there may be
 // capacity now for more who share them.
-func serve(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
+func grantInOrder(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
 	for m.Waiting > 0 && m.LeaseId == 0 && (m.DelayedUntilMs == 0 || m.KeptFor != 0) {
 		if m.Upgrade != 0 {
 			if !grantUpgrade(tx, name, m) {
@@ -87,7 +87,7 @@ func serve(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
 		for _, p := range dropped {
 			m.Waiting--
 			forgetKeeps(tx, p)
-			more = append(more, stopKeeping(tx, p, name)...)
+			more = append(more, endReservations(tx, p, name)...)
 		}
 		if next == nil || m.KeptFor != 0 && m.KeptFor < next.ticket {
 			return more
@@ -97,7 +97,7 @@ func serve(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
 			m.Waiting--
 			forgetKeeps(tx, next)
 			mutexWaiters.drop(tx, name, next.ticket, logv1.TicketOutcome_TICKET_OUTCOME_CANCELED, refusal.GetDetail())
-			more = append(more, stopKeeping(tx, next, name)...)
+			more = append(more, endReservations(tx, next, name)...)
 		case !fits(m, partOf(name, next.waiter)):
 			return more
 		default:
@@ -110,15 +110,15 @@ func serve(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
 	return more
 }
 
-// The limits of serveSharers are low, because one command can hand a mutex over many times.
+// The limits of grantToSharers are low, because one command can hand a mutex over many times.
 const (
 	maxKeepers        = 100 // waits that keep a hold of the mutex, in any queue
 	maxBlockedSharers = 10  // those in its own queue that cannot pass
 )
 
-// serveSharers grants a mutex to the waiters that keep a share of it and fit. They pass the others,
+// grantToSharers grants a mutex to the waiters that keep a share of it and fit. They pass the others,
 // who may be waiting for that share to end (M15).
-func serveSharers(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
+func grantToSharers(tx Tx, name string, m *storagev1.MutexRecord) (more []string) {
 	if m.Waiting == 0 || m.Used == 0 || !since(tx, format15) {
 		return nil
 	}
@@ -147,10 +147,10 @@ func serveSharers(tx Tx, name string, m *storagev1.MutexRecord) (more []string) 
 }
 
 // giveTurn grants the request of a waiter that fits a mutex, or moves it to the queue of another of
-// its mutexes that is busy. more is as for serve.
+// its mutexes that is busy. more is as for grantInOrder.
 func giveTurn(tx Tx, name string, m *storagev1.MutexRecord, p *queued[*storagev1.MutexWaiterRecord]) (more []string, granted bool) {
 	if busy := busyPart(tx, p.waiter, p.ticket, name); busy != "" {
-		keepWhileWaiting(tx, name, m, p, busy)
+		reserveWhileWaiting(tx, name, m, p, busy)
 		return nil, false
 	}
 	mutexWaiters.remove(tx, name, p)
@@ -165,7 +165,7 @@ func giveTurn(tx Tx, name string, m *storagev1.MutexRecord, p *queued[*storagev1
 	return more, true
 }
 
-// grantUpgrade makes the waiting reader alone if nobody else shares the mutex any more.
+// grantUpgrade makes the waiting upgrade exclusive if nobody else shares the mutex any more.
 func grantUpgrade(tx Tx, name string, m *storagev1.MutexRecord) bool {
 	p := mutexWaiters.find(tx, name, m.Upgrade)
 	slot := p.waiter.Upgrades - 1
@@ -177,25 +177,25 @@ func grantUpgrade(tx Tx, name string, m *storagev1.MutexRecord) bool {
 	forgetKeeps(tx, p)
 	m.Waiting--
 	m.Upgrade = 0
-	becomeAlone(tx, name, m, slot, share, p.ticket)
+	makeExclusive(tx, name, m, slot, share, p.ticket)
 	closeTicket(tx, p.ticket, &storagev1.TicketRecord{Outcome: logv1.TicketOutcome_TICKET_OUTCOME_GRANTED, Token: m.Token})
 	return true
 }
 
-// A mutex is kept for a request that waits for others, too: this long at first, and twice
+// A mutex is reserved for a request that waits for others, too: this long at first, and twice
 // as long each time. Without an end, a program that locks one after the other could wait
 // for the request that waits for it.
 const (
-	firstKeepMS = 100
-	maxKeepMS   = 60_000
+	firstReservationMS = 100
+	maxReservationMS   = 60_000
 )
 
-// keepWhileWaiting keeps a mutex for a request that fits it, but not yet another one,
-// and moves it to the queue of that one.
-func keepWhileWaiting(tx Tx, name string, m *storagev1.MutexRecord, p *queued[*storagev1.MutexWaiterRecord], busy string) {
+// reserveWhileWaiting reserves a mutex for a request that fits it, but not yet another one,
+// and moves the request to the queue of that one. The record has the reservation in KeptFor.
+func reserveWhileWaiting(tx Tx, name string, m *storagev1.MutexRecord, p *queued[*storagev1.MutexWaiterRecord], busy string) {
 	mutexWaiters.remove(tx, name, p)
 	m.Waiting--
-	p.waiter.PatienceMs = min(max(2*p.waiter.PatienceMs, firstKeepMS), maxKeepMS)
+	p.waiter.PatienceMs = min(max(2*p.waiter.PatienceMs, firstReservationMS), maxReservationMS)
 	stopDelay(tx, name, m)
 	m.KeptFor = p.ticket
 	m.DelayedUntilMs = int64(later(tx, p.waiter.PatienceMs))
@@ -208,9 +208,9 @@ func keepWhileWaiting(tx Tx, name string, m *storagev1.MutexRecord, p *queued[*s
 	saveMutex(tx, busy, other)
 }
 
-// stopKeeping frees the mutexes, apart from the one called at, that were kept for a request which
-// does not wait any more, and returns them.
-func stopKeeping(tx Tx, p *queued[*storagev1.MutexWaiterRecord], at string) (free []string) {
+// endReservations frees the mutexes, apart from the one called at, that were reserved for a request
+// which does not wait any more, and returns them.
+func endReservations(tx Tx, p *queued[*storagev1.MutexWaiterRecord], at string) (free []string) {
 	if len(p.waiter.GetParts()) < 2 {
 		return nil
 	}
@@ -232,14 +232,14 @@ func stopKeeping(tx Tx, p *queued[*storagev1.MutexWaiterRecord], at string) (fre
 // end cleanly and has a lock-delay, the mutex stays free for that time instead.
 func endHold(tx Tx, name string, m *storagev1.MutexRecord, clean bool) {
 	freeHold(tx, name, m, clean)
-	more := handOver(tx, name, m)
+	more := grantAndSave(tx, name, m)
 	if mutexIsFree(m) {
 		emitMutex(tx, name, m)
 	}
-	handOn(tx, more...)
+	grantToWaiters(tx, more...)
 }
 
 func endDelay(tx Tx, name string, m *storagev1.MutexRecord) {
 	stopDelay(tx, name, m)
-	handOn(tx, handOver(tx, name, m)...)
+	grantToWaiters(tx, grantAndSave(tx, name, m)...)
 }

@@ -81,11 +81,11 @@ func endOneHold(tx Tx, m *storagev1.MutexRecord, hold *logv1.HoldRef) {
 		return
 	}
 	freeShare(tx, name, m, hold.GetSlot(), loadShare(tx, name, hold.GetSlot()), true)
-	more := handOver(tx, name, m)
+	more := grantAndSave(tx, name, m)
 	if mutexIsFree(m) {
 		emitMutex(tx, name, m)
 	}
-	handOn(tx, more...)
+	grantToWaiters(tx, more...)
 }
 
 // CancelAcquire leaves the wait queue. If the wait has become a hold meanwhile, it releases
@@ -177,7 +177,7 @@ func loseShare(tx Tx, p ownedItem, end sessionEnd) {
 	}
 	emitLostMutex(tx, p.name, shareHold(tx, p.slot, share), end.cause, end.reason(), "")
 	freeShare(tx, p.name, m, p.slot, share, end.clean)
-	handOn(tx, handOver(tx, p.name, m)...)
+	grantToWaiters(tx, grantAndSave(tx, p.name, m)...)
 }
 
 // endLockDelay grants a mutex to the first waiter after its lock-delay.
@@ -202,5 +202,5 @@ func endShareDelay(tx Tx, columns []byte) {
 	}
 	m := loadMutex(tx, name)
 	stopShareDelay(tx, name, m, slot, share)
-	handOn(tx, handOver(tx, name, m)...)
+	grantToWaiters(tx, grantAndSave(tx, name, m)...)
 }
