@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/security/secure"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
@@ -262,3 +263,35 @@ func (cfg *config) resolveIdentity() error {
 // that. A hold from Lock or Campaign counts as running code until it is released, even after its loss, or its
 // session is closed. Default: the SDK only logs an error.
 func WithExitOnLoss() Option { return optionFunc(func(cfg *config) { cfg.exitOnLoss = true }) }
+
+// WaitOption is an option of Session.Mutex, Campaign, Lead, Claim and Jobs.
+type WaitOption interface {
+	MutexOption
+	CampaignOption
+	ClaimOption
+}
+
+// WithWait sets a timeout of at most 10 min, measured by the server, after which the wait fails with
+// ErrWaitTimeout. By default, a wait lasts until the context or session ends.
+func WithWait(d time.Duration) WaitOption { return waitOption(d) }
+
+type waitOption time.Duration
+
+func (w waitOption) applyMutex(m *Mutex)         { m.wait = time.Duration(w) }
+func (w waitOption) applyCampaign(cfg *campaign) { cfg.wait = time.Duration(w) }
+func (w waitOption) applyClaim(cfg *claimConfig) { cfg.wait = time.Duration(w) }
+
+// PriorityOption is an option of Enqueue, Campaign and Lead.
+type PriorityOption interface {
+	EnqueueOption
+	CampaignOption
+}
+
+// WithPriority sets the priority of a job or a candidate, from -1000 to 1000. Higher priorities go
+// first, but never preempt a claim or a term. The default is 0.
+func WithPriority(priority int) PriorityOption { return priorityOption(priority) }
+
+type priorityOption int
+
+func (p priorityOption) applyCampaign(cfg *campaign)                 { cfg.priority = narrow(int(p)) }
+func (p priorityOption) applyEnqueue(req *conclavev1.EnqueueRequest) { req.Priority = narrow(int(p)) }

@@ -11,6 +11,8 @@ import (
 	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
+// This file is test support: it lets package conclavetest advance the time of a session.
+
 // elapsing is a session as sessions.Session: a test can make time pass for it.
 type elapsing struct {
 	session   *Session

@@ -15,6 +15,8 @@ import (
 	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
+// This file has the locks that use AcquireLocks: shared holds, semaphores, and several mutexes at once.
+
 // Shared locks the mutex for reading: shared holds can coexist, while a lock without this option is
 // exclusive. Readers and writers use one FIFO queue, so neither starves; only a nested reader and
 // an upgrade go first. A session can have several shared holds of a mutex.
