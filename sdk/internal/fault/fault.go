@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -36,7 +37,8 @@ type Traits struct {
 	GivenUp      bool // the SDK has stopped renewing a session that the service still has
 }
 
-// Package conclave sets these during initialization.
+// Package conclave sets these during initialization. A test of a lower package must therefore import it,
+// from an external test file.
 var (
 	// Build returns a new *conclave.Error.
 	Build func(Info) error
@@ -44,9 +46,9 @@ var (
 	As func(error) (Info, bool)
 )
 
-// Err returns the error that e describes.
+// Err returns the error that e describes: Original, unless a field has been changed since As read it.
 func (e Info) Err() error {
-	if e.Original != nil {
+	if read, ok := As(e.Original); ok && reflect.DeepEqual(read, e) { // == panics for some causes
 		return e.Original
 	}
 	return Build(e)
@@ -55,7 +57,6 @@ func (e Info) Err() error {
 // With describes a copy of the error with another reason, message and cause.
 func (e Info) With(reason, message string, cause error) Info {
 	e.Reason, e.Message, e.Cause = reason, message, cause
-	e.Original = Build(e)
 	return e
 }
 
