@@ -7,18 +7,18 @@ import (
 
 // A lock's life is in these files. Each uses only those below it.
 //
-//	mutex.go           acquiring
-//	mutex_change.go    upgrading, downgrading, and an administrator's limit
-//	mutex_release.go   releasing, canceling, and losing with the session
-//	mutex_break.go     breaking by force, and the delay until the holder stops
-//	mutex_waits.go     the query for who waits for whom
-//	mutex_query.go     the queries for holders and waiters
-//	mutex_queue.go     the wait queue, and the next holder
-//	mutex_deadlock.go  rejecting a wait that could never end
-//	mutex_hold.go      beginning and ending one hold or share
-//	mutex_report.go    holds in results, events and rejections
-//	mutex_capacity.go  whether a request can be granted
-//	mutex_record.go    the stored records
+//	mutex.go              acquiring
+//	mutex_change.go       upgrading, downgrading, and an administrator's limit
+//	mutex_release.go      releasing, canceling, and losing with the session
+//	mutex_break.go        breaking by force, and the delay until the holder stops
+//	mutex_query_graph.go  the query for who waits for whom
+//	mutex_query.go        the queries for holders and waiters
+//	mutex_queue.go        the wait queue, and the next holder
+//	mutex_deadlock.go     rejecting a wait that could never end
+//	mutex_hold.go         beginning and ending one hold or share
+//	mutex_report.go       holds in results, events and rejections
+//	mutex_capacity.go     whether a request can be granted
+//	mutex_record.go       the stored records
 
 // AcquireMutex takes a mutex for a session, or a position in its wait queue.
 //
