@@ -70,7 +70,7 @@ func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 		LeaseId: int64(s.id), WaitForever: true, Card: s.describe(""),
 	}
 	enter := grant.Request[*conclavev1.EnterBarrierRequest, *conclavev1.EnterBarrierResponse]{
-		Session: s.lease, Key: b.queueKey(), Method: procedures.EnterBarrier, Req: req, Slot: &req.RequestId, Withdraw: b.cancel,
+		Session: s.lease, Key: b.queueKey(), Method: procedures.EnterBarrier, Req: req, IDField: &req.RequestId, Withdraw: b.cancel,
 		GiveBack: func(ctx context.Context, res *conclavev1.EnterBarrierResponse) error {
 			req := b.leaving(Token(res.GetRound()))
 			req.Lost = true
@@ -134,7 +134,7 @@ func (r *Round) Leave(ctx context.Context) error {
 		req := b.leaving(r.number)
 		req.WaitForever = true
 		leave := grant.Request[*conclavev1.LeaveBarrierRequest, *conclavev1.LeaveBarrierResponse]{
-			Session: s.lease, Key: b.queueKey(), Method: procedures.LeaveBarrier, Req: req, Slot: &req.RequestId, Withdraw: b.cancel,
+			Session: s.lease, Key: b.queueKey(), Method: procedures.LeaveBarrier, Req: req, IDField: &req.RequestId, Withdraw: b.cancel,
 			GiveBack: func(context.Context, *conclavev1.LeaveBarrierResponse) error { return nil },
 		}
 		switch _, err = leave.Do(ctx); {

@@ -110,7 +110,7 @@ func (k *claimKeeper) jobs() []*Job {
 // CheckDeadlines ends the claims whose time has passed, and resets the timers of the others.
 func (k *claimKeeper) checkDeadlines() {
 	for _, j := range k.jobs() {
-		j.deadline.Ring()
+		j.deadline.Recheck()
 		_ = j.ctx.Err() // checks the time limit
 	}
 }

@@ -39,7 +39,7 @@ func (w *Worker) claimOnce(ctx context.Context, n int, wait time.Duration, cfg c
 	req := w.claimRequest(n, cfg)
 	req.Namespace, req.Wait = w.client.namespaceAddress(), optional(wait)
 	claim := grant.Request[*conclavev1.ClaimJobsRequest, *conclavev1.ClaimJobsResponse]{
-		Key: grant.QueueKey{Kind: conclavev1.Lost_KIND_CLAIM, Name: w.name}, Method: procedures.ClaimJobs, Req: req, Slot: &req.RequestId,
+		Key: grant.QueueKey{Kind: conclavev1.Lost_KIND_CLAIM, Name: w.name}, Method: procedures.ClaimJobs, Req: req, IDField: &req.RequestId,
 	}
 	if wait > 0 {
 		claim.Withdraw = w.cancelClaim
@@ -90,7 +90,7 @@ func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, want demand, cfg 
 		txn := grant.Request[*conclavev1.TxnRequest, *conclavev1.TxnResponse]{
 			// No cancel can hit this request, so it need not wait until others are undone.
 			Key:    grant.QueueKey{Kind: conclavev1.Lost_KIND_CLAIM, Name: w.name, Ask: w.session.asks.Add(1)},
-			Method: procedures.Txn, Req: req, Slot: &req.RequestId,
+			Method: procedures.Txn, Req: req, IDField: &req.RequestId,
 		}
 		// If only the claim has failed, the next one reports why.
 		got.jobs, _ = sendClaim(ctx, w, cfg, 0, txn, func(res *conclavev1.TxnResponse) []*conclavev1.ClaimedJob {

@@ -140,7 +140,7 @@ func (s *Session) WaitForCounter(ctx context.Context, name string, n int64) (int
 	}
 	wait := grant.Request[*conclavev1.AwaitCounterRequest, *conclavev1.AwaitCounterResponse]{
 		Session: s.lease, Key: grant.QueueKey{Name: fmt.Sprintf("counter %q at %d", name, n)}, Method: procedures.AwaitCounter,
-		Req: req, Slot: &req.RequestId,
+		Req: req, IDField: &req.RequestId,
 		Withdraw: func(ctx context.Context) error {
 			cancel := &conclavev1.CancelAwaitRequest{Namespace: s.client.namespaceAddress(), Name: name, LeaseId: int64(s.id), AtLeast: n}
 			_, err := call.Mutate(ctx, s.client.calls, procedures.CancelAwait, cancel, &cancel.RequestId)

@@ -101,7 +101,7 @@ func (h *Hold) fencingGrant() fencing.Grant {
 func (t *tenure) verify(ctx context.Context) error {
 	ctx, stop := t.grant.DeriveContext(ctx)
 	defer stop()
-	err := t.session.lease.Confirm(ctx, []grant.Belief{{Grant: t.grant, Key: t.grant.CurrentKey()}})
+	err := t.session.lease.Confirm(ctx, []grant.OpenGrant{{Grant: t.grant, Key: t.grant.CurrentKey()}})
 	if lost := t.grant.Err(); lost != nil {
 		return lost
 	}

@@ -49,13 +49,13 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 		settled = s.lease.Grants.Intend(h.grant, grant.Upgrading)
 	}
 	change := grant.Request[*conclavev1.ChangeLockRequest, *conclavev1.ChangeLockResponse]{
-		Session: s.lease,
-		Key:     grant.QueueKey{Kind: conclavev1.Lost_KIND_MUTEX, Name: h.mutex.name, Hold: h.grant},
-		Blocks:  []grant.QueueKey{grant.MutexQueue(h.mutex.name)},
-		Method:  procedures.ChangeLock,
-		Req:     req,
-		Slot:    &req.RequestId,
-		Settled: settled,
+		Session:     s.lease,
+		Key:         grant.QueueKey{Kind: conclavev1.Lost_KIND_MUTEX, Name: h.mutex.name, Hold: h.grant},
+		AlsoBlocked: []grant.QueueKey{grant.MutexQueue(h.mutex.name)},
+		Method:      procedures.ChangeLock,
+		Req:         req,
+		IDField:     &req.RequestId,
+		Settled:     settled,
 		Accept: func(ctx context.Context, res *conclavev1.ChangeLockResponse, from grant.Origin) error {
 			if err := h.changed(res, alone); err != nil {
 				return err

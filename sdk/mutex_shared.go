@@ -203,12 +203,12 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 	}
 	req.LockDelay, req.Card = optional(delay), s.describe(purpose)
 	acquire := grant.Request[*conclavev1.AcquireLocksRequest, *conclavev1.AcquireLocksResponse]{
-		Session: s.lease,
-		Key:     grant.QueueKey{Kind: conclavev1.Lost_KIND_MUTEX, Name: l.mutexes[0].name, Ask: req.Ask},
-		Blocks:  each(l.mutexes, func(m *Mutex) grant.QueueKey { return grant.MutexQueue(m.name) }),
-		Method:  procedures.AcquireLocks,
-		Req:     req,
-		Slot:    &req.RequestId,
+		Session:     s.lease,
+		Key:         grant.QueueKey{Kind: conclavev1.Lost_KIND_MUTEX, Name: l.mutexes[0].name, Ask: req.Ask},
+		AlsoBlocked: each(l.mutexes, func(m *Mutex) grant.QueueKey { return grant.MutexQueue(m.name) }),
+		Method:      procedures.AcquireLocks,
+		Req:         req,
+		IDField:     &req.RequestId,
 		GiveBack: func(ctx context.Context, res *conclavev1.AcquireLocksResponse) error {
 			release := &conclavev1.ReleaseLocksRequest{Namespace: req.Namespace}
 			for _, key := range l.keys(res) {

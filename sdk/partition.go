@@ -208,7 +208,7 @@ func (g *Group) join(ctx context.Context) error {
 		Namespace: s.client.namespaceAddress(), Name: g.name, Of: uint32(narrow(g.of)), Weight: uint32(narrow(g.weight)), LeaseId: int64(s.id), Card: s.describe(""),
 	}
 	_, err := grant.Request[*conclavev1.JoinGroupRequest, *conclavev1.JoinGroupResponse]{
-		Session: s.lease, Key: g.queueKey(), Method: procedures.JoinGroup, Req: req, Slot: &req.RequestId,
+		Session: s.lease, Key: g.queueKey(), Method: procedures.JoinGroup, Req: req, IDField: &req.RequestId,
 		GiveBack: func(ctx context.Context, _ *conclavev1.JoinGroupResponse) error {
 			return s.lease.Release(ctx, g.leave, g.queueKey())
 		},

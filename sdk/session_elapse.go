@@ -45,7 +45,7 @@ func (e elapsing) Renew(ctx context.Context) error {
 	sent := s.lease.Deadline.Now()
 	renewed, err := s.client.renewLease(ctx, s.id)
 	if err == nil {
-		err = s.lease.Confirm(ctx, s.lease.Grants.Beliefs())
+		err = s.lease.Confirm(ctx, s.lease.Grants.Snapshot())
 	}
 	if err != nil {
 		s.lease.Keeper.Check() // ends the session if the lease is gone

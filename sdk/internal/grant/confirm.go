@@ -48,8 +48,9 @@ func (s *Session) Admit(ctx context.Context, from Origin, keys ...Key) ([]*Grant
 	admitted := make([]*Grant, len(keys))
 	for i, key := range keys {
 		s.listenForLosses()
-		admitted[i] = s.Grants.add(s.Ctx, key, func() { s.Deadline.Passed() })
-		admitted[i].session = s
+		g := newGrant(s.Ctx, key, func() { s.Deadline.Passed() })
+		g.session = s
+		admitted[i] = s.Grants.add(g)
 	}
 	if err := s.ConfirmLate(ctx, from, admitted); err != nil {
 		for _, g := range admitted {
@@ -72,10 +73,10 @@ func (s *Session) ConfirmLate(ctx context.Context, from Origin, grants []*Grant)
 	if !from.resent && from.Sent.Age() <= slack(s.TTL) {
 		return nil
 	}
-	var late []Belief
+	var late []OpenGrant
 	for _, g := range grants {
 		if key := s.Grants.keyOf(g); g.Err() == nil && (from.resent || s.renewals.mayFollow(key.Token)) {
-			late = append(late, Belief{g, key})
+			late = append(late, OpenGrant{g, key})
 		}
 	}
 	return s.Confirm(ctx, late)
@@ -83,7 +84,7 @@ func (s *Session) ConfirmLate(ctx context.Context, from Origin, grants []*Grant)
 
 // confirmRenewal completes the check of a renewal. asked were the open grants when it was sent,
 // and checked is its result for the first maxChecked of them.
-func (s *Session) confirmRenewal(asked []Belief, checked *conclavev1.GrantCheck) error {
+func (s *Session) confirmRenewal(asked []OpenGrant, checked *conclavev1.GrantCheck) error {
 	if checked != nil {
 		first := asked[:min(len(asked), maxChecked)]
 		if err := s.endLost(first, checked.GetLost()); err != nil {
@@ -101,7 +102,7 @@ func (s *Session) confirmRenewal(asked []Belief, checked *conclavev1.GrantCheck)
 
 // Confirm checks grants with linearizable reads. If it returns nil, each of them was held after
 // the call began, or has ended here.
-func (s *Session) Confirm(ctx context.Context, asked []Belief) error {
+func (s *Session) Confirm(ctx context.Context, asked []OpenGrant) error {
 	parts := slices.Collect(slices.Chunk(asked, maxChecked))
 	errs, slots := make([]error, len(parts)), make(chan struct{}, concurrentChecks)
 	var checks sync.WaitGroup
@@ -117,7 +118,7 @@ func (s *Session) Confirm(ctx context.Context, asked []Belief) error {
 }
 
 // confirmPart is Confirm for at most maxChecked grants.
-func (s *Session) confirmPart(ctx context.Context, part []Belief) error {
+func (s *Session) confirmPart(ctx context.Context, part []OpenGrant) error {
 	res, err := call.Read(ctx, s.client, procedures.GetLease, &conclavev1.GetLeaseRequest{
 		Namespace: s.client.NamespaceAddress(), LeaseId: s.id, Check: checkOf(part),
 	})
@@ -133,7 +134,7 @@ func (s *Session) confirmPart(ctx context.Context, part []Belief) error {
 
 // endLost ends the grants that a check has found lost. It fails if the result for one of them
 // is inconclusive.
-func (s *Session) endLost(asked []Belief, lost []*conclavev1.Lost) (err error) {
+func (s *Session) endLost(asked []OpenGrant, lost []*conclavev1.Lost) (err error) {
 	if len(lost) == 0 {
 		return nil
 	}
@@ -155,8 +156,8 @@ func (s *Session) endLost(asked []Belief, lost []*conclavev1.Lost) (err error) {
 			case <-explained.Done():
 			}
 		}
-		switch s.Grants.Refute(b, cause) {
-		case Refuted:
+		switch s.Grants.EndIfLost(b, cause) {
+		case Ended:
 			s.logLoss(l, cause)
 		case Inconclusive:
 			err = fault.New(fault.Unavailable, "a hold cannot be confirmed until its upgrade has a response")

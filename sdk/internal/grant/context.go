@@ -8,20 +8,23 @@ import (
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
-// liveContext calls ask before it reports its error: ask cancels the inner
+// liveContext calls checkDeadline before it reports its error, which cancels the inner
 // context if its time has passed. Derived contexts cost no goroutine, because
 // Done and Value are those of the inner context.
 type liveContext struct {
 	context.Context
-	ask func()
+	checkDeadline func()
 }
 
-// Live returns ctx with an Err method that first calls ask, which cancels ctx if its time has passed.
-func Live(ctx context.Context, ask func()) context.Context { return &liveContext{ctx, ask} }
+// Live returns ctx with an Err method that first calls checkDeadline, which cancels ctx if its time
+// has passed.
+func Live(ctx context.Context, checkDeadline func()) context.Context {
+	return &liveContext{ctx, checkDeadline}
+}
 
 // Err implements context.Context.
 func (c *liveContext) Err() error {
-	c.ask()
+	c.checkDeadline()
 	return c.Context.Err()
 }
 
@@ -35,13 +38,13 @@ func Within(ctx, life context.Context) (both context.Context, stop func()) {
 	inner, cancel := context.WithCancelCause(ctx)
 	end := func() { cancel(context.Cause(life)) }
 	leave := context.AfterFunc(life, end)
-	ask := func() {
+	checkDeadline := func() {
 		_ = ctx.Err() // that of an enclosing block reads the clock, too
 		if life.Err() != nil {
 			end()
 		}
 	}
-	return &liveContext{inner, ask}, func() {
+	return &liveContext{inner, checkDeadline}, func() {
 		leave()
 		cancel(nil)
 	}
@@ -77,13 +80,13 @@ func WithGrace(ctx context.Context, grace time.Duration, cause error) (life cont
 	}
 	lasting, stopLasting := Outlast(ctx, grace, cause)
 	life, end := context.WithCancelCause(lasting)
-	ask := func() {
+	endIfLost := func() {
 		if UnderLostGrant(ctx) {
 			end(context.Cause(ctx))
 		}
 	}
-	leave := context.AfterFunc(ctx, ask)
-	return Live(life, ask), func() {
+	leave := context.AfterFunc(ctx, endIfLost)
+	return Live(life, endIfLost), func() {
 		leave()
 		stopLasting()
 		end(nil)

@@ -46,7 +46,7 @@ func NewDeadline(parent context.Context, sent Stamp, ttl, grace time.Duration, e
 	d := &Deadline{expired: expired, cancel: cancel, Grace: grace, sent: sent, ttl: ttl, span: ttl - Margin(ttl, grace)}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.timer = time.AfterFunc(d.leftLocked(), d.Ring)
+	d.timer = time.AfterFunc(d.leftLocked(), d.Recheck)
 	return d, &liveContext{ctx, func() {
 		_ = parent.Err() // cancels ctx, too, if the parent has expired
 		d.Passed()
@@ -129,10 +129,10 @@ func (d *Deadline) Stop(cause error) {
 	d.cancel(cause)
 }
 
-// Ring runs when the timer fires. That may be early: the deadline was moved
-// meanwhile, or the clocks disagree about the age of the renewal. It also runs when a
-// test has made time pass.
-func (d *Deadline) Ring() {
+// Recheck ends the context if the deadline has passed, and otherwise restarts the timer. The timer
+// may fire early: the deadline was moved meanwhile, or the clocks disagree about the age of the
+// renewal. Recheck also runs after a suspend, and when a test has made time pass.
+func (d *Deadline) Recheck() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.endLocked() {
@@ -185,7 +185,7 @@ func (d *Deadline) disconnect(since Stamp, grace time.Duration, expired func() e
 	d.mu.Lock()
 	d.outage = &outage{since.in(d.sent.Cluster), grace, expired}
 	d.mu.Unlock()
-	d.Ring()
+	d.Recheck()
 }
 
 // reconnect lifts that limit. It returns false if hold-until has passed.

@@ -128,7 +128,7 @@ func TestElapsedTime(t *testing.T) {
 		t.Error("a grant of 10s lasts for longer than 16s")
 	}
 	pass(time.Second, func() {})
-	d.Ring()
+	d.Recheck()
 	<-ctx.Done() // at once, although the timer was set for later
 }
 
@@ -138,7 +138,7 @@ func TestErrAsksTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, ctx := NewDeadline(t.Context(), Now(), 10*time.Second, 0, gone)
 		var g Table
-		hold := g.add(ctx, Key{Name: "a"}, func() { d.Passed() })
+		hold := g.add(newGrant(ctx, Key{Name: "a"}, func() { d.Passed() }))
 		both, stop := hold.DeriveContext(t.Context())
 		defer stop()
 

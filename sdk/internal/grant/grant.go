@@ -59,14 +59,14 @@ const (
 	intents
 )
 
-// Belief is an open grant, with the key that it had when a check began.
-type Belief struct {
+// OpenGrant is an open grant, with the key that it had when a check began.
+type OpenGrant struct {
 	Grant *Grant
 	Key   Key
 }
 
 // checkOf returns the part of a request that checks grants.
-func checkOf(asked []Belief) []*conclavev1.Grant {
+func checkOf(asked []OpenGrant) []*conclavev1.Grant {
 	check := slices.Grow([]*conclavev1.Grant(nil), len(asked))
 	for _, b := range asked {
 		k := b.Key
@@ -95,14 +95,19 @@ type lostGrant struct {
 	cause error
 }
 
-// add records a grant. ask cancels its context if its time has passed.
-func (g *Table) add(parent context.Context, key Key, ask func()) *Grant {
+// newGrant returns a grant that is in no table. checkDeadline cancels its context if its time has passed.
+func newGrant(parent context.Context, key Key, checkDeadline func()) *Grant {
 	ctx, cancel := context.WithCancelCause(parent)
-	added := &Grant{Key: key, Ctx: &liveContext{ctx, ask}, cancel: cancel}
+	return &Grant{Key: key, Ctx: &liveContext{ctx, checkDeadline}, cancel: cancel}
+}
+
+// add records a grant and returns it. Other goroutines can use it from then on.
+func (g *Table) add(added *Grant) *Grant {
+	key := added.Key
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if i := slices.IndexFunc(g.lost, func(l lostGrant) bool { return l.key == key }); i >= 0 {
-		cancel(g.lost[i].cause)
+		added.cancel(g.lost[i].cause)
 		return added
 	}
 	g.list(added)
@@ -199,14 +204,14 @@ func (g *Table) Has(kind conclavev1.Lost_Kind, name string) bool {
 	return g.named[resource{kind, name}] > 0
 }
 
-// Beliefs returns all open grants.
-func (g *Table) Beliefs() []Belief {
+// Snapshot returns all open grants.
+func (g *Table) Snapshot() []OpenGrant {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	all := make([]Belief, 0, len(g.open))
+	all := make([]OpenGrant, 0, len(g.open))
 	for key, same := range g.open {
 		for _, open := range same {
-			all = append(all, Belief{open, key})
+			all = append(all, OpenGrant{open, key})
 		}
 	}
 	return all
@@ -233,13 +238,13 @@ func (g *Table) IntendAll(all []*Grant, what Intent) (done func()) {
 type Finding int
 
 const (
-	Refuted      Finding = iota // it is lost
+	Ended        Finding = iota // it was lost, and has been ended
 	Irrelevant                  // its owner no longer relies on that key
 	Inconclusive                // it is either lost or upgraded
 )
 
-// Refute ends a grant that the service no longer has, unless its owner may be the reason.
-func (g *Table) Refute(b Belief, cause error) Finding {
+// EndIfLost ends a grant that the service no longer has, unless its owner may be the reason.
+func (g *Table) EndIfLost(b OpenGrant, cause error) Finding {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
@@ -250,7 +255,7 @@ func (g *Table) Refute(b Belief, cause error) Finding {
 	}
 	g.drop(b.Grant)
 	b.Grant.cancel(cause)
-	return Refuted
+	return Ended
 }
 
 // CurrentKey returns the key of a grant that may be renamed.

@@ -15,9 +15,9 @@ func never() {}
 func TestLossEndsTheGrant(t *testing.T) {
 	var g Table
 	lost := Key{Kind: conclavev1.Lost_KIND_MUTEX, Name: "a", Token: 7}
-	first := g.add(t.Context(), lost, never)
-	again := g.add(t.Context(), lost, never) // counted twice
-	other := g.add(t.Context(), Key{Kind: conclavev1.Lost_KIND_MUTEX, Name: "a", Token: 8}, never)
+	first := g.add(newGrant(t.Context(), lost, never))
+	again := g.add(newGrant(t.Context(), lost, never)) // counted twice
+	other := g.add(newGrant(t.Context(), Key{Kind: conclavev1.Lost_KIND_MUTEX, Name: "a", Token: 8}, never))
 
 	cause := lossOf(&conclavev1.Lost{Cause: "broken", Reason: "it hangs", Actor: "ann"}).Err()
 	g.Lose(lost, cause)
@@ -37,7 +37,7 @@ func TestLossBeforeTheGrantIsKnown(t *testing.T) {
 	var g Table
 	key := Key{Kind: conclavev1.Lost_KIND_ELECTION, Name: "a", Token: 7}
 	g.Lose(key, errGone)
-	if err := g.add(t.Context(), key, never).Err(); err != errGone {
+	if err := g.add(newGrant(t.Context(), key, never)).Err(); err != errGone {
 		t.Errorf("the term began with %v", err)
 	}
 	for i := range 2 * lostMemory {
@@ -51,7 +51,7 @@ func TestLossBeforeTheGrantIsKnown(t *testing.T) {
 func TestReleasedGrantIsForgotten(t *testing.T) {
 	var g Table
 	key := Key{Kind: conclavev1.Lost_KIND_MUTEX, Name: "a", Token: 7}
-	one, two := g.add(t.Context(), key, never), g.add(t.Context(), key, never)
+	one, two := g.add(newGrant(t.Context(), key, never)), g.add(newGrant(t.Context(), key, never))
 	g.remove(one, fault.ErrReleased)
 	if !g.Has(conclavev1.Lost_KIND_MUTEX, "a") || two.Err() != nil {
 		t.Error("one unlock of two freed the mutex")
@@ -60,7 +60,7 @@ func TestReleasedGrantIsForgotten(t *testing.T) {
 		t.Errorf("the context ended because of %v", context.Cause(one.Ctx))
 	}
 	g.remove(two, fault.ErrReleased)
-	if g.Has(conclavev1.Lost_KIND_MUTEX, "a") || len(g.Beliefs()) != 0 {
+	if g.Has(conclavev1.Lost_KIND_MUTEX, "a") || len(g.Snapshot()) != 0 {
 		t.Error("it is still there")
 	}
 }

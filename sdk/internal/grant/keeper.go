@@ -173,13 +173,13 @@ func (k *Keeper) untilRenewal(elapsed time.Duration) time.Duration {
 type sessionRenewal struct {
 	session  *Session
 	at       *call.Node
-	asked    []Belief
+	asked    []OpenGrant
 	response *conclavev1.RenewLeaseResponse
 }
 
 func (s *Session) newRenewal() renewal {
 	s.renewals.begin()
-	return &sessionRenewal{session: s, at: s.client.Endpoints.Pick(), asked: s.Grants.Beliefs()}
+	return &sessionRenewal{session: s, at: s.client.Endpoints.Pick(), asked: s.Grants.Snapshot()}
 }
 
 // send has hold-until as its deadline. A node without a leader would otherwise keep the request, and

@@ -94,7 +94,7 @@ func (s *Session) listen(failures *call.Backoff, opened func()) (*call.Node, err
 func (s *Session) findMissedLosses() {
 	ctx, cancel := context.WithTimeout(s.Ctx, s.TTL/3)
 	defer cancel()
-	if err := s.Confirm(ctx, s.Grants.Beliefs()); err != nil && s.Ctx.Err() == nil {
+	if err := s.Confirm(ctx, s.Grants.Snapshot()); err != nil && s.Ctx.Err() == nil {
 		s.client.Log.Debug("session: checking the grants failed; the next renewal checks them", "session", s.id, "error", err)
 	}
 }

@@ -134,7 +134,7 @@ func (p *Presence) linger(timer *time.Timer) {
 		case <-p.ctx.Done():
 			return
 		case <-closed:
-			if closed = nil; len(s.Grants.Beliefs()) == 0 && len(s.Blocks.list()) == 0 {
+			if closed = nil; len(s.Grants.Snapshot()) == 0 && len(s.Blocks.list()) == 0 {
 				return // no code can depend on them
 			}
 		}

@@ -26,9 +26,9 @@ type Request[Req, Res procedures.Message] struct {
 	Key     QueueKey
 	Method  procedures.Procedure[Req, Res]
 	Req     Req
-	Slot    **conclavev1.RequestId // the field of Req for its ID
-	// Blocks are further wait queues that the session must not join while the request is undone.
-	Blocks []QueueKey
+	IDField **conclavev1.RequestId // the field of Req for its ID
+	// AlsoBlocked are further wait queues that the session must not join while the request is undone.
+	AlsoBlocked []QueueKey
 	// Withdraw leaves the wait queue; nil for a request that does not wait.
 	Withdraw func(ctx context.Context) error
 	// GiveBack releases a grant that came after the caller had left; nil if nothing is granted.
@@ -92,10 +92,10 @@ func (w Request[Req, Res]) Do(ctx context.Context) (none Res, _ error) {
 		ids = s.client.QuickIDs
 	}
 	id := ids.Begin()
-	*w.Slot = id.Proto()
+	*w.IDField = id.Proto()
 
 	a, from := w.attempts(), Origin{Sent: s.Deadline.Now()}
-	a.ID, a.Slot = id, w.Slot
+	a.ID, a.Slot = id, w.IDField
 	res, err := w.send(both, &a)
 	from.resent = a.Resent
 	var undo func()
@@ -148,7 +148,7 @@ func (w Request[Req, Res]) finish(id *call.RequestID, undo func()) {
 		s.Queues.leave(w.Key)
 		return
 	}
-	undone, done := s.Queues.Abandon(w.Key, w.Blocks...), make(chan struct{})
+	undone, done := s.Queues.Abandon(w.Key, w.AlsoBlocked...), make(chan struct{})
 	end := func() {
 		id.End()
 		w.Settled()
@@ -229,9 +229,9 @@ func (w Request[Req, Res]) leftNothing() bool {
 		return true // CancelLocks releases any grant. The others miss one that needed no wait.
 	}
 	listed, err := s.ListGrants(s.Ctx)
-	known := s.Grants.Beliefs()
+	known := s.Grants.Snapshot()
 	return err == nil && !slices.ContainsFunc(listed, func(key Key) bool {
-		return key.Kind == kind && key.Name == name && !slices.ContainsFunc(known, func(b Belief) bool { return b.Key == key })
+		return key.Kind == kind && key.Name == name && !slices.ContainsFunc(known, func(b OpenGrant) bool { return b.Key == key })
 	})
 }
 

@@ -165,5 +165,5 @@ func (s *Session) Expire() {
 	s.Deadline.mu.Lock()
 	s.Deadline.sent.monotonic = s.Deadline.sent.monotonic.Add(-s.TTL)
 	s.Deadline.mu.Unlock()
-	s.Deadline.Ring()
+	s.Deadline.Recheck()
 }

@@ -77,6 +77,6 @@ func (w *suspendWatch) resumed() ([]*Session, time.Duration) {
 // CheckDeadlines ends the session and its claims if their time has passed, and resets their timers
 // otherwise.
 func (s *Session) CheckDeadlines() {
-	s.Deadline.Ring()
+	s.Deadline.Recheck()
 	s.checkClaims()
 }
