@@ -8,6 +8,14 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/conclavehq/conclave/internal/api/procedures"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/call"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // concurrentClaims is how many claims are extended or returned concurrently. They share commits,
@@ -137,6 +145,58 @@ func (k *claimKeeper) extendNow(ctx context.Context, j *Job) error {
 	defer k.mu.Unlock()
 	if _, open := k.due.index[j]; open && err == nil {
 		k.due.set(j, time.Now().Add(j.extendIn()))
+	}
+	return err
+}
+
+// expired returns the cause for a claim that was not extended in time.
+func (j *Job) expired() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	lost := &Error{Reason: fault.Lost, Message: "timed out extending the claim", Token: j.Receipt}
+	if j.rejected != nil {
+		lost.Message += "; the last one was rejected: " + j.rejected.Error()
+	}
+	return lost
+}
+
+// extendIn returns the time until half of the claim is left, when it should be
+// extended.
+func (j *Job) extendIn() time.Duration {
+	return max(0, j.deadline.Left()-j.claimFor/2)
+}
+
+// extend resets the claim to its full time. An empty note keeps the last one.
+func (j *Job) extend(ctx context.Context, note string) error {
+	if j.ctx.Err() != nil {
+		return context.Cause(j.ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, j.deadline.Left())
+	defer cancel()
+	s := j.worker.session
+	sent := j.deadline.Now()
+	req := &conclavev1.ExtendClaimRequest{
+		Namespace: s.client.namespaceAddress(),
+		Queue:     j.worker.name,
+		JobId:     uint64(j.ID),
+		Receipt:   int64(j.Receipt),
+		ClaimFor:  durationpb.New(j.claimFor),
+		Note:      note,
+	}
+	_, err := call.Mutate(ctx, s.client.calls, procedures.ExtendClaim, req, &req.RequestId)
+	switch {
+	case err == nil:
+		j.deadline.Extend(sent, j.claimFor)
+	case isGone(err) && !j.isFinished(): // the job's own ack may have been faster, also in a transaction
+		lost := &Error{Reason: fault.Lost, Message: "the claim is no longer valid", Token: j.Receipt, cause: err}
+		if s.lease.Grants.EndIfLost(grant.OpenGrant{Grant: j.grant, Key: j.grant.Key}, lost) == grant.Ended {
+			s.claims.remove(j)
+		}
+	}
+	if ctx.Err() == nil {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.rejected = err
 	}
 	return err
 }
