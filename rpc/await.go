@@ -13,10 +13,10 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// await waits until the place in line that a command got is granted. result is that of the
-// log entry that created the place, or answered a retry.
+// await waits until the position in the wait queue that a command got is granted. result is that
+// of the log entry that created the position, or answered a retry.
 //
-// The place outlives the call (promise R4): only the wait's bound, the end of the
+// The position outlives the call (promise R4): only the wait's bound, the end of the
 // session, the Cancel calls and the loss of the permission end it.
 func (s *core) await(ctx context.Context, where api.Namespace, cmd *logv1.Command, ticket int64, result *logv1.Result) (*queryv1.TicketEvent, error) {
 	grant, err := s.awaitEnd(ctx, where, cmd, ticket, result)
@@ -43,7 +43,7 @@ func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Com
 	// answer does not show yet comes through it.
 	sub, err := s.cluster.Subscribe(ctx, where.Shard, feed.Ticket(where.ID, ticket))
 	if err != nil {
-		return nil, stillInLine(ctx, err)
+		return nil, stillQueued(ctx, err)
 	}
 	defer sub.Close()
 
@@ -54,7 +54,7 @@ func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Com
 				Body: &queryv1.Query_GetTicket{GetTicket: &queryv1.GetTicket{Ticket: ticket}},
 			})
 			if err != nil {
-				return nil, stillInLine(ctx, err)
+				return nil, stillQueued(ctx, err)
 			}
 			if end := answer.GetGetTicket(); end.GetOutcome() != logv1.TicketOutcome_TICKET_OUTCOME_WAITING {
 				return granted(end)
@@ -68,7 +68,7 @@ func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Com
 		case errors.Is(err, feed.ErrLagging), errors.Is(err, feed.ErrReset):
 			continue // the state has what was missed
 		case err != nil:
-			return nil, stillInLine(ctx, err)
+			return nil, stillQueued(ctx, err)
 		}
 		return granted(end)
 	}
@@ -122,8 +122,8 @@ func granted(end *queryv1.TicketEvent) (*queryv1.TicketEvent, error) {
 	return nil, f
 }
 
-// stillInLine translates the error of a call that ended before its wait.
-func stillInLine(ctx context.Context, err error) error {
+// stillQueued translates the error of a call that ended before its wait.
+func stillQueued(ctx context.Context, err error) error {
 	if cause := apierror.SentAway(ctx); cause != nil {
 		return cause
 	}

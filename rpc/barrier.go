@@ -14,8 +14,8 @@ const maxParties = 1000
 // barrierCalls are the unary calls of BarrierService.
 func barrierCalls() []*procedure {
 	return []*procedure{
-		standing(procedures.EnterBarrier, planEnterBarrier),
-		standing(procedures.LeaveBarrier, planLeaveBarrier),
+		waiting(procedures.EnterBarrier, planEnterBarrier),
+		waiting(procedures.LeaveBarrier, planLeaveBarrier),
 		changing(procedures.CancelBarrier, planCancelBarrier),
 		changing(procedures.BreakBarrier, planBreakBarrier),
 		asking(procedures.GetBarrier, planGetBarrier),

@@ -27,7 +27,7 @@ type change[Res procedures.Message] struct {
 	// once that includes the command.
 	followUp func(*logv1.Result) question[Res]
 
-	// Set for calls that may wait in line: the ticket in a result, 0 for none, and the
+	// Set for calls that may join a wait queue: the ticket in a result, 0 for none, and the
 	// response once it is granted.
 	ticket  func(*logv1.Result) int64
 	granted func(*logv1.Result, *queryv1.TicketEvent) Res
@@ -41,7 +41,7 @@ func (c change[Res]) endsEmpty(err error) bool {
 	return c.allowEmpty && apierror.From(err).Info.GetReason() == conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT
 }
 
-// mutate proposes one change and, if it has to wait in line, waits.
+// mutate proposes one change and, if it has to join a wait queue, waits.
 func mutate[Req, Res procedures.Message](ctx context.Context, s *core, req Req, plan func(Req) (change[Res], error)) (none Res, _ error) {
 	c, err := plan(req)
 	if err != nil {
@@ -59,7 +59,7 @@ func mutate[Req, Res procedures.Message](ctx context.Context, s *core, req Req, 
 		}
 		return q.respond(answer), nil
 	}
-	ticket := anyChange{ticket: c.ticket}.Place(result)
+	ticket := anyChange{ticket: c.ticket}.Ticket(result)
 	if ticket == 0 {
 		return c.respond(result), nil
 	}
@@ -146,7 +146,7 @@ func (c anyChange) Proposal(where api.Namespace) *logv1.Command {
 	return c.command
 }
 
-func (c anyChange) Place(result *logv1.Result) int64 {
+func (c anyChange) Ticket(result *logv1.Result) int64 {
 	if c.ticket == nil {
 		return 0
 	}

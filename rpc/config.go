@@ -96,7 +96,7 @@ type Limits struct {
 	// Unary calls not over a pipeline, including those that wait. As many renewals and releases
 	// are allowed in addition, and as many transactions that release.
 	Unary int64
-	// Waits over pipelines: calls that wait in line or for changes.
+	// Waits over pipelines: calls that join a wait queue or wait for changes.
 	Waits int64
 	// Bytes of requests, for each of these three.
 	Bytes int64

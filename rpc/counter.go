@@ -21,7 +21,7 @@ func counterCalls() []*procedure {
 		changing(procedures.SetCounter, planSetCounter),
 		changing(procedures.TakeIds, planTakeIds),
 		changing(procedures.DeleteCounters, planDeleteCounters),
-		standing(procedures.AwaitCounter, planAwaitCounter),
+		waiting(procedures.AwaitCounter, planAwaitCounter),
 		changing(procedures.CancelAwait, planCancelAwait),
 		asking(procedures.GetCounter, planGetCounter),
 		asking(procedures.ListCounters, planListCounters),

@@ -17,9 +17,9 @@
 // # Waits
 //
 // A call that waits is a subscription to its ticket on the node that the caller
-// is connected to. The place in line belongs to the caller's session, not to
-// the call: when the call ends early, because the caller went away or the node
-// stops, the place stays, and the same request sent again (same request id)
+// is connected to. The position in the wait queue belongs to the caller's session,
+// not to the call: when the call ends early, because the caller went away or the node
+// stops, the position stays, and the same request sent again (same request id)
 // finds it and waits on (promise R4).
 //
 //	           granted

@@ -47,8 +47,8 @@ func changing[Req, Res procedures.Message](of procedures.Procedure[Req, Res], pl
 	return p
 }
 
-// standing returns a mutation that may wait in line.
-func standing[Req, Res procedures.Message](of procedures.Procedure[Req, Res], plan func(Req) (change[Res], error)) *procedure {
+// waiting returns a mutation that may join a wait queue.
+func waiting[Req, Res procedures.Message](of procedures.Procedure[Req, Res], plan func(Req) (change[Res], error)) *procedure {
 	p := changing(of, plan)
 	p.Waits = true
 	return p

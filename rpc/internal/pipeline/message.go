@@ -209,7 +209,7 @@ func (p *pipe) propose(ctx context.Context, began time.Time, g *group) {
 			result, err := apierror.Decided(ctx, o.Result, o.Err)
 			if err != nil {
 				answers.fail(call.procedure, call.id, call.size, err)
-			} else if ticket := call.change.Place(result); ticket != 0 {
+			} else if ticket := call.change.Ticket(result); ticket != 0 {
 				p.stand(began, *call, ticket, result)
 			} else if question := followUp(call.change, result); question != nil {
 				read := *call

@@ -16,7 +16,7 @@ import (
 const (
 	maxCalls = 16 << 10
 	maxBytes = 64 << 20
-	// maxWaits bounds the calls that wait in line or for changes. They do not count
+	// maxWaits bounds the calls that join a wait queue or wait for changes. They do not count
 	// above, so that they never hold up renewals.
 	maxWaits = 128 << 10
 	// maxReplyBytes bounds the unread answers of a client, maxMessageBytes those in one

@@ -48,8 +48,8 @@ type Change interface {
 	Namespace() string
 	// Proposal returns the command for the namespace.
 	Proposal(where api.Namespace) *logv1.Command
-	// Place returns the ticket in a result, or 0 if the call does not wait in line.
-	Place(result *logv1.Result) int64
+	// Ticket returns the ticket in a result, or 0 if the call does not join a wait queue.
+	Ticket(result *logv1.Result) int64
 	// Response returns the response to a result, Granted that after a wait.
 	Response(result *logv1.Result) proto.Message
 	Granted(result *logv1.Result, end *queryv1.TicketEvent) proto.Message

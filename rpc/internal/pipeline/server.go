@@ -20,7 +20,7 @@ import (
 // Config configures a Server. All fields are required.
 type Config struct {
 	Cluster Cluster
-	// Await waits until the place in line that a command got is granted. The log entry with
+	// Await waits until the position in a wait queue that a command got is granted. The log entry with
 	// that result created it.
 	Await func(ctx context.Context, where api.Namespace, cmd *logv1.Command, ticket int64, result *logv1.Result) (*queryv1.TicketEvent, error)
 	// ReadHint returns the leader's client URLs if this node has no replica of a shard. It may be nil.
@@ -29,8 +29,8 @@ type Config struct {
 	Procedures []*Procedure
 	// Edge counts the calls and explains their errors.
 	Edge *edge.Edge
-	// Calls bounds the calls of all streams, Waits those among them that wait in line or
-	// for changes.
+	// Calls bounds the calls of all streams, Waits those among them that join a wait queue or
+	// wait for changes.
 	Calls, Waits *budget.Budget
 	// MaxReadBytes bounds a message on a connection taken over from HTTP/1.1.
 	MaxReadBytes int

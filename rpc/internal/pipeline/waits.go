@@ -15,7 +15,7 @@ import (
 	"github.com/conclavehq/conclave/rpc/internal/edge"
 )
 
-// stand waits for the grant of a place in line, in a goroutine of its own. The place
+// stand waits for the grant of a position in a wait queue, in a goroutine of its own. The position
 // outlives the call (promise R4).
 func (p *pipe) stand(began time.Time, call openCall, ticket int64, result *logv1.Result) {
 	p.load.removeWaiting(call)
