@@ -17,8 +17,8 @@ import (
 // A wait with a timeout ends by itself, and one that was not read counts as such. So no wait is rejected
 // that could have ended, and a cycle may be missed where more waits than these are connected.
 const (
-	maxCycle  = 1000 // waits
-	maxBefore = 100  // in the same queue
+	maxGraphWaits   = 1000 // waits
+	maxWaitersAhead = 100  // in the same queue
 	// maxCycleSteps limits how many waiters one request examines, from format 9 on.
 	maxCycleSteps = 10_000
 )
@@ -112,12 +112,12 @@ type graphHold struct {
 // graphMutex is a mutex that a wait of the graph wants.
 type graphMutex struct {
 	name string
-	// now is its record, and later has only the holds that are still kept.
-	now, later *storagev1.MutexRecord
-	holds      map[uint32]*graphHold
-	keepers    []*graphWait
-	demands    []*graphDemand // those that are not met yet
-	pending    bool
+	// current is its record, and remaining has only the holds that are still kept.
+	current, remaining *storagev1.MutexRecord
+	holds              map[uint32]*graphHold
+	keepers            []*graphWait
+	demands            []*graphDemand // those that are not met yet
+	pending            bool
 
 	// ahead has the first waiters without a timeout, from the first that does not fit.
 	ahead     []*graphDemand
@@ -175,9 +175,9 @@ func readWaitGraph(tx Tx, caller *blocked) *waitGraph {
 }
 
 func (g *waitGraph) addMutex(name string) {
-	m := &graphMutex{name: name, now: loadMutex(g.r, name), later: &storagev1.MutexRecord{}, pending: true}
-	if m.now.Limit > 0 { // a limit of 0 is a pause, which an administrator ends
-		m.later.Limited, m.later.Limit = m.now.Limited, m.now.Limit
+	m := &graphMutex{name: name, current: loadMutex(g.r, name), remaining: &storagev1.MutexRecord{}, pending: true}
+	if m.current.Limit > 0 { // a limit of 0 is a pause, which an administrator ends
+		m.remaining.Limited, m.remaining.Limit = m.current.Limited, m.current.Limit
 	}
 	g.mutexes[name], g.pending = m, append(g.pending, m)
 }
@@ -194,7 +194,7 @@ func (g *waitGraph) addKeepers(name string, seen map[int64]bool) {
 				g.waits = append(g.waits, &graphWait{blocked: &blocked{p, at}})
 			}
 		}
-		return len(g.waits) < maxCycle
+		return len(g.waits) < maxGraphWaits
 	})
 }
 
@@ -235,7 +235,7 @@ func (g *waitGraph) demand(name string, p *queued[*storagev1.MutexWaiterRecord])
 // keep records that a hold lasts until a wait ends, if the hold is current.
 func (g *waitGraph) keep(w *graphWait, m *graphMutex, ref *logv1.HoldRef) {
 	m.keepers = append(m.keepers, w)
-	if checkHold(g.r, m.now, ref) != nil {
+	if checkHold(g.r, m.current, ref) != nil {
 		return
 	}
 	hold := m.holds[ref.GetSlot()]
@@ -245,11 +245,11 @@ func (g *waitGraph) keep(w *graphWait, m *graphMutex, ref *logv1.HoldRef) {
 			m.holds = map[uint32]*graphHold{}
 		}
 		m.holds[hold.slot] = hold
-		if m.later.LeaseId = m.now.LeaseId; m.now.LeaseId == 0 {
+		if m.remaining.LeaseId = m.current.LeaseId; m.current.LeaseId == 0 {
 			hold.units = loadShare(g.r, m.name, hold.slot).Units
-			m.later.Used += hold.units
-			if m.now.Upgradable == hold.slot+1 {
-				m.later.Upgradable = m.now.Upgradable
+			m.remaining.Used += hold.units
+			if m.current.Upgradable == hold.slot+1 {
+				m.remaining.Upgradable = m.current.Upgradable
 			}
 		}
 	}
@@ -282,10 +282,10 @@ func (g *waitGraph) end(w *graphWait) {
 			continue
 		}
 		m := hold.mutex
-		m.later.LeaseId = 0
-		m.later.Used -= hold.units
-		if m.later.Upgradable == hold.slot+1 {
-			m.later.Upgradable = 0
+		m.remaining.LeaseId = 0
+		m.remaining.Used -= hold.units
+		if m.remaining.Upgradable == hold.slot+1 {
+			m.remaining.Upgradable = 0
 		}
 		if !m.pending {
 			g.pending, m.pending = append(g.pending, m), true
@@ -297,16 +297,16 @@ func (g *waitGraph) end(w *graphWait) {
 // all holds but its own to end. No waiter gets a turn during an exclusive hold, even to be canceled.
 func (m *graphMutex) fits(d *graphDemand) bool {
 	if d.canceled {
-		return m.later.LeaseId == 0
+		return m.remaining.LeaseId == 0
 	}
 	if d.upgrades == 0 {
-		return fits(m.later, d.part)
+		return fits(m.remaining, d.part)
 	}
 	own := int64(0)
-	if m.later.Upgradable == d.upgrades {
+	if m.remaining.Upgradable == d.upgrades {
 		own = d.own
 	}
-	return m.later.LeaseId == 0 && m.later.Used == own
+	return m.remaining.LeaseId == 0 && m.remaining.Used == own
 }
 
 // blockedAhead reports whether a waiter before a ticket does not fit.
@@ -315,7 +315,7 @@ func (g *waitGraph) blockedAhead(m *graphMutex, ticket int64) bool {
 		m.aheadRead = true
 		before := 0
 		mutexWaiters.scan(g.r, m.name, func(p *queued[*storagev1.MutexWaiterRecord]) bool {
-			if before++; p.ticket >= m.lastTicket || before > maxBefore || !g.step() {
+			if before++; p.ticket >= m.lastTicket || before > maxWaitersAhead || !g.step() {
 				return false
 			}
 			if g.unbounded(p) {

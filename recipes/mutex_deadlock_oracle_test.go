@@ -67,7 +67,7 @@ func plainBlockedWith(r Tx, caller *blocked) []*blocked {
 					!slices.ContainsFunc(known, func(other *blocked) bool { return other.ticket == b.ticket }) {
 					known = append(known, b)
 				}
-				return len(known) < maxCycle
+				return len(known) < maxGraphWaits
 			})
 		}
 	}
@@ -90,7 +90,7 @@ func plainEndsWithout(r Tx, b *blocked, stuck []*blocked) bool {
 		}
 		stops, before := false, 0
 		mutexWaiters.scan(r, name, func(p *queued[*storagev1.MutexWaiterRecord]) bool {
-			if before++; p.ticket >= b.ticket || before > maxBefore {
+			if before++; p.ticket >= b.ticket || before > maxWaitersAhead {
 				return false
 			}
 			stops = plainUnbounded(r, p.waiter) && !plainCanceled(r, p.waiter) && !fitsLater(r, name, m, p.waiter)

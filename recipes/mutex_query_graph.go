@@ -13,7 +13,7 @@ import (
 const (
 	maxConnectedMutexes = 100
 	maxContendedMutexes = 1000
-	maxGraphWaits       = 5000
+	maxGraphEdges       = 5000
 	// maxGraphSteps limits the holders, waiters and owned items that are read in all.
 	maxGraphSteps = 50_000
 )
@@ -124,7 +124,7 @@ func (g *graphReader) connect(holds, waitsFor string, p *queued[*storagev1.Mutex
 		return false
 	}
 	if edge := (graphEdge{holds, p.ticket}); !g.edges[edge] {
-		if len(g.edges) == maxGraphWaits {
+		if len(g.edges) == maxGraphEdges {
 			g.result.Truncated = true
 			return false
 		}
