@@ -46,16 +46,16 @@ import org.jspecify.annotations.Nullable;
  */
 @SuppressWarnings("overloads") // a Task is a Code, so Java prefers it
 public final class Conclave implements AutoCloseable {
-    private final Locks locks;
+    private final LocalLocks locks;
     private final Leases leases;
     private final Caller caller;
     private final Map<String, Balancer> balancers;
 
     Conclave(Rpc rpc) {
-        this(new Locks(new Leases(rpc)), new ConcurrentHashMap<>(), rpc.config.timeoutMs());
+        this(new LocalLocks(new Leases(rpc)), new ConcurrentHashMap<>(), rpc.config.timeoutMs());
     }
 
-    private Conclave(Locks locks, Map<String, Balancer> balancers, double timeoutMs) {
+    private Conclave(LocalLocks locks, Map<String, Balancer> balancers, double timeoutMs) {
         this.balancers = balancers;
         this.locks = locks;
         leases = locks.leases;

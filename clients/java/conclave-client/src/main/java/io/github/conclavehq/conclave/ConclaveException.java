@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
 /** The base class of the client's errors. An invalid argument causes an {@link IllegalArgumentException} instead. */
 public class ConclaveException extends RuntimeException {
     static {
-        ExceptionAccess.install(new Exceptions());
+        ExceptionAccess.install(new ExceptionAccessImpl());
     }
 
     private final Reason reason;

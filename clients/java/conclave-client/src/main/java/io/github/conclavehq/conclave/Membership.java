@@ -20,14 +20,14 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Membership extends Loop {
     /** How long a member waits for the rest of its quota, because each change starts its code again. */
-    private static final double PATIENCE_MS = 1000;
+    private static final double QUOTA_WAIT_MS = 1000;
     /** How long a membership must last to reset the backoff. */
     private static final double STEADY_MS = 5000;
 
     private final Partitions group;
     private final Lease.Settings settings;
     private final Task<Share, ?, ?> work;
-    private double patienceMs = PATIENCE_MS;
+    private double quotaWaitMs = QUOTA_WAIT_MS;
     private boolean ran;
     private @Nullable Throwable failure;
 
@@ -134,8 +134,8 @@ public final class Membership extends Loop {
             share.holding.signal.pause(Time.FOREVER);
         } else if (count < quota) {
             double began = Time.ms();
-            share.holding.signal.pause(patienceMs);
-            patienceMs -= Time.ms() - began;
+            share.holding.signal.pause(quotaWaitMs);
+            quotaWaitMs -= Time.ms() - began;
         }
         return share.holding.held() && !share.holding.signal.aborted();
     }
@@ -143,7 +143,7 @@ public final class Membership extends Loop {
     /** Reports whether the loop continues, because the code has ended after a rebalance or a loss. */
     private boolean runCode(Share share) {
         Holding holding = share.holding;
-        patienceMs = PATIENCE_MS;
+        quotaWaitMs = QUOTA_WAIT_MS;
         Observed.reportLoss(rpc, holding.lifetime, ClientObserver.Type.BLOCK_LOST, group.name, "partitions", null);
         Observed observed = Observed.start(rpc, ClientObserver.Type.BLOCK, group.name, "partitions");
         Ending<?> ending;

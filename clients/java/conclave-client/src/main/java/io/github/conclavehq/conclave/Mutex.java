@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  */
 @SuppressWarnings("overloads") // a Task is a Code, so Java prefers it
 public final class Mutex {
-    private final Locks locks;
+    private final LocalLocks locks;
     private final Caller caller;
     private final List<String> names;
     private boolean shared;
@@ -38,7 +38,7 @@ public final class Mutex {
     private @Nullable Duration lockDelay;
     private @Nullable Session session;
 
-    Mutex(Locks locks, Caller caller, List<String> names) {
+    Mutex(LocalLocks locks, Caller caller, List<String> names) {
         this.locks = locks;
         this.caller = caller;
         this.names = names;
@@ -97,7 +97,7 @@ public final class Mutex {
     @LowPriorityInOverloadResolution
     public <T extends @Nullable Object, E extends Throwable> T call(Task<Hold, T, E> code) throws E {
         Objects.requireNonNull(code);
-        Locks.Owned owned = own(timeoutMs);
+        LocalLocks.Owned owned = own(timeoutMs);
         return Ending.<Hold, T, E>observe(owned.hold, kind(), code, failed -> disown(owned));
     }
 
@@ -193,10 +193,10 @@ public final class Mutex {
     }
 
     /** Takes the lock for the calling thread, or counts the exclusive hold that it has. */
-    Locks.Owned own(double waitMs) {
-        Locks.Owned owned = shared ? null : find(own -> own.hold.isHeld() || own.hold.holding.loss() != null);
+    LocalLocks.Owned own(double waitMs) {
+        LocalLocks.Owned owned = shared ? null : find(own -> own.hold.isHeld() || own.hold.holding.loss() != null);
         if (owned != null) {
-            if (owned.task != Locks.taskDepth()) {
+            if (owned.task != LocalLocks.taskDepth()) {
                 throw new IllegalStateException("another task of a ForkJoinPool holds " + this
                         + " on this thread; take it in the tasks of another executor");
             }
@@ -205,14 +205,14 @@ public final class Mutex {
             owned.count++;
             return owned;
         }
-        owned = new Locks.Owned(acquire(waitMs));
+        owned = new LocalLocks.Owned(acquire(waitMs));
         locks.owned().add(owned);
         return owned;
     }
 
     /** Returns the calling thread's newest hold of this lock that meets a condition. */
-    Locks.@Nullable Owned find(Predicate<Locks.Owned> condition) {
-        List<Locks.Owned> all = locks.owned();
+    LocalLocks.@Nullable Owned find(Predicate<LocalLocks.Owned> condition) {
+        List<LocalLocks.Owned> all = locks.owned();
         for (int i = all.size() - 1; i >= 0; i--) {
             Hold hold = all.get(i).hold;
             if (hold.names().containsAll(names)
@@ -227,7 +227,7 @@ public final class Mutex {
 
     /** Undoes one call of {@link #own}, releases the hold after the last, and returns its loss. */
     @Nullable
-    ConclaveException disown(Locks.Owned owned) {
+    ConclaveException disown(LocalLocks.Owned owned) {
         return --owned.count == 0 && locks.owned().remove(owned) ? owned.hold.leave() : owned.hold.holding.loss();
     }
 

@@ -8,16 +8,16 @@ import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** A party's place in a round of a barrier. Its token is the number of the round. */
+/** A party's entry in a round of a barrier. Its token is the number of the round. */
 public final class Round extends Grant implements AutoCloseable {
     private final Barrier barrier;
-    /** Gives up the place. It is no {@link Tenure} itself, because it excludes nobody. */
-    private final Tenure place;
+    /** Gives up the entry. It is no {@link Tenure} itself, because it excludes nobody. */
+    private final Tenure entry;
 
     Round(Barrier barrier, Wait.Won won) {
         super(won.holding());
         this.barrier = barrier;
-        place = new Hold(won, false, "barrier");
+        entry = new Hold(won, false, "barrier");
     }
 
     /**
@@ -32,8 +32,8 @@ public final class Round extends Grant implements AutoCloseable {
             holding.blocks.drain();
         }
         if (!holding.held()) {
-            place.release();
-        } else if (place.end()) {
+            entry.release();
+        } else if (entry.end()) {
             awaitOthers();
         }
     }
@@ -49,14 +49,14 @@ public final class Round extends Grant implements AutoCloseable {
                     left -> List.of(),
                     key -> holding.release);
             wait.await(new Session(lease), same -> plan);
-            place.releasedByTxn();
+            entry.releasedByTxn();
         } catch (ConclaveException e) {
             // The request may not have arrived. Its cancellation must end before this session can enter again.
             lease.rpc.threads.run(() -> {
                 try {
                     lease.seats.take(List.of(subject), false, new Signal()).close();
                 } finally {
-                    place.releaseInBackground();
+                    entry.releaseInBackground();
                 }
             });
             throw Errors.is(e, Reason.NOT_HELD, Reason.WAIT_CANCELED) ? holding.key.loss("the round was broken") : e;
@@ -68,7 +68,7 @@ public final class Round extends Grant implements AutoCloseable {
     ConclaveException finish(boolean failed) {
         holding.blocks.drain();
         if (failed || !holding.held()) {
-            return place.leave();
+            return entry.leave();
         }
         try {
             leave();
@@ -91,6 +91,6 @@ public final class Round extends Grant implements AutoCloseable {
         if (!Block.grants().contains(this)) {
             holding.blocks.drain();
         }
-        place.release();
+        entry.release();
     }
 }

@@ -161,7 +161,7 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
             }
             settle(call, e);
             // The server may have ended the session before the block had ended.
-            if (Errors.isGone(e) || Errors.is(e, Reason.NAMESPACE_NOT_FOUND) || holding.lease.displaced()) {
+            if (Errors.isGone(e) || Errors.is(e, Reason.NAMESPACE_NOT_FOUND) || holding.lease.endedByServer()) {
                 return holding.key.loss(e.getMessage());
             }
             throw e;

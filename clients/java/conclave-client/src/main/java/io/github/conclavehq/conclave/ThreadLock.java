@@ -55,7 +55,7 @@ record ThreadLock(Mutex mutex) implements Lock {
 
     @Override
     public void unlock() {
-        Locks.Owned owned = mutex.find(own -> own.locked > 0 && own.task == Locks.taskDepth());
+        LocalLocks.Owned owned = mutex.find(own -> own.locked > 0 && own.task == LocalLocks.taskDepth());
         if (owned == null) {
             throw new IllegalMonitorStateException("this thread does not hold " + mutex);
         }

@@ -32,9 +32,9 @@ import org.jspecify.annotations.Nullable;
  *    |                       |
  *    | lose                  | lose
  *    v          close        v
- *   LOST -----------------> LOST_AND_CLOSED           the client has given up, and the lease is left to expire
+ *   LOST -----------------> LOST_AND_CLOSED              the client has given up, and the lease is left to expire
  *    or         close        or
- *   DISPLACED ------------> DISPLACED_AND_CLOSED      the server has ended the lease
+ *   ENDED_BY_SERVER ------> ENDED_BY_SERVER_AND_CLOSED   the server has ended the lease
  * </pre>
  *
  * <p>Two signals pass the transitions on to calls and waits, with their reason: {@link #lifetime} aborts when the lease
@@ -80,22 +80,22 @@ public final class Lease {
         REVOKED,
         LOST,
         LOST_AND_CLOSED,
-        DISPLACED,
-        DISPLACED_AND_CLOSED;
+        ENDED_BY_SERVER,
+        ENDED_BY_SERVER_AND_CLOSED;
 
         State afterClose() {
             return switch (this) {
                 case OPEN -> CLOSING;
                 case LOST -> LOST_AND_CLOSED;
-                case DISPLACED -> DISPLACED_AND_CLOSED;
+                case ENDED_BY_SERVER -> ENDED_BY_SERVER_AND_CLOSED;
                 default -> this;
             };
         }
 
         State afterLoss(boolean byServer) {
             return switch (this) {
-                case OPEN -> byServer ? DISPLACED : LOST;
-                case CLOSING -> byServer ? DISPLACED_AND_CLOSED : LOST_AND_CLOSED;
+                case OPEN -> byServer ? ENDED_BY_SERVER : LOST;
+                case CLOSING -> byServer ? ENDED_BY_SERVER_AND_CLOSED : LOST_AND_CLOSED;
                 default -> this;
             };
         }
@@ -108,12 +108,12 @@ public final class Lease {
             return !valid() && this != REVOKED;
         }
 
-        boolean displaced() {
-            return this == DISPLACED || this == DISPLACED_AND_CLOSED;
+        boolean endedByServer() {
+            return this == ENDED_BY_SERVER || this == ENDED_BY_SERVER_AND_CLOSED;
         }
 
         boolean closed() {
-            return this != OPEN && this != LOST && this != DISPLACED;
+            return this != OPEN && this != LOST && this != ENDED_BY_SERVER;
         }
     }
 
@@ -173,8 +173,8 @@ public final class Lease {
     }
 
     /** Reports whether the server has ended the session, rather than this client. */
-    public boolean displaced() {
-        return state.get().displaced();
+    public boolean endedByServer() {
+        return state.get().endedByServer();
     }
 
     void check() {
@@ -185,7 +185,7 @@ public final class Lease {
     void endWithSession(Holding holding) {
         ConclaveException reason =
                 holding.lifetime.aborted() ? lifetime.reason() : Errors.about(lifetime.reason(), holding.key);
-        if (displaced()) {
+        if (endedByServer()) {
             holding.displace(reason);
         } else {
             holding.end(reason);

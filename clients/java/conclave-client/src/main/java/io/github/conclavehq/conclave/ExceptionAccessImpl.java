@@ -5,7 +5,7 @@ import io.github.conclavehq.conclave.internal.wire.Wire;
 import org.jspecify.annotations.Nullable;
 
 /** Creates the exception that belongs to a reason, for the internal packages. */
-final class Exceptions extends ExceptionAccess {
+final class ExceptionAccessImpl extends ExceptionAccess {
     @Override
     protected ConclaveException create(Reason reason, String message, @Nullable Throwable cause) {
         return switch (reason) {

@@ -16,7 +16,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** What a client knows about its threads' locks: which ones each owns, and who waits locally. */
-final class Locks {
+final class LocalLocks {
     /** How many exclusive requests for one name are at the server. Each needs another session. */
     private static final int MAX_AT_SERVER = 8;
     /** How many holds a request can list as kept. */
@@ -25,7 +25,7 @@ final class Locks {
     final Leases leases;
     private final ThreadLocal<List<Owned>> owned = ThreadLocal.withInitial(ArrayList::new);
     /** The exclusive requests for each name, in order. The first ones are admitted. */
-    private final Map<String, Line> lines = new HashMap<>();
+    private final Map<String, WaitQueue> queues = new HashMap<>();
 
     /** A hold that belongs to a thread, and how often that has taken it. */
     static final class Owned {
@@ -40,7 +40,7 @@ final class Locks {
         }
     }
 
-    private static final class Line {
+    private static final class WaitQueue {
         final Set<CompletableFuture<@Nullable Void>> waiting = new LinkedHashSet<>();
         int admitted;
     }
@@ -55,7 +55,7 @@ final class Locks {
                 : 0;
     }
 
-    Locks(Leases leases) {
+    LocalLocks(Leases leases) {
         this.leases = leases;
     }
 
@@ -78,14 +78,14 @@ final class Locks {
     /** Waits until a request may go to the server. Call {@link #leave} when its name is free again. */
     void admit(String name, Wait wait) {
         CompletableFuture<@Nullable Void> turn = new CompletableFuture<>();
-        Line line;
+        WaitQueue queue;
         synchronized (this) {
-            line = lines.computeIfAbsent(name, absent -> new Line());
-            if (line.admitted < MAX_AT_SERVER) {
-                line.admitted++;
+            queue = queues.computeIfAbsent(name, absent -> new WaitQueue());
+            if (queue.admitted < MAX_AT_SERVER) {
+                queue.admitted++;
                 return;
             }
-            line.waiting.add(turn);
+            queue.waiting.add(turn);
         }
         try {
             if (!wait.signal.await(turn, wait.leftMs())) {
@@ -94,7 +94,7 @@ final class Locks {
             }
         } catch (ConclaveException e) {
             synchronized (this) {
-                if (!line.waiting.remove(turn)) {
+                if (!queue.waiting.remove(turn)) {
                     leave(name); // it was admitted in the meantime
                 }
             }
@@ -103,14 +103,14 @@ final class Locks {
     }
 
     synchronized void leave(String name) {
-        Line line = lines.get(name);
-        Iterator<CompletableFuture<@Nullable Void>> waiting = line.waiting.iterator();
+        WaitQueue queue = queues.get(name);
+        Iterator<CompletableFuture<@Nullable Void>> waiting = queue.waiting.iterator();
         if (waiting.hasNext()) {
             CompletableFuture<@Nullable Void> next = waiting.next();
             waiting.remove();
             next.complete(null);
-        } else if (--line.admitted == 0) {
-            lines.remove(name);
+        } else if (--queue.admitted == 0) {
+            queues.remove(name);
         }
     }
 }
