@@ -58,7 +58,7 @@
 //	         │                         ▲                         │
 //	         └─ another leads ─▶ forwarder ══ stream ══▶ its     ▼
 //	                                           peer port      Machine.Update
-//	caller ◀── its place in the entry ◀── Results, by batch ID ──┘
+//	caller ◀── its index in the entry ◀── Results, by batch ID ──┘
 //
 // An outcome stays unknown only if a node stops, skips log entries by a snapshot, or cannot reach
 // the leader that it sent a command to, or if the caller's context is done. Commands with a request

@@ -29,7 +29,7 @@ func MemberID(cluster, replicaID uint64) uint64 {
 	return max(1, id^id>>31)
 }
 
-// RaftView returns this node's standing in a shard, without asking other nodes.
+// RaftView returns this node's Raft status in a shard, without asking other nodes.
 func (c *Cluster) RaftView(shard uint64) RaftView {
 	view := RaftView{ClusterID: c.id.ClusterID, MemberID: MemberID(c.id.ClusterID, c.id.ReplicaID)}
 	leader := c.locator.Leader(shard)

@@ -117,7 +117,7 @@ func TestFullNodeCatchesUpWithinItsSpace(t *testing.T) {
 			failing.kill()
 			if stored {
 				free["c"].Add(report(func(s *peerv1.StatusResponse) bool {
-					return api.Counts(s) && s.GetFitness().GetMissingBytes() > 0
+					return api.Active(s) && s.GetFitness().GetMissingBytes() > 0
 				}).GetFitness().GetMissingBytes())
 			}
 			full.wantValue("k", "last", api.ReadOptions{})

@@ -52,7 +52,7 @@ func (c *Cluster) assemble(tolerate bool) {
 		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes, Memory: cfg.RaftMemory, LogBudget: cfg.logBudget(),
 		Tolerate: tolerate, Fatal: c.fatal,
 		Progress:       func(shard uint64) map[string]uint64 { return c.peers.Progress(shard) },
-		Aside:          func(node string) bool { return !api.Counts(c.peers.Reports().Of(node).Status) },
+		Aside:          func(node string) bool { return !api.Active(c.peers.Reports().Of(node).Status) },
 		SpaceToCatchUp: func(shard uint64) map[string]int64 { return c.peers.SpaceToCatchUp(shard) },
 		AtLimit:        func(shard uint64, namespace uint32) bool { return c.gate.JobsAtLimit(shard, namespace) },
 		ResultsAtLimit: func(shard uint64, namespace uint32) bool { return c.gate.ResultsAtLimit(shard, namespace) },

@@ -13,7 +13,7 @@ import (
 const maxRounds = 100
 
 // EnterBarrier enters the round that gathers, or begins one. In a round that has begun, it
-// takes the place of a lost party with the same identity.
+// replaces a lost party with the same identity.
 func EnterBarrier(tx Tx, cmd *logv1.EnterBarrier) (*logv1.EnterBarrierResult, *logv1.Refusal) {
 	name, leaseID := cmd.GetName(), cmd.GetLeaseId()
 	if refusal := checkSession(tx, leaseID); refusal != nil {

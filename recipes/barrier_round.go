@@ -185,7 +185,7 @@ func loseParty(tx Tx, p ownedItem, end sessionEnd) {
 	}
 }
 
-// leftBarrier takes out whoever has just given up a place at a barrier.
+// leftBarrier removes the party whose wait at a barrier has just ended.
 func leftBarrier(tx Tx, kind waitKind, name string, at orderedWait) {
 	b := loadBarrier(tx, name)
 	r := b.round(at.order)

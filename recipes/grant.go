@@ -10,7 +10,7 @@ import (
 // claim, a round of a barrier, or a share of partitions. The queries in this file cost a few
 // point reads for each grant, whatever other sessions hold.
 
-// grantsPage is how many possessions one page of a session's grants covers.
+// grantsPage is how many owned items one page of a session's grants covers.
 const grantsPage = 10_000
 
 // causeChanged is the cause of a loss when a member has another share of partitions.

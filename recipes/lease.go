@@ -15,7 +15,7 @@ const (
 	minTTL = 100
 	// etcd's longest TTL, 9,000,000,000 seconds.
 	maxTTL = 9_000_000_000_000
-	// How many possessions of a lease a query returns.
+	// How many owned items of a lease a query returns.
 	ownsShown = 100
 )
 
@@ -94,7 +94,7 @@ func RevokeLease(tx Tx, cmd *logv1.RevokeLease) (*logv1.RevokeLeaseResult, *logv
 
 // expireLeases ends the leases whose timers are due, unless they were renewed (promise
 // T4), and returns them. All their waits end before the first of their holds, so that
-// the search for the next in line does not have to skip them one by one.
+// the search for the next waiter does not have to skip them one by one.
 func expireLeases(tx Tx, timers []dueTimer) *logv1.ExpireTimersResult {
 	var ended, keyTTLs, gone []int64
 	for _, timer := range timers {
@@ -149,8 +149,8 @@ type leaseEnd struct {
 }
 
 // endLease removes a lease, releases everything that its session owns and deletes the
-// attached keys, all in one revision; only the possessions of a large session follow in
-// steps. It returns the number of possessions and keys removed. The caller has disarmed
+// attached keys, all in one revision; only the owned items of a large session follow in
+// steps. It returns the number of owned items and keys removed. The caller has disarmed
 // the timer.
 func endLease(tx Tx, leaseID int64, end leaseEnd) int64 {
 	// The lease goes first: whatever is granted next sees that it is gone.

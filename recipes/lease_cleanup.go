@@ -9,7 +9,7 @@ import (
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
-// A session with more possessions than one command may release ends in steps. The first commit
+// A session with more owned items than one command may release ends in steps. The first commit
 // removes the lease and its keys, marks the session as ending and takes the first step; a timer
 // takes the others. Until then its remaining holds block others as those of an expired session
 // do, but they pass no guard, nobody can act on them, and the lease ID cannot be granted.
@@ -41,7 +41,7 @@ func endingKey(r Reader, leaseID int64) []byte {
 	return keys.I64(keys.U8(keys.Prefix(r.Namespace(), keys.Meta), metaEnding), leaseID)
 }
 
-// sessionEnding reports whether a session has ended and still has possessions to release.
+// sessionEnding reports whether a session has ended and still has owned items to release.
 func sessionEnding(r Reader, leaseID int64) bool { return r.Get(endingKey(r, leaseID)) != nil }
 
 // endingOf returns how a session ended, and whether it is ending. One without a mark has expired.
@@ -59,7 +59,7 @@ func endsInSteps(tx Tx, leaseID int64) bool {
 }
 
 // beginCleanup marks a session as ending, and takes the first step. It returns the number of
-// possessions released.
+// owned items released.
 func beginCleanup(tx Tx, end sessionEnd) int64 {
 	mark := byte(endingExpired)
 	if end.clean {
@@ -72,7 +72,7 @@ func beginCleanup(tx Tx, end sessionEnd) int64 {
 	return cleanUp(tx, end.leaseID)
 }
 
-// cleanUp releases the next possessions of a session that is ending, and returns their number. It
+// cleanUp releases the next owned items of a session that is ending, and returns their number. It
 // arms the timer of the next step, or removes the mark after the last one.
 func cleanUp(tx Tx, leaseID int64) (released int64) {
 	end, _ := endingOf(tx, leaseID)
@@ -106,7 +106,7 @@ func nextCleanupStep(r Reader, leaseID int64) (entries [][]byte) {
 	return entries
 }
 
-// release ends one possession of a session that is ending. It returns false if the end of another
+// release ends one owned item of a session that is ending. It returns false if the end of another
 // one has removed it already.
 func release(tx Tx, entry []byte, end sessionEnd) bool {
 	p := readOwnedItem(entry)
@@ -122,7 +122,7 @@ func release(tx Tx, entry []byte, end sessionEnd) bool {
 	return true
 }
 
-// releaseEarly releases a possession ahead of its step if its session is ending, so that a request
+// releaseEarly releases an owned item ahead of its step if its session is ending, so that a request
 // for it does not fail after the revocation has returned. It reports whether it did.
 //
 // The release must grant nothing to a waiter: a rejection of the request would undo that grant, but

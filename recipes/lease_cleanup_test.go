@@ -19,7 +19,7 @@ func (s *tally) hoard(lease, mutexes int) {
 	}
 }
 
-// largeSession gives session 1 a possession of every kind, behind more mutexes than two steps
+// largeSession gives session 1 an owned item of every kind, behind more mutexes than two steps
 // release. It returns a guard and a command for each of its grants. Session 2 outlives it.
 func largeSession(s *tally) (guards, commands []string) {
 	s.must("grant-lease id=1 ttl=10s")
@@ -133,7 +133,7 @@ func TestRequestsOvertakeTheSteps(t *testing.T) {
 	}
 }
 
-// Guarantee L3: up to 1,000 possessions end in one commit, and any number before format 9.
+// Guarantee L3: up to 1,000 owned items end in one commit, and any number before format 9.
 func TestSessionEndsInOneCommit(t *testing.T) {
 	for _, test := range []struct{ format, mutexes, want int }{{9, 1000, 0}, {9, 1001, 1}, {8, 1500, 0}} {
 		s := newTally(t)

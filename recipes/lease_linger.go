@@ -29,12 +29,12 @@ func lingers(r Reader, leaseID int64) bool {
 	return bytes.Equal(r.Get(endingKey(r, leaseID)), []byte{endingLingers})
 }
 
-// lingers reports whether a possession keeps others out, and so outlasts a restore.
+// lingers reports whether an owned item keeps others out, and so outlasts a restore.
 func (k ownedKind) lingers() bool {
 	return ownedKinds[k].grant != 0 && k != ownedParty || ownedKinds[k].broken
 }
 
-// releaseAllButGrants releases the possessions of a session that do not linger, and returns their
+// releaseAllButGrants releases the owned items of a session that do not linger, and returns their
 // number. Only a restore runs it, outside the log, so its work need not be bounded.
 func releaseAllButGrants(tx Tx, end sessionEnd) int64 {
 	released := dropWaits(tx, end.leaseID, end.cause)

@@ -155,7 +155,7 @@ func askColumns(name string, ask uint64, number int64) []byte {
 func readOwnedItem(entry []byte) ownedItem {
 	p := ownedItem{kind: ownedKind(entry[0])}
 	if !p.kind.known() {
-		panic(fmt.Sprintf("recipes: possession %x is of an unknown kind", entry))
+		panic(fmt.Sprintf("recipes: owned item %x is of an unknown kind", entry))
 	}
 	name, rest, err := keys.ReadName(entry[1:])
 	if p.name = name; err == nil {
@@ -181,7 +181,7 @@ func readOwnedItem(entry []byte) ownedItem {
 		}
 	}
 	if err != nil {
-		panic(fmt.Sprintf("recipes: possession %x: %v", entry, err))
+		panic(fmt.Sprintf("recipes: owned item %x: %v", entry, err))
 	}
 	return p
 }

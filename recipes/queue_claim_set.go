@@ -10,7 +10,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// A claimed job needs a timer, a possession of its session, and an entry in the index of claimed jobs. The jobs
+// A claimed job needs a timer, an owned item of its session, and an entry in the index of claimed jobs. The jobs
 // of one claim have the same receipt, session and end, so from format 17 neighbors among them share those three
 // as a claim set. The table JobClaimSet has a bit for each member. An extension gives a job records of its own.
 
@@ -30,7 +30,7 @@ func (j *job) claimSet(queue string) (claimSet, uint64) {
 	return claimSet{queue, j.id / claimSetSize, j.rec.Receipt, j.rec.LeaseId, Clock(j.rec.DueMs)}, 1 << (j.id % claimSetSize)
 }
 
-// appendColumns encodes the columns of the set's record, timer and possession.
+// appendColumns encodes the columns of the set's record, timer and owned item.
 func (s claimSet) appendColumns(to []byte) []byte {
 	return keys.I64(keys.I64(keys.I64(keys.U64(keys.Name(to, s.queue), s.block), s.receipt), s.lease), int64(s.due))
 }
@@ -70,7 +70,7 @@ func claimSetJobs(r Reader, columns []byte) (queue string, ids []uint64) {
 	return s.queue, slices.Collect(s.jobs(membersAt(r, s.key(r))))
 }
 
-// indexClaim gives a claimed job its timer, possession and index entry, with shared in a set.
+// indexClaim gives a claimed job its timer, owned item and index entry, with shared in a set.
 func (j *job) indexClaim(tx Tx, queue string, shared bool) {
 	if !shared {
 		columns := jobColumns(queue, j.id)

@@ -8,15 +8,15 @@ import (
 // One job of a group at a time has the group's turn: it is ready or claimed (promise Q4).
 // The others are delayed or blocked, so a claim never meets them.
 //
-// The jobs that keep their order stand in a line, by ID. Only its head can get the turn,
-// and it stays the head while it is delayed. A job of any order is in no line. A free turn
+// The jobs that keep their order form a FIFO list, by ID. Only its head can get the turn,
+// and it stays the head while it is delayed. A job of any order is in no list. A free turn
 // goes to the highest priority of those that can get it and are not delayed, then to the
 // lowest ID. Until the job is claimed, a better one takes the turn over.
 //
-//	JobGroupHead  the head of the line
-//	JobGroup      the line behind the head
+//	JobGroupHead  the head of the list
+//	JobGroup      the list behind the head
 //	JobGroupTurn  the job of any order that has the turn; if there is none, the head of
-//	              the line has it, unless it is delayed
+//	              the list has it, unless it is delayed
 //	JobGroupNext  those that can get the turn next
 
 // schedule makes a job ready, delayed until due, or blocked by another one of its group.
@@ -43,7 +43,7 @@ func (q *openQueue) schedule(j *job, due Clock) {
 	q.setState(j, logv1.JobState_JOB_STATE_READY, 0)
 }
 
-// headsGroup reports whether no job has to be finished before j. If the line of j's group
+// headsGroup reports whether no job has to be finished before j. If the list of j's group
 // has no head, j becomes it.
 func (q *openQueue) headsGroup(j *job) bool {
 	if j.rec.AnyOrder {
@@ -132,7 +132,7 @@ func (q *openQueue) blockedKey(j *job) []byte {
 	return keys.U64(groupPrefix(q.tx, q.name, j.rec.Group), j.id)
 }
 
-// groupHead returns the head of a group's line, 0 if there is none.
+// groupHead returns the head of a group's list, 0 if there is none.
 func groupHead(r Reader, queue, group string) uint64 {
 	return jobAt(r, groupHeadKey(r, queue, group))
 }

@@ -172,7 +172,7 @@ func queuesInUse(r Reader, query *queryv1.ListQueues, limit int) (names []string
 func countWorkers(r Reader, queues []*queryv1.QueueStats) {
 	type counter struct {
 		*queryv1.QueueStats
-		last int64 // the lease that was counted last; a lease's possessions are adjacent
+		last int64 // the lease that was counted last; a lease's owned items are adjacent
 	}
 	busy := make(map[string]*counter)
 	for _, q := range queues {

@@ -80,7 +80,7 @@ func dropQueueWaiter(tx Tx, queue string, ticket int64, outcome logv1.TicketOutc
 	}
 }
 
-// CancelClaim leaves the line. Jobs that were granted before return to the queue, and
+// CancelClaim leaves the wait queue. Jobs that were granted before return to the queue, and
 // the attempt does not count. Canceling a wait that ended otherwise has no effect.
 func CancelClaim(tx Tx, cmd *logv1.CancelClaim) (*logv1.CancelClaimResult, *logv1.Refusal) {
 	if refusal := checkHolder(tx, cmd.GetLeaseId()); refusal != nil {

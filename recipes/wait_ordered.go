@@ -134,7 +134,7 @@ func (k waitKind) between(r Reader, name string, first, last int64, visit func(o
 			at.ticket, _, err = keys.ReadI64(key)
 		}
 		if err != nil {
-			panic(fmt.Sprintf("recipes: place %x for %q: %v", key, name, err))
+			panic(fmt.Sprintf("recipes: waiter %x for %q: %v", key, name, err))
 		}
 		decode(key, value, at.waiter)
 		return visit(at)

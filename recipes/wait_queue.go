@@ -170,7 +170,7 @@ func (l waitQueue[W]) scan(r Reader, name string, visit func(*queued[W]) bool) {
 			p.ticket, _, err = keys.ReadI64(rest)
 		}
 		if err != nil {
-			panic(fmt.Sprintf("recipes: place %x in a line: %v", key, err))
+			panic(fmt.Sprintf("recipes: waiter %x in a wait queue: %v", key, err))
 		}
 		decode(key, value, p.waiter)
 		return visit(p)

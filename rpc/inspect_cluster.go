@@ -144,7 +144,7 @@ func spareVoters(members []cluster.Member, status cluster.Status, placement api.
 	spare := func(shard uint64, voters []string) int32 {
 		count := -len(voters)/2 - 1
 		for _, name := range voters {
-			if api.CountsIn(reports[name], shard) {
+			if api.ActiveIn(reports[name], shard) {
 				count++
 			}
 		}

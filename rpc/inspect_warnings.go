@@ -149,7 +149,7 @@ func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 	}
 	limit := status.GetQuotaBytes()
 	switch nearQuota := limit > 0 && state > limit/100*nearPercent; {
-	case status.GetNoSpace(), !api.Counts(status):
+	case status.GetNoSpace(), !api.Active(status):
 	case nearQuota && status.GetNearNoSpace():
 		w.add("members near their quota: {}; new jobs are rejected, so compact and defragment, purge done and dead jobs, or raise --quota-backend-bytes", name)
 	case nearQuota:

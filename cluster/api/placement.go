@@ -57,7 +57,7 @@ type PlacedNode struct {
 	Name, Zone          string
 	Reachable, Draining bool
 	Replicas, Leaders   int
-	// Irreplaceable is set if the other nodes have no room for its replicas.
+	// Irreplaceable is set if the other nodes have no capacity for its replicas.
 	Irreplaceable bool
 	// ZoneCriticalShards counts the shards that would no longer survive the loss of a zone if it were drained.
 	ZoneCriticalShards int

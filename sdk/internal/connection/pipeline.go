@@ -184,22 +184,22 @@ func (p *pipeline) converse(ctx context.Context) {
 		ended <- p.receive(conv, greeted)
 		cancel() // ends send
 	}()
-	patience := time.NewTimer(p.owner.cfg.DialTimeout)
-	defer patience.Stop()
+	timeout := time.NewTimer(p.owner.cfg.DialTimeout)
+	defer timeout.Stop()
 	select {
 	case <-greeted:
 	case <-ctx.Done():
-	case <-patience.C:
+	case <-timeout.C:
 	}
 	fate := p.unopened
 	select {
 	case <-greeted:
 		p.send(ctx, conv)
 		fate = p.broken
-		patience.Reset(lastWords)
+		timeout.Reset(lastWords)
 		select {
 		case <-ctx.Done():
-		case <-patience.C:
+		case <-timeout.C:
 		}
 	default:
 	}

@@ -10,22 +10,22 @@ import (
 
 // Watch is one watch at one node, over the shared stream or, where that does not
 // work, over its own.
-type Watch[News any] struct {
+type Watch[Update any] struct {
 	ctx      context.Context
 	services *Services
-	decode   func(*conclavev1.WatchResponse) *News
+	decode   func(*conclavev1.WatchResponse) *Update
 	req      *conclavev1.WatchRequest
-	shared   *sharedWatch[News]                     // either this
+	shared   *sharedWatch[Update]                   // either this
 	own      wire.Stream[*conclavev1.WatchResponse] // or this is set
 
-	news *News
-	err  error
+	update *Update
+	err    error
 }
 
 // Open starts a watch, which ends with ctx. It uses s if the watch needs its own
 // stream.
-func (p *Watches[News]) Open(ctx context.Context, s *Services, req *conclavev1.WatchRequest) (*Watch[News], error) {
-	w := &Watch[News]{ctx: ctx, services: s, decode: p.decode, req: req}
+func (p *Watches[Update]) Open(ctx context.Context, s *Services, req *conclavev1.WatchRequest) (*Watch[Update], error) {
+	w := &Watch[Update]{ctx: ctx, services: s, decode: p.decode, req: req}
 	if w.shared = p.open(req); w.shared != nil {
 		context.AfterFunc(ctx, w.shared.close)
 		return w, nil
@@ -33,16 +33,16 @@ func (p *Watches[News]) Open(ctx context.Context, s *Services, req *conclavev1.W
 	return w, w.openOwn()
 }
 
-func (w *Watch[News]) openOwn() (err error) {
+func (w *Watch[Update]) openOwn() (err error) {
 	w.shared = nil
 	w.own, err = w.services.Watch(w.ctx, w.req)
 	return err
 }
 
 // Receive waits for the next message. It returns false when the watch has ended.
-func (w *Watch[News]) Receive() bool {
+func (w *Watch[Update]) Receive() bool {
 	if w.shared != nil {
-		w.news, w.err = w.shared.next(w.ctx)
+		w.update, w.err = w.shared.next(w.ctx)
 		if !errors.Is(w.err, errAlone) {
 			return w.err == nil
 		}
@@ -54,12 +54,12 @@ func (w *Watch[News]) Receive() bool {
 		w.err = w.own.Err()
 		return false
 	}
-	w.news = w.decode(w.own.Msg())
+	w.update = w.decode(w.own.Msg())
 	return true
 }
 
 // Msg returns the last message that Receive waited for.
-func (w *Watch[News]) Msg() *News { return w.news }
+func (w *Watch[Update]) Msg() *Update { return w.update }
 
 // Err returns the reason why the watch ended.
-func (w *Watch[News]) Err() error { return w.err }
+func (w *Watch[Update]) Err() error { return w.err }

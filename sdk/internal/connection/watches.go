@@ -15,8 +15,8 @@ import (
 // for several of them are sent and decoded once. Its stream is opened and closed
 // like that of a pipeline; if it breaks, all watches fail, and their callers open
 // them again.
-type Watches[News any] struct {
-	decode func(*conclavev1.WatchResponse) *News
+type Watches[Update any] struct {
+	decode func(*conclavev1.WatchResponse) *Update
 	led    func(urls []string)
 	client conclavev1connect.PipelineServiceClient
 	owner  *Pool
@@ -28,7 +28,7 @@ type Watches[News any] struct {
 	unary   time.Time // until when watches have their own streams
 	lastID  uint64
 	queue   []*conclavev1.WatchCall
-	watches map[uint64]*sharedWatch[News]
+	watches map[uint64]*sharedWatch[Update]
 }
 
 // maxWatchCalls limits a message to less than 4 MiB even if all calls have long
@@ -39,12 +39,12 @@ type watchManyStream = connect.BidiStreamForClientSimple[conclavev1.WatchManyReq
 
 // NewWatches returns the watches of a node. decode converts a message once for
 // all watches that share it. led is as in Pool.Quick.
-func NewWatches[News any](p *Pool, url string, decode func(*conclavev1.WatchResponse) *News, led func(urls []string)) *Watches[News] {
-	return &Watches[News]{decode: decode, led: led, client: newPipelineClient(p.long, url), owner: p, closed: p.cfg.Alone, wake: make(chan struct{}, 1), watches: make(map[uint64]*sharedWatch[News])}
+func NewWatches[Update any](p *Pool, url string, decode func(*conclavev1.WatchResponse) *Update, led func(urls []string)) *Watches[Update] {
+	return &Watches[Update]{decode: decode, led: led, client: newPipelineClient(p.long, url), owner: p, closed: p.cfg.Alone, wake: make(chan struct{}, 1), watches: make(map[uint64]*sharedWatch[Update])}
 }
 
 // open starts a watch. It returns nil if the watch needs its own stream.
-func (p *Watches[News]) open(req *conclavev1.WatchRequest) *sharedWatch[News] {
+func (p *Watches[Update]) open(req *conclavev1.WatchRequest) *sharedWatch[Update] {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || !p.unary.IsZero() && time.Now().Before(p.unary) {
@@ -56,14 +56,14 @@ func (p *Watches[News]) open(req *conclavev1.WatchRequest) *sharedWatch[News] {
 		}
 	}
 	p.lastID++
-	w := &sharedWatch[News]{pipe: p, id: p.lastID, wake: make(chan struct{}, 1)}
+	w := &sharedWatch[Update]{pipe: p, id: p.lastID, wake: make(chan struct{}, 1)}
 	p.watches[w.id] = w
 	p.sendLocked(&conclavev1.WatchCall{WatchId: w.id, Watch: req})
 	return w
 }
 
 // cancel ends a watch.
-func (p *Watches[News]) cancel(id uint64) {
+func (p *Watches[Update]) cancel(id uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.watches[id] != nil {
@@ -73,7 +73,7 @@ func (p *Watches[News]) cancel(id uint64) {
 }
 
 // send sends a call for a watch, if that is still open.
-func (p *Watches[News]) send(call *conclavev1.WatchCall) {
+func (p *Watches[Update]) send(call *conclavev1.WatchCall) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.watches[call.GetWatchId()] != nil {
@@ -81,7 +81,7 @@ func (p *Watches[News]) send(call *conclavev1.WatchCall) {
 	}
 }
 
-func (p *Watches[News]) sendLocked(call *conclavev1.WatchCall) {
+func (p *Watches[Update]) sendLocked(call *conclavev1.WatchCall) {
 	p.queue = append(p.queue, call)
 	select {
 	case p.wake <- struct{}{}:
@@ -90,7 +90,7 @@ func (p *Watches[News]) sendLocked(call *conclavev1.WatchCall) {
 }
 
 // run keeps a stream open while there are watches, until the pool closes.
-func (p *Watches[News]) run() {
+func (p *Watches[Update]) run() {
 	for {
 		select {
 		case <-p.wake:
@@ -108,7 +108,7 @@ func (p *Watches[News]) run() {
 }
 
 // wanted reports whether there are watches, which is when a stream is needed.
-func (p *Watches[News]) wanted() bool {
+func (p *Watches[Update]) wanted() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.watches) == 0 {
@@ -118,13 +118,13 @@ func (p *Watches[News]) wanted() bool {
 }
 
 // fail ends all watches.
-func (p *Watches[News]) fail(err error) {
+func (p *Watches[Update]) fail(err error) {
 	if p.owner.ctx.Err() != nil {
 		err = context.Cause(p.owner.ctx)
 	}
 	p.mu.Lock()
 	over := p.watches
-	p.watches, p.queue = make(map[uint64]*sharedWatch[News]), nil
+	p.watches, p.queue = make(map[uint64]*sharedWatch[Update]), nil
 	p.mu.Unlock()
 	for _, w := range over {
 		w.put(nil, err)

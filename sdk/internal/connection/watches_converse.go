@@ -12,7 +12,7 @@ import (
 )
 
 // converse opens a stream and uses it until it breaks.
-func (p *Watches[News]) converse() {
+func (p *Watches[Update]) converse() {
 	ctx, cancel := context.WithCancel(p.owner.ctx)
 	defer cancel()
 	token := p.owner.token.Load()
@@ -29,15 +29,15 @@ func (p *Watches[News]) converse() {
 		over <- p.receive(stream, token, greeted)
 		cancel() // ends transmit
 	}()
-	patience := time.NewTimer(p.owner.cfg.DialTimeout)
-	defer patience.Stop()
+	timeout := time.NewTimer(p.owner.cfg.DialTimeout)
+	defer timeout.Stop()
 	fate := p.unopened
 	select {
 	case <-greeted:
 		p.transmit(ctx, stream)
 		fate = p.fail
 	case <-ctx.Done():
-	case <-patience.C:
+	case <-timeout.C:
 	}
 	cancel()
 	_ = stream.CloseRequest() // otherwise the transport does not notice the cancel
@@ -47,7 +47,7 @@ func (p *Watches[News]) converse() {
 }
 
 // unopened ends the watches of a stream without a greeting, as in pipeline.
-func (p *Watches[News]) unopened(err error) {
+func (p *Watches[Update]) unopened(err error) {
 	switch {
 	case p.owner.ctx.Err() != nil, p.owner.cfg.Unreachable(err):
 		p.fail(err)
@@ -60,7 +60,7 @@ func (p *Watches[News]) unopened(err error) {
 }
 
 // transmit sends the queued calls until the stream ends.
-func (p *Watches[News]) transmit(ctx context.Context, stream *watchManyStream) {
+func (p *Watches[Update]) transmit(ctx context.Context, stream *watchManyStream) {
 	for {
 		p.mu.Lock()
 		calls := p.queue
@@ -80,9 +80,9 @@ func (p *Watches[News]) transmit(ctx context.Context, stream *watchManyStream) {
 	}
 }
 
-// receive passes news to the watches until the stream ends. The first message is
+// receive passes updates to the watches until the stream ends. The first message is
 // the greeting. It ends a stream that needs another token than its own, which may be nil.
-func (p *Watches[News]) receive(stream *watchManyStream, token *string, greeted chan<- struct{}) error {
+func (p *Watches[Update]) receive(stream *watchManyStream, token *string, greeted chan<- struct{}) error {
 	if _, err := stream.Receive(); err != nil {
 		return err
 	}
@@ -114,9 +114,9 @@ func (p *Watches[News]) receive(stream *watchManyStream, token *string, greeted 
 	}
 }
 
-// handOut passes one item of news to its watches.
-func (p *Watches[News]) handOut(item *conclavev1.WatchNews) error {
-	var news *shared[News]
+// handOut passes one update to its watches.
+func (p *Watches[Update]) handOut(item *conclavev1.WatchNews) error {
+	var update *shared[Update]
 	var end error
 	if item.GetError() != nil {
 		end = refusal(item.GetError())
@@ -125,7 +125,7 @@ func (p *Watches[News]) handOut(item *conclavev1.WatchNews) error {
 		if err := res.UnmarshalVT(item.GetResponse()); err != nil {
 			return connect.NewError(connect.CodeInternal, err)
 		}
-		news = &shared[News]{p.decode(&res), item.GetCost()}
+		update = &shared[Update]{p.decode(&res), item.GetCost()}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -137,7 +137,7 @@ func (p *Watches[News]) handOut(item *conclavev1.WatchNews) error {
 		if end != nil {
 			delete(p.watches, id)
 		}
-		w.put(news, end)
+		w.put(update, end)
 	}
 	return nil
 }

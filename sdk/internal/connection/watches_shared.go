@@ -7,41 +7,41 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// doneEvery is how many bytes of news a watch processes before it tells the node.
+// doneEvery is how many bytes of updates a watch processes before it tells the node.
 // The node stops sending at 1 MiB that it does not know to be processed.
 const doneEvery = 128 << 10
 
 // shared is a message to one watch or several.
-type shared[News any] struct {
-	news *News
-	cost uint64
+type shared[Update any] struct {
+	update *Update
+	cost   uint64
 }
 
-// sharedWatch is one watch of a shared stream. The stream's goroutine adds news
-// and never waits, because the node sends no more than a watch has room for.
-type sharedWatch[News any] struct {
-	pipe *Watches[News]
+// sharedWatch is one watch of a shared stream. The stream's goroutine adds updates
+// and never waits, because the node sends no more than a watch's window allows.
+type sharedWatch[Update any] struct {
+	pipe *Watches[Update]
 	id   uint64
-	wake chan struct{} // holds a token when there may be news
+	wake chan struct{} // holds a token when there may be updates
 
 	mu    sync.Mutex // protects the fields below
-	queue []*shared[News]
+	queue []*shared[Update]
 	err   error // returned after the queue is empty
 
 	// Used only by the goroutine that watches:
-	taken  []*shared[News]
+	taken  []*shared[Update]
 	at     int
-	owed   uint64 // the cost of the news that next last returned
-	spent  uint64 // the cost of processed news that the node has not been told
+	owed   uint64 // the cost of the update that next last returned
+	spent  uint64 // the cost of processed updates that the node has not been told
 	closed sync.Once
 }
 
-// put adds news, or the error that ends the watch.
-func (w *sharedWatch[News]) put(news *shared[News], err error) {
+// put adds an update, or the error that ends the watch.
+func (w *sharedWatch[Update]) put(update *shared[Update], err error) {
 	w.mu.Lock()
 	if w.err == nil {
-		if news != nil {
-			w.queue = append(w.queue, news)
+		if update != nil {
+			w.queue = append(w.queue, update)
 		}
 		w.err = err
 	}
@@ -52,8 +52,8 @@ func (w *sharedWatch[News]) put(news *shared[News], err error) {
 	}
 }
 
-// next waits for news. The caller has then processed what next returned before.
-func (w *sharedWatch[News]) next(ctx context.Context) (*News, error) {
+// next waits for an update. The caller has then processed what next returned before.
+func (w *sharedWatch[Update]) next(ctx context.Context) (*Update, error) {
 	if w.spent, w.owed = w.spent+w.owed, 0; w.spent >= doneEvery {
 		w.pipe.send(&conclavev1.WatchCall{WatchId: w.id, Done: w.spent})
 		w.spent = 0
@@ -71,15 +71,15 @@ func (w *sharedWatch[News]) next(ctx context.Context) (*News, error) {
 			return nil, ended(ctx)
 		}
 	}
-	news := w.taken[w.at]
+	update := w.taken[w.at]
 	w.taken[w.at] = nil
 	w.at++
-	w.owed = news.cost
-	return news.news, ctx.Err()
+	w.owed = update.cost
+	return update.update, ctx.Err()
 }
 
-// refill takes the news that were put.
-func (w *sharedWatch[News]) refill() error {
+// refill takes the updates that were put.
+func (w *sharedWatch[Update]) refill() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.at = 0
@@ -91,4 +91,4 @@ func (w *sharedWatch[News]) refill() error {
 }
 
 // close ends the watch.
-func (w *sharedWatch[News]) close() { w.closed.Do(func() { w.pipe.cancel(w.id) }) }
+func (w *sharedWatch[Update]) close() { w.closed.Do(func() { w.pipe.cancel(w.id) }) }

@@ -9,7 +9,7 @@ import (
 const (
 	// minRequestTimeout is the least time that an election gets before another one begins.
 	minRequestTimeout = 100 * time.Millisecond
-	// maxFailed keeps the patience from overflowing.
+	// maxFailed keeps the election timeout from overflowing.
 	maxFailed = 8
 )
 

@@ -31,7 +31,7 @@ func (m *Monitor) observe(late time.Duration) observation {
 	reports := m.present()
 	for _, name := range voters {
 		status, peer := reports[name], m.opts.Peers.Get(name)
-		if !api.Counts(status) || peer == nil {
+		if !api.Active(status) || peer == nil {
 			continue
 		}
 		// Each node sends on connections of its own, and a proxy can delay those of one side only.
@@ -72,7 +72,7 @@ func (m *Monitor) working(shard uint64, reports map[string]*peerv1.StatusRespons
 		}
 		voters++
 		status := reports[r.GetNode()]
-		if api.CountsIn(status, shard) || mayBeStale && api.Counts(status) && peers.ShardOf(status, shard) != nil {
+		if api.ActiveIn(status, shard) || mayBeStale && api.Active(status) && peers.ShardOf(status, shard) != nil {
 			working = append(working, status)
 		}
 	}
@@ -82,7 +82,7 @@ func (m *Monitor) working(shard uint64, reports map[string]*peerv1.StatusRespons
 // countWithSpace returns how many of the nodes have ample disk space.
 func countWithSpace(nodes []*peerv1.StatusResponse) (count int) {
 	for _, node := range nodes {
-		if api.Counts(node) && !node.GetReserveUsed() && (node.FreeBytes == nil || node.GetFreeBytes() >= ampleFactor*node.GetMinFreeBytes()) {
+		if api.Active(node) && !node.GetReserveUsed() && (node.FreeBytes == nil || node.GetFreeBytes() >= ampleFactor*node.GetMinFreeBytes()) {
 			count++
 		}
 	}

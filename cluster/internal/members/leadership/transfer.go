@@ -60,7 +60,7 @@ func (t *Transfers) Transfer(ctx context.Context, shard uint64, node string) err
 	if !votes(record) {
 		return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q does not vote in every shard, so it cannot lead", node)
 	}
-	if report := t.peers.Reports().Of(node).Status; report != nil && !api.Counts(report) {
+	if report := t.peers.Reports().Of(node).Status; report != nil && !api.Active(report) {
 		return api.Reject(logv1.Reason_REASON_WRONG_STATE, "node %q has stepped aside (%s), so it cannot lead; see `conclave status`", node, api.ConditionOf(report))
 	}
 	shards := []uint64{shard}

@@ -90,7 +90,7 @@ func (c *Controller) follows(ctx context.Context, name string, s *replica.Replic
 
 // counts reports whether a node that follows also counts. One whose disk hangs still remembers its leader.
 func (c *Controller) counts(name string, s *replica.Replica) bool {
-	return name == c.self || api.CountsIn(c.peers.Reports().Of(name).Status, s.Shard())
+	return name == c.self || api.ActiveIn(c.peers.Reports().Of(name).Status, s.Shard())
 }
 
 // mayReplace returns an error if a node cannot be replaced safely. node is its record, nil if it

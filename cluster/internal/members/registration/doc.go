@@ -1,4 +1,4 @@
-// Package registration keeps this node's standing in its cluster. It registers the node at each
+// Package registration maintains this node's membership in its cluster. It registers the node at each
 // start, which makes it ready. It probes the other members, records conflicts with them, responds
 // to their probes, and stops the node when it was removed, replaced, or started with the wrong data.
 //

@@ -62,7 +62,7 @@ func obstacle(m membership.Member, format uint32) string {
 		return fmt.Sprintf("node %q is unreachable; start it, or remove it with `conclave member remove`", name)
 	case m.Binary.GetFormat() < format:
 		return fmt.Sprintf("node %q runs an older version; upgrade it", name)
-	case m.Binary.GetStart() != m.Node.GetStarts() && m.Status != nil && !api.Counts(m.Status):
+	case m.Binary.GetStart() != m.Node.GetStarts() && m.Status != nil && !api.Active(m.Status):
 		return fmt.Sprintf("node %q has stepped aside, so it cannot register its version; repair it as `conclave status` says", name)
 	case m.Binary.GetStart() != m.Node.GetStarts():
 		return fmt.Sprintf("node %q is starting; wait until it is ready", name)

@@ -113,7 +113,7 @@ func (s *shard) count() {
 	}
 }
 
-// available reports whether the node can get a replica now, if it has room.
+// available reports whether the node can get a replica now, if it has capacity.
 func (n *node) available() bool { return n.Eligible && n.Silent == 0 }
 
 func (r *replica) responds() bool {

@@ -54,7 +54,7 @@ func (p pace) prefers(s *shard, a, b *node) bool {
 }
 
 // Founders returns the nodes for one new shard: eligible and responding, in as many zones as
-// possible, and with the fewest replicas. Nodes without room come last. There are fewer than
+// possible, and with the fewest replicas. Nodes without capacity come last. There are fewer than
 // view.Replicas if there are not enough.
 func Founders(view View) (names []string) {
 	st := newState(view)

@@ -61,7 +61,7 @@ func newBatch() *batch {
 	return &batch{done: make(chan struct{}), opened: time.Now(), deadline: math.MaxInt64}
 }
 
-// fits reports whether the batch has room for a command.
+// fits reports whether a command fits in the batch.
 func (b *batch) fits(size int) bool {
 	return len(b.commands) == 0 || len(b.commands) < MaxBatchOps && b.bytes+size <= MaxBatchBytes
 }
@@ -123,7 +123,7 @@ func countLive(commands [][]byte) int {
 	return n
 }
 
-// Rejected returns the place of a command that was never queued. Its outcome is err.
+// Rejected returns the position of a command that was never queued. Its outcome is err.
 func Rejected(err error) Pending {
 	rejected := newBatch()
 	rejected.taken = true

@@ -77,8 +77,8 @@ func (g *gather) end() {
 	g.wanted, g.skip = 0, 1<<g.vain
 }
 
-// callers returns how many callers go on after an entry with these results. Who got a place in a line
-// does not, but whoever gets what another one has released does.
+// callers returns how many callers go on after an entry with these results. A caller that joined a wait
+// queue does not, but a waiter that gets what another one has released does.
 func callers(results []*logv1.Result) int {
 	n := len(results)
 	for _, result := range results {

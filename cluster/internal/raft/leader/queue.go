@@ -9,7 +9,7 @@ import (
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
-// Pending is a submitted command's place in its log entry. It gives access to the
+// Pending is a submitted command's position in its log entry. It gives access to the
 // outcome.
 type Pending struct {
 	batch *batch
@@ -26,7 +26,7 @@ func (p Pending) Done() <-chan struct{} { return p.batch.done }
 // Outcome returns the result of a command that is decided.
 func (p Pending) Outcome() (*logv1.Result, error) { return p.batch.outcome(p.slot) }
 
-// Submit queues encoded commands and appends their places to places. Those of one namespace keep
+// Submit queues encoded commands and appends their positions to pending. Those of one namespace keep
 // their order. It returns ErrNotApplied if this replica does not lead. A full queue rejects the
 // commands of the namespaces above their share: api.ErrOverloaded is their outcome, or Submit's error if
 // they are all. Commands marked in noSpace, which may be nil, are not queued; their outcome is api.ErrNoSpace.
@@ -108,7 +108,7 @@ func (l *Leader) withdraw(p Pending) bool {
 	return true
 }
 
-// The places of the commands that are not queued for lack of disk space, and because the queue is full.
+// The positions of the commands that are not queued for lack of disk space, and because the queue is full.
 var withoutSpace, overShare = Rejected(api.ErrNoSpace), Rejected(api.ErrOverloaded)
 
 // ErrNotApplied is returned when this replica does not lead, or stopped leading before the command

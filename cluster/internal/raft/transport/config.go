@@ -21,7 +21,7 @@ type Config struct {
 	// Self identifies this node in every handshake.
 	Self Hello
 
-	// Former is the ID of the cluster whose place this one took, 0 if there is none. Its nodes
+	// Former is the ID of the cluster that this one replaced, 0 if there is none. Its nodes
 	// may come back; they are told to wait, because a refusal could stop them. Nor does a refusal
 	// by them count.
 	Former uint64
@@ -65,9 +65,9 @@ type Config struct {
 	// so a production node should set it. Nil accepts all.
 	AcceptSnapshot func(shardID, replicaID uint64) bool
 
-	// SnapshotFits reports whether the disk has room for a snapshot that begins to
+	// SnapshotFits reports whether the disk has space for a snapshot that begins to
 	// arrive from a node. Dragonboat panics if the disk fills up. Nil means that it
-	// always has room.
+	// always has space.
 	SnapshotFits func(shardID uint64, node string) bool
 
 	// OnDisconnected is called when the last Raft connection from a node has closed, unless this

@@ -2,7 +2,7 @@
 //
 //   - from a backup (restore.go) or from another store (convert.go). Both only prepare the state
 //     (prepare.go). At their first start, the founders agree on the rest (found.go);
-//   - from the state and log that survive a permanent quorum loss (force.go). remains.go opens them,
+//   - from the state and log that survive a permanent quorum loss (force.go). stopped.go opens them,
 //     and source.go combines the intact parts.
 //
 // In each case the new shards are built in a staging directory (founding.go), which then replaces

@@ -95,7 +95,7 @@ func (f *forcing) stageOnce(ctx context.Context) (losses []string, err error) {
 // stage builds the data of the new cluster in the staging directory, and returns what each shard may have lost.
 // If this node is intact and the only one of its cluster, it returns nothing.
 func (f *forcing) stage(ctx context.Context) (losses []string, err error) {
-	left, err := openRemains(ctx, f.opts, f.id)
+	left, err := openStoppedNode(ctx, f.opts, f.id)
 	defer func() { err = errors.Join(err, left.close()) }()
 	if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func (f *forcing) stage(ctx context.Context) (losses []string, err error) {
 		return nil, rejectForce("--force-new-cluster makes a copy of the state, which needs %d MiB, and the disk of %s has %d MiB free: free some space first",
 			size>>20, f.opts.Dir, free>>20)
 	}
-	last, err := readTables(ctx, []*remains{left})
+	last, err := readTables(ctx, []*stoppedNode{left})
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (f *forcing) stage(ctx context.Context) (losses []string, err error) {
 		return nil, err
 	}
 	shards := append([]uint64{api.SystemShard}, last.dataShards(f.id)...)
-	sources, err := findSources([]*remains{left}, last, shards...)
+	sources, err := findSources([]*stoppedNode{left}, last, shards...)
 	if err != nil {
 		return nil, err
 	}

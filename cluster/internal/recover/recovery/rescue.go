@@ -37,7 +37,7 @@ func Rescue(ctx context.Context, opts Options, req RescueRequest, program string
 	if req.Warn == nil {
 		req.Warn = func(string, ...any) {}
 	}
-	var all []*remains
+	var all []*stoppedNode
 	for i, dir := range req.Dirs {
 		if slices.ContainsFunc(req.Dirs[:i], func(other string) bool { return sameDir(dir, other) }) {
 			return fmt.Errorf("the data directory %s is given twice", dir)
@@ -120,7 +120,7 @@ func danglingLink(path string) bool {
 }
 
 // openStopped locks and opens the data directory of a node.
-func openStopped(ctx context.Context, opts Options, dir datadir.Dir) (r *remains, release func() error, err error) {
+func openStopped(ctx context.Context, opts Options, dir datadir.Dir) (r *stoppedNode, release func() error, err error) {
 	if err := dir.CheckOwner(); err != nil {
 		return nil, nil, err
 	}
@@ -143,7 +143,7 @@ func openStopped(ctx context.Context, opts Options, dir datadir.Dir) (r *remains
 	}
 	if err == nil {
 		opts.Dir = dir
-		if r, err = openRemains(ctx, &opts, *id); err == nil {
+		if r, err = openStoppedNode(ctx, &opts, *id); err == nil {
 			return r, func() error { defer unlock(); return r.close() }, nil
 		}
 		err = errors.Join(err, r.close())

@@ -31,7 +31,7 @@ func (req RescueRequest) checkLost(last tables, lost []uint64) error {
 }
 
 // reportDamage warns of the states and logs that cannot be used in full.
-func (req RescueRequest) reportDamage(all []*remains, shards []uint64) {
+func (req RescueRequest) reportDamage(all []*stoppedNode, shards []uint64) {
 	for _, r := range all {
 		states, logs := r.damage(shards)
 		for _, problem := range states {
@@ -44,7 +44,7 @@ func (req RescueRequest) reportDamage(all []*remains, shards []uint64) {
 }
 
 // report warns of the lost shards, and of what each saved one may lack.
-func (req RescueRequest) report(all []*remains, last tables, sources map[uint64]*source, lost []uint64) {
+func (req RescueRequest) report(all []*stoppedNode, last tables, sources map[uint64]*source, lost []uint64) {
 	if len(lost) > 0 {
 		req.Warn("the snapshot omits %s", last.describe(lost))
 	}

@@ -135,12 +135,12 @@ func (r *Repairer) hashOf(ctx context.Context, node string, shard, index uint64,
 	if p == nil {
 		return "", api.ErrUnavailable
 	}
-	if last := r.Peers.Reports().Of(node); !last.Current(2*peers.StatusTimeout) || !api.Counts(last.Status) { // fails sooner if the node is down
+	if last := r.Peers.Reports().Of(node); !last.Current(2*peers.StatusTimeout) || !api.Active(last.Status) { // fails sooner if the node is down
 		status, err := p.Status(ctx, &peerv1.StatusRequest{})
 		if err != nil {
 			return "", err
 		}
-		if peers.Condition(status) == condition.Stale || !api.Counts(status) && peers.ShardOf(status, shard).GetStale() {
+		if peers.Condition(status) == condition.Stale || !api.Active(status) && peers.ShardOf(status, shard).GetStale() {
 			return "", errAside
 		}
 	}

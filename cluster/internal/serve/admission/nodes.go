@@ -91,13 +91,13 @@ func (g *Gate) atLimit(shard uint64, namespace uint32) bool {
 
 // Binds reports whether the limits in a status apply to the writes of a shard.
 func (g *Gate) Binds(r peers.NodeStatus, shard uint64) bool {
-	return g.binding(r) && (api.Counts(r.Status) || api.NeededIn(r.Status, shard)) && g.opts.Hosts(r.Node, shard)
+	return g.binding(r) && (api.Active(r.Status) || api.NeededIn(r.Status, shard)) && g.opts.Hosts(r.Node, shard)
 }
 
 // binding reports whether a status is a current one of a voter that replicates. A node that is aside in all shards
 // applies no deletes, so its alarms would never end.
 func (g *Gate) binding(r peers.NodeStatus) bool {
-	return r.Current(peers.ReportLasts) && (api.Counts(r.Status) || r.Status.GetFitness().GetNeededIn() != nil) &&
+	return r.Current(peers.ReportLasts) && (api.Active(r.Status) || r.Status.GetFitness().GetNeededIn() != nil) &&
 		(g.opts.Learner == nil || !g.opts.Learner(r.Node))
 }
 

@@ -62,7 +62,7 @@ func newAdmitted(to Shard, command *logv1.Command, now time.Time) *admitted {
 	return &admitted{to: to, slots: 1 + command.SizeVT()/slotBytes, until: now.Add(commitTime), limited: now}
 }
 
-// takeSession reports whether there is room for a command's session. It is idempotent.
+// takeSession reports whether there is capacity for a command's session. It is idempotent.
 func (r *reserve) takeSession(to Shard, command *logv1.Command, now time.Time) bool {
 	s := occupant{namespace: command.GetNamespaceId(), lease: command.GetGrantLease().GetLeaseId()}
 	r.mu.Lock()
@@ -77,7 +77,7 @@ func (r *reserve) takeSession(to Shard, command *logv1.Command, now time.Time) b
 	return r.addLocked(s, a)
 }
 
-// take reports whether there is room for what a command creates. That ends with a lease unless it is 0, and
+// take reports whether there is capacity for what a command creates. That ends with a lease unless it is 0, and
 // after a timeout if it is positive.
 func (r *reserve) take(to Shard, command *logv1.Command, lease int64, timeout time.Duration, now time.Time) bool {
 	a := newAdmitted(to, command, now)

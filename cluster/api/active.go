@@ -7,11 +7,11 @@ import (
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 )
 
-// This file is the one place that decides from a member's report whether it counts, or is as good as stopped
+// This file is the one place that decides from a member's report whether it is active, or is as good as stopped
 // (promise N1). Admission, leadership, placement, membership and the status all use it.
 
-// Counts reports whether a member works: it has a report, and has not stepped aside.
-func Counts(report *peerv1.StatusResponse) bool {
+// Active reports whether a member works: it has a report, and has not stepped aside.
+func Active(report *peerv1.StatusResponse) bool {
 	return report != nil && !condition.Condition(report.GetFitness().GetCondition()).Aside()
 }
 
@@ -20,16 +20,16 @@ func NeededIn(report *peerv1.StatusResponse, shard uint64) bool {
 	return slices.Contains(report.GetFitness().GetNeededIn().GetShardIds(), shard)
 }
 
-// CountsIn reports whether a member counts or a shard needs it, and it has a replica there that can confirm that it is current.
-func CountsIn(report *peerv1.StatusResponse, shard uint64) bool {
-	return (Counts(report) || NeededIn(report, shard)) && slices.ContainsFunc(report.GetShards(), func(s *peerv1.ShardStatus) bool {
+// ActiveIn reports whether a member is active or a shard needs it, and it has a replica there that can confirm that it is current.
+func ActiveIn(report *peerv1.StatusResponse, shard uint64) bool {
+	return (Active(report) || NeededIn(report, shard)) && slices.ContainsFunc(report.GetShards(), func(s *peerv1.ShardStatus) bool {
 		return s.GetShardId() == shard && !s.GetStale()
 	})
 }
 
 // ConditionOf returns the condition to show for a member.
 func ConditionOf(report *peerv1.StatusResponse) condition.Condition {
-	if Counts(report) && slices.ContainsFunc(report.GetShards(), (*peerv1.ShardStatus).GetStale) {
+	if Active(report) && slices.ContainsFunc(report.GetShards(), (*peerv1.ShardStatus).GetStale) {
 		return condition.Unconfirmed
 	}
 	return condition.Condition(report.GetFitness().GetCondition())

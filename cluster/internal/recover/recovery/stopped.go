@@ -17,17 +17,17 @@ import (
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
-// remains is the data directory of a stopped node, opened so that nothing is added to its logs.
-type remains struct {
+// stoppedNode is the data directory of a stopped node, opened so that nothing is added to its logs.
+type stoppedNode struct {
 	opts   *Options
 	id     datadir.Identity
 	logs   *replica.Isolated
 	shards map[uint64]*survivor
 }
 
-// openRemains opens the states and logs in opts.Dir, as far as they are intact. Call close even if it fails.
-func openRemains(ctx context.Context, opts *Options, id datadir.Identity) (r *remains, err error) {
-	r = &remains{opts: opts, id: id, shards: make(map[uint64]*survivor)}
+// openStoppedNode opens the states and logs in opts.Dir, as far as they are intact. Call close even if it fails.
+func openStoppedNode(ctx context.Context, opts *Options, id datadir.Identity) (r *stoppedNode, err error) {
+	r = &stoppedNode{opts: opts, id: id, shards: make(map[uint64]*survivor)}
 	damage := cmp.Or(opts.Dir.CheckLogFiles(), opts.Dir.AdoptHostname())
 	if damage == nil {
 		r.logs, damage = replica.OpenIsolated(opts.Dir, id, opts.AdvertisePeerURL, opts.Tick)
@@ -54,7 +54,7 @@ func openRemains(ctx context.Context, opts *Options, id datadir.Identity) (r *re
 	return r, nil
 }
 
-func (r *remains) close() (err error) {
+func (r *stoppedNode) close() (err error) {
 	if r.logs != nil {
 		r.logs.Close()
 	}
@@ -67,7 +67,7 @@ func (r *remains) close() (err error) {
 }
 
 // damage describes what is damaged in some shards.
-func (r *remains) damage(shards []uint64) (states, logs []string) {
+func (r *stoppedNode) damage(shards []uint64) (states, logs []string) {
 	for _, shard := range shards {
 		s := r.shards[shard]
 		if s != nil && s.stateDamage != nil {
@@ -81,7 +81,7 @@ func (r *remains) damage(shards []uint64) (states, logs []string) {
 }
 
 // findSources returns the source of each of some shards that the directories can recover.
-func findSources(all []*remains, last tables, shards ...uint64) (map[uint64]*source, error) {
+func findSources(all []*stoppedNode, last tables, shards ...uint64) (map[uint64]*source, error) {
 	sources := make(map[uint64]*source)
 	for _, shard := range shards {
 		var replicas []*survivor
@@ -111,7 +111,7 @@ type tables struct {
 }
 
 // readTables returns the most recent tables that the directories can recover.
-func readTables(ctx context.Context, all []*remains) (t tables, err error) {
+func readTables(ctx context.Context, all []*stoppedNode) (t tables, err error) {
 	sources, err := findSources(all, tables{}, api.SystemShard)
 	if err != nil {
 		return t, err
@@ -194,7 +194,7 @@ func votersOf(row *logv1.Shard) (names []string) {
 }
 
 // has reports whether the directory has a replica of a shard that is not still copying the state.
-func (r *remains) has(t tables, shard uint64) bool {
+func (r *stoppedNode) has(t tables, shard uint64) bool {
 	s := r.shards[shard]
 	if s == nil {
 		return false

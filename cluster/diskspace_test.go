@@ -21,7 +21,7 @@ type disks map[string]*atomic.Int64
 // least is what must stay free on each disk: much more than replicas have in memory.
 const least = 1 << 40
 
-// watched returns disks for the named nodes. They have room, but too little for another node to step aside.
+// watched returns disks for the named nodes. They have free space, but too little for another node to step aside.
 func watched(names ...string) (disks, func(*cluster.Config)) {
 	d := make(disks)
 	for _, name := range names {
@@ -48,7 +48,7 @@ func (r *rig) wantShort(names ...string) {
 	})
 }
 
-// While any node has no room, every leader refuses commands that grow the state, and no
+// While any node has no free space, every leader refuses commands that grow the state, and no
 // others, through any node. Afterwards they work again. Promise S5
 func TestNoSpace(t *testing.T) {
 	testtier.Slow(t)
@@ -102,7 +102,7 @@ func (m reclaims) Reclaim(ctx context.Context, least int64) (int64, error) {
 
 // Tables are rewritten without regard to how much is deleted only while writes are refused: a disk
 // may be rather full for years.
-func TestTablesAreRewrittenForRoom(t *testing.T) {
+func TestTablesAreRewrittenForSpace(t *testing.T) {
 	testtier.Full(t)
 	free, watch := watched("a")
 	asked := make(chan int64)
@@ -174,7 +174,7 @@ func TestNoSpaceOfALostNode(t *testing.T) {
 }
 
 // A delete that moves more than a node can spare is refused by every leader and through
-// any node, also in a transaction. Small deletes still work, and with room all do.
+// any node, also in a transaction. Small deletes still work, and with free space all do.
 // Promise S5
 func TestNoSpaceForDeletes(t *testing.T) {
 	testtier.Full(t)

@@ -33,7 +33,7 @@ func (s sentence) Write(line []byte) (int, error) {
 
 // A follower rejects a snapshot until it has disk space for a second state, and the other nodes
 // keep serving. Promise S5
-func TestNoRoomForASnapshot(t *testing.T) {
+func TestNoSpaceForASnapshot(t *testing.T) {
 	testtier.Slow(t)
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch, func(c *cluster.Config) {
@@ -79,7 +79,7 @@ func (m stalledMachine) Update(entries []dbsm.Entry) ([]dbsm.Entry, error) {
 }
 
 // A new node checks its disk space although it has not yet read the members from the system shard. Promise S5
-func TestNoRoomForASnapshotOnANewNode(t *testing.T) {
+func TestNoSpaceForASnapshotOnANewNode(t *testing.T) {
 	testtier.Full(t)
 	free, watch := watched("a", "b", "c")
 	r := newRig(t, 3, watch, func(c *cluster.Config) {
