@@ -15,7 +15,7 @@ var cliLayers = []string{"runner/process", "runner/keeper", "output", "capacity"
 
 // cliGroups lists the command groups, and the other groups and helpers that each may import.
 var cliGroups = map[string][]string{
-	"admin": nil, "apply": nil, "auth": nil, "bench": nil, "counter": nil, "election": nil,
+	"admin": nil, "apply": nil, "auth": nil, "bench": nil, "counter": nil, "election": nil, "founded": nil,
 	"kv": nil, "mutex": nil, "outbox": nil, "partition": nil, "rate": nil, "registry": nil,
 
 	"barrier":  {"counter"}, // a gate is a counter

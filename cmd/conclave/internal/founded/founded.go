@@ -4,8 +4,6 @@ package founded
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -19,6 +17,7 @@ import (
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 const (
@@ -69,13 +68,11 @@ func (dir serviceAccount) call(ctx context.Context, method, url, patch string, i
 	if err != nil {
 		return err
 	}
-	ca, err := os.ReadFile(filepath.Join(string(dir), "ca.crt"))
+	config, err := secure.ForClient(secure.Files{CA: filepath.Join(string(dir), "ca.crt")}, secure.Files{CA: "the service account's CA"})
 	if err != nil {
 		return err
 	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(ca)
-	client := http.Client{Timeout: requestTimeout, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
+	client := http.Client{Timeout: requestTimeout, Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
 
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(patch))
 	if err != nil {
