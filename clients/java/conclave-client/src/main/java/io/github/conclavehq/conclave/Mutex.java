@@ -138,7 +138,8 @@ public final class Mutex {
 
     /**
      * Returns the lock as a {@link Lock} without conditions, which is reentrant if it is exclusive. Its holds have no
-     * block, so nothing signals or fences the thread, and {@code unlock} throws a {@link LostException} after a loss.
+     * block, so nothing signals the thread, and {@code unlock} throws a {@link LostException} after a loss. An exclusive
+     * hold fences the thread's SQL as a block does.
      */
     public Lock asLock() {
         return new ThreadLock(this);

@@ -10,6 +10,7 @@ import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** A hold or a term, which lasts until it is released or lost. */
@@ -35,6 +36,18 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
             }
         });
         Observed.reportLoss(holding.lease.rpc, holding.lifetime, ClientObserver.Type.BLOCK_LOST, name(), kind, null);
+    }
+
+    /**
+     * Returns the holds and terms under which the calling thread runs: those of its {@link Block#grants blocks}, and the
+     * exclusive holds that it has taken through {@link Mutex#asLock}. Some may have been lost or released.
+     */
+    public static List<Tenure> ofCurrentThread() {
+        return Stream.concat(
+                        Block.grants().stream().filter(Tenure.class::isInstance).map(Tenure.class::cast),
+                        ThreadLock.locked().stream().filter(Tenure::isExclusive))
+                .distinct()
+                .toList();
     }
 
     /** Returns the names of all its locks, or that of its election. */

@@ -5,6 +5,8 @@ import io.github.conclavehq.conclave.internal.util.Args;
 import io.github.conclavehq.conclave.internal.util.Threads;
 import io.github.conclavehq.conclave.internal.util.Time;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
@@ -12,8 +14,16 @@ import java.util.concurrent.locks.ReadWriteLock;
 
 /** A mutex as a {@link Lock}, whose holds belong to threads. */
 record ThreadLock(Mutex mutex) implements Lock {
+    /** Has a hold once for each call that has locked it, with any client. */
+    private static final ThreadLocal<List<Hold>> LOCKED = ThreadLocal.withInitial(ArrayList::new);
+
     /** The two sides of one mutex. */
     record Pair(Lock readLock, Lock writeLock) implements ReadWriteLock {}
+
+    /** Returns the holds that the calling thread has locked, and has yet to unlock. */
+    static List<Hold> locked() {
+        return LOCKED.get();
+    }
 
     @Override
     public void lock() {
@@ -41,16 +51,23 @@ record ThreadLock(Mutex mutex) implements Lock {
         }
         try {
             if (waitMs == Time.FOREVER) {
-                mutex.own(waitMs).locked++;
+                own(waitMs);
                 return true;
             }
-            return Mutex.unlessBusy(() -> mutex.own(waitMs).locked++).isPresent();
+            return Mutex.unlessBusy(() -> own(waitMs)).isPresent();
         } catch (ConclaveException e) {
             if (Errors.is(e, Reason.INTERRUPTED) && Thread.interrupted()) {
                 throw new InterruptedException("the wait for " + mutex + " was interrupted");
             }
             throw e;
         }
+    }
+
+    private Hold own(double waitMs) {
+        var owned = mutex.own(waitMs);
+        owned.locked++;
+        locked().add(owned.hold);
+        return owned.hold;
     }
 
     @Override
@@ -60,6 +77,7 @@ record ThreadLock(Mutex mutex) implements Lock {
             throw new IllegalMonitorStateException("this thread does not hold " + mutex);
         }
         owned.locked--;
+        locked().remove(owned.hold);
         ConclaveException loss = mutex.disown(owned);
         if (loss != null) {
             throw new LostException(loss.reason(), loss.getMessage(), null);

@@ -15,9 +15,10 @@ import org.jspecify.annotations.Nullable;
  * Makes a database reject the transactions of a former lock holder or leader. Every committed transaction of an earlier
  * holder precedes the first read of a later one. The database needs the table {@code conclave_fence}.
  *
- * <p>A wrapped connection fences the transactions that a thread begins in a {@link Block} of a hold or term, including
- * autocommit statements. Elsewhere it sends nothing of its own. The driver's objects have no fence: those of
- * {@code unwrap}, and those that a result set or the metadata returns. Options return a changed copy.
+ * <p>A wrapped connection fences the transactions that a thread begins in a {@link Block} of a hold or term, or under
+ * an exclusive {@code Lock}, including autocommit statements. Elsewhere it sends nothing of its own. The driver's objects
+ * have no fence: those of {@code unwrap}, and those that a result set or the metadata returns. Options return a changed
+ * copy.
  */
 public final class Fence {
     /** The SQLSTATE of the fence's errors. Pools keep such a connection, and frameworks do not retry. */
@@ -83,11 +84,7 @@ public final class Fence {
 
     /** Returns the holds and terms that apply to the calling thread. */
     List<Tenure> holders() {
-        return Block.grants().stream()
-                .filter(Tenure.class::isInstance)
-                .map(Tenure.class::cast)
-                .filter(selected)
-                .toList();
+        return Tenure.ofCurrentThread().stream().filter(selected).toList();
     }
 
     List<Stamp> stamps(List<Tenure> holders) throws SQLException {

@@ -1,7 +1,7 @@
 package io.github.conclavehq.conclave.spring;
 
-import io.github.conclavehq.conclave.Block;
 import io.github.conclavehq.conclave.Hold;
+import io.github.conclavehq.conclave.Tenure;
 import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.Map;
@@ -49,8 +49,8 @@ final class Locks implements MethodInterceptor, SmartInitializingSingleton {
                         Blocks.annotationOf(invocation, Locked.class),
                         AopUtils.getMostSpecificMethod(invocation.getMethod(), type)));
         String name = settings.name.of(invocation.getArguments());
-        boolean reentrant = Block.grants().stream()
-                .anyMatch(grant -> grant instanceof Hold hold
+        boolean reentrant = Tenure.ofCurrentThread().stream()
+                .anyMatch(tenure -> tenure instanceof Hold hold
                         && hold.isExclusive()
                         && hold.isHeld()
                         && hold.names().contains(name));

@@ -1,7 +1,5 @@
 package io.github.conclavehq.conclave.spring;
 
-import io.github.conclavehq.conclave.Block;
-import io.github.conclavehq.conclave.Grant;
 import io.github.conclavehq.conclave.Tenure;
 import java.lang.reflect.Method;
 import org.springframework.beans.factory.config.BeanPostProcessor;
@@ -13,7 +11,7 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
-/** Applies the rule of {@link OpenInView} to the blocks that no annotation has opened, such as those of the client. */
+/** Applies the rule of {@link OpenInView} to the locks that no annotation has taken, such as those of the client. */
 final class TransactionsInView implements BeanPostProcessor, PriorityOrdered {
     @Override
     public Object postProcessBeforeInitialization(Object bean, String name) {
@@ -35,13 +33,12 @@ final class TransactionsInView implements BeanPostProcessor, PriorityOrdered {
         /** An entity manager that is bound at this point is older than the transaction, which would adopt it. */
         @Override
         public void beforeBegin(TransactionExecution transaction) {
-            for (Grant grant : Block.grants()) {
-                if (grant instanceof Tenure tenure
-                        && tenure.isExclusive()
+            for (Tenure tenure : Tenure.ofCurrentThread()) {
+                if (tenure.isExclusive()
                         && transaction.isNewTransaction()
                         && TransactionSynchronizationManager.hasResource(
                                 ReflectionUtils.invokeMethod(getter, manager))) {
-                    throw new IllegalStateException("a transaction under " + grant
+                    throw new IllegalStateException("a transaction under " + tenure
                             + " would use a request's entity manager, " + OpenInView.REMEDY);
                 }
             }

@@ -35,6 +35,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
@@ -260,6 +261,37 @@ class FenceTest extends DatabaseCase {
         while (!condition.getAsBoolean()) {
             Thread.sleep(5);
         }
+    }
+
+    @Test
+    void exclusiveLockFencesItsThreadUntilTheLastUnlock() throws Throwable {
+        Lock lock = client.lock("a");
+        lock.lock();
+        assertTrue(lock.tryLock());
+        lock.unlock();
+        try (Connection connection = fenced.getConnection()) {
+            run(connection, ADD);
+            assertValue(1, ROWS);
+            run(plain, "UPDATE conclave_fence SET token = token + 1000");
+            sandbox.breakLock("a");
+            assertThrows(StaleFenceException.class, () -> run(connection, ADD));
+            assertValue(1, BALANCE);
+            on(NEW_THREAD, () -> run(connection, ADD));
+            assertThrows(LostException.class, lock::unlock);
+            run(connection, ADD);
+        }
+        assertValue(3, BALANCE);
+    }
+
+    @Test
+    void readLockHasNoFence() throws SQLException {
+        Lock lock = client.readWriteLock("a").readLock();
+        lock.lock();
+        try (Connection connection = fenced.getConnection()) {
+            run(connection, BALANCE);
+        }
+        lock.unlock();
+        assertValue(0, ROWS);
     }
 
     @Test

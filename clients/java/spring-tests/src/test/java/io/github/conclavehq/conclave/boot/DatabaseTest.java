@@ -26,6 +26,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.locks.Lock;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
@@ -184,6 +185,23 @@ final class DatabaseTest {
             transaction(DatabaseTest::add);
         }));
         assertEquals(2, balance());
+    }
+
+    @Test
+    void javaLockHasTheRulesOfABlock() {
+        Lock lock = context.getBean(Conclave.class).lock("account/" + id);
+        lock.lock();
+        try {
+            inView(() -> assertFails("spring.jpa.open-in-view=false", () -> transaction(DatabaseTest::add)));
+            bank.unfenced(id, () -> {}); // it must not take the fence from the caller
+            transaction(DatabaseTest::add);
+        } finally {
+            lock.unlock();
+        }
+        assertEquals(1, balance());
+        assertEquals(
+                1,
+                jdbc.queryForObject("SELECT count(*) FROM conclave_fence WHERE name = ?", Long.class, "account/" + id));
     }
 
     @Test
