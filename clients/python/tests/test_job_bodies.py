@@ -24,6 +24,14 @@ def test_body_survives_the_queue(client: conclave.Client, body: Any) -> None:
     assert abs(datetime.now(UTC) - jobs[0].enqueued) < timedelta(minutes=1)
 
 
+@pytest.mark.parametrize("body", ["123", "true", '{"a": 1}', '"x"'])
+def test_string_from_typescript_stays_a_string(client: conclave.Client, body: str) -> None:
+    queue, seen = client.queue("q"), []
+    assert queue.get(queue.enqueue(body, headers={"conclave-format": "string"})).json() == body
+    queue.work(lambda job: seen.append(job.json()), until_idle=True)
+    assert seen == [body]
+
+
 def test_text_header_and_malformed_json(client: conclave.Client) -> None:
     queue, seen = client.queue("q"), []
     queue.enqueue_many(["[urgent] x", "7", b"{broken", b"\xff\xfe\xfd"])

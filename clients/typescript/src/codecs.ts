@@ -7,7 +7,7 @@ import { bytesOf, type Data, textOf } from "./values.js";
 /** How a queue encodes the data of its jobs. */
 export type QueueFormat = "json" | "text" | "bytes";
 
-/** With the value `text`, it marks a string that a reader would otherwise take for JSON. */
+/** It marks a string that a reader would otherwise take for JSON: `string` from this client, and `text` from others. */
 export const formatHeader = "conclave-format";
 
 interface Body {
@@ -78,7 +78,7 @@ function isJson(text: string): boolean {
 function toBody(data: unknown): ReturnType<Codec["encodeBody"]> {
   if (typeof data !== "string" || /\p{Surrogate}/u.test(data)) return { body: toJson(data) };
   const ambiguous = data === "" || /^["[{]/.test(data) || isJson(data);
-  return ambiguous ? { body: data, headers: { [formatHeader]: "text" } } : { body: data };
+  return ambiguous ? { body: data, headers: { [formatHeader]: "string" } } : { body: data };
 }
 
 function fromBody({ body, headers }: Body): unknown {
@@ -86,7 +86,7 @@ function fromBody({ body, headers }: Body): unknown {
     throw invalid("the job's body is not text; set the queue's format to \"bytes\"");
   }
   const text = textOf(body);
-  if (headers[formatHeader] === "text" || (text !== "" && !mayBeJson.test(text))) return text;
+  if (headers[formatHeader] || (text !== "" && !mayBeJson.test(text))) return text;
   try {
     return fromJson(body);
   } catch (error) {

@@ -211,6 +211,7 @@ test("a string is stored as its text, and read as it was sent", async () => {
     const { id } = await queue.enqueue(data);
     assert.deepEqual([(await queue.get(id))?.data, (await text.get(id))?.data], [data, data]);
   }
+  assert.deepEqual(queue.job("7").headers, { "conclave-format": "string" }); // Python's job.json() does not parse it
   assert.equal((await queue.get((await queue.enqueue("\ud800")).id))?.data, "\ud800");
   const { id: broken } = await text.enqueue("{a");
   const { id: binary } = await c.queue("bodies", { format: "bytes" }).enqueue(Uint8Array.of(0xff));

@@ -90,11 +90,11 @@ class JobInfo(_WithResult):
     """The `identity` of the client that has claimed it."""
     history: tuple[JobAttempt, ...] = ()
     """Its latest attempts, oldest first."""
-    _is_text: bool = field(default=False, repr=False)
+    _format: str = field(default="", repr=False)
 
     def json(self) -> Any:
         """Returns the body as `Job.json` does."""
-        return parse_body(self.body, self._is_text)
+        return parse_body(self.body, self._format)
 
     def _payload(self) -> bytes:
         return self.body
@@ -156,7 +156,7 @@ def job_info(job: api.Job, result_loss: str | None = None) -> JobInfo:
         priority=number(job, "priority"),
         worker=job.get("worker", {}).get("identity", ""),
         history=tuple(map(_attempt, job.get("history", []))),
-        _is_text=job.get("headers", {}).get(FORMAT_HEADER) == "text",
+        _format=job.get("headers", {}).get(FORMAT_HEADER, ""),
     )
 
 

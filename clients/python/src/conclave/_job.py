@@ -93,7 +93,7 @@ class Job(Fenced, Payload):
         self.headers = dict(claimed.get("headers", {}))
         self.key = self.headers.pop("conclave-key", "") or str(self.id)
         """For an idempotent handler. It stays the same when an outbox or a schedule repeats the job."""
-        self._is_text = self.headers.pop(FORMAT_HEADER, "") == "text"
+        self._format = self.headers.pop(FORMAT_HEADER, "")
         self._enqueued = claimed.get("enqueued", "")
         self.attempt = number(claimed, "attempt")
         """The number of this attempt, from 1."""
@@ -119,7 +119,7 @@ class Job(Fenced, Payload):
         unless it is caught.
         """
         try:
-            return parse_body(self.body, self._is_text)
+            return parse_body(self.body, self._format)
         except json.JSONDecodeError as error:
             raise _NotJSON(f"the body is not valid JSON: {error.msg}", error.doc, error.pos) from None
         except UnicodeDecodeError as error:

@@ -22,7 +22,7 @@ Seconds = float | timedelta
 
 
 FORMAT_HEADER = "conclave-format"
-"""Is "text" for a string that a reader would otherwise take for JSON."""
+"""Marks a string that a reader would otherwise take for JSON: "text" if it may be, and "string" if not."""
 
 _EMPTY_OR_SCALAR = re.compile(
     r"|[ \t\n\r]*(-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?|true|false|null)[ \t\n\r]*", re.ASCII
@@ -88,14 +88,17 @@ def format_headers(body: Body) -> dict[str, str]:
     return {}
 
 
-def parse_body(body: bytes, is_text: bool) -> Any:
-    """Returns JSON parsed, and other text as it is. A malformed object or array needs `is_text`."""
-    if body.strip() in (b"NaN", b"Infinity", b"-Infinity"):
+def parse_body(body: bytes, mark: str) -> Any:
+    """Returns JSON parsed, and other text as it is.
+
+    `mark` is the value of the format header, without which a malformed object or array is an error.
+    """
+    if mark == "string" or body.strip() in (b"NaN", b"Infinity", b"-Infinity"):
         return body.decode()
     try:
         return json.loads(body)
     except json.JSONDecodeError:
-        if not is_text and body.startswith((b"{", b"[")):
+        if not mark and body.startswith((b"{", b"[")):
             raise
         return body.decode()
 
