@@ -99,10 +99,10 @@ def test_limits_are_those_of_the_server(hold: Hold, raw: Any, conclave_sandbox: 
     ]
     with Fence(raw, DIALECT).transaction(hold) as cursor:
         for name, valid, invalid in edges:
-            queue.enqueue("", **{name: valid})
-            Outbox().add(cursor, "receipts", "", **{name: valid})
+            queue.enqueue("x", **{name: valid})
+            Outbox().add(cursor, "receipts", "x", **{name: valid})
             with pytest.raises(Error):
-                queue.enqueue("", **{name: invalid})
+                queue.enqueue("x", **{name: invalid})
             with pytest.raises(InvalidArgument, match=name):
-                Outbox().add(cursor, "receipts", "", **{name: invalid})
+                Outbox().add(cursor, "receipts", "x", **{name: invalid})
     assert booked() == (0, len(edges))
