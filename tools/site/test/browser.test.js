@@ -105,7 +105,7 @@ test("the chosen language applies to all groups and pages", async (t) => {
   assert.deepEqual(await shownLanguages(page), ["python"]);
   await visit(page, "/docs/recipes/kv.html");
   assert.deepEqual(await shownLanguages(page), ["python"]);
-  await visit(page, "/docs/recipes/barrier.html"); // it has no Python
+  await visit(page, "/docs/recipes/transfer.html"); // it has no Python
   assert.deepEqual(await shownLanguages(page), ["go"]);
 });
 
