@@ -8,6 +8,7 @@ from typing import Any
 from django import conf
 from django.db import connections, transaction
 
+from ._sql_django_saves import Saves
 from ._sql_orm import Link, Orm, private
 from ._sql_token import Token
 from .errors import InvalidArgument
@@ -61,6 +62,7 @@ class Django(Orm):
                 "the rollback of a nested `atomic` would remove the fence; use `with fence.transaction(hold)`"
             )
         self._link.join(tokens)
+        Saves.of(self._db).check(tokens)
 
     @contextmanager
     def block(self, tokens: list[Token]) -> Iterator[Any]:
@@ -68,7 +70,7 @@ class Django(Orm):
         before = _fenced.set((*_fenced.get(), db.alias))
         try:
             self.try_advance(tokens)
-            with transaction.atomic(db.alias), ExitStack() as stack:
+            with transaction.atomic(db.alias), Saves.of(db).block(tokens), ExitStack() as stack:
                 confirm = self._link.join(tokens)
                 for other in connections.all():
                     if other is not db:

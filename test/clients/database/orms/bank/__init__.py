@@ -16,5 +16,5 @@ database = {
     "USER": url.username,
     "NAME": url.path[1:],
 }
-settings.configure(DATABASES={"default": database, "other": dict(database)})
+settings.configure(DATABASES={"default": database, "other": dict(database)}, INSTALLED_APPS=["bank"])
 django.setup()
