@@ -1,8 +1,10 @@
 """The SQL fence in SQLAlchemy's transactions. With asyncio, the same code runs under `run_sync`."""
 
 import re
+import weakref
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager
+from functools import partial
 from typing import Any
 
 from sqlalchemy import event, inspect, orm, util
@@ -116,6 +118,9 @@ class _Guard:
     A holder that has fenced one transaction also fences the later ones, until its block ends. Those are
     checked at their first write or their commit: if the row still has the token then, no successor has run
     since their reads. An earlier check would make the successor wait for a session that has only read.
+
+    If the block leaves unflushed changes in the session, the holder also fences their transaction. A mere
+    read does not suffice for that: a later, unrelated write would fail after the holder's work has committed.
     """
 
     def __init__(self, owner: orm.Session | Connection) -> None:
@@ -123,9 +128,11 @@ class _Guard:
         self.tokens: list[Token] = []
         self.confirms: list[Callable[[], None]] = []
         self._kept: dict[Tenure, Token] = {}
+        self._unsubscribe: list[Callable[[], bool]] = []
         self._is_fencing = False
         if isinstance(owner, orm.Session):
             event.listen(owner, "before_commit", self._before_commit)
+            event.listen(owner, "after_transaction_create", self._after_create)
             event.listen(owner, "after_begin", self._after_begin)
             event.listen(owner, "after_transaction_end", self._after_end)
             event.listen(owner, "before_attach", self._before_attach)
@@ -154,7 +161,7 @@ class _Guard:
 
     def _due(self) -> list[Token]:
         """Returns the tokens of earlier transactions that the current one has yet to check."""
-        self._kept = {holder: token for holder, token in self._kept.items() if token.is_in_use()}
+        self._kept = {holder: t for holder, t in self._kept.items() if t.is_late or t.is_in_use()}
         checked = {token.holder for token in self.tokens}
         return [token for holder, token in self._kept.items() if holder not in checked]
 
@@ -177,9 +184,25 @@ class _Guard:
                 "add it to the session before the fence, or load it with `session.get`"
             )
 
+    def _after_create(self, session: orm.Session, transaction: orm.SessionTransaction) -> None:
+        for token in self._due() if transaction.parent is None else ():
+            keep = partial(_Guard._after_block, weakref.ref(session), token)  # a term can outlast it by far
+            self._unsubscribe.append(token.holder._running.stopped.subscribe(keep))
+
+    @staticmethod
+    def _after_block(reference: weakref.ref[orm.Session], token: Token) -> None:
+        if (session := reference()) is not None and not private(session, "_is_clean")():
+            _guard_of(session)._kept[token.holder] = token.late()
+
     def _after_end(self, session: orm.Session, transaction: orm.SessionTransaction) -> None:
         if transaction.parent is None:
             self._clear()
+            while self._unsubscribe:
+                self._unsubscribe.pop()()
+            self.drop_late()
+
+    def drop_late(self) -> None:
+        self._kept = {holder: token for holder, token in self._kept.items() if not token.is_late}
 
     def _after_begin(self, session: orm.Session, transaction: object, connection: Connection) -> None:
         self._require_one_transaction(session)
@@ -278,6 +301,7 @@ class Alchemy(Orm):
                 owner.flush()
             elif any(map(owner.is_modified, owner.dirty)):
                 raise InvalidArgument(_UNFENCED)
+            guard.drop_late()  # the new token may replace that of the same lock
         else:
             _require_no_session(owner)
         self.try_advance(tokens)

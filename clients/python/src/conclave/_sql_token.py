@@ -1,5 +1,6 @@
 """Records and checks the fencing token of one hold or term in a database."""
 
+import copy
 import hashlib
 import re
 import weakref
@@ -47,6 +48,7 @@ class Token:
         self._id = int.from_bytes(digest[:8], "big", signed=True)
         self.row = Row(tenure.namespace, tenure.token)
         self.idle: float = idle or tenure._ttl
+        self.is_late = False
 
     @property
     def holder(self) -> Tenure:
@@ -56,6 +58,12 @@ class Token:
         """Whether the holder's block has yet to end, or its release to begin. It may have been lost."""
         running = self._tenure._running
         return not running.stopped.fired and not running.is_gone()
+
+    def late(self) -> "Token":
+        """Returns a copy for the changes that the holder's block has left uncommitted."""
+        late = copy.copy(self)
+        late.is_late = True
+        return late
 
     def stale(self) -> Stale | None:
         grant = self._tenure._grant
@@ -95,6 +103,9 @@ class Token:
 
     async def check(self, db: Connection, record: bool) -> None:
         """Fences the application's transaction. With `record`, that may also record the token."""
+        if self.is_late:
+            await self._check_late(db)
+            return
         self.raise_if_ended()
         if (found := await db.sql.peek(self._id)) != self.row:
             # A snapshot without the token may also lack the predecessor's last commit.
@@ -108,6 +119,16 @@ class Token:
         if (found := await self.lock(db)) != self.row:
             await self.explain(db, found)
             raise self._not_recorded()
+
+    async def _check_late(self, db: Connection) -> None:
+        """After a release, the changes may commit as long as no successor has entered the fence."""
+        raise_if_lost([self])
+        if await self.lock(db) != self.row:
+            raise Stale(
+                f"the fencing token is stale: {self._key} has had another holder since the session's "
+                "changes were made; commit before the lock's block ends",
+                "STALE_TOKEN",
+            )
 
     async def lock(self, db: Connection) -> Row | None:
         return await db.sql.lock(self._id, self.row.token, self.idle)

@@ -73,7 +73,7 @@ class Fence:
         """Fences the rest of the open transaction, which the caller ends. Roll back if this raises.
 
         A driver's connection needs `advance` first. Reads before this call are not fenced. With SQLAlchemy,
-        the later transactions are fenced too, until the lock's block ends.
+        the later transactions are fenced too, until the lock's block ends and its changes are committed.
         """
         complete(self._adapt(False).check(self._tokens(hold, *more)))
 

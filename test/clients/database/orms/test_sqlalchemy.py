@@ -1,7 +1,7 @@
 """SQLAlchemy's transactions keep their meaning, and a use without a fence fails."""
 
 import asyncio
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
 import pytest
 from models import Account, asyncio_engine, blocking_engine
@@ -18,6 +18,7 @@ from conftest import DIALECT, booked, observer, sql
 # The fence must not need a second connection.
 engine = blocking_engine(isolation_level="READ COMMITTED", pool_size=1, max_overflow=0)
 sessions = sessionmaker(engine)
+other = blocking_engine()
 
 
 def pay(session: Session) -> None:
@@ -94,6 +95,62 @@ def test_later_transaction_in_the_block_of_the_lock(
         pay(session)
         session.commit()
     assert booked() == (120, 2)
+
+
+def pay_as_successor(name: str, sandbox: Sandbox) -> None:
+    with (
+        sandbox.client.lock(name) as hold,
+        Session(other) as session,
+        Fence(session, DIALECT).transaction(hold),
+    ):
+        pay(session)
+
+
+# Promise R8.
+@pytest.mark.parametrize("successor", [False, True])
+@pytest.mark.parametrize("expire", [False, True])
+def test_changes_that_outlast_the_block_of_the_lock(
+    hold: Hold, conclave_sandbox: Sandbox, successor: bool, expire: bool
+) -> None:
+    with sessions(expire_on_commit=expire) as session:
+        with hold:
+            Fence(session, DIALECT).check(hold)
+            account = session.get_one(Account, 1)
+            session.commit()
+            account.balance += 1
+        if successor:
+            pay_as_successor(hold.name, conclave_sandbox)
+        with pytest.raises(Stale, match="commit before") if successor else nullcontext():
+            session.commit()
+        assert booked() == ((10, 1) if successor else (1, 0))
+        session.rollback()
+        pay_as_successor(hold.name, conclave_sandbox)
+        pay(session)  # the next transaction has no fence
+        session.commit()
+
+
+def test_unrelated_write_after_the_block_of_the_lock(hold: Hold, conclave_sandbox: Sandbox) -> None:
+    with sessions() as session:
+        with hold:
+            with Fence(session, DIALECT).transaction(hold):
+                pay(session)
+            assert session.get_one(Account, 1).balance == 10  # this begins a transaction
+        pay_as_successor(hold.name, conclave_sandbox)
+        Outbox().add(session, "receipts", "1")
+        session.commit()
+    assert booked() == (20, 3)
+
+
+def test_next_hold_commits_a_new_object(hold: Hold, conclave_sandbox: Sandbox) -> None:
+    with sessions() as session:
+        with hold:
+            Fence(session, DIALECT).check(hold)
+            session.commit()
+            session.add(Account(id=2, balance=0))
+        with conclave_sandbox.client.lock(hold.name) as second, Fence(session, DIALECT).transaction(second):
+            pay(session)
+    sql("DELETE FROM account WHERE id = 2")
+    assert booked() == (10, 1)
 
 
 # The database rejects the holder, which knows of no loss.
