@@ -2,6 +2,7 @@
 
 import inspect
 import json
+from functools import partial
 from typing import Any, Unpack
 
 from ._enqueue import JobHeaders, JobOptions, check_hook, job_request, with_headers
@@ -12,7 +13,7 @@ from ._sql_statements import NO_TRANSACTION, Statements, numbered
 from ._values import Body, check_name, from_value
 from .errors import InvalidArgument
 
-_INSERT = "INSERT INTO conclave_outbox (queue, body, options) VALUES (%s, %s, %s)"
+_INSERT = "INSERT INTO conclave_outbox (queue, body, options) VALUES (%s, {}, %s)"
 _MAX_BODY = 1 << 20
 """The server's limit. It is checked here, so that the application can still roll back."""
 
@@ -51,7 +52,7 @@ def job_row(
 async def _insert(cursor: Any, row: tuple[object, ...], asynchronous: bool) -> None:
     if orm := adapt_orm(cursor, None, asynchronous):
         orm.require_mode()
-        await orm.insert(_INSERT, row)
+        await orm.insert(partial(_statement, row))
         return
     if not hasattr(cursor, "execute") or hasattr(cursor, "acquire"):
         raise InvalidArgument(f"{type(cursor).__name__} is not a cursor; pass one of your transaction")
@@ -73,7 +74,16 @@ async def _insert(cursor: Any, row: tuple[object, ...], asynchronous: bool) -> N
             raise InvalidArgument(NO_TRANSACTION)
     elif status is None or (connection.autocommit and status != 2):  # libpq's "in transaction"
         await Statements(execute).require_transaction()
-    await execute(_INSERT, row)
+    packages = {kind.__module__.partition(".")[0] for kind in type(cursor).__mro__}
+    await execute(*_statement(row, "aiomysql" if "aiomysql" in packages else ""))
+
+
+def _statement(row: tuple[Any, ...], driver: str) -> tuple[str, tuple[object, ...]]:
+    """With PyMySQL 1.2.4, aiomysql cannot send bytes. The largest body becomes a packet of 2 MiB."""
+    queue, body, options = row
+    if driver == "aiomysql":
+        return _INSERT.format("UNHEX(%s)"), (queue, body.hex(), options)
+    return _INSERT.format("%s"), row
 
 
 def _check_size(data: bytes) -> bytes:

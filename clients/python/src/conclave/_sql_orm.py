@@ -28,7 +28,7 @@ class Link(Connection):
     def __init__(self, raw: Any, vendor: str, driver: str, dialect: str | None) -> None:
         if vendor not in _DIALECTS:
             raise InvalidArgument(f"{vendor} is not supported; use PostgreSQL, MariaDB or MySQL")
-        self.dialect, self._driver = _DIALECTS[vendor], driver
+        self.dialect, self.driver = _DIALECTS[vendor], driver
         if dialect not in (None, self.dialect):
             raise InvalidArgument(f'the dialect "{dialect}" does not fit {vendor}; use "{self.dialect}"')
         super().__init__(raw, asynchronous=False)
@@ -39,7 +39,7 @@ class Link(Connection):
 
     def join(self, tokens: list[Token], record: bool = True) -> Callable[[], None]:
         """Fences the open transaction. The result raises if that must not commit."""
-        warn_if_untested(self._driver)
+        warn_if_untested(self.driver)
         complete(self.sql.require_transaction())
         for token in tokens:
             complete(token.check(self, record))
@@ -94,10 +94,12 @@ class Orm:
         details = (None, None, None) if raised is None else (type(raised), raised, raised.__traceback__)
         await self.run(lambda: self._block.__exit__(*details))
 
-    async def insert(self, text: str, values: tuple[object, ...]) -> None:
+    async def insert(self, statement: Callable[[str], tuple[str, tuple[object, ...]]]) -> None:
+        """`statement` is given the name of the driver."""
+
         def in_transaction() -> None:
             link = self.link()
             complete(link.sql.require_transaction())
-            complete(link.execute(text, values))
+            complete(link.execute(*statement(link.driver)))
 
         await self.run(in_transaction)

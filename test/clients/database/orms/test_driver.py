@@ -2,16 +2,18 @@
 
 import asyncio
 import sqlite3
+from hashlib import sha256
 from typing import Any
 
 import asyncpg
 import pytest
+from sqlalchemy.ext.asyncio import create_async_engine
 
 from conclave import Error, Hold, InvalidArgument
 from conclave._log import log
 from conclave.sql import Fence, Outbox, Stale
 from conclave.testing import Sandbox
-from conftest import DIALECT, booked, sql
+from conftest import DIALECT, booked, observer, sql
 
 YEAR = 366 * 86400
 
@@ -64,6 +66,30 @@ def test_asyncpg_after_the_block(hold: Hold) -> None:
             assert await tx.fetchval("SELECT balance FROM account") == 0  # the block's task owns it
 
     asyncio.run(main())
+
+
+@pytest.mark.skipif(DIALECT != "mysql", reason="aiomysql needs MariaDB or MySQL")
+@pytest.mark.usefixtures("hold")
+def test_largest_body_with_aiomysql() -> None:
+    aiomysql, url = pytest.importorskip("aiomysql"), observer.url
+    body = bytes(range(256)) * 4096
+
+    async def main() -> None:
+        async with aiomysql.connect(host=url.host, port=url.port, user=url.username, db=url.database) as conn:
+            await conn.begin()
+            await Outbox().add_async(await conn.cursor(aiomysql.DictCursor), "receipts", body)
+            await conn.commit()
+        engine = create_async_engine(url.set(drivername="mysql+aiomysql"))
+        async with engine.begin() as connection:
+            for each in (body, b""):
+                await Outbox().add_async(connection, "receipts", each)
+        await engine.dispose()
+
+    asyncio.run(main())
+    assert (
+        sql(f"SELECT count(*) FROM conclave_outbox WHERE sha2(body, 256) = '{sha256(body).hexdigest()}'") == 2
+    )
+    assert sql("SELECT count(*) FROM conclave_outbox WHERE body = ''") == 1
 
 
 def test_several_holds(hold: Hold, raw: Any, conclave_sandbox: Sandbox) -> None:
