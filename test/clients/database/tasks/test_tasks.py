@@ -9,6 +9,7 @@ from datetime import timedelta
 
 import pytest
 from django.core.management import call_command
+from django.test import override_settings
 from django.utils import timezone
 from shop import listed, tasks, unlisted, urls
 from shop.framework import exceptions, task, task_backends
@@ -158,6 +159,36 @@ def test_a_task_that_no_worker_knows_is_buried(conclave_sandbox):
         conclave_sandbox.skip(301)
         batch()
     assert queue.get(id).state == "dead" and "no worker could run it" in queue.get(id).error
+
+
+@pytest.mark.parametrize("outbox", [True, False])
+def test_a_worker_leaves_the_task_of_another_project(conclave_sandbox, options, outbox):
+    options(OUTBOX=outbox)
+    result, queue = tasks.echo.enqueue(1), conclave_sandbox.client.queue("default")
+    with override_settings(ROOT_URLCONF="django.conf.urls.i18n"):  # it has the same applications
+        for _ in range(17 if os.environ.get("SLOW") else 1):  # longer than an unknown task waits
+            batch()
+            conclave_sandbox.skip(301)
+        job = queue.get(dedup_id=result.id)
+        assert job.state in ("delayed", "ready") and job.attempt == 0
+        assert "set the option PROJECT to ['django', 'shop']" in job.history[-1].reason
+        options(PROJECT=["django", "shop"])  # as after a rename
+        batch()
+        renamed = tasks.echo.enqueue(1)
+        options(PROJECT="django")
+        batch()
+    for each in (result, renamed):
+        each.refresh()
+        assert (each.return_value, each.attempts) == (1, 1)
+
+
+def test_a_worker_without_a_urlconf_is_of_its_package(conclave_sandbox, monkeypatch):
+    result = tasks.echo.enqueue(1)
+    monkeypatch.setenv("DJANGO_SETTINGS_MODULE", "shop.settings.worker")
+    with override_settings(ROOT_URLCONF=None):
+        batch()
+    result.refresh()
+    assert result.status == "SUCCESSFUL"
 
 
 def test_a_lost_return_value_raises(conclave_sandbox):
@@ -323,6 +354,7 @@ def test_checks(manage, tmp_path):
     options = {
         "OUTBOX": True,
         "RETRIES": 1,
+        "PROJECT": 1,
         "CLIENT": {"host": ""},
         "JOB": {"retain": 1},
         "SCHEDULES": schedules,
@@ -333,6 +365,7 @@ def test_checks(manage, tmp_path):
         "'a b'",
         "OUTBOX needs",
         "'RETRIES'",
+        "PROJECT must",
         "'host'",
         "shop.tasks.gone",
         "a cron",

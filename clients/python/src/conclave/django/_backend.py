@@ -31,6 +31,8 @@ from ._transactions import open_elsewhere
 
 SANDBOX_HEADER = "django-sandbox"
 """Names the sandbox of a task in the outbox, which outlasts a test."""
+PROJECT_HEADER = "django-project"
+"""Names the project of a task or a schedule. The projects of a namespace share their queues."""
 DEFAULT_KEEP = 72 * 3600
 
 _JOB_DEFAULTS: JobOptions = {"max_attempts": 1, "retain": 24 * 3600}
@@ -71,6 +73,18 @@ class Backend(BaseTaskBackend):
         return shared[1]
 
     @property
+    def projects(self) -> list[str]:
+        """The names whose tasks and schedules are this project's. New ones get the first."""
+        if names := self.options.get("PROJECT"):
+            return [names] if isinstance(names, str) else list(names)
+        module = getattr(settings, "ROOT_URLCONF", None) or os.environ.get("DJANGO_SETTINGS_MODULE")
+        return [str(module).partition(".")[0]]
+
+    def owns(self, headers: Mapping[str, str]) -> bool:
+        """Reports whether a task or a schedule names no other project."""
+        return PROJECT_HEADER not in headers or headers[PROJECT_HEADER] in self.projects
+
+    @property
     def database(self) -> str:
         return str(self.options.get("DATABASE", DEFAULT_DB_ALIAS))
 
@@ -95,7 +109,7 @@ class Backend(BaseTaskBackend):
         """Returns the settings of a task's jobs."""
         own = self.options.get("PER_TASK", {}).get(task.module_path, {})
         options: JobOptions = _JOB_DEFAULTS | self.options.get("JOB", {}) | own
-        return options | JobOptions(priority=int(task.priority))
+        return options | JobOptions(priority=int(task.priority), headers={PROJECT_HEADER: self.projects[0]})
 
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
         """Adds the job to the outbox. Without one, it sends the job when the open transaction commits."""
@@ -118,7 +132,9 @@ class Backend(BaseTaskBackend):
                 self.client.queue(queue).enqueue(body, **options())
             signals.task_enqueued.send(type(self), task_result=result)
 
-        marked = options() | JobOptions(headers={SANDBOX_HEADER: self.sandbox} if self.sandbox else None)
+        marked = options()
+        if self.sandbox:
+            marked["headers"] = {**(marked["headers"] or {}), SANDBOX_HEADER: self.sandbox}
         hook = self.options.get("CLIENT", {}).get("job_headers") if uses_outbox else None
         row = job_row(
             queue, body, marked, hook

@@ -19,7 +19,17 @@ from ._statements import VENDORS
 QUEUE_NAME = re.compile(r"[A-Za-z0-9_.:-]{1,30}")
 """Its length keeps the ID of a result within Django's 64 characters."""
 
-_OPTIONS = ("CLIENT", "DATABASE", "OUTBOX", "OUTBOX_KEEP", "JOB", "PER_TASK", "IMPORTS", "SCHEDULES")
+_OPTIONS = (
+    "CLIENT",
+    "PROJECT",
+    "DATABASE",
+    "OUTBOX",
+    "OUTBOX_KEEP",
+    "JOB",
+    "PER_TASK",
+    "IMPORTS",
+    "SCHEDULES",
+)
 _JOB = ("max_attempts", "retain", "backoff", "max_backoff", "job_timeout")
 _NO_TASK = "{!r} is not a task; if its module is not an application's tasks.py, add it to IMPORTS"
 
@@ -57,6 +67,9 @@ def _shared_outbox(backend: Any) -> Iterator[str]:
 
 def _option_problems(options: Mapping[str, Any]) -> Iterator[str]:
     check_seconds("OUTBOX_KEEP", options.get("OUTBOX_KEEP", 0))
+    names = options.get("PROJECT", "")
+    if not isinstance(names, str | list | tuple) or not all(isinstance(name, str) for name in names):
+        yield "PROJECT must be a name, or a list of names"
     yield from _unknown_keys("OPTIONS", options, _OPTIONS)
     yield from _unknown_keys("CLIENT", options.get("CLIENT", {}), signature(Client).parameters)
     for what, job in {"JOB": options.get("JOB", {}), **options.get("PER_TASK", {})}.items():

@@ -18,13 +18,14 @@ from .._job import Bury, Job, Later, describe
 from .._log import log
 from .._signal import Stop
 from ..errors import InvalidArgument, Unavailable
-from ._backend import Backend
+from ._backend import PROJECT_HEADER, Backend
 from ._calls import Call, encode, find_task
 from ._framework import InvalidTask, TaskResultDoesNotExist, base, normalize_json, signals
 from ._records import Record, Records
 from ._results import add_state, new_result, update
 
 _UNFIT = "this worker cannot run it"
+_FOREIGN = "it belongs to the project"
 _MAX_POSTPONED = 15
 """How often a job waits for a newer worker. With the delays, that is about 40 minutes."""
 _MAX_DELAY = 300
@@ -114,6 +115,8 @@ class Runner:
 
     def _prepare(self, job: Job) -> Any:
         """Returns the result of the attempt that is about to start."""
+        if not self._backend.owns(job.headers):
+            self._leave(job, job.headers[PROJECT_HEADER])
         try:
             call = Call.parse(job.body)
         except ValueError as error:
@@ -145,11 +148,24 @@ class Runner:
     def _postpone(self, job: Job, problem: str) -> NoReturn:
         """Leaves the job to a worker with newer code, as during a deployment."""
         log.warning("job %d of queue %r: %s", job.id, job.queue, problem)
-        info = self._read(job)
-        count = sum(each.reason.startswith(_UNFIT) for each in (info.history if info else ()))
-        if count >= _MAX_POSTPONED:
+        if (count := self._count(job, _UNFIT)) >= _MAX_POSTPONED:
             raise Bury(f"no worker could run it: {problem}")
         raise Later(min(2**count, _MAX_DELAY), f"{_UNFIT}: {problem}")
+
+    def _leave(self, job: Job, project: str) -> NoReturn:
+        """Leaves the job to its project's workers, for however long those are down."""
+        own = self._backend.projects
+        problem = (
+            f"{_FOREIGN} {project!r}, and this worker to {own[0]!r}; give each project its own "
+            f"CONCLAVE_NAMESPACE, or if they are the same, set the option PROJECT to {[*own, project]}"
+        )
+        log.error("job %d of queue %r is postponed: %s", job.id, job.queue, problem)
+        raise Later(min(2 ** self._count(job, _FOREIGN), _MAX_DELAY), problem)
+
+    def _count(self, job: Job, reason: str) -> int:
+        """Returns how many of the job's latest attempts were postponed for a reason."""
+        info = self._read(job)
+        return sum(each.reason.startswith(reason) for each in (info.history if info else ()))
 
     def _run(self, job: Job, result: Any) -> bytes:
         """Returns the JSON of the task's return value."""

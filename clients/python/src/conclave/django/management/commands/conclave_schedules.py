@@ -10,13 +10,10 @@ from django.core.management import CommandError
 
 from .... import api
 from ...._client import Client
-from ...._enqueue import JobOptions
 from ...._values import from_value
 from ..._backend import Backend
 from ..._calls import Call, find_task
 from .._command import BackendCommand
-
-_PROJECT_HEADER = "django-project"
 
 
 class Command(BackendCommand):
@@ -24,13 +21,13 @@ class Command(BackendCommand):
 
     def run(self, backend: Backend, options: dict[str, Any]) -> None:
         client, prefix = backend.client, f"django/{backend.alias}/"
-        project = str(getattr(settings, "ROOT_URLCONF", None) or settings.SETTINGS_MODULE).partition(".")[0]
         wanted = {prefix + name: each for name, each in backend.options.get("SCHEDULES", {}).items()}
-        owned = {found["name"]: _is_own(found, project) for found in _schedules(client, prefix)}
+        owned = {found["name"]: _is_own(found, backend) for found in _schedules(client, prefix)}
         if taken := [name for name in wanted if not owned.get(name, True)]:
             raise CommandError(
                 f"the schedule {taken[0]} belongs to another project; rename yours, give each project "
-                f"its own namespace, or run `conclave schedule delete {taken[0]}`"
+                "its own namespace, add your former name to the option PROJECT, "
+                f"or run `conclave schedule delete {taken[0]}`"
             )
         for name, schedule in wanted.items():
             task: Any = find_task(schedule["task"])  # the checks have found it
@@ -41,7 +38,7 @@ class Command(BackendCommand):
                 body=Call.of_schedule(schedule).body(),
                 time_zone=settings.TIME_ZONE or "",
                 replace=True,
-                **(backend.job_options(task) | JobOptions(headers={_PROJECT_HEADER: project})),
+                **backend.job_options(task),
             )
         for name in sorted(owned.keys() - wanted.keys()):
             if owned[name]:
@@ -61,7 +58,7 @@ def _schedules(client: Client, prefix: str) -> Iterator[api.Schedule]:
         more = page.get("more", False)
 
 
-def _is_own(schedule: api.Schedule, project: str) -> bool:
+def _is_own(schedule: api.Schedule, backend: Backend) -> bool:
     """Many projects are named `config`, and 0.6.0 recorded no name, so the task's module counts too."""
     job = schedule["job"]
     try:
@@ -69,4 +66,4 @@ def _is_own(schedule: api.Schedule, project: str) -> bool:
     except ValueError:
         return False
     known = module in sys.modules or apps.get_containing_app_config(module) is not None
-    return known and job.get("headers", {}).get(_PROJECT_HEADER, project) == project
+    return known and backend.owns(job.get("headers", {}))
