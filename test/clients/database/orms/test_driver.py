@@ -9,7 +9,7 @@ import asyncpg
 import pytest
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from conclave import Error, Hold, InvalidArgument
+from conclave import Error, Hold, InvalidArgument, LockLost, aio
 from conclave._log import log
 from conclave.sql import Fence, Outbox, Stale
 from conclave.testing import Sandbox
@@ -90,6 +90,35 @@ def test_largest_body_with_aiomysql() -> None:
         sql(f"SELECT count(*) FROM conclave_outbox WHERE sha2(body, 256) = '{sha256(body).hexdigest()}'") == 2
     )
     assert sql("SELECT count(*) FROM conclave_outbox WHERE body = ''") == 1
+
+
+@pytest.mark.skipif(DIALECT != "postgres", reason="psycopg needs PostgreSQL")
+def test_pool_that_opens_in_a_lost_block(conclave_sandbox: Sandbox) -> None:
+    pools = pytest.importorskip("psycopg_pool")
+
+    async def main() -> None:
+        pool = pools.AsyncConnectionPool(min_size=1, open=False)
+
+        async def query() -> None:
+            async with pool.connection() as conn:
+                await conn.execute("SELECT pg_sleep(60)")
+
+        async with aio.Client() as client:
+            with pytest.raises(LockLost):
+                async with client.lock("pool"):
+                    before = asyncio.all_tasks()
+                    await pool.open(wait=True)
+                    workers, stray = asyncio.all_tasks() - before, asyncio.create_task(query())
+                    conclave_sandbox.break_lock("pool")
+                    await asyncio.Event().wait()
+            await asyncio.wait([stray])
+            assert stray.cancelled() and workers and not any(each.done() for each in workers)
+            await pool.resize(2)
+            async with pool.connection(10), pool.connection(10):
+                pass
+        await pool.close()
+
+    asyncio.run(main())
 
 
 def test_several_holds(hold: Hold, raw: Any, conclave_sandbox: Sandbox) -> None:

@@ -10,12 +10,12 @@ import sys
 import weakref
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
-from contextvars import Context, ContextVar
+from contextvars import Context, ContextVar, copy_context
 from functools import partial
 from typing import Any
 
 from .._clock import now
-from .._running import PATIENCE, Running, open_blocks
+from .._running import PATIENCE, Running, leave, open_blocks
 from .._signal import Signal
 from .._work import end_of
 from ._bridge import call_soon
@@ -107,6 +107,9 @@ class Recorder:
             vars(loop).update(_conclave_recorder=own, create_task=own._task, run_in_executor=own._call)
 
     def _task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:
+        if (blocks := open_blocks()) and _maintains_a_pool(coro) and options.get("context") is None:
+            options["context"] = copy_context()
+            options["context"].run(leave, blocks)
         task = self._create(coro, **options)
         if blocks := open_blocks(options.get("context")):
             parent, done = asyncio.current_task(self._loop), Signal()
@@ -150,6 +153,15 @@ class Recorder:
 
         for block in open_blocks():
             block.work.add(end_of(call), partial(counts, block))
+
+
+def _maintains_a_pool(coro: Any) -> bool:
+    """Reports whether it is a coroutine of psycopg's pool, which runs no statement of a block.
+
+    This names the library, because the tasks of others, such as an HTTP client's, can do a block's work.
+    """
+    frame = getattr(coro, "cr_frame", None)
+    return frame is not None and str(frame.f_globals.get("__name__")).startswith("psycopg_pool.")
 
 
 def _run(call: Future[Any], func: Callable[..., Any], *args: Any) -> object:
