@@ -27,8 +27,7 @@ func EnterBarrier(tx Tx, cmd *logv1.EnterBarrier) (*logv1.EnterBarrierResult, *l
 		if tx.Get(partyKey(tx, name, r.GetRound(), leaseID)) != nil {
 			return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_ALREADY_HELD, Token: r.GetRound()}
 		}
-		if i := b.missingFor(tx, r, card); i >= 0 {
-			r.Missing = slices.Delete(r.Missing, i, i+1)
+		if fillMissing(r, card.GetIdentity()) {
 			r.Inside++
 			b.admit(tx, r, leaseID, &storagev1.BarrierPartyRecord{Card: card})
 			b.save(tx)
@@ -63,6 +62,7 @@ func EnterBarrier(tx Tx, cmd *logv1.EnterBarrier) (*logv1.EnterBarrierResult, *l
 	if complete(r) {
 		b.begin(tx, r)
 		b.admit(tx, r, leaseID, &storagev1.BarrierPartyRecord{Card: card})
+		b.noteRepeats(tx, r)
 		b.save(tx)
 		return &logv1.EnterBarrierResult{Round: r.GetRound()}, nil
 	}

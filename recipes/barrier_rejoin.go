@@ -91,26 +91,51 @@ func (b *barrier) readmit(r Reader, round *storagev1.BarrierRound, entering *log
 	})
 }
 
-// missingFor returns the index of the missing party that an entering one replaces, or -1.
-func (b *barrier) missingFor(tx Tx, r *storagev1.BarrierRound, entering *logv1.Card) int {
-	if i := slices.Index(r.GetMissing(), entering.GetIdentity()); i >= 0 {
-		return i
+// noteRepeats records the identities of a round that has just begun, if one of them is repeated.
+func (b *barrier) noteRepeats(tx Tx, r *storagev1.BarrierRound) {
+	if !since(tx, format17) || r.GetOnLoss() != logv1.OnLoss_ON_LOSS_UNSPECIFIED {
+		return
 	}
-	return slices.IndexFunc(r.GetMissing(), func(lost string) bool { return b.countedTwice(tx, r, lost) })
+	var identities []string
+	sessions := make(map[string]int)
+	b.eachParty(tx, r.GetRound(), func(_ int64, party *storagev1.BarrierPartyRecord) {
+		identity := party.GetCard().GetIdentity()
+		if sessions[identity]++; sessions[identity] <= 2 {
+			identities = append(identities, identity)
+		}
+	})
+	if len(identities) > len(sessions) {
+		r.Identities = identities
+	}
 }
 
-// countedTwice reports whether a round still has a party with the identity of a lost one. It has then begun with both
-// sessions of a restarted party, and without one that came later, so any session may replace the lost one.
-func (b *barrier) countedTwice(tx Tx, r *storagev1.BarrierRound, lost string) (found bool) {
-	if !since(tx, format17) {
+// leftOut reports whether a round has begun without a party because it may have counted both sessions of a
+// restarted one, of which one is now lost.
+func leftOut(r *storagev1.BarrierRound, party, lost string) bool {
+	identities := r.GetIdentities()
+	first := slices.Index(identities, lost)
+	return first >= 0 && slices.Contains(identities[first+1:], lost) && !slices.Contains(identities, party)
+}
+
+// noteReplacement records that a party has replaced a lost one.
+func noteReplacement(r *storagev1.BarrierRound, party, lost string) {
+	if party != lost {
+		r.Identities[slices.Index(r.GetIdentities(), lost)] = party
+	}
+}
+
+// fillMissing removes the missing party that an entering one replaces, and reports whether there is one.
+func fillMissing(r *storagev1.BarrierRound, entering string) bool {
+	i := slices.Index(r.GetMissing(), entering)
+	if i < 0 {
+		i = slices.IndexFunc(r.GetMissing(), func(lost string) bool { return leftOut(r, entering, lost) })
+	}
+	if i < 0 {
 		return false
 	}
-	b.eachParty(tx, r.GetRound(), func(_ int64, party *storagev1.BarrierPartyRecord) {
-		found = found || party.GetCard().GetIdentity() == lost
-	})
-	return found || slices.ContainsFunc(waitLeaving.at(tx, b.name, r.GetRound()), func(at orderedWait) bool {
-		return at.waiter.GetCard().GetIdentity() == lost
-	})
+	noteReplacement(r, entering, r.Missing[i])
+	r.Missing = slices.Delete(r.Missing, i, i+1)
+	return true
 }
 
 // replace moves a waiter of the next round into the round of a lost party that it
@@ -118,14 +143,14 @@ func (b *barrier) countedTwice(tx Tx, r *storagev1.BarrierRound, lost string) (f
 func (b *barrier) replace(tx Tx, r *storagev1.BarrierRound, lost *logv1.Card) bool {
 	next := b.gathering()
 	alone := r.GetInside() == 1 && r.GetLeaving() == 0
-	if !since(tx, format7) || r.GetOnLoss() != logv1.OnLoss_ON_LOSS_UNSPECIFIED || next == nil || alone {
+	if !since(tx, format7) || r.GetOnLoss() != logv1.OnLoss_ON_LOSS_UNSPECIFIED || next == nil {
 		return false
 	}
 	var successor orderedWait
-	anyone := b.countedTwice(tx, r, lost.GetIdentity())
 	waitEntering.between(tx, b.name, next.GetRound(), next.GetRound(), func(at orderedWait) bool {
-		id := at.waiter.GetLeaseId()
-		if (anyone || at.waiter.GetCard().GetIdentity() == lost.GetIdentity()) && leaseExists(tx, id) && tx.Get(partyKey(tx, b.name, r.GetRound(), id)) == nil {
+		id, identity := at.waiter.GetLeaseId(), at.waiter.GetCard().GetIdentity()
+		fits := identity == lost.GetIdentity() && !alone || leftOut(r, identity, lost.GetIdentity())
+		if fits && leaseExists(tx, id) && tx.Get(partyKey(tx, b.name, r.GetRound(), id)) == nil {
 			successor = at
 		}
 		return successor.waiter == nil
@@ -133,6 +158,7 @@ func (b *barrier) replace(tx Tx, r *storagev1.BarrierRound, lost *logv1.Card) bo
 	if successor.waiter == nil {
 		return false
 	}
+	noteReplacement(r, successor.waiter.GetCard().GetIdentity(), lost.GetIdentity())
 	next.Inside--
 	b.grant(tx, r, successor)
 	b.save(tx)

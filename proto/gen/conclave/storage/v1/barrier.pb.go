@@ -86,7 +86,10 @@ type BarrierRound struct {
 	Missing []string `protobuf:"bytes,8,rep,name=missing,proto3" json:"missing,omitempty"`
 	// The parties counted in without that may still return, until the round begins. Since command
 	// format 7.
-	Absent        []*AbsentParty `protobuf:"bytes,9,rep,name=absent,proto3" json:"absent,omitempty"`
+	Absent []*AbsentParty `protobuf:"bytes,9,rep,name=absent,proto3" json:"absent,omitempty"`
+	// The identities of the parties, if the round waits for lost ones and has begun with an identity
+	// more than once. Such an identity is listed twice. Since command format 17.
+	Identities    []string `protobuf:"bytes,10,rep,name=identities,proto3" json:"identities,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -180,6 +183,13 @@ func (x *BarrierRound) GetMissing() []string {
 func (x *BarrierRound) GetAbsent() []*AbsentParty {
 	if x != nil {
 		return x.Absent
+	}
+	return nil
+}
+
+func (x *BarrierRound) GetIdentities() []string {
+	if x != nil {
+		return x.Identities
 	}
 	return nil
 }
@@ -298,7 +308,7 @@ const file_conclave_storage_v1_barrier_proto_rawDesc = "" +
 	"\n" +
 	"!conclave/storage/v1/barrier.proto\x12\x13conclave.storage.v1\x1a\x1dconclave/log/v1/barrier.proto\x1a\x1bconclave/log/v1/types.proto\"J\n" +
 	"\rBarrierRecord\x129\n" +
-	"\x06rounds\x18\x01 \x03(\v2!.conclave.storage.v1.BarrierRoundR\x06rounds\"\xa6\x02\n" +
+	"\x06rounds\x18\x01 \x03(\v2!.conclave.storage.v1.BarrierRoundR\x06rounds\"\xc6\x02\n" +
 	"\fBarrierRound\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x03R\x05round\x12\x18\n" +
 	"\aparties\x18\x02 \x01(\x05R\aparties\x12\x18\n" +
@@ -308,7 +318,11 @@ const file_conclave_storage_v1_barrier_proto_rawDesc = "" +
 	"\x06inside\x18\x06 \x01(\x05R\x06inside\x12\x18\n" +
 	"\aleaving\x18\a \x01(\x05R\aleaving\x12\x18\n" +
 	"\amissing\x18\b \x03(\tR\amissing\x128\n" +
-	"\x06absent\x18\t \x03(\v2 .conclave.storage.v1.AbsentPartyR\x06absent\"L\n" +
+	"\x06absent\x18\t \x03(\v2 .conclave.storage.v1.AbsentPartyR\x06absent\x12\x1e\n" +
+	"\n" +
+	"identities\x18\n" +
+	" \x03(\tR\n" +
+	"identities\"L\n" +
 	"\vAbsentParty\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12!\n" +
 	"\fafter_ticket\x18\x02 \x01(\x03R\vafterTicket\"W\n" +
