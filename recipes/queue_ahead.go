@@ -31,8 +31,11 @@ func (q *openQueue) claimAhead(jobs []*job, worker *storagev1.QueueWaiterRecord,
 	return jobs
 }
 
-// mayWaitInWorker reports whether a ready job can be claimed ahead. A job with a history cannot: it may
-// be slow or crash its worker, and each return adds to that history. A lane has its own limit and pause.
+// mayWaitInWorker reports whether a ready job can be claimed ahead. A job with a history may be slow or crash
+// its worker, and each return adds to that history. One return is allowed, because one slow job causes many.
+// A lane has its own limit and pause.
 func (q *openQueue) mayWaitInWorker(j *job) bool {
-	return len(j.rec.History) == 0 && j.rec.Attempt == 0 && j.rec.MaxAttempts > 1 && j.rec.Lane == "" && q.mayStartUnconfirmed(j)
+	history := j.rec.History
+	unused := len(history) == 0 || len(history) == 1 && history[0].Outcome == attemptReturned
+	return unused && j.rec.Attempt == 0 && j.rec.MaxAttempts > 1 && j.rec.Lane == "" && q.mayStartUnconfirmed(j)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/recipes"
 )
@@ -64,6 +65,25 @@ func TestCrashCostsNoAttemptAhead(t *testing.T) {
 	jobs := s.must("claim-jobs queue=q lease=2 max=3").GetClaimJobs().GetJobs()
 	if len(jobs) != 3 || jobs[0].GetAttempt() != 2 || jobs[1].GetAttempt() != 1 || jobs[2].GetAttempt() != 1 {
 		t.Errorf("after the crash, the jobs are %v", jobs)
+	}
+}
+
+func TestJobIsClaimedAheadAfterOneReturn(t *testing.T) {
+	s := newTally(t)
+	s.must("enqueue queue=q")
+	s.must("grant-lease id=1 ttl=10s")
+	claim := func() []*logv1.ClaimedJob {
+		return s.must("claim-jobs queue=q lease=1 max=1 ahead=1 confirms=true").GetClaimJobs().GetJobs()
+	}
+	for returns := range 2 {
+		jobs := claim()
+		if len(jobs) != 1 {
+			t.Fatalf("after %d returns, the jobs are %v", returns, jobs)
+		}
+		s.must("nack-job queue=q job=%d receipt=%d not-failed=true", jobs[0].GetJobId(), jobs[0].GetReceipt())
+	}
+	if jobs := claim(); len(jobs) > 0 {
+		t.Errorf("a job that keeps being returned was claimed ahead: %v", jobs)
 	}
 }
 
