@@ -20,6 +20,7 @@ type slots struct {
 	// sending counts the requests in flight. gathering is set while the next is about to be sent.
 	sending   int
 	gathering bool
+	returns   int         // counts how often waiting jobs were returned
 	expiry    *time.Timer // is set while jobs may be waiting
 }
 
@@ -50,7 +51,7 @@ func (p *handlerPool) takeLocked() *Job {
 		return nil
 	}
 	if p.ahead.outdated() {
-		p.turnSlowLocked()
+		p.returnLocked(noHandler)
 		return nil
 	}
 	job := p.ahead.take()
@@ -92,14 +93,14 @@ func (p *handlerPool) flushLocked() {
 	})
 }
 
-// gather returns the jobs that the next request acks, and what it claims.
-func (p *handlerPool) gather() (done []*Job, want demand) {
+// gather returns the jobs that the next request acks, what it claims, and the number of returns before it.
+func (p *handlerPool) gather() (done []*Job, want demand, returns int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := min(len(p.done), maxAcksPerClaim)
 	done, p.done = p.done[:n:n], p.done[n:]
 	p.extra -= n
-	if p.work.Err() == nil {
+	if p.work.Err() == nil && !p.outOfOrderLocked() { // a return may have begun since flushLocked
 		want.slots = min(max(p.free-len(p.done), 0), maxJobsPerCall)
 		want.ahead = min(max(p.ahead.wanted(cap(p.busy))-p.extra, 0), 2*n, maxJobsPerCall-want.slots) // it grows gradually
 	}
@@ -107,11 +108,11 @@ func (p *handlerPool) gather() (done []*Job, want demand) {
 	p.ahead.requested += want.ahead
 	p.sending, p.gathering = p.sending+1, false
 	p.assignLocked()
-	return done, want
+	return done, want, p.returns
 }
 
 // ack acks jobs, and distributes those that it claims.
-func (p *handlerPool) ack(done []*Job, want demand) {
+func (p *handlerPool) ack(done []*Job, want demand, returns int) {
 	w, began := p.worker, time.Now()
 	ctx, stop := w.reporting(context.WithoutCancel(p.life))
 	defer stop()
@@ -150,7 +151,7 @@ func (p *handlerPool) ack(done []*Job, want demand) {
 	switch {
 	case stopping:
 		p.returnLocked(stoppedWaiting)
-	case p.ahead.took >= maxAheadWait: // they must not pass those that were returned meanwhile
+	case p.returns != returns: // they must not pass those that were returned meanwhile
 		p.returnLocked(noHandler)
 	case !p.ahead.allowed:
 		p.returnLocked("the queue was paused or limited")
@@ -168,22 +169,16 @@ func (p *handlerPool) expire() {
 	} else if left := p.ahead.timeLeft(); left > 0 {
 		p.expiry.Reset(left)
 	} else {
-		p.expiry = nil
-		p.turnSlowLocked()
+		p.expiry, p.ahead.took = nil, maxAheadWait
+		p.returnLocked(noHandler)
 	}
-}
-
-// turnSlowLocked returns the waiting jobs, and claims none ahead until the handlers have been fast for a while.
-func (p *handlerPool) turnSlowLocked() {
-	p.ahead.took = maxAheadWait
-	p.returnLocked(noHandler)
 }
 
 // returnLocked returns the waiting jobs to the queue.
 func (p *handlerPool) returnLocked(reason string) {
 	jobs := p.ahead.takeAll()
 	if len(jobs) > 0 {
-		p.sending++
+		p.sending, p.returns = p.sending+1, p.returns+1
 		p.handlers.Go(func() {
 			p.worker.session.giveBack(jobs, reason)
 			p.mu.Lock()

@@ -32,6 +32,8 @@ export class Ahead {
   #allowed = false;
   /** When the response to the latest claim arrived, as a time of `performance.now`. */
   #claimed = 0;
+  /** The event loop's idle time until then. */
+  #idleMs = 0;
   #tookMs: number | undefined;
   #tripMs: number | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -57,7 +59,10 @@ export class Ahead {
   /** Records how long a job has occupied its slot. If the worker has stopped claiming, it returns the waiting jobs. */
   handled(ms: number): void {
     this.#tookMs = average(this.#tookMs, ms);
-    if (this.size > 0 && this.requested === 0 && performance.now() - this.#claimed >= maxClaimAgeMs) this.#turnSlow();
+    if (this.size === 0 || performance.now() - this.#claimed < maxClaimAgeMs) return;
+    // If the handler has blocked the event loop, an outdated response may be waiting to be read.
+    const blocked = ms >= maxClaimAgeMs && performance.nodeTiming.idleTime - this.#idleMs < ms / 2;
+    if (this.requested === 0 || blocked) this.deny("no handler became free");
   }
 
   /** Records the response to a transaction that acks and claims, with the jobs that have no slot. */
@@ -65,6 +70,7 @@ export class Ahead {
     this.#tripMs = average(this.#tripMs, Math.min(tripMs, maxTripMs));
     this.#allowed = allowed;
     this.#claimed = performance.now();
+    this.#idleMs = performance.nodeTiming.idleTime;
     for (const claim of claims) {
       this.#waiting.push(claim);
       this.#count(claim, 1);
@@ -110,12 +116,9 @@ export class Ahead {
   }
 
   #returnIfLate(): void {
-    if (this.#waitedMs >= maxWaitMs) this.#turnSlow();
-  }
-
-  #turnSlow(): void {
+    if (this.#waitedMs < maxWaitMs) return;
     this.#tookMs = maxWaitMs;
-    this.#returnAll("the worker's handlers have become slow");
+    this.deny("the worker's handlers have become slow");
   }
 
   #returnAll(reason: string): void {

@@ -137,6 +137,57 @@ var aheadCases = map[string]func(*rig){
 		r.require(r.askedAhead() && overlaps.Load() == 0, "%d claims were sent while another was in flight", overlaps.Load())
 	},
 
+	// A claim could otherwise get a later job than one that is being returned.
+	"Ahead/OneHandlerAwaitsItsReturns": func(r *rig) {
+		r.backlog(500, "fast")
+		var returning, denials, overlaps atomic.Uint64
+		r.Handle("NackJob", func(c *proxy.Call) {
+			r.elapse(2 * ackTime)
+			returning.CompareAndSwap(c.Request.(*conclavev1.NackJobRequest).GetJobId(), 0)
+			c.Reply(c.Fetch())
+		})
+		r.workAhead(func(res *conclavev1.ClaimJobsResponse, ahead []*conclavev1.ClaimedJob) {
+			if returning.Load() != 0 {
+				overlaps.Add(1)
+			} else if len(ahead) > 1 && denials.Add(1) <= 3 {
+				res.AllowsAhead = false
+				returning.Store(ahead[len(ahead)-1].GetJobId())
+			}
+		})
+		r.until("claims after the returns", func() bool { return denials.Load() > 3 })
+		r.require(overlaps.Load() == 0, "%d claims were sent while a return was in flight", overlaps.Load())
+	},
+
+	"Ahead/LateJobsPassNoReturnedOne": func(r *rig) {
+		released := make(chan struct{})
+		worker, running, waiting := r.stalled(func(int) {
+			select {
+			case <-released:
+			case <-r.brief().Done():
+			}
+		}, "waits")
+		r.returnedUnstarted(waiting[0])
+		r.do("finish", fields{"of": worker, "job": running})
+		r.elapse(50 * time.Millisecond)
+		close(released)
+		var next int64 // the first job that starts after the stalled one
+		r.until("the next job", func() bool {
+			if m, _ := worker.driver.take(worker.id, "job"); m.Job != 0 {
+				next = m.Job
+			}
+			for _, c := range r.Calls("Txn") {
+				for _, op := range c.Request.(*conclavev1.TxnRequest).GetSuccess() {
+					if id := int64(op.GetAckJob().GetJobId()); id > running {
+						next = id
+						return true
+					}
+				}
+			}
+			return next != 0
+		})
+		r.require(next == int64(waiting[0]), "job %d has passed job %d, which was returned", next, waiting[0])
+	},
+
 	"Ahead/NotAllowed": func(r *rig) {
 		r.backlog(40, "fast")
 		r.workAhead(func(res *conclavev1.ClaimJobsResponse, _ []*conclavev1.ClaimedJob) { res.AllowsAhead = false })

@@ -59,13 +59,13 @@ class Ahead:
         return next(iter(self.arrivals.values())) + _MAX_WAIT - now()
 
     def turned_slow(self) -> bool:
-        """Reports whether the waiting jobs must be returned. The handlers then count as slow."""
+        """Reports whether the waiting jobs must be returned. If one has waited too long, the handlers count as slow."""
         if not self.arrivals:
             return False
-        outdated = not self.requested and now() - self.claimed >= _MAX_CLAIM_AGE
-        if slow := outdated or self.time_left <= 0:
+        if self.time_left <= 0:
             self._took = _MAX_WAIT
-        return slow
+            return True
+        return not self.requested and now() - self.claimed >= _MAX_CLAIM_AGE
 
     def add(self, run: Run) -> None:
         heapq.heappush(self._queue, (-run.job.priority, next(self._numbers), run))

@@ -69,6 +69,7 @@ class Slots:
         self._unsent = 0  # acks
         self._reporting = 0  # the jobs without a slot whose outcome is not yet recorded
         self._returns: list[Signal] = []  # the ends of the latest returns
+        self._returned = 0  # all jobs that were returned
         self._watching = False
         self._open: _Batch | None = None
         self._latest = Signal()
@@ -129,6 +130,7 @@ class Slots:
         self._returns = [each for each in self._returns if not each.fired]
         for run in self._ahead.take_all():
             self._reporting += 1
+            self._returned += 1
             self._returns.append(self._spawn(self._report(run.give_back(reason))))
 
     async def _report(self, steps: Steps[None]) -> None:
@@ -169,8 +171,8 @@ class Slots:
 
     async def _flush(self, batch: _Batch, previous: Signal) -> None:
         if self._worker.concurrency == 1:  # its jobs start in order, so nothing may be in transit
-            for earlier in (previous, *self._returns):
-                await until((earlier,))
+            while pending := [each for each in (previous, *self._returns) if not each.fired]:
+                await until(pending)
         elif not (previous.fired or batch.due.fired):
             await until((previous, batch.due), _MAX_DELAY)
         if not self._ahead.wanted and self._expected > 0 and (left := self._expected_until - now()) > 0:
@@ -182,7 +184,7 @@ class Slots:
         ahead = max(min(self._ahead.wanted - self._extra, 2 * len(batch.acks), MAX_CLAIMS - len(slots)), 0)
         self._reserved += len(slots)
         self._ahead.requested += ahead
-        claimed, sent = None, now()
+        claimed, sent, returned = None, now(), self._returned
         try:
             claimed = await self._commit(batch.acks, len(slots), ahead)
         finally:
@@ -192,9 +194,9 @@ class Slots:
             if claimed is not None:
                 self._ahead.ack_took(now() - sent)
             if slots or ahead or claimed is None:
-                self._receive(claimed or Claimed([], False), slots)
+                self._receive(claimed or Claimed([], False), slots, returned)
 
-    def _receive(self, claimed: Claimed, slots: list[Signal]) -> None:
+    def _receive(self, claimed: Claimed, slots: list[Signal], returned_before: int) -> None:
         runs, ahead = claimed.runs, self._ahead
         for run, slot in zip(runs, slots, strict=False):
             self._spawn(self._run(run, slot))
@@ -207,6 +209,8 @@ class Slots:
         ahead.allowed = claimed.allows_ahead and self._worker.claims_ahead
         if not ahead.allowed:
             self._return_waiting("the queue is paused or limited")
+        elif self._returned != returned_before:  # these jobs must not pass those
+            self._return_waiting("no handler became free")
         self._dispatch()
         self._give_back_slots()
         if ahead.arrivals and not self._watching:

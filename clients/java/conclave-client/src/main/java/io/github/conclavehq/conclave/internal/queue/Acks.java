@@ -47,6 +47,8 @@ public final class Acks {
     private final Deque<Slots.Slot> idle = new ArrayDeque<>();
     /** The transactions and the threads that return jobs that are in progress. */
     private int inFlight, returning;
+    /** How often waiting jobs were returned. */
+    private int returns;
     /** Whether a thread is about to take a batch, and whether the finished jobs have waited long enough. */
     private boolean starting, due;
 
@@ -55,7 +57,7 @@ public final class Acks {
     /** The result of a transaction. If it has failed, its acks may still have succeeded. */
     public record Reply(boolean acked, List<Claim> jobs, boolean allowsAhead) {}
 
-    private record Batch(List<Claim> done, List<Slots.Slot> reserved, int ahead) {}
+    private record Batch(List<Claim> done, List<Slots.Slot> reserved, int ahead, int returns) {}
 
     /** Acks jobs, and claims others for the slots and ahead of them. */
     public interface Transaction {
@@ -145,6 +147,7 @@ public final class Acks {
 
     private void returnUnwanted() {
         if (ahead.size() > 0 && (stop.aborted() || !ahead.allowed || ahead.turnedSlow())) {
+            returns++;
             Queue<Claim> unwanted = new ConcurrentLinkedQueue<>();
             for (Claim claim = ahead.take(); claim != null; claim = ahead.take()) {
                 unwanted.add(claim);
@@ -173,7 +176,8 @@ public final class Acks {
         while (!finished.isEmpty() && done.size() < MAX_ACKS && fitTogether(done.get(0), finished.element())) {
             done.add(finished.remove());
         }
-        int limit = stop.aborted() ? 0 : Claim.MAX_JOBS_PER_CALL;
+        // A return may have begun since this thread was started.
+        int limit = stop.aborted() || (ordered && returning > 0) ? 0 : Claim.MAX_JOBS_PER_CALL;
         List<Slots.Slot> reserved = new ArrayList<>();
         while (!idle.isEmpty() && reserved.size() < limit) {
             reserved.add(idle.remove());
@@ -182,8 +186,9 @@ public final class Acks {
         ahead.requested += more;
         starting = false;
         due &= !finished.isEmpty();
+        Batch batch = new Batch(done, reserved, more, returns);
         advance();
-        return new Batch(done, reserved, more);
+        return batch;
     }
 
     private static boolean fitTogether(Claim first, Claim other) {
@@ -223,7 +228,8 @@ public final class Acks {
         if (reply.acked()) {
             ahead.recordTrip(tripMs);
             if (batch.reserved().size() + batch.ahead() > 0) {
-                ahead.allowed = reply.allowsAhead();
+                // Its jobs must not pass those that were returned meanwhile.
+                ahead.allowed = reply.allowsAhead() && batch.returns() == returns;
                 ahead.claimedMs = Time.ms();
             }
         }

@@ -95,10 +95,10 @@ final class Ahead {
         return byArrival.isEmpty() ? Time.FOREVER : byArrival.iterator().next().arrived() + MAX_WAIT_MS - Time.ms();
     }
 
-    /** Reports whether a job has waited too long, or the worker has stopped claiming. The handlers then count as slow. */
+    /** Reports whether a job has waited too long, which makes the handlers count as slow, or the claims have stopped. */
     boolean turnedSlow() {
-        boolean overdue = leftMs() <= 0 || (requested == 0 && Time.ms() - claimedMs >= MAX_CLAIM_AGE_MS);
+        boolean overdue = leftMs() <= 0;
         tookMs = overdue ? MAX_WAIT_MS : tookMs;
-        return overdue;
+        return overdue || (requested == 0 && Time.ms() - claimedMs >= MAX_CLAIM_AGE_MS);
     }
 }
