@@ -78,6 +78,7 @@ public final class Schedule {
                 found.cron,
                 found.timeZone.isEmpty() ? "UTC" : found.timeZone,
                 found.job.queue,
+                Map.copyOf(found.job.headers),
                 List.copyOf(found.next),
                 Optional.ofNullable(found.last),
                 found.lastJobId,

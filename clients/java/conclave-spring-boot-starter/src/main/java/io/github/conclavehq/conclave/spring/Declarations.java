@@ -3,13 +3,11 @@ package io.github.conclavehq.conclave.spring;
 import io.github.conclavehq.conclave.AuthException;
 import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.ConclaveException;
-import io.github.conclavehq.conclave.NewJob;
 import io.github.conclavehq.conclave.OutcomeUnknownException;
 import io.github.conclavehq.conclave.Reason;
 import io.github.conclavehq.conclave.UnavailableException;
 import java.math.BigDecimal;
 import java.time.Duration;
-import java.time.ZoneId;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -33,8 +31,8 @@ final class Declarations {
         this.running = running;
     }
 
-    void addSchedule(String queue, String cron, ZoneId zone, NewJob job) {
-        all.add(() -> client.schedule("spring/" + queue).zone(zone).noOverlap().set(cron, queue, job));
+    void addSchedule(Consumer<Conclave> store) {
+        all.add(() -> store.accept(client));
     }
 
     void addTimeout(String queue, Duration timeout) {

@@ -22,7 +22,10 @@ public @interface JobListener {
     /** The number of jobs that this process runs at a time. By default, conclave.listeners.concurrency, or 1. */
     int concurrency() default 0;
 
-    /** Makes the server enqueue a job without a body at these times: five fields, or {@code @every 90s}. */
+    /**
+     * Makes the server enqueue a job without a body at these times: five fields, or {@code @every 90s}. Without it, the
+     * listener deletes the application's schedule once no process with a cron runs.
+     */
     String cron() default "";
 
     /** The time zone of {@link #cron}. */

@@ -30,6 +30,7 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
     private final JobBodies bodies;
     private final ConclaveProperties.ListenerSettings defaults;
     private final Declarations declarations;
+    private final Schedules schedules;
 
     JobListeners(
             Conclave client,
@@ -44,6 +45,8 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
         this.bodies = bodies;
         defaults = properties.listeners();
         declarations = new Declarations(client, this::isStarted);
+        String application = context.getEnvironment().getProperty("spring.application.name", "application");
+        schedules = new Schedules(client, application, properties.ttl());
     }
 
     @Override
@@ -90,8 +93,10 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
         if (settings.timeout() != null) {
             declarations.addTimeout(queue, settings.timeout());
         }
-        if (!cron.isEmpty()) {
-            declarations.addSchedule(queue, cron, zone, job);
+        if (cron.isEmpty()) {
+            schedules.drop(queue);
+        } else {
+            declarations.addSchedule(schedules.keep(queue, cron, zone, job));
         }
     }
 
@@ -146,5 +151,6 @@ final class JobListeners extends Loops implements SmartInitializingSingleton {
     public synchronized void start() {
         declarations.store(); // first, because a time limit applies only to later claims
         super.start();
+        schedules.runUntil(stopping());
     }
 }

@@ -83,6 +83,11 @@ abstract class Loops implements SmartLifecycle {
         }
     }
 
+    /** Returns a future that completes when the current run begins to stop. */
+    final CompletableFuture<Boolean> stopping() {
+        return stopping.copy();
+    }
+
     /** Stops a loop, and waits for its end. */
     void end(Loop loop) {
         loop.close();

@@ -240,7 +240,7 @@ final class LifecycleTest {
         client.schedule("spring/nightly")
                 .zone(ZoneId.of("Europe/Berlin"))
                 .noOverlap()
-                .set("0 3 * * *", "nightly", NewJob.of(""));
+                .set("0 3 * * *", "nightly", NewJob.of("").header("spring-application", "shop"));
         client.schedule("spring/nightly").delete();
         try (var context = service(sandbox).run()) {
             assertTrue(rejects(client.schedule("spring/nightly")::pause));
