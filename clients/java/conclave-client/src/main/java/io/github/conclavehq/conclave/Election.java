@@ -74,18 +74,19 @@ public final class Election {
     }
 
     /**
-     * Waits to become the leader. The caller must close the term.
+     * Waits to become the leader. The caller must close the term, which until then {@link Term#isAttached fences} the
+     * calling thread's SQL.
      *
      * @throws LostException if the session was lost during the wait
      * @throws UnavailableException if no session could be opened
      */
     public Term campaign() {
-        return campaign(Time.FOREVER, leases.rpc.closing);
+        return Attachments.attach(campaign(Time.FOREVER, leases.rpc.closing));
     }
 
     /** Like {@link #campaign}, but returns nothing if another candidate still leads after a time. */
     public Optional<Term> tryCampaign(Duration timeout) {
-        return Mutex.unlessBusy(() -> campaign(Args.timeout(timeout), leases.rpc.closing));
+        return Mutex.unlessBusy(() -> Attachments.attach(campaign(Args.timeout(timeout), leases.rpc.closing)));
     }
 
     Term campaign(double timeoutMs, Signal end) {

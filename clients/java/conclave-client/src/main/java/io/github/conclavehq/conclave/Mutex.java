@@ -118,13 +118,14 @@ public final class Mutex {
     }
 
     /**
-     * Takes the lock. The hold belongs to no thread and is not reentrant, and the caller must close it.
+     * Takes the lock. The hold is not reentrant, and any thread can close it, which one must do even after a loss. Until
+     * then, an exclusive hold {@link Hold#isAttached fences} the calling thread's SQL.
      *
      * @throws BusyException if the lock was not granted in time, or the wait would be a deadlock
      * @throws UnavailableException if no session could be opened
      */
     public Hold acquire() {
-        return acquire(timeoutMs);
+        return Attachments.attach(acquire(timeoutMs));
     }
 
     /**
@@ -133,7 +134,7 @@ public final class Mutex {
      * @throws UnavailableException if no session could be opened
      */
     public Optional<Hold> tryAcquire() {
-        return unlessBusy(() -> acquire(0));
+        return unlessBusy(() -> Attachments.attach(acquire(0)));
     }
 
     /**

@@ -46,6 +46,7 @@ public final class Session implements AutoCloseable {
      */
     @Override
     public void close() {
+        Attachments.ofCurrentThread().remove(tenure -> tenure.holding.lease == lease);
         Threads.join(lease.close(), Time.FOREVER);
     }
 

@@ -18,6 +18,9 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     /** What the observer is told about it. */
     final String kind;
 
+    /** Those of the thread that has acquired it, unless it is detached. */
+    volatile @Nullable Attachments attachedTo;
+
     private final Seats.Seat seat;
     private final AtomicBoolean finished = new AtomicBoolean();
     /** The reason of {@link #invalidate}. The server may still have such a grant. */
@@ -39,15 +42,39 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     }
 
     /**
-     * Returns the holds and terms under which the calling thread runs: those of its {@link Block#grants blocks}, and the
-     * exclusive holds that it has taken through {@link Mutex#asLock}. Some may have been lost or released.
+     * Returns the holds and terms under which the calling thread runs: those of its {@link Block#grants blocks}, the
+     * exclusive holds that it has taken through {@link Mutex#asLock}, and the open ones that are {@link #isAttached
+     * attached} to it. Some may have been lost or released.
      */
     public static List<Tenure> ofCurrentThread() {
-        return Stream.concat(
+        return Stream.of(
                         Block.grants().stream().filter(Tenure.class::isInstance).map(Tenure.class::cast),
-                        ThreadLock.locked().stream().filter(Tenure::isExclusive))
+                        ThreadLock.locked().stream().filter(Tenure::isExclusive),
+                        Attachments.ofCurrentThread().list().stream())
+                .<Tenure>flatMap(tenures -> tenures)
                 .distinct()
                 .toList();
+    }
+
+    /**
+     * Reports whether it belongs to the thread that has acquired it, whose SQL it fences until it is closed, even after a
+     * loss. That applies to an exclusive hold of {@link Mutex#acquire} and a term of {@link Election#campaign}, until
+     * {@link #detach} or a release by another thread.
+     */
+    public final boolean isAttached() {
+        return attachedTo != null;
+    }
+
+    /**
+     * Makes it fence only its blocks. Call this if the thread that has acquired it goes on to unrelated work while it
+     * remains open.
+     */
+    public final void detach() {
+        Attachments attachments = attachedTo;
+        if (attachments != null) {
+            attachments.remove(this::equals);
+            attachedTo = null;
+        }
     }
 
     /** Returns the names of all its locks, or that of its election. */
@@ -126,6 +153,12 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     final boolean end() {
         if (finished.getAndSet(true)) {
             return false;
+        }
+        Attachments attachments = attachedTo;
+        if (attachments != null && attachments.isOfCurrentThread()) {
+            attachments.remove(this::equals); // the thread's open transaction still depends on it
+        } else {
+            detach();
         }
         holding.blocks.dismiss();
         holding.lease.unreleased.remove(this);

@@ -15,10 +15,10 @@ import org.jspecify.annotations.Nullable;
  * Makes a database reject the transactions of a former lock holder or leader. Every committed transaction of an earlier
  * holder precedes the first read of a later one. The database needs the table {@code conclave_fence}.
  *
- * <p>A wrapped connection fences the transactions that a thread begins in a {@link Block} of a hold or term, or under
- * an exclusive {@code Lock}, including autocommit statements. Elsewhere it sends nothing of its own. The driver's objects
- * have no fence: those of {@code unwrap}, and those that a result set or the metadata returns. Options return a changed
- * copy.
+ * <p>A wrapped connection fences the transactions that a thread begins in a {@link Block} of a hold or term, under an
+ * exclusive {@code Lock}, or under an {@link Tenure#isAttached explicit hold or term}, including autocommit statements.
+ * Elsewhere it sends nothing of its own. The driver's objects have no fence: those of {@code unwrap}, and those that a
+ * result set or the metadata returns. Options return a changed copy.
  */
 public final class Fence {
     /** The SQLSTATE of the fence's errors. Pools keep such a connection, and frameworks do not retry. */
@@ -90,12 +90,19 @@ public final class Fence {
     List<Stamp> stamps(List<Tenure> holders) throws SQLException {
         if (holders.size() > MAX_HOLDERS || !holders.stream().allMatch(Tenure::isExclusive)) {
             throw misuse("only an exclusive hold or a term can be fenced, and at most 64 at once, unlike " + holders
-                    + "; to ignore shared holds, use Fence.create().only(Tenure::isExclusive)");
+                    + "; to ignore shared holds, use Fence.create().only(Tenure::isExclusive)" + detachHint(holders));
         }
         return holders.stream()
                 .flatMap(holder ->
                         holder.names().stream().map(name -> Stamp.of(holder, name, idle != null ? idle : holder.ttl())))
                 .toList();
+    }
+
+    /** Returns the end of a message, for a program that keeps an explicit hold or term for other threads. */
+    static String detachHint(List<Tenure> holders) {
+        return holders.stream().anyMatch(Tenure::isAttached)
+                ? "; if the result of acquire or campaign is not meant for this thread's SQL, call its detach()"
+                : "";
     }
 
     static SQLException misuse(String message) {

@@ -31,7 +31,7 @@ final class FencedConnection {
     /** Whether the driver's objects may have written without a statement. */
     private boolean exposed;
     /** The holders that it has checked. */
-    private List<Tenure> checked = List.of();
+    private Holders checked = Holders.NONE;
     /** Why it could not begin. The commit repeats that, because frameworks can swallow an exception. */
     private @Nullable SQLException failure;
     /** The thread of a fenced transaction. It remains after a rollback, which other threads' work may outlast. */
@@ -63,7 +63,7 @@ final class FencedConnection {
     }
 
     private Object statement(Class<?> type, Statement statement, Object prepared) {
-        boolean ofBlock = !fence.holders().isEmpty();
+        Holders creators = Holders.of(fence.holders());
         return Proxies.of(type, statement, (method, args, call) -> {
             if (method.getName().equals("setBlob") || method.getName().equals("setClob")) {
                 return beforeWrite(call);
@@ -73,7 +73,7 @@ final class FencedConnection {
             }
             return locked(() -> {
                 boolean inBlock = !fence.holders().isEmpty();
-                if (ofBlock && !inBlock && checked.isEmpty()) {
+                if (!inBlock && checked.isEmpty() && !creators.remaining().isEmpty()) {
                     throw Fence.misuse("the statement was created in a fenced block, and cannot run outside it");
                 }
                 if (inBlock && target.getAutoCommit()) {
@@ -121,9 +121,10 @@ final class FencedConnection {
         }
         requireValid();
         List<Tenure> holders = fence.holders();
-        if (used && !checked.containsAll(holders)) {
+        if (used && !checked.all().containsAll(holders)) {
             throw Fence.misuse("the connection is already in a transaction that began without one of " + holders
-                    + ", so its reads may be outdated; take the lock first, and then begin the transaction");
+                    + ", so its reads may be outdated; take the lock first, and then begin the transaction"
+                    + Fence.detachHint(holders));
         }
         if (!used && !target.getAutoCommit()) {
             owner = holders.isEmpty() ? null : Thread.currentThread();
@@ -153,8 +154,11 @@ final class FencedConnection {
         if (failure != null) {
             throw failure;
         }
-        for (Tenure holder : checked) {
-            Stamp.requireHeld(holder);
+        for (Tenure holder : checked.all()) {
+            // In this order, because another thread detaches it before the release.
+            if (!holder.isHeld() && checked.remaining().contains(holder)) {
+                Stamp.requireHeld(holder);
+            }
         }
     }
 
@@ -163,12 +167,32 @@ final class FencedConnection {
         if (!holders.isEmpty()) {
             try {
                 dialect = dialect == null ? Dialect.of(target) : dialect;
-                checked = holders;
-                requireValid();
-                dialect.begin(fence.stamps(holders), fence.closesIdle);
+                check(holders);
             } catch (Exception e) {
                 failure = e instanceof SQLException cause ? cause : new SQLException(e);
                 throw failure;
+            }
+        }
+    }
+
+    /** Checks the holders' tokens. If another thread releases one of them meanwhile, it checks the others again. */
+    private void check(List<Tenure> holders) throws Exception {
+        checked = Holders.of(holders);
+        try {
+            requireValid();
+            dialect.begin(fence.stamps(holders), fence.closesIdle);
+        } catch (StaleFenceException e) {
+            List<Tenure> remaining = checked.remaining();
+            if (exposed || remaining.equals(holders)) {
+                throw e;
+            }
+            target.commit(); // it has written nothing, and a rollback would undo setSchema
+            dialect.restore();
+            checked = Holders.NONE;
+            if (remaining.isEmpty()) {
+                owner = null;
+            } else {
+                check(remaining);
             }
         }
     }
@@ -185,7 +209,7 @@ final class FencedConnection {
                 owner = null;
             }
             commit.call();
-            checked = List.of();
+            checked = Holders.NONE;
             return null;
         }
     }
@@ -200,7 +224,7 @@ final class FencedConnection {
     /** Forgets the transaction. It rolls back a fenced one, or else ends the connection, so that nothing commits it. */
     private void abandon() throws Exception {
         boolean fenced = !checked.isEmpty();
-        checked = List.of();
+        checked = Holders.NONE;
         used = false;
         failure = null;
         try {

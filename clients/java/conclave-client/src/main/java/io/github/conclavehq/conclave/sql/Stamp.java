@@ -1,6 +1,7 @@
 package io.github.conclavehq.conclave.sql;
 
 import io.github.conclavehq.conclave.ConclaveException;
+import io.github.conclavehq.conclave.Reason;
 import io.github.conclavehq.conclave.Tenure;
 import io.github.conclavehq.conclave.Term;
 import java.nio.ByteBuffer;
@@ -10,6 +11,7 @@ import java.security.NoSuchAlgorithmException;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.HexFormat;
+import java.util.List;
 import java.util.Map;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
@@ -38,9 +40,17 @@ record Stamp(Tenure holder, String name, long id, Row row, long idleMs) {
             try {
                 holder.check();
             } catch (ConclaveException e) {
-                throw new StaleFenceException("the token of " + holder + " is stale: " + e.getMessage(), e);
+                throw new StaleFenceException(
+                        "the token of " + holder + " is stale: " + e.getMessage() + remedy(holder, e), e);
             }
         }
+    }
+
+    private static String remedy(Tenure holder, ConclaveException end) {
+        if (end.reason() == Reason.RELEASED) {
+            return "; commit before the release: take the lock around the transaction, and outside a @Transactional method";
+        }
+        return holder.isAttached() ? "; close it" + Fence.detachHint(List.of(holder)) : "";
     }
 
     /** Formats a statement with the ID, the token, the name and the origin, and the idle timeout. Texts are in hex. */

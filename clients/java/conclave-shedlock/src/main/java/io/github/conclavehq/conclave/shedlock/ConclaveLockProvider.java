@@ -42,6 +42,7 @@ public final class ConclaveLockProvider implements ExtensibleLockProvider {
     }
 
     private Optional<SimpleLock> begin(Hold hold, LockConfiguration configuration) {
+        hold.detach(); // the caller of lock could not do that
         try {
             // The key has the end of lockAtLeastFor, because an outage extends its lease.
             Optional<Instant> until = client.get(hold.name()).map(key -> Instant.parse(key.text()));

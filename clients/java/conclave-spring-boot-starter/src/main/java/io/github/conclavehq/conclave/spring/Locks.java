@@ -53,6 +53,7 @@ final class Locks implements MethodInterceptor, SmartInitializingSingleton {
                 .anyMatch(tenure -> tenure instanceof Hold hold
                         && hold.isExclusive()
                         && hold.isHeld()
+                        && !hold.isAttached()
                         && hold.names().contains(name));
         Observations.Call locked =
                 () -> blocks.client().mutex(name).timeout(settings.timeout).call(hold -> {

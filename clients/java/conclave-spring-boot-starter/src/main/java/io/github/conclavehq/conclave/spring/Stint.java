@@ -65,6 +65,7 @@ final class Stint {
     private Optional<Term> campaign() {
         Optional<Term> won = election.tryCampaign(Duration.ZERO);
         won.ifPresent(term -> {
+            term.detach(); // it outlasts the call
             Thread keeper = new Thread(null, () -> keep(term), "conclave " + term, 0, false);
             keeper.setDaemon(true);
             keeper.start();

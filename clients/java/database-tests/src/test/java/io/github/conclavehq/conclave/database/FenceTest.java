@@ -166,6 +166,7 @@ class FenceTest extends DatabaseCase {
                     Hold hold = cutOff.mutex(form + autocommit)
                             .timeout(Duration.ofMinutes(1))
                             .acquire();
+                    hold.detach();
                     writes.put(hold, own -> write(own, form, autocommit));
                     write(hold, form, autocommit);
                 }
@@ -299,6 +300,12 @@ class FenceTest extends DatabaseCase {
         try (Connection connection = transaction()) {
             client.withLock("a", hold -> run(connection, ADD));
             assertThrows(StaleFenceException.class, connection::commit);
+
+            Lock lock = client.lock("a");
+            lock.lock();
+            run(connection, ADD);
+            lock.unlock();
+            assertFails("take the lock around the transaction", connection::commit);
         }
         assertValue(0, BALANCE);
     }

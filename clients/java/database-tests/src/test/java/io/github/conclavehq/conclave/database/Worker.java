@@ -165,6 +165,7 @@ public final class Worker {
             case "shared" -> mutex.shared().acquire();
             default -> mutex.acquire();
         };
+        hold.detach(); // the next request for a lock leaves it open
         block = hold.enter();
         return Long.toString(hold.token());
     }

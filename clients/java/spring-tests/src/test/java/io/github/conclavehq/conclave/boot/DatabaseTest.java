@@ -188,6 +188,18 @@ final class DatabaseTest {
     }
 
     @Test
+    void explicitHoldIsFencedButNotReentrant() {
+        try (var hold = context.getBean(Conclave.class).mutex("account/" + id).acquire()) {
+            inView(() -> assertFails("spring.jpa.open-in-view=false", () -> transaction(DatabaseTest::add)));
+            assertFails("was called in a transaction", () -> transaction(() -> bank.unfenced(id, () -> {})));
+            transaction(DatabaseTest::add);
+            assertEquals(
+                    hold.token(),
+                    jdbc.queryForObject("SELECT token FROM conclave_fence WHERE name = ?", Long.class, hold.name()));
+        }
+    }
+
+    @Test
     void javaLockHasTheRulesOfABlock() {
         Lock lock = context.getBean(Conclave.class).lock("account/" + id);
         lock.lock();

@@ -14,6 +14,7 @@ import io.github.conclavehq.conclave.Hold;
 import io.github.conclavehq.conclave.Job;
 import io.github.conclavehq.conclave.LostException;
 import io.github.conclavehq.conclave.NewJob;
+import io.github.conclavehq.conclave.Tenure;
 import io.github.conclavehq.conclave.Term;
 import io.github.conclavehq.conclave.junit.ConclaveTest;
 import io.github.conclavehq.conclave.junit.Sandbox;
@@ -154,6 +155,7 @@ final class LifecycleTest {
                 assertTrue(leads(first));
                 assertFalse(leads(second));
             }
+            assertEquals(List.of(), Tenure.ofCurrentThread(), "the term that outlasts the call fences no later SQL");
             leads(
                     first,
                     () -> assertTrue(

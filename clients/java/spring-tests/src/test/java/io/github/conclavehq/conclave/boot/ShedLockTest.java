@@ -11,6 +11,7 @@ import io.github.conclavehq.conclave.Block;
 import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.Hold;
 import io.github.conclavehq.conclave.LostException;
+import io.github.conclavehq.conclave.Tenure;
 import io.github.conclavehq.conclave.junit.ConclaveTest;
 import io.github.conclavehq.conclave.junit.Sandbox;
 import io.github.conclavehq.conclave.shedlock.ConclaveLockProvider;
@@ -53,7 +54,7 @@ final class ShedLockTest {
     @Test
     void directLockBelongsToNoThread(Conclave client) {
         SimpleLock lock = lock(client, Duration.ofMinutes(1), Duration.ZERO).orElseThrow();
-        assertEquals(List.of(), Block.grants());
+        assertEquals(List.of(), Tenure.ofCurrentThread());
         CompletableFuture.runAsync(lock::unlock).join();
 
         AtomicReference<List<String>> names = new AtomicReference<>();
