@@ -59,7 +59,7 @@ class Ahead:
         return next(iter(self.arrivals.values())) + _MAX_WAIT - now()
 
     def turned_slow(self) -> bool:
-        """Reports whether the waiting jobs must be returned. If one has waited too long, the handlers count as slow."""
+        """Reports whether to return the waiting jobs. An overdue one makes the handlers count as slow."""
         if not self.arrivals:
             return False
         if self.time_left <= 0:

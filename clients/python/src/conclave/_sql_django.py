@@ -70,8 +70,9 @@ class Django(Orm):
         before = _fenced.set((*_fenced.get(), db.alias))
         try:
             self.try_advance(tokens)
-            with transaction.atomic(db.alias), Saves.of(db).block(tokens), ExitStack() as stack:
+            with transaction.atomic(db.alias), ExitStack() as stack:
                 confirm = self._link.join(tokens)
+                stack.enter_context(Saves.of(db).block(tokens))
                 for other in connections.all():
                     if other is not db:
                         stack.enter_context(other.execute_wrapper(_reject_unfenced))

@@ -27,6 +27,7 @@ class Saves:
 
     @contextmanager
     def block(self, tokens: list[Token]) -> Iterator[None]:
+        _note_fence(tokens)
         before, self._blocks = self._blocks, self._blocks + tokens
         try:
             yield
@@ -35,20 +36,27 @@ class Saves:
 
     def check(self, tokens: list[Token]) -> None:
         """Django does not report the end of a transaction, so these count until their holders end."""
+        _note_fence(tokens)
         self._checked = list({each.holder: each for each in self._in_use() + tokens}.values())
 
     def _in_use(self) -> list[Token]:
         return [token for token in self._checked if token.is_in_use()]
 
-    def granted_at(self) -> float | None:
+    def fresh_since(self) -> float | None:
         """Any of the holds may protect a row, so the earliest counts."""
-        return min((token.holder._granted_at for token in self._blocks + self._in_use()), default=None)
+        return min((token.holder._fresh_since for token in self._blocks + self._in_use()), default=None)
+
+
+def _note_fence(tokens: list[Token]) -> None:
+    """The fence has waited for the transactions of the previous holders."""
+    for token in tokens:
+        token.holder._fresh_since = min(token.holder._fresh_since, now())
 
 
 def _require_fresh(alias: str, instances: Iterable[Any], names: Collection[str] | None) -> None:
     db = connections[alias]
     saves: Saves | None = vars(db).get("_conclave_saves")
-    if saves is None or (granted := saves.granted_at()) is None or db.get_autocommit():
+    if saves is None or (since := saves.fresh_since()) is None or db.get_autocommit():
         return
     for instance in instances:
         stale = [
@@ -56,11 +64,11 @@ def _require_fresh(alias: str, instances: Iterable[Any], names: Collection[str] 
             for field in instance._meta.concrete_fields
             if (names is None or field.name in names or field.attname in names)
             and _writes_loaded_value(instance, field)
-            and not is_loaded_since(instance, field, granted)
+            and not is_loaded_since(instance, field, since)
         ]
         if stale and not instance._state.adding:
             raise InvalidArgument(
-                f"this {type(instance).__name__} was loaded before the lock or term was granted, so writing "
+                f"this {type(instance).__name__} was loaded before the lock or term protected it, so writing "
                 f"{', '.join(stale)} could undo another holder's update; call refresh_from_db() inside the "
                 "fenced block, before you change it"
             )

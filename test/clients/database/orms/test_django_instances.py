@@ -69,6 +69,21 @@ def test_loaded_before_the_grant(lock: Lock) -> None:
         pay(account)  # nothing is fenced
 
 
+def test_loaded_before_the_fence_in_an_enclosing_transaction(lock: Lock) -> None:
+    with transaction.atomic(), lock as hold:
+        account = Account.objects.get(id=1)
+        with rejected(), fence.transaction(hold):
+            pay(account)
+        with fence.transaction(hold):
+            account.refresh_from_db()
+            pay(account)
+    with lock as hold, transaction.atomic():
+        account = Account.objects.get(id=1)
+        fence.check(hold)
+        pay(account)
+    assert booked() == (20, 0)
+
+
 def test_cached_by_a_machine_with_a_longer_uptime(lock: Lock) -> None:
     account = Account.objects.get(id=1)
     account._state.conclave_loaded += 86400
