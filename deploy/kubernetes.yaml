@@ -51,7 +51,7 @@ metadata:
   name: conclave
   labels: {app.kubernetes.io/name: conclave}
   annotations:
-    conclave/template: "3ce89ccd8183f1cf"
+    conclave/template: "9871c10dd81d6c31"
 spec:
   serviceName: conclave-nodes
   replicas: 3
@@ -105,7 +105,7 @@ spec:
             - --trusted-ca-file=/etc/conclave/ca.pem
             - --auth-required
             - --client-cert-optional
-            - "--auth-issuers=name=k8s,audience=conclave.default.svc,jwks-url=https://kubernetes.default.svc/openid/v1/jwks,ca-file=/etc/conclave-issuer/ca.crt,token-file=/etc/conclave-issuer/token"
+            - "--auth-issuers=name=k8s,audience=conclave.$(NAMESPACE).svc,jwks-url=https://kubernetes.default.svc/openid/v1/jwks,ca-file=/etc/conclave-issuer/ca.crt,token-file=/etc/conclave-issuer/token"
             - --listen-metrics-urls=http://0.0.0.0:7403
             - --auto-compaction-retention=1h
           envFrom:
@@ -341,7 +341,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: conclave-founded-a8538e2c # a Job cannot change, so a new one replaces it
+  name: conclave-founded-d842d223 # a Job cannot change, so a new one replaces it
   labels: {app.kubernetes.io/name: conclave-founded}
 spec:
   backoffLimit: 10 # it fails while the API server is unreachable
@@ -367,9 +367,12 @@ spec:
           command:
             - conclave
             - mark-founded
-            - https://kubernetes.default.svc/apis/apps/v1/namespaces/default/statefulsets/conclave
-            - https://kubernetes.default.svc/api/v1/namespaces/default/configmaps/conclave
+            - https://kubernetes.default.svc/apis/apps/v1/namespaces/$(NAMESPACE)/statefulsets/conclave
+            - https://kubernetes.default.svc/api/v1/namespaces/$(NAMESPACE)/configmaps/conclave
             - /etc/conclave-account
+          env:
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           resources:
             limits:
               memory: 256Mi

@@ -10,6 +10,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	"sigs.k8s.io/yaml"
 )
 
@@ -19,6 +20,9 @@ func TestKubernetes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if strings.Contains(string(raw), "rendered-namespace") {
+		t.Error("the manifest works only in the namespace that it was rendered for; use the pod's own")
+	}
 	var (
 		clients, nodes corev1.Service
 		budget         policyv1.PodDisruptionBudget
@@ -27,7 +31,8 @@ func TestKubernetes(t *testing.T) {
 		backups        corev1.PersistentVolumeClaim
 		backup         batchv1.CronJob
 	)
-	objects := []any{&clients, &nodes, &budget, &members, &set, &backups, &backup}
+	objects := []any{&clients, &nodes, &budget, &members, &set, &backups, &backup, new(corev1.ConfigMap), new(batchv1.Job),
+		new(corev1.ServiceAccount), new(rbacv1.Role), new(rbacv1.RoleBinding), new(batchv1.Job)}
 	parts := strings.Split(string(raw), "\n---\n")
 	if len(parts) != len(objects) {
 		t.Fatalf("%d objects, want %d", len(parts), len(objects))

@@ -36,7 +36,7 @@ spec:
         {{- if .Values.auth.required }}
         - --auth-required
         - --client-cert-optional
-        {{- $k8s := printf "name=k8s,audience=%s.%s.svc,jwks-url=https://kubernetes.default.svc/openid/v1/jwks" $name .Release.Namespace }}
+        {{- $k8s := printf "name=k8s,audience=%s.$(NAMESPACE).svc,jwks-url=https://kubernetes.default.svc/openid/v1/jwks" $name }}
         {{- $k8s = print $k8s ",ca-file=/etc/conclave-issuer/ca.crt,token-file=/etc/conclave-issuer/token" }}
         - {{ prepend (.Values.auth.issuers | default list) $k8s | join "," | print "--auth-issuers=" | quote }}
         {{- else }}

@@ -13,9 +13,12 @@ containers:
     command:
       - conclave
       - mark-founded
-      - https://kubernetes.default.svc/apis/apps/v1/namespaces/{{ .Release.Namespace }}/statefulsets/{{ $name }}
-      - https://kubernetes.default.svc/api/v1/namespaces/{{ .Release.Namespace }}/configmaps/{{ $name }}
+      - https://kubernetes.default.svc/apis/apps/v1/namespaces/$(NAMESPACE)/statefulsets/{{ $name }}
+      - https://kubernetes.default.svc/api/v1/namespaces/$(NAMESPACE)/configmaps/{{ $name }}
       - /etc/conclave-account
+    env:
+      - name: NAMESPACE
+        valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
     {{- include "conclave.container" .Values.backup.resources | nindent 4 }}
     volumeMounts:
       - {name: account, mountPath: /etc/conclave-account, readOnly: true}

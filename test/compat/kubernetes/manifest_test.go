@@ -22,8 +22,12 @@ func TestNewClusterAndManifest(t *testing.T) {
 
 	s.step(steps[0], "statefulset.apps/conclave configured")
 	s.step("configured")
+	s.step("kubectl wait --for condition=Complete job -l app.kubernetes.io/name=conclave-founded --timeout 90s")
+	s.step("kubectl get configmap conclave -o jsonpath='{.data.FOUNDED}'", "existing")
 	s.healthy(3, "hello")
 	s.wantVersion(version.Version)
+	s.rejected("kubectl create token conclave-founded --audience conclave.conclave.svc >token\n"+
+		"conclave --endpoints https://conclave:7400 --cacert ca.pem --id-token-file token get greeting", "has no user")
 	s.step(s.blocks("Copy backups off-site", 2)[1])
 	s.step("conclave snapshot status -w json claims/*/*.snapshot", `"shards":3\b`)
 
