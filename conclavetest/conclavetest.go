@@ -191,6 +191,7 @@ func (c *cluster) client(t testing.TB, endpoints []string, opts []conclave.Optio
 	if c.tls != nil {
 		opts = append([]conclave.Option{conclave.WithTLS(c.tls.Clone())}, opts...)
 	}
+	opts = append([]conclave.Option{conclave.WithNamespace("")}, opts...) // CONCLAVE_NAMESPACE is of another cluster
 	client, err := conclave.Dial(context.Background(), endpoints, opts...)
 	if err != nil {
 		t.Fatalf("conclavetest: %v", err)

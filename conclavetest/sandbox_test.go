@@ -24,6 +24,12 @@ func TestClientOfAPackageStaysInTheSandbox(t *testing.T) {
 	}
 }
 
+func TestClientsIgnoreTheNamespaceOfTheEnvironment(t *testing.T) {
+	t.Setenv("CONCLAVE_NAMESPACE", "shop")
+	_, err := conclavetest.Start(t).Client(t).Put(t.Context(), "k", "v")
+	testkit.Must(t, err)
+}
+
 func TestClientOfTheEnvironmentStaysInTheSandbox(t *testing.T) {
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the test has reached another cluster") }))
 	defer other.Close()

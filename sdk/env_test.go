@@ -45,6 +45,27 @@ func TestFromEnv(t *testing.T) {
 	}
 }
 
+func TestDialUsesTheNamespaceOfTheEnvironment(t *testing.T) {
+	setEnv(t, "NAMESPACE=shop")
+	for i, test := range []struct {
+		opts []Option
+		want string
+	}{
+		{nil, "shop"},
+		{[]Option{WithNamespace("mail")}, "mail"},
+		{[]Option{WithNamespace("")}, "default"},
+		{[]Option{WithNamespace(""), FromEnv()}, "shop"},
+	} {
+		c, err := Dial(t.Context(), []string{"127.0.0.1:1"}, test.opts...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Close(); err != nil || c.Namespace() != test.want {
+			t.Errorf("case %d: got %q, want %q: %v", i, c.Namespace(), test.want, err)
+		}
+	}
+}
+
 func TestInvalidEnv(t *testing.T) {
 	for env, want := range map[string]string{
 		"USER=app":           "CONCLAVE_PASSWORD",

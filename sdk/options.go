@@ -59,7 +59,7 @@ type config struct {
 }
 
 func newConfig(opts []Option) config {
-	var cfg config
+	cfg := config{namespace: os.Getenv("CONCLAVE_NAMESPACE")}
 	for _, opt := range opts {
 		opt.apply(&cfg)
 	}
@@ -87,7 +87,8 @@ type optionFunc func(*config)
 
 func (f optionFunc) apply(cfg *config) { f(cfg) }
 
-// WithNamespace sets the namespace that the client works in. Default: "default".
+// WithNamespace sets the namespace that the client works in. Default: the environment variable
+// CONCLAVE_NAMESPACE, or "default".
 //
 // Once the namespace is deleted, the client's calls, watches and sessions fail
 // with ErrNamespaceNotFound, even if the name is reused: the new namespace has
@@ -175,7 +176,7 @@ func WithoutPipeline() Option {
 // variables:
 //
 //   - CONCLAVE_ENDPOINTS, separated by commas, if Dial gets no endpoints. Default: 127.0.0.1:7400.
-//   - CONCLAVE_NAMESPACE.
+//   - CONCLAVE_NAMESPACE, which Dial also reads without this option.
 //   - CONCLAVE_USER and CONCLAVE_PASSWORD. The former may also be NAME:PASSWORD.
 //   - CONCLAVE_ID_TOKEN_FILE instead of those, as for WithIDTokenFile.
 //   - CONCLAVE_CACERT, CONCLAVE_CERT and CONCLAVE_KEY, as for WithTLSFiles. CONCLAVE_INSECURE_TRANSPORT=false

@@ -34,6 +34,7 @@ func Connect(ctx context.Context, endpoints string, out *log.Logger) (client *co
 			return nil, nil, err
 		}
 		out.Printf("no -endpoints given: started a node at %s", urls[0])
+		opts = append(opts, conclave.WithNamespace("default"))
 	} else {
 		opts = append(opts, conclave.FromEnv())
 	}

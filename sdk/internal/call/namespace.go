@@ -36,7 +36,7 @@ func newNamespace(name string) *namespace {
 	}
 }
 
-// DefaultNamespace is that of a client without WithNamespace.
+// DefaultNamespace is that of a client that names none.
 const DefaultNamespace = "default"
 
 // NamespaceAddress returns how requests name the namespace: by name until

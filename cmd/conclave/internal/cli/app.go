@@ -112,15 +112,12 @@ func (a *App) dial(ctx context.Context, user conclave.Option, namespace string, 
 		return nil, err
 	}
 	a.endpoints = endpoints
-	options = append(options, conclave.WithDialTimeout(a.dialTimeout), conclave.WithLogger(a.clientLogger()))
+	options = append(options, conclave.WithNamespace(namespace), conclave.WithDialTimeout(a.dialTimeout), conclave.WithLogger(a.clientLogger()))
 	if a.inspects {
 		options = append(options, conclave.WithoutPipeline())
 	}
 	if security != nil {
 		options = append(options, security)
-	}
-	if namespace != "" {
-		options = append(options, conclave.WithNamespace(namespace))
 	}
 	if user != nil {
 		options = append(options, user)
