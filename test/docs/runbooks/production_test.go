@@ -45,12 +45,22 @@ func (s *deployment) everywhere(commands string) {
 	}
 }
 
+// wantRevoked checks that each node accepts the application's certificate in pki, but not that in leaked.
+func (s *deployment) wantRevoked() {
+	s.t.Helper()
+	s.Workstation.Run(`peek() { conclave --endpoints https://${!n}:7400 --cert $1/mailer.pem --key $1/mailer-key.pem -n app queue peek mail; }
+for n in n1 n2 n3; do peek pki; if peek leaked; then echo "$n accepts a revoked certificate"; exit 1; fi; done`)
+}
+
 func TestFromNothingToARestoredBackup(t *testing.T) {
 	s := &deployment{site.New(t, launch.Conclave.Path(t)), t}
 	s.Deploy()
 	s.wantClosed()
 	s.Workstation.Run("cp " + manual.Root(t) + "/deploy/monitoring/alerts.yaml .")
 	s.Follow("Set up alerts", 2)
+	s.Workstation.Run("cp -a pki leaked")
+	s.Workstation.Run(s.Blocks("Revoke a certificate", 1)[0])
+	s.wantRevoked()
 	s.Workstation.Run("cp -a pki before")
 	s.Workstation.Run(manual.Blocks(t, "maintenance.md", "Renew the certificates", 1)[0])
 	s.Workstation.Run(`cmp before/ca.pem pki/ca.pem && ! cmp -s before/n2.pem pki/n2.pem &&
@@ -61,6 +71,7 @@ func TestFromNothingToARestoredBackup(t *testing.T) {
 		if out, err := s.Workstation.Try(renewal[(i+2)%3]); err == nil {
 			t.Fatalf("after step %d, a step was accepted out of order:\n%s", i+1, out)
 		}
+		s.wantRevoked()
 	}
 
 	// A truncated backup stops no node.

@@ -158,7 +158,8 @@ func newCertRevokeCommand(a *cli.App) *cobra.Command {
 			if err := ca.Revoke(list, args...); err != nil {
 				return err
 			}
-			done := "revoked " + strings.Join(args, ", ") + " in " + list
+			done := "revoked " + strings.Join(args, ", ") + " in " + list +
+				"; this takes effect at each node once it has that list as its --client-crl-file and --peer-crl-file"
 			if len(args) == 0 {
 				done = "the list of revoked certificates is " + list
 			}
