@@ -11,8 +11,8 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// ErrOrigin means that the outbox belongs to relays of another namespace or name. Retrying does not help;
-// the message has the statement that resets it.
+// ErrOrigin means that the outbox belongs to relays of another cluster, namespace or name. Retrying does not help;
+// the message says how to reset it.
 var ErrOrigin = errors.New("outbox: the table belongs to other relays")
 
 // djangoPrefix begins the key if a worker of conclave.django was the first relay. Nobody has chosen that
@@ -52,10 +52,7 @@ func (t table) bind(ctx context.Context, client *conclave.Client, name string, r
 		return "", fmt.Errorf("%w: they use the key %q in %q, and this one has the name %q in %q; "+
 			"once all of them have stopped, run: DELETE FROM conclave_outbox_relay", ErrOrigin, key, origin, name, client.NamespaceAddress())
 	}
-	if _, err := client.Get(ctx, key); errors.Is(err, conclave.ErrPermissionDenied) {
-		return "", fmt.Errorf("outbox: the relays of this table use the key %q: %w", key, err)
-	}
-	return key, nil
+	return key, t.checkCluster(ctx, client, key, rebind && strings.HasPrefix(key, prefix))
 }
 
 // propose checks the database, records an origin and a key unless it has some, and returns the recorded ones.

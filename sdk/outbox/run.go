@@ -60,8 +60,8 @@ func (o *Outbox) Drain(ctx context.Context, client *conclave.Client, name string
 	return r.moved, err
 }
 
-// Rebind assigns the table to the client's namespace, if it belongs to relays of this name in another one.
-// Those must have stopped, or rows are enqueued in both namespaces.
+// Rebind assigns the table to the client's cluster and namespace, if it belongs to relays of this name elsewhere.
+// Those must have stopped, or rows are enqueued in both places.
 func (o *Outbox) Rebind(ctx context.Context, client *conclave.Client, name string) error {
 	_, err := o.start(ctx, client, name, true)
 	return err

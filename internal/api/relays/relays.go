@@ -5,6 +5,7 @@
 //	outbox/NAME/DATABASE/status     empty and permanent: this database needs a relay
 //	outbox/NAME/DATABASE/status/ID  the Report of one relay, with a lease
 //	outbox/NAME/DATABASE/~replayed/ when a replayed row was last enqueued; below it, a mark for each such job
+//	outbox/NAME/DATABASE/~bound/ID  empty and permanent: a rebind has moved the database to this cluster
 package relays
 
 import (
@@ -21,6 +22,8 @@ const (
 	Status = "/status"
 	// Replayed follows a database's key in those of its replays.
 	Replayed = "/~replayed/"
+	// Rebound follows a database's key in those of its rebinds.
+	Rebound = "/~bound/"
 	// TTL is how long a report outlasts a relay that has crashed or hangs.
 	TTL = 30 * time.Second
 	// BehindAfter is how long a row may wait.

@@ -39,12 +39,13 @@ func replaySince(ago time.Duration) []string {
 	return []string{"outbox", "replay", "--since", time.Now().Add(-ago).Format(time.RFC3339)}
 }
 
-// loseEverything removes the jobs and the relay's keys, as the restore of an empty backup does.
+// loseEverything removes the jobs and the relay's keys, as the restore of an empty backup does, and rebinds the table.
 func (p *postbox) loseEverything() {
 	var key string
 	testkit.Must(p, p.db.QueryRow("SELECT relay_key FROM conclave_outbox_relay WHERE id = 1").Scan(&key))
 	testkit.Value(p.cluster.Root.Delete(p.Context(), key, conclave.WithPrefix()))(p)
 	testkit.Value(p.cluster.Root.Queue(p.queue).Purge(p.Context(), ""))(p)
+	p.says(0, "relayed 0 rows", append(relayOnce, "--rebind")...)
 }
 
 // Guarantee Q26.

@@ -42,7 +42,7 @@ func newRelayCommand(a *cli.App) *cobra.Command {
 	f.define(cmd)
 	cmd.Flags().StringVar(&f.name, "name", "default", "name of the outbox, which all relays of the database share")
 	cmd.Flags().BoolVar(&f.once, "once", false, "move the rows that are committed now, and exit; fail if rejected rows remain")
-	cmd.Flags().BoolVar(&f.rebind, "rebind", false, "take the table from relays of this name in another namespace, which must have stopped")
+	cmd.Flags().BoolVar(&f.rebind, "rebind", false, "take the table from relays of this name in another cluster or namespace, which must have stopped")
 	cmd.Flags().DurationVar(&f.keep, "keep", outbox.DefaultKeep, "keep relayed rows for this long, for outbox replay; 0 keeps none")
 	return cmd
 }

@@ -414,6 +414,23 @@ def test_a_worker_rejects_the_outbox_of_another_namespace(production, manage):
     assert rows() == 1
 
 
+@slow
+def test_a_worker_rejects_the_outbox_of_another_cluster(conclave_sandbox, manage):
+    with conclave.testing.Server() as one, conclave.testing.Server() as two:
+        first, other = (
+            {"CONCLAVE_ENDPOINTS": server.endpoint, "CONCLAVE_NAMESPACE": "default"} for server in (one, two)
+        )
+        manage("conclave_worker", "--batch", **first)
+        tasks.echo.enqueue()
+        assert "check the endpoints" in manage("conclave_worker", "--batch", code=1, **other)
+        assert rows() == 1
+        cli("outbox", "relay", "--name=django", "--once", "--rebind", **other)
+        assert "signal finished SUCCESSFUL" in manage("conclave_worker", "--batch", **other)
+        remedy = manage("conclave_worker", "--batch", code=1, **first).rpartition("run: ")[2]
+        sql(remedy.splitlines()[0])
+        manage("conclave_worker", "--batch", **first)
+
+
 @pytest.mark.parametrize("outbox_option", [True, False])
 def test_a_test_runs_its_own_tasks_in_its_own_process(
     conclave_sandbox, options, monkeypatch, capfd, outbox_option

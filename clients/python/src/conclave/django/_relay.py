@@ -75,8 +75,25 @@ class Relay:
                 f"the outbox belongs to the namespace {bound!r}, and this worker is in {origin!r}; "
                 "to move it, stop its workers and relays, and run: DELETE FROM conclave_outbox_relay"
             )
+        if key != self.key and not self._sandbox:
+            self._check_cluster(key)
         self.key, self._revision = key, None
         return True
+
+    def _check_cluster(self, key: str) -> None:
+        """Requires the key that identifies the table's cluster, as sdk/outbox/witness.go describes."""
+        witness = self._table.witness()
+        if not witness.startswith(key):
+            with suppress(LimitExceeded):  # the relay waits for space, and a later start records it
+                self._client.txn(when=[Key(key).version == 0], then=[Put(key, "")])
+                self._table.record_witness(key)
+        elif self._client.get(witness) is None:
+            raise CommandError(
+                f"the outbox belongs to a cluster that has the key {witness!r}, and this one does not; "
+                "check the endpoints. If this cluster replaces that one, because its data was deleted or "
+                "its backup is older than that key, stop all workers and relays, and run: "
+                "DELETE FROM conclave_outbox_relay"
+            )
 
     def round(self) -> int | None:
         """Tries one batch. Returns its number of rows, or None if another relay was faster."""

@@ -78,6 +78,19 @@ class Table(Statements):
     def rebind(self, origin: str) -> None:
         self._execute("UPDATE conclave_outbox_relay SET origin = %s WHERE id = 1", [origin])
 
+    def witness(self) -> str:
+        """Returns the key that identifies the cluster of this database, or "" if none is recorded."""
+        found = self._query("SELECT relay_key FROM conclave_outbox_relay WHERE id = 4")
+        return found[0][0] if found else ""
+
+    def record_witness(self, key: str) -> None:
+        self._execute(
+            "INSERT INTO conclave_outbox_relay (id, origin, relay_key) VALUES (4, '', %s) "
+            + self._pick("ON CONFLICT (id) DO UPDATE SET", "ON DUPLICATE KEY UPDATE")
+            + " relay_key = %s",
+            [key, key],
+        )
+
     def oldest(self, limit: int, except_queues: Collection[str]) -> list[Row]:
         """Returns the next batch. A standby has none, because its rows may have been enqueued long ago."""
         size = "octet_length(queue) + octet_length(options) + octet_length(body)"
