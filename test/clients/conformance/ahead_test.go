@@ -149,7 +149,7 @@ var aheadCases = map[string]func(*rig){
 		r.workAhead(func(res *conclavev1.ClaimJobsResponse, ahead []*conclavev1.ClaimedJob) {
 			if returning.Load() != 0 {
 				overlaps.Add(1)
-			} else if len(ahead) > 1 && denials.Add(1) <= 3 {
+			} else if len(ahead) > 4 && denials.Add(1) <= 3 {
 				res.AllowsAhead = false
 				returning.Store(ahead[len(ahead)-1].GetJobId())
 			}
