@@ -119,8 +119,8 @@ class _Guard:
     checked at their first write or their commit: if the row still has the token then, no successor has run
     since their reads. An earlier check would make the successor wait for a session that has only read.
 
-    If the block leaves unflushed changes in the session, the holder also fences their transaction. A mere
-    read does not suffice for that: a later, unrelated write would fail after the holder's work has committed.
+    If the block leaves unflushed updates or deletions, the holder also fences their transaction. A read or an
+    insert does not suffice for that: an unrelated write would fail after the holder's work has committed.
     """
 
     def __init__(self, owner: orm.Session | Connection) -> None:
@@ -191,7 +191,7 @@ class _Guard:
 
     @staticmethod
     def _after_block(reference: weakref.ref[orm.Session], token: Token) -> None:
-        if (session := reference()) is not None and not private(session, "_is_clean")():
+        if (session := reference()) is not None and (session.dirty or session.deleted):
             _guard_of(session)._kept[token.holder] = token.late()
 
     def _after_end(self, session: orm.Session, transaction: orm.SessionTransaction) -> None:

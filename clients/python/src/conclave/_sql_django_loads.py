@@ -1,13 +1,13 @@
-"""Records on each model instance of Django when it was loaded. It never imports Django itself.
+"""Records on each model instance of Django when it was loaded.
 
 The times are in the instance's `_state`, so they end with it, and its copies have them too.
 """
 
-import math
-import sys
 from collections.abc import Callable, Iterable
 from functools import wraps
 from typing import Any
+
+from django.db.models import base
 
 from ._clock import now
 
@@ -15,10 +15,7 @@ _ROW, _FIELDS = "conclave_loaded", "conclave_refreshed"
 
 
 def track_loads() -> None:
-    """Starts recording, if the application uses Django. Instances that exist already count as loaded now."""
-    base: Any = sys.modules.get("django.db.models.base")
-    if not hasattr(base, "Model") or hasattr(base.ModelState, _ROW):
-        return
+    """Starts recording. Instances that exist already count as loaded now."""
     # Unlike a signal, this costs little, and covers `bulk_create`.
     base.ModelState.adding = property(lambda state: vars(state).get("adding", True), _set_adding)
     models = [base.Model]
@@ -27,21 +24,6 @@ def track_loads() -> None:
         if refresh := vars(model).get("refresh_from_db"):
             model.refresh_from_db = _recorded(refresh)
     setattr(base.ModelState, _ROW, now())
-
-
-def fresh_since() -> float:
-    """Returns the time from which loads see the work of a new grant's predecessors.
-
-    A transaction that encloses a lock commits after its release, so only the fence can tell that time.
-    """
-    track_loads()  # here, because the application may create its first fence after it has loaded a row
-    db: Any = sys.modules.get("django.db")
-    if not hasattr(db, "connections") or not sys.modules["django.conf"].settings.configured:
-        return now()
-    if sys.modules["django"].VERSION < (4, 2):  # it can use locks, but not the fence
-        return now()
-    blocks = (block for each in db.connections.all(initialized_only=True) for block in each.atomic_blocks)
-    return now() if all(getattr(block, "_from_testcase", False) for block in blocks) else math.inf
 
 
 def _set_adding(state: Any, adding: bool) -> None:

@@ -1,4 +1,4 @@
-"""Rejects a fenced write of the values that a model instance of Django has loaded before the grant."""
+"""Rejects a fenced write of the values that a model instance of Django has loaded before the fence."""
 
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
@@ -27,7 +27,6 @@ class Saves:
 
     @contextmanager
     def block(self, tokens: list[Token]) -> Iterator[None]:
-        _note_fence(tokens)
         before, self._blocks = self._blocks, self._blocks + tokens
         try:
             yield
@@ -36,7 +35,6 @@ class Saves:
 
     def check(self, tokens: list[Token]) -> None:
         """Django does not report the end of a transaction, so these count until their holders end."""
-        _note_fence(tokens)
         self._checked = list({each.holder: each for each in self._in_use() + tokens}.values())
 
     def _in_use(self) -> list[Token]:
@@ -44,13 +42,7 @@ class Saves:
 
     def fresh_since(self) -> float | None:
         """Any of the holds may protect a row, so the earliest counts."""
-        return min((token.holder._fresh_since for token in self._blocks + self._in_use()), default=None)
-
-
-def _note_fence(tokens: list[Token]) -> None:
-    """The fence has waited for the transactions of the previous holders."""
-    for token in tokens:
-        token.holder._fresh_since = min(token.holder._fresh_since, now())
+        return min((token.recorded_at for token in self._blocks + self._in_use()), default=None)
 
 
 def _require_fresh(alias: str, instances: Iterable[Any], names: Collection[str] | None) -> None:
@@ -68,9 +60,9 @@ def _require_fresh(alias: str, instances: Iterable[Any], names: Collection[str] 
         ]
         if stale and not instance._state.adding:
             raise InvalidArgument(
-                f"this {type(instance).__name__} was loaded before the lock or term protected it, so writing "
-                f"{', '.join(stale)} could undo another holder's update; call refresh_from_db() inside the "
-                "fenced block, before you change it"
+                f"this {type(instance).__name__} was loaded before the fence, so writing {', '.join(stale)} "
+                "could undo another holder's update; inside the fenced block, call refresh_from_db() and "
+                "then make your changes, or use QuerySet.update()"
             )
 
 

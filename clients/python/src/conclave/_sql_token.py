@@ -6,6 +6,7 @@ import re
 import weakref
 from collections.abc import Iterable
 
+from ._clock import now
 from ._election import Term
 from ._lock import Hold
 from ._signal import Signal
@@ -17,8 +18,8 @@ from .errors import Error, InvalidArgument, LockLost, Lost
 _SANDBOX = re.compile(r"test-[0-9a-f-]{32,36}@\d+")
 """The origin of a sandbox of any client."""
 
-_advanced: weakref.WeakSet[Tenure] = weakref.WeakSet()
-"""The holders that have recorded their token in some database."""
+_advanced: weakref.WeakKeyDictionary[Tenure, float] = weakref.WeakKeyDictionary()
+"""The holders that have recorded their token in some database, and when."""
 _advancing: dict[Tenure, Signal] = {}
 """The holders that are recording their token, until their signal fires."""
 
@@ -53,6 +54,11 @@ class Token:
     @property
     def holder(self) -> Tenure:
         return self._tenure
+
+    @property
+    def recorded_at(self) -> float:
+        """The time since which no previous holder can commit."""
+        return _advanced.get(self._tenure) or now()
 
     def is_in_use(self) -> bool:
         """Whether the holder's block has yet to end, or its release to begin. It may have been lost."""
@@ -96,7 +102,7 @@ class Token:
                 await self.explain(db, found)
             async with db.separately(self.idle, commit=True):
                 await self._record(db)
-            _advanced.add(tenure)
+            _advanced.setdefault(tenure, now())
         finally:
             del _advancing[tenure]
             mine.fire()
@@ -115,7 +121,7 @@ class Token:
             if not possible:
                 raise self._not_recorded()
             await self._record(db)
-            _advanced.add(self._tenure)
+            _advanced.setdefault(self._tenure, now())
         if (found := await self.lock(db)) != self.row:
             await self.explain(db, found)
             raise self._not_recorded()
@@ -124,10 +130,9 @@ class Token:
         """After a release, the changes may commit as long as no successor has entered the fence."""
         raise_if_lost([self])
         if await self.lock(db) != self.row:
-            raise Stale(
-                f"the fencing token is stale: {self._key} has had another holder since the session's "
-                "changes were made; commit before the lock's block ends",
-                "STALE_TOKEN",
+            raise InvalidArgument(  # not Stale, because a retry would repeat what the block has committed
+                f"{self._key} has had another holder since the session's changes were made; "
+                "commit before the lock's block ends"
             )
 
     async def lock(self, db: Connection) -> Row | None:

@@ -22,7 +22,6 @@ from ._pool import Pool, Seat
 from ._retry import ATTEMPT_TIMEOUT
 from ._running import Running, check_blocks, cut_short, enclosed, open_blocks
 from ._signal import Signal, interrupted_by, raise_if_fired
-from ._sql_django_loads import fresh_since
 from ._steps import interruptible
 from ._waits import Wait, wait_fields
 from ._work import is_orderly
@@ -166,7 +165,6 @@ class Tenure(Fenced, Block):
 
     def __init__(self, source: Source, ask: Ask[Any, Any], grant: Grant) -> None:
         super().__init__(grant)
-        self._fresh_since = fresh_since()
         self._source = source
         self._core = ask.lease.core
         self._ask = ask

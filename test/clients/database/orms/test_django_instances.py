@@ -1,12 +1,13 @@
-"""A fenced transaction rejects the model instances that were loaded before the grant, and no others."""
+"""A fenced transaction rejects the model instances that were loaded before the fence, and no others."""
 
 import asyncio
 import copy
 import pickle
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, nullcontext
+from typing import Any
 
 import pytest
 from asgiref.sync import sync_to_async
@@ -69,19 +70,16 @@ def test_loaded_before_the_grant(lock: Lock) -> None:
         pay(account)  # nothing is fenced
 
 
-def test_loaded_before_the_fence_in_an_enclosing_transaction(lock: Lock) -> None:
-    with transaction.atomic(), lock as hold:
-        account = Account.objects.get(id=1)
+@pytest.mark.parametrize("enclosing", [transaction.atomic, nullcontext])
+def test_loaded_between_the_grant_and_the_fence(lock: Lock, enclosing: Callable[[], Any]) -> None:
+    with enclosing(), lock as hold:
+        account = Account.objects.get(id=1)  # the previous holder may still commit
         with rejected(), fence.transaction(hold):
             pay(account)
         with fence.transaction(hold):
             account.refresh_from_db()
             pay(account)
-    with lock as hold, transaction.atomic():
-        account = Account.objects.get(id=1)
-        fence.check(hold)
-        pay(account)
-    assert booked() == (20, 0)
+    assert booked() == (10, 0)
 
 
 def test_cached_by_a_machine_with_a_longer_uptime(lock: Lock) -> None:
@@ -91,9 +89,10 @@ def test_cached_by_a_machine_with_a_longer_uptime(lock: Lock) -> None:
         pay(account)
 
 
-def test_loaded_after_the_grant(lock: Lock, conclave_sandbox: Sandbox) -> None:
+def test_loaded_after_the_first_fence(lock: Lock, conclave_sandbox: Sandbox) -> None:
     refreshed = Account.objects.get(id=1)
     with lock as hold:
+        fence.advance(hold)
         account = Account.objects.get(id=1)
         for _ in range(2):
             with fence.transaction(hold):
@@ -143,6 +142,7 @@ def test_only_the_written_fields_count(lock: Lock) -> None:
 def test_leader(lock: Lock, conclave_sandbox: Sandbox) -> None:
     before = Account.objects.get(id=1)
     with conclave_sandbox.client.election("leader").campaign() as term:
+        fence.advance(term)
         account = Account.objects.get(id=1)
         for _ in range(2):
             with lock, fence.transaction(term):
@@ -181,9 +181,8 @@ def test_first_fence_of_a_process() -> None:
 
         before = Account.objects.get(id=1)
         with conclave.Client() as client, client.lock("account/1") as hold:
-            after = Account.objects.get(id=1)
             with conclave.sql.Fence(connection, {DIALECT!r}).transaction(hold):
-                after.save()
+                Account.objects.get(id=1).save()
                 pytest.raises(conclave.InvalidArgument, before.save)
     """
     subprocess.run([sys.executable, "-B", "-c", program], check=True, timeout=60)

@@ -120,7 +120,7 @@ def test_changes_that_outlast_the_block_of_the_lock(
             account.balance += 1
         if successor:
             pay_as_successor(hold.name, conclave_sandbox)
-        with pytest.raises(Stale, match="commit before") if successor else nullcontext():
+        with pytest.raises(InvalidArgument, match="commit before") if successor else nullcontext():
             session.commit()
         assert booked() == ((10, 1) if successor else (1, 0))
         session.rollback()
@@ -139,6 +139,18 @@ def test_unrelated_write_after_the_block_of_the_lock(hold: Hold, conclave_sandbo
         Outbox().add(session, "receipts", "1")
         session.commit()
     assert booked() == (20, 3)
+
+
+def test_new_object_outlasts_the_block_of_the_lock(hold: Hold, conclave_sandbox: Sandbox) -> None:
+    with sessions() as session:
+        with hold:
+            with Fence(session, DIALECT).transaction(hold):
+                pay(session)
+            session.add(Account(id=2, balance=0))
+        pay_as_successor(hold.name, conclave_sandbox)
+        session.commit()
+    sql("DELETE FROM account WHERE id = 2")
+    assert booked() == (20, 2)
 
 
 def test_next_hold_commits_a_new_object(hold: Hold, conclave_sandbox: Sandbox) -> None:
