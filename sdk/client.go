@@ -44,7 +44,7 @@ type Client struct {
 // set, so it fails only if an endpoint or option is invalid (ErrInvalid). ctx applies only to this
 // call.
 //
-// The namespace is that of WithNamespace, or else of CONCLAVE_NAMESPACE. With FromEnv, endpoints may be nil.
+// With FromEnv, endpoints may be nil.
 //
 // List all endpoints: the client uses one for as long as it responds, and then switches to the next.
 // In a cluster with placement, it also calls the leader of its namespace directly; see
@@ -143,7 +143,7 @@ func (c *Client) Close() error {
 // Endpoints returns the URLs that Dial was given.
 func (c *Client) Endpoints() []string { return c.calls.URLs() }
 
-// Namespace returns the name of the client's namespace, as WithNamespace or CONCLAVE_NAMESPACE set it.
+// Namespace returns the name of the client's namespace, as WithNamespace or FromEnv set it.
 func (c *Client) Namespace() string { return c.calls.Namespace() }
 
 // namespaceAddress returns how requests name the namespace.

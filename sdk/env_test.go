@@ -45,13 +45,16 @@ func TestFromEnv(t *testing.T) {
 	}
 }
 
-func TestDialUsesTheNamespaceOfTheEnvironment(t *testing.T) {
+func TestDialDoesNotIgnoreTheNamespaceOfTheEnvironment(t *testing.T) {
 	setEnv(t, "NAMESPACE=shop")
+	if _, err := Dial(t.Context(), []string{"127.0.0.1:1"}); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "FromEnv") {
+		t.Errorf("without an option: %v", err)
+	}
 	for i, test := range []struct {
 		opts []Option
 		want string
 	}{
-		{nil, "shop"},
+		{[]Option{FromEnv()}, "shop"},
 		{[]Option{WithNamespace("mail")}, "mail"},
 		{[]Option{WithNamespace("")}, "default"},
 		{[]Option{WithNamespace(""), FromEnv()}, "shop"},

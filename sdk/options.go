@@ -53,18 +53,22 @@ type config struct {
 	observer       Observer
 	exitOnLoss     bool
 	disconnect     time.Duration
+	namespaceSet   bool
 	fromEnv        bool
 	endpoints      []string // for a Dial without any
 	envErr         error
 }
 
 func newConfig(opts []Option) config {
-	cfg := config{namespace: os.Getenv("CONCLAVE_NAMESPACE")}
+	var cfg config
 	for _, opt := range opts {
 		opt.apply(&cfg)
 	}
 	if cfg.fromEnv {
 		cfg.envErr = cfg.readEnv()
+	} else if name := os.Getenv("CONCLAVE_NAMESPACE"); !cfg.namespaceSet && name != "" && name != call.DefaultNamespace {
+		// The CLI and the other clients use that namespace, so their locks would not exclude this client.
+		cfg.envErr = fault.Invalidf(`CONCLAVE_NAMESPACE is %q: pass FromEnv() to use it, or WithNamespace("default") to ignore it`, name)
 	}
 	cfg.dialTimeout = cmp.Or(cfg.dialTimeout, dialTimeoutDefault)
 	cfg.requestTimeout = cmp.Or(cfg.requestTimeout, requestTimeoutDefault)
@@ -87,14 +91,14 @@ type optionFunc func(*config)
 
 func (f optionFunc) apply(cfg *config) { f(cfg) }
 
-// WithNamespace sets the namespace that the client works in. Default: the environment variable
-// CONCLAVE_NAMESPACE, or "default".
+// WithNamespace sets the namespace that the client works in. Default: "default". If the environment
+// variable CONCLAVE_NAMESPACE names another one, Dial needs this option or FromEnv.
 //
 // Once the namespace is deleted, the client's calls, watches and sessions fail
 // with ErrNamespaceNotFound, even if the name is reused: the new namespace has
 // its own revisions, tokens and IDs. Dial again to use it.
 func WithNamespace(name string) Option {
-	return optionFunc(func(cfg *config) { cfg.namespace = name })
+	return optionFunc(func(cfg *config) { cfg.namespace, cfg.namespaceSet = name, true })
 }
 
 // WithLogger sets the logger for background events: failovers, failed renewals,
@@ -176,7 +180,7 @@ func WithoutPipeline() Option {
 // variables:
 //
 //   - CONCLAVE_ENDPOINTS, separated by commas, if Dial gets no endpoints. Default: 127.0.0.1:7400.
-//   - CONCLAVE_NAMESPACE, which Dial also reads without this option.
+//   - CONCLAVE_NAMESPACE.
 //   - CONCLAVE_USER and CONCLAVE_PASSWORD. The former may also be NAME:PASSWORD.
 //   - CONCLAVE_ID_TOKEN_FILE instead of those, as for WithIDTokenFile.
 //   - CONCLAVE_CACERT, CONCLAVE_CERT and CONCLAVE_KEY, as for WithTLSFiles. CONCLAVE_INSECURE_TRANSPORT=false
