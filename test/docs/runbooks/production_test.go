@@ -61,6 +61,8 @@ func TestFromNothingToARestoredBackup(t *testing.T) {
 	s.Workstation.Run("cp -a pki leaked")
 	s.Workstation.Run(s.Blocks("Revoke a certificate", 1)[0])
 	s.wantRevoked()
+	s.Workstation.Run("mv pki current && cp -a leaked pki && bash certificates.sh n1 && rm -r pki && mv current pki")
+	s.wantRevoked() // although that copy of the directory lacks the revocation
 	s.Workstation.Run("cp -a pki before")
 	s.Workstation.Run(manual.Blocks(t, "maintenance.md", "Renew the certificates", 1)[0])
 	s.Workstation.Run(`cmp before/ca.pem pki/ca.pem && ! cmp -s before/n2.pem pki/n2.pem &&
