@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"runtime"
+	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -41,6 +42,17 @@ func NewLogger(settings config.Server, standard io.Writer) (zerolog.Logger, erro
 		logger = logger.Hook(etcdFields{})
 	}
 	return logger, nil
+}
+
+// FirstFatal returns a hook with which a process reports only its first fatal error. Goroutines that fail
+// together, as on a full disk, wait for the exit.
+func FirstFatal() zerolog.Hook {
+	var exiting sync.Mutex
+	return zerolog.HookFunc(func(_ *zerolog.Event, level zerolog.Level, _ string) {
+		if level == zerolog.FatalLevel {
+			exiting.Lock()
+		}
+	})
 }
 
 // etcdFields adds the fields that parsers of etcd's log read.

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/conclavehq/conclave/node"
 )
 
@@ -61,5 +63,21 @@ func TestEtcdLogFields(t *testing.T) {
 	if err != nil || line["msg"] != "text" || line["message"] != "text" || line["time"] == "" || line["level"] != "warn" ||
 		!strings.HasPrefix(line["caller"], "node/logger_test.go:") {
 		t.Errorf("%s", &out)
+	}
+}
+
+func TestOnlyTheFirstFatalErrorIsReported(t *testing.T) {
+	logger := zerolog.New(io.Discard).Hook(node.FirstFatal())
+	logger.WithLevel(zerolog.FatalLevel).Msg("first") // this form does not exit
+	logger.Warn().Msg("other levels pass")
+	reported := make(chan struct{})
+	go func() {
+		logger.WithLevel(zerolog.FatalLevel).Msg("second")
+		close(reported)
+	}()
+	select {
+	case <-reported:
+		t.Error("a second fatal error was reported")
+	case <-time.After(50 * time.Millisecond):
 	}
 }

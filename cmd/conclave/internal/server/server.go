@@ -91,6 +91,7 @@ func prepare(cmd *cobra.Command, environ []string, defaults config.Server) (conf
 	if err != nil {
 		return settings, logger, cli.AsUsage(err)
 	}
+	logger = logger.Hook(node.FirstFatal())
 	for _, note := range settings.Notes {
 		logger.Info().Msg(note)
 	}

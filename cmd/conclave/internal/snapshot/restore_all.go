@@ -113,5 +113,5 @@ func fatalLogger(a *cli.App, verb string) zerolog.Logger {
 			return "conclave: nothing was " + verb + ": " + why + "; fix the cause and run the command again"
 		},
 		FieldsExclude: []string{"shard", "dir", "engine"},
-	}).Level(zerolog.FatalLevel)
+	}).Level(zerolog.FatalLevel).Hook(node.FirstFatal())
 }
