@@ -22,6 +22,10 @@ import (
 // so a worker with thousands of jobs extends them all in time.
 const concurrentClaims = 128
 
+// earlyDivisor lets a claim be extended a fifteenth of its delay early, so that extensions share commits. That must not
+// confirm a job that still waits for a handler: see maxAheadWait.
+const earlyDivisor = 15
+
 // claimKeeper extends the claims of a session, each when half of its time is
 // left. It has one goroutine while there are claims, and otherwise none.
 type claimKeeper struct {
@@ -98,8 +102,8 @@ func (k *claimKeeper) dueJobs() []*Job {
 	var jobs []*Job
 	now := time.Now()
 	for range k.due.Len() {
-		j, due := k.due.first()
-		if due.Sub(now) > j.claimFor/30 {
+		j := k.due.nearlyDue(now)
+		if j == nil {
 			break
 		}
 		jobs = append(jobs, j)
@@ -223,18 +227,19 @@ type claimSchedule struct {
 }
 
 type dueClaim struct {
-	job *Job
-	due time.Time
+	job           *Job
+	earliest, due time.Time
 }
 
 // set adds a job or changes its time.
 func (s *claimSchedule) set(j *Job, due time.Time) {
+	claim := dueClaim{job: j, earliest: due.Add(-time.Until(due) / earlyDivisor), due: due}
 	if i, ok := s.index[j]; ok {
-		s.claims[i].due = due
+		s.claims[i] = claim
 		heap.Fix(s, i)
 		return
 	}
-	heap.Push(s, dueClaim{j, due})
+	heap.Push(s, claim)
 }
 
 func (s *claimSchedule) remove(j *Job) {
@@ -249,6 +254,14 @@ func (s *claimSchedule) first() (*Job, time.Time) {
 		return nil, time.Time{}
 	}
 	return s.claims[0].job, s.claims[0].due
+}
+
+// nearlyDue returns the job that is due first if its claim may be extended by now, and otherwise nil.
+func (s *claimSchedule) nearlyDue(now time.Time) *Job {
+	if len(s.claims) == 0 || now.Before(s.claims[0].earliest) {
+		return nil
+	}
+	return s.claims[0].job
 }
 
 func (s *claimSchedule) Len() int { return len(s.claims) }

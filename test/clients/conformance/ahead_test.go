@@ -188,6 +188,26 @@ var aheadCases = map[string]func(*rig){
 		r.require(next == int64(waiting[0]), "job %d has passed job %d, which was returned", next, waiting[0])
 	},
 
+	// A confirmed job would lose an attempt in a crash, although it has not started.
+	"Ahead/WaitingJobsStayUnconfirmed": func(r *rig) {
+		r.backlog(1500, "fast")
+		var claimed sync.Map
+		var early atomic.Int32
+		r.Handle("ExtendClaim", func(c *proxy.Call) {
+			if at, ok := claimed.Load(c.Request.(*conclavev1.ExtendClaimRequest).GetReceipt()); ok && time.Since(at.(time.Time)) < 200*time.Millisecond {
+				early.Add(1)
+			}
+			c.Reply(c.Fetch())
+		})
+		r.workAhead(func(_ *conclavev1.ClaimJobsResponse, ahead []*conclavev1.ClaimedJob) {
+			for _, job := range ahead {
+				claimed.Store(job.GetReceipt(), time.Now())
+			}
+		})
+		r.drained(1500)
+		r.require(r.askedAhead() && early.Load() == 0, "%d jobs were confirmed while they could still wait", early.Load())
+	},
+
 	"Ahead/NotAllowed": func(r *rig) {
 		r.backlog(40, "fast")
 		r.workAhead(func(res *conclavev1.ClaimJobsResponse, _ []*conclavev1.ClaimedJob) { res.AllowsAhead = false })
