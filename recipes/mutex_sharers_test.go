@@ -13,7 +13,7 @@ import (
 
 // Guarantee M15: holders of semaphores ask for more slots, among writers and multi-locks.
 func TestRandomWalkOfNestedShares(t *testing.T) {
-	testtier.Slow(t)
+	testtier.Full(t)
 	checkReach(t, walk(t, func(w *walker) *logv1.Command {
 		w.checkNoSharerFits()
 		return w.sharerCommand()

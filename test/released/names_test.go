@@ -24,6 +24,7 @@ import (
 // Promise U1.
 func TestDocumentedGoNames(t *testing.T) {
 	t.Parallel()
+	launch.Release(t, launch.LastRelease()) // or another test would compile the same packages at the same time
 	released, current := documentedNames(t, launch.Source(t, launch.LastRelease())), documentedNames(t, manual.Root(t))
 	for _, name := range []string{"sdk.Dial", "sdk.Hold.Token", "sdk.Instance.Address", "embed.Start", "conclavetest.Start", "sdk/sqlfence.Postgres"} {
 		if released[name] == "" {
