@@ -1,8 +1,6 @@
 package kubernetes
 
 import (
-	"context"
-	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -23,25 +21,15 @@ func form(all []*machine) {
 	first.kubelet()
 	first.ready()
 	// etcd rejects changes of members in the first seconds after another one.
-	insist := func(commands string) (out string) {
-		variables := manual.Blocks(first.t, "kubeadm.md", "Replacing etcd in a kubeadm cluster", 1)[0]
-		await(first.t, first.pods["etcd.yaml"].Process, func(ctx context.Context) (err error) {
-			if out, err = manual.Try(ctx, first.root, first.env(), first.localize(variables+commands)); err != nil {
-				return fmt.Errorf("%s: %w: %s", commands, err, out)
-			}
-			return nil
-		})
-		return out
-	}
 	members := first.name + "=https://" + first.ip + ":2380"
 	for _, m := range all[1:] {
 		url := "https://" + m.ip + ":2380"
-		id := regexp.MustCompile(`Member +(\w+) added`).FindStringSubmatch(insist("etcdctl member add " + m.name + " --learner --peer-urls " + url))[1]
+		id := regexp.MustCompile(`Member +(\w+) added`).FindStringSubmatch(first.insist("etcdctl member add " + m.name + " --learner --peer-urls " + url))[1]
 		members += "," + m.name + "=" + url
 		m.write(etcdManifest, strings.Replace(m.read(etcdManifest), "--initial-cluster="+m.name+"="+url,
 			"--initial-cluster="+members+"\n    - --initial-cluster-state=existing", 1))
 		m.kubelet()
-		insist("etcdctl member promote " + id)
+		first.insist("etcdctl member promote " + id)
 		m.ready()
 	}
 	first.run("mv /etc/kubernetes/kube-apiserver.yaml " + apiManifest)

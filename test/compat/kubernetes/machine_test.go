@@ -133,8 +133,24 @@ func (m *machine) run(commands string, env ...string) string {
 	m.t.Helper()
 	commands = strings.ReplaceAll(commands, "--name cp1 --initial-advertise-peer-urls https://10.0.0.1:",
 		"--name "+m.name+" --initial-advertise-peer-urls https://"+m.ip+":")
-	variables := manual.Blocks(m.t, "kubeadm.md", "Replacing etcd in a kubeadm cluster", 1)[0]
-	return manual.Run(m.t, m.root, append(m.env(), env...), m.localize(variables+commands))
+	return manual.Run(m.t, m.root, append(m.env(), env...), m.script(commands))
+}
+
+// insist repeats commands until they succeed.
+func (m *machine) insist(commands string) (out string) {
+	m.t.Helper()
+	await(m.t, m.pods["etcd.yaml"].Process, func(ctx context.Context) (err error) {
+		if out, err = manual.Try(ctx, m.root, m.env(), m.script(commands)); err != nil {
+			return fmt.Errorf("%s: %w: %s", commands, err, out)
+		}
+		return nil
+	})
+	return out
+}
+
+// script returns commands for this machine, after the manual's variables.
+func (m *machine) script(commands string) string {
+	return m.localize(manual.Blocks(m.t, "kubeadm.md", "Replacing etcd in a kubeadm cluster", 1)[0] + commands)
 }
 
 func (m *machine) env() []string {
@@ -211,6 +227,7 @@ func (m *machine) ready() {
 	if pod := m.pods["etcd.yaml"]; pod != nil {
 		probe(m.t, pod.Process, m.localize("http://127.0.0.1:2381/livez"))
 		probe(m.t, pod.Process, m.localize("http://127.0.0.1:2381/readyz"))
+		m.insist("etcdctl endpoint status") // etcd can pass its probes seconds before it serves clients
 	}
 	if pod := m.pods["kube-apiserver.yaml"]; pod != nil {
 		await(m.t, pod.Process, func(ctx context.Context) error {
