@@ -204,8 +204,9 @@ var aheadCases = map[string]func(*rig){
 				claimed.Store(job.GetReceipt(), time.Now())
 			}
 		})
-		r.drained(1500)
-		r.require(r.askedAhead() && early.Load() == 0, "%d jobs were confirmed while they could still wait", early.Load())
+		r.until("a claim ahead", r.askedAhead)
+		r.elapse(time.Second)
+		r.require(early.Load() == 0, "%d jobs were confirmed while they could still wait", early.Load())
 	},
 
 	"Ahead/NotAllowed": func(r *rig) {
