@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
@@ -48,19 +49,25 @@ func (r *rig) workAhead(change func(res *conclavev1.ClaimJobsResponse, ahead []*
 }
 
 // stalled starts a worker, and returns when its handler runs a job that waits for finish. At least one job per body
-// then waits in the worker, and ids has them in that order. later, if set, precedes the response to each later claim.
-func (r *rig) stalled(later func(ahead int), bodies ...string) (worker *operation, running int64, ids []conclave.JobID) {
+// then waits in the worker, and ids has them in that order. The response to each later claim waits while delay, if set, is true.
+func (r *rig) stalled(delay func(ahead int) bool, bodies ...string) (worker *operation, running int64, ids []conclave.JobID) {
 	var behind sync.Map
-	var stalls bool
+	var stalls conclave.JobID
+	// A worker that is delayed returns that job too. The case then needs another, so the claims must go on.
+	returned := func() bool {
+		return slices.ContainsFunc(r.Calls("NackJob"), func(c *proxy.Call) bool {
+			return c.Request.(*conclavev1.NackJobRequest).GetJobId() == uint64(stalls)
+		})
+	}
 	r.backlog(500, "fast")
 	worker = r.workAhead(func(_ *conclavev1.ClaimJobsResponse, ahead []*conclavev1.ClaimedJob) {
-		if stalls && later != nil {
-			later(len(ahead))
+		if stalls != 0 && delay != nil {
+			testkit.Poll(patience, func() bool { return returned() || !delay(len(ahead)) })
 		}
 		if len(ahead) <= len(bodies) {
 			return
 		}
-		stalls = true
+		stalls = conclave.JobID(ahead[0].GetJobId())
 		var ids []conclave.JobID
 		for i, body := range append([]string{"stalls"}, bodies...) {
 			ahead[i].Body = &conclavev1.Value{Kind: &conclavev1.Value_Text{Text: body}}
@@ -159,17 +166,12 @@ var aheadCases = map[string]func(*rig){
 	},
 
 	"Ahead/LateJobsPassNoReturnedOne": func(r *rig) {
-		released := make(chan struct{})
-		worker, running, waiting := r.stalled(func(int) {
-			select {
-			case <-released:
-			case <-r.brief().Done():
-			}
-		}, "waits")
+		var released atomic.Bool
+		worker, running, waiting := r.stalled(func(int) bool { return !released.Load() }, "waits")
 		r.returnedUnstarted(waiting[0])
 		r.do("finish", fields{"of": worker, "job": running})
 		r.elapse(50 * time.Millisecond)
-		close(released)
+		released.Store(true)
 		var next int64 // the first job that starts after the stalled one
 		r.until("the next job", func() bool {
 			if m, _ := worker.driver.take(worker.id, "job"); m.Job != 0 {
@@ -234,13 +236,8 @@ var aheadCases = map[string]func(*rig){
 	},
 
 	"Ahead/Canceled": func(r *rig) {
-		finished := make(chan struct{}) // without a claim in flight, the worker would return the waiting jobs anyway
-		worker, running, waiting := r.stalled(func(int) {
-			select {
-			case <-finished:
-			case <-r.brief().Done():
-			}
-		}, "waits")
+		var finished atomic.Bool // without a claim in flight, the worker would return the waiting jobs anyway
+		worker, running, waiting := r.stalled(func(int) bool { return !finished.Load() }, "waits")
 		losses := func() (n int) {
 			for _, c := range r.Calls("WatchLease") {
 				n += c.Messages()
@@ -255,7 +252,7 @@ var aheadCases = map[string]func(*rig){
 		r.elapse(50 * time.Millisecond)
 		r.do("finish", fields{"of": worker, "job": running})
 		r.elapse(50 * time.Millisecond)
-		close(finished)
+		finished.Store(true)
 		worker.neverStarts(waiting[0])
 	},
 
@@ -304,7 +301,7 @@ var aheadCases = map[string]func(*rig){
 
 	"Ahead/Bytes": func(r *rig) {
 		var more atomic.Int64
-		r.stalled(func(ahead int) { more.Add(int64(ahead)) }, "next", strings.Repeat("x", 1100<<10))
+		r.stalled(func(ahead int) bool { more.Add(int64(ahead)); return false }, "next", strings.Repeat("x", 1100<<10))
 		r.elapse(300 * time.Millisecond)
 		r.require(more.Load() == 0, "the worker asks for more while over 1 MiB is waiting")
 	},
