@@ -89,6 +89,7 @@ func testLeaseKeepAlive(t *testing.T, s site) {
 
 func testLeaseExpires(t *testing.T, s site) {
 	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
+	began := time.Now()
 	granted, err := c.Grant(ctx, 2)
 	if err != nil {
 		t.Fatal(err)
@@ -97,12 +98,11 @@ func testLeaseExpires(t *testing.T, s site) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
 	r := next(t, c.Watch(ctx, key(t, "k"), clientv3.WithRev(put.Header.Revision+1)))
 	if r.Events[0].Type != mvccpb.DELETE {
 		t.Errorf("got %v", r.Events)
 	}
-	if took := time.Since(began); took < 1800*time.Millisecond || took > 10*time.Second {
+	if took := time.Since(began); took < 1950*time.Millisecond || took > 10*time.Second {
 		t.Errorf("a lease of 2 s ended after %v", took)
 	}
 }
