@@ -70,7 +70,12 @@ func (c *child) exit(code int) {
 	_ = json.NewEncoder(c.conn).Encode(code) // it may have ended
 }
 
-func (c *child) runs() bool { return !closed(c.gone) }
+// runs asks the socket, because the wrapper can notice the child's end before gone is closed.
+// The child skips the space.
+func (c *child) runs() bool {
+	_, err := io.WriteString(c.conn, " ")
+	return err == nil
+}
 
 // variable returns the value of the environment variable CONCLAVE_name.
 func (c *child) variable(name string) string {
@@ -86,13 +91,4 @@ func (c *child) number(name string) int64 {
 	n, err := strconv.ParseInt(c.variable(name), 10, 64)
 	check(err)
 	return n
-}
-
-func closed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
