@@ -193,12 +193,12 @@ test/e2e/shop: NEEDS = $(PYTHON)
 test-system: build
 	$(TEST) $(if $(REGULAR),,-timeout=30m) -p=2 ./test/e2e/discovery ./test/e2e/monitoring ./test/e2e/rights ./test/docs/... ./test/released ./test/rig/...
 
-# The unit tests of the Python, TypeScript and Java clients.
+# The unit tests of the Python, TypeScript and Java clients. They mostly wait, so they run at once.
 test-libraries: build $(BUF) $(TSC)
 	$(COMPILE_PYTHON)
-	$(PYTHON) CONCLAVE_TEST_BINARY=$(BINARY) clients/python/check
-	cd clients/typescript && npm run --silent generate && CONCLAVE_TEST_BINARY=$(BINARY) npm --silent test
-	CONCLAVE_TEST_BINARY=$(BINARY) $(MAVEN) test $(if $(REGULAR),-DexcludedGroups=stress)
+	cd clients/typescript && npm run --silent generate
+	$(PYTHON) CONCLAVE_TEST_BINARY=$(BINARY) .ci/together clients/python/check 'cd clients/typescript && npm --silent test' \
+		'$(MAVEN) test $(if $(REGULAR),-DexcludedGroups=stress)'
 
 # The regular tier needs no Kubernetes. With an empty build cache, all tests take about 70 minutes on two cores.
 test/clients/conformance: build $(BUF) $(TSC) $(JAR)
