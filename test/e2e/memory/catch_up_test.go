@@ -67,7 +67,7 @@ func TestCatchUpWithinTheLimit(t *testing.T) {
 			testkit.Must(t, late.LimitMemory(limit))
 			began, peaks := time.Now(), make([]int, len(c.Nodes()))
 			healthy := make(chan error, 1)
-			go func() { healthy <- c.Healthy(ctx) }()
+			go func() { healthy <- caughtUp(ctx, c, late) }()
 			for len(healthy) == 0 {
 				for i, n := range c.Nodes() {
 					select {
@@ -86,6 +86,16 @@ func TestCatchUpWithinTheLimit(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// caughtUp waits until the cluster is healthy, for as long as ctx allows and the late node runs. Healthy waits only for
+// a minute, and twelve shards with the smallest memtables can compact for longer on two cores.
+func caughtUp(ctx context.Context, c *rig.Cluster, late *rig.Node) error {
+	for {
+		if err := c.Healthy(ctx); err == nil || ctx.Err() != nil || late.PID() == 0 {
+			return err
+		}
 	}
 }
 
