@@ -177,12 +177,12 @@ func failedTransfer(ctx context.Context, s *Scene) error {
 	}
 	var pausing sync.WaitGroup
 	pausing.Go(func() {
-		pause.For(ctx, delay)
+		pause.For(ctx, 2*delay) // the leader asks twice: before it stops proposing, and afterward
 		target.Pause()
 		pause.For(ctx, time.Second)
 		target.Resume()
 	})
-	call, cancel := context.WithTimeout(ctx, time.Second)
+	call, cancel := context.WithTimeout(ctx, delay+time.Second)
 	_ = s.Client.MoveLeader(call, target.Name(), rig.DefaultShard) // expected to time out
 	cancel()
 	pausing.Wait()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -95,11 +96,11 @@ func (c *cluster) leader() *rig.Node {
 	return n
 }
 
-func (c *cluster) follower() *rig.Node {
-	if c.leader() == c.Nodes()[0] {
-		return c.Nodes()[1]
-	}
-	return c.Nodes()[0]
+func (c *cluster) follower() *rig.Node { return c.followers()[0] }
+
+func (c *cluster) followers() []*rig.Node {
+	leader := c.leader()
+	return slices.DeleteFunc(slices.Clone(c.Nodes()), func(n *rig.Node) bool { return n == leader })
 }
 
 // start starts nodes, and waits until the cluster is healthy.

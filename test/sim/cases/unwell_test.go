@@ -145,6 +145,24 @@ func TestSecondNodeFailsBesideAnUnwellOne(t *testing.T) {
 	}
 }
 
+// A leader does not stop writes for a successor that it cannot reach.
+func TestSuccessorIsCutOff(t *testing.T) {
+	simulate(t, rig.Config{Nodes: 3}, func(c *cluster) {
+		leader, followers := c.leader(), c.followers()
+		end := c.load(c.at(leader))
+		c.must(c.Network().Set(leader.Name(), followers[0].Name(), link.Rule{Cut: true}))
+		c.must(c.Network().Set(followers[0].Name(), leader.Name(), link.Rule{Cut: true}))
+		ctx, cancel := context.WithTimeout(c.ctx, 4*time.Second)
+		defer cancel()
+		if err := c.at(followers[1]).MoveLeader(ctx, followers[0].Name(), rig.DefaultShard); err == nil {
+			t.Error("the transfer has succeeded")
+		}
+		end(100 * time.Millisecond)
+		c.must(c.Network().Clear())
+		c.must(c.Healthy(c.ctx))
+	})
+}
+
 // Guarantee N1: nodes that are equally slow keep their shards.
 func TestEquallySlowNodes(t *testing.T) {
 	simulate(t, rig.Config{Nodes: 3}, func(c *cluster) {

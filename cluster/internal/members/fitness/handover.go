@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/internal/members/leadership"
 	"github.com/conclavehq/conclave/cluster/internal/peer/peers"
 	"github.com/conclavehq/conclave/cluster/internal/raft/replica"
 	"github.com/conclavehq/conclave/internal/api/condition"
@@ -98,9 +99,13 @@ func (h *handovers) handOver(ctx context.Context, r *replica.Replica, name strin
 		return
 	}
 	err := h.opts.Leadership.YieldWithin(ctx, r, to, timeout)
-	if err == nil {
+	switch {
+	case err == nil:
 		r.Log().Info().Str("peer", name).Msg("transferred the leadership, because this node is unwell")
-	} else if ctx.Err() == nil {
+	case errors.Is(err, leadership.ErrNoResponse) && h.Condition() != condition.Stale:
+		// The shard still serves, and an immediate transfer would stop it. A later step chooses again.
+		r.Log().Debug().Err(err).Str("peer", name).Msg("cannot hand over yet")
+	case ctx.Err() == nil:
 		// A replica that cannot apply never finishes its commands, but Raft can still transfer.
 		err = errors.Join(err, r.TransferLeadership(to.GetReplicaId()))
 		r.Log().Warn().Err(err).Str("peer", name).Msg("this node is unwell, and cannot hand over in time; requested an immediate transfer")

@@ -2,6 +2,7 @@ package leadership
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -156,8 +157,24 @@ func (t *Transfers) Yield(ctx context.Context, s *replica.Replica, to *logv1.Nod
 	return t.YieldWithin(ctx, s, to, yieldTimeout)
 }
 
-// YieldWithin is Yield with another timeout.
+// ErrNoResponse reports that a transfer has not begun, so that the shard has kept accepting writes.
+var ErrNoResponse = errors.New("the next leader does not respond")
+
+// reach checks that a node responds and has a replica of a shard.
+func (t *Transfers) reach(ctx context.Context, to *logv1.Node, shard uint64, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if _, err := t.peers.Applied(ctx, to.GetName(), shard); err != nil {
+		return fmt.Errorf("%w: %w", ErrNoResponse, err)
+	}
+	return nil
+}
+
+// YieldWithin is Yield with another timeout, which applies to the node's first response and then to the transfer.
 func (t *Transfers) YieldWithin(ctx context.Context, s *replica.Replica, to *logv1.Node, timeout time.Duration) error {
+	if err := t.reach(ctx, to, s.Shard(), timeout); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	s.Leader().CommitClock(ctx)
