@@ -10,6 +10,7 @@ import java.util.Optional;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.test.support.AbstractExtensibleLockProviderIntegrationTest;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Disabled;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -21,7 +22,13 @@ import org.junit.jupiter.api.Timeout;
 final class ShedLockProviderTest extends AbstractExtensibleLockProviderIntegrationTest {
     private static final String KEEPS = "a lock outlasts lockAtMostFor; see ShedLockTest.lockOutlastsLockAtMostFor";
 
-    private final Sandbox sandbox = TestServer.shared().sandbox();
+    private Sandbox sandbox;
+
+    /** JUnit also creates an instance for a disabled test, and would never close its sandbox. */
+    @BeforeEach
+    void open() {
+        sandbox = TestServer.shared().sandbox();
+    }
 
     @AfterEach
     void close() {
