@@ -1,7 +1,7 @@
 // The program of the watchdog's threads, and the memory that they share with the client.
 
 /** The indexes of the control words. */
-export const control = { wake: 0, fired: 1, written: 2, killMs: 3, length: 4, words: 5 } as const;
+export const control = { wake: 0, fired: 1, killMs: 2, length: 3, words: 4 } as const;
 
 /** An alarm has two deadlines in microseconds, the slack of its session, the length of its text, and that text. */
 export const alarmLayout = { monotonic: 0, wall: 1, slackMs: 2, length: 3, words: 4, bytes: 512 } as const;
@@ -21,11 +21,6 @@ const { parentPort, receiveMessageOnPort, workerData } = require("node:worker_th
 const { role, words, text } = workerData;
 const control = ${JSON.stringify(control)};
 const layout = ${JSON.stringify(alarmLayout)};
-
-function raise(flag) {
-  Atomics.store(words, flag, 1);
-  Atomics.notify(words, flag);
-}
 
 function awaitAlarm() {
   const pages = [];
@@ -55,16 +50,14 @@ function awaitAlarm() {
 
 // JavaScript that runs during the exit would crash the process, which changes its exit code. The inspector
 // interrupts any JavaScript, and opens no port. Native code, such as execSync, does not respond.
-function haltMainThread(inspector, waitMs) {
-  return new Promise((resolve) => {
+function haltMainThread(inspector) {
+  try {
     const session = new inspector.Session();
     session.connectToMainThread();
-    session.on("Runtime.bindingCalled", resolve);
-    session.post("Runtime.addBinding", { name: "conclaveHalted" });
-    const halt = "{ const never = new Int32Array(new SharedArrayBuffer(4)); conclaveHalted(''); Atomics.wait(never, 0, 0); }";
-    session.post("Runtime.evaluate", { expression: halt });
-    setTimeout(resolve, waitMs);
-  });
+    session.post("Runtime.evaluate", { expression: "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)" });
+  } catch {
+    // Without the inspector, only the exit code is uncertain.
+  }
 }
 
 const roles = {
@@ -72,7 +65,8 @@ const roles = {
     const v8 = require("node:v8");
     parentPort.postMessage("ready");
     awaitAlarm();
-    raise(control.fired);
+    Atomics.store(words, control.fired, 1);
+    Atomics.notify(words, control.fired);
     Atomics.wait(words, control.fired, 1, words[control.killMs]);
     try {
       process.kill(process.pid, "SIGKILL");
@@ -95,12 +89,11 @@ const roles = {
     } catch {
       // Standard error is full or closed, which must not prevent the exit.
     }
-    raise(control.written);
-    Atomics.wait(words, control.written, 1); // a thread that ends during the exit crashes the process
+    Atomics.wait(words, control.fired, 1); // a thread that ends during the exit crashes the process
   },
 
   // In a thread, process.exit ends only that thread. WASI's exit ends the process, and runs no JavaScript.
-  async exit() {
+  exit() {
     const inspector = process.features.inspector && require("node:inspector");
     let exit = () => {};
     try {
@@ -113,10 +106,10 @@ const roles = {
     }
     parentPort.postMessage("ready");
     Atomics.wait(words, control.fired, 0);
-    const waitMs = words[control.killMs] / 3;
-    const until = performance.now() + waitMs;
-    await haltMainThread(inspector, waitMs).catch(() => {}); // without the inspector, only the exit code is uncertain
-    Atomics.wait(words, control.written, 0, until - performance.now());
+    haltMainThread(inspector);
+    // A background task of V8 that starts during the exit crashes the process too, so those of the main thread get time
+    // to end. This thread must not return to its event loop, where an overdue garbage collection would start more.
+    Atomics.wait(words, control.fired, 1, words[control.killMs] / 3);
     exit();
   },
 };
