@@ -32,12 +32,12 @@ func TestForceWhileOthersServeAShard(t *testing.T) {
 	for _, n := range append(without, a) {
 		n.kill()
 	}
-	a.Config.ForceNewCluster = true
+	// The survivors may elect a leader, and so get ahead. Accepting that loss does not permit two clusters.
+	a.Config.ForceNewCluster, a.Config.AcceptDataLoss = true, true
 	if err := a.TryStart(); err == nil || !strings.Contains(err.Error(), "would continue to serve shard 2") {
 		t.Fatalf("--force-new-cluster beside a working shard: %v", err)
 	}
 	with[1].kill()
-	// A plain start would give the other survivor time to get ahead.
 	testkit.Must(t, os.Remove(filepath.Join(a.Config.Dir, "rejected-force")))
 	r.startAll(a)
 	a.wantValue("k", "v", api.ReadOptions{})
