@@ -121,6 +121,24 @@ func (c *cluster) checkUnwell(ill illness, leads bool) {
 	c.must(c.Healthy(c.ctx))
 }
 
+// Guarantee N1: a node notices its disk although nothing is written.
+func TestUnwellDiskOfAnIdleNode(t *testing.T) {
+	for _, name := range []string{"slow disk", "hung disk"} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, rig.Config{Nodes: 3}, func(c *cluster) {
+				c.elapse(40 * time.Second)
+				n := c.follower()
+				cure := illnesses[name].begin(c, n)
+				c.elapse(10 * time.Second)
+				c.wantConditions(map[string]string{n.Name(): illnesses[name].condition})
+				cure()
+				c.elapse(80 * time.Second)
+				c.wantConditions(nil)
+			})
+		})
+	}
+}
+
 // Guarantee N1: the quorum gets the unwell node back when it needs it, so no session is lost.
 func TestSecondNodeFailsBesideAnUnwellOne(t *testing.T) {
 	for _, name := range []string{"slow disk", "slow links", "low disk"} {

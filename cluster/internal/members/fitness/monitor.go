@@ -52,6 +52,7 @@ func New(opts Options) *Monitor {
 func (m *Monitor) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
+	work.Go(func() { m.probeDisk(ctx) })
 	var j judge
 	handovers := handovers{Monitor: m, work: &work}
 	intake := newIntake(m.opts.Log)
@@ -74,6 +75,16 @@ func (m *Monitor) Run(ctx context.Context) {
 		}
 		handovers.next(ctx, v)
 		intake.next(m.opts.Replicas, m.opts.Disk(), v, m.Stale)
+	}
+}
+
+// probeDisk measures the disk while this node's shards are idle, until ctx is done. Otherwise a node
+// whose disk hangs would count as working, and be given new replicas.
+func (m *Monitor) probeDisk(ctx context.Context) {
+	for pause.For(ctx, time.Second) {
+		if !m.opts.Catalog.Alone() {
+			m.opts.Replicas.ProbeLog()
+		}
 	}
 }
 

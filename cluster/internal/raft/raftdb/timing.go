@@ -6,8 +6,12 @@ import (
 	"time"
 )
 
-// timingLasts is how long the last writes describe a disk that is idle.
-const timingLasts = time.Minute
+const (
+	// probeAfter is how long the last writes describe a disk that is idle.
+	probeAfter = 2 * time.Second
+	// prober is the worker ID of a probe. Dragonboat's begin at 1.
+	prober = 0
+)
 
 // Timing measures how long writes to the log take. The zero value is ready. It is safe for concurrent use.
 type Timing struct {
@@ -22,14 +26,25 @@ type Timing struct {
 func (t *Timing) WriteTime() (took time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if last := t.last; time.Since(t.ended) < timingLasts {
-		slices.Sort(last[:])
-		took = last[len(last)/2]
-	}
+	last := t.last
+	slices.Sort(last[:])
+	took = last[len(last)/2]
 	for _, began := range t.open {
 		took = max(took, time.Since(began))
 	}
 	return took
+}
+
+// Probe times write in place of a write to the log, if the log is idle. Otherwise it does nothing.
+func (t *Timing) Probe(write func()) {
+	t.mu.Lock()
+	idle := len(t.open) == 0 && time.Since(t.ended) >= probeAfter
+	t.mu.Unlock()
+	if idle {
+		t.begin(prober)
+		defer t.end(prober)
+		write()
+	}
 }
 
 func (t *Timing) begin(worker uint64) {

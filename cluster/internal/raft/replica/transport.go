@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"time"
 
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
@@ -30,9 +29,6 @@ func (f hostTransports) Create(c config.NodeHostConfig, onBatch raftio.MessageHa
 	}
 	return durableTransport{f.TransportFactory.Create(c, receive, onChunk), &f.host.durable}
 }
-
-// LogWriteTime returns how long a write to the Raft log takes at present.
-func (h *Host) LogWriteTime() time.Duration { return h.timing.WriteTime() }
 
 // durableTransport delays messages until the log is durable. Snapshots need no delay: they contain
 // applied entries, and Dragonboat applies only saved ones.
