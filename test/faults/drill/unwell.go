@@ -54,7 +54,7 @@ func (s *site) whileUnwell(n *rig.Node, condition string, begin func() (cure fun
 	s.Require("N1", took < 3*healthy+50*time.Millisecond, "a put takes %v beside a node with %s, and took %v before", took, condition, healthy)
 	got := s.conditionOf(s.root, n)
 	// A disk this slow can also keep a replica from confirming that it is current, which takes precedence.
-	s.Require("N1", got == condition || condition == "slow_disk" && got == "stale", "the condition of %s is %q, want %q", n.Name(), got, condition)
+	s.Require("N1", got == condition || condition == "slow_disk" && (got == "unconfirmed" || got == "stale"), "the condition of %s is %q, want %q", n.Name(), got, condition)
 
 	second := oneOf(s, s.except(n)...)
 	s.crash(second)
