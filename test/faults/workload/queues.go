@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/history"
@@ -157,33 +159,39 @@ func (p *producer) options(r *history.Record) []conclave.EnqueueOption {
 	return opts
 }
 
-// drain takes all jobs that are left when the clients have ended.
+// drain takes all jobs that are left when the clients have ended. It drains the queues at the same time,
+// and acknowledges a batch at the same time: on a slow network, round trips in sequence would exceed the bound of the phase.
 func (g *queueRig) drain(l *Load) finish {
 	return func(ctx context.Context) error {
-		c, err := l.dial(history.Queues, history.SDK, everyNode, "default", l.rng(history.Queues, -1))
-		if err != nil {
-			return err
-		}
-		if c.sdk, err = c.as(administrator); err != nil { // it kicks dead jobs
-			return err
-		}
-		session, err := c.sdk.NewSession(ctx, conclave.WithTTL(30*time.Second))
-		if err != nil {
-			return fmt.Errorf("workload: nobody drains the queues: %w", err)
-		}
-		defer func() { _ = session.Close(ctx) }()
+		var all errgroup.Group
 		for _, name := range g.names {
-			for {
-				left, err := drainSome(ctx, c, session.Worker(name, conclave.WithClaimFor(30*time.Second)))
-				if err != nil {
-					return fmt.Errorf("workload: %s is not drained: %w", name, err)
-				}
-				if left == 0 {
-					break
-				}
-			}
+			all.Go(func() error { return drainQueue(ctx, l, name) })
 		}
-		return nil
+		return all.Wait()
+	}
+}
+
+func drainQueue(ctx context.Context, l *Load, name string) error {
+	c, err := l.dial(history.Queues, history.SDK, everyNode, "default", l.rng(history.Queues, -1))
+	if err != nil {
+		return err
+	}
+	if c.sdk, err = c.as(administrator); err != nil { // it kicks dead jobs
+		return err
+	}
+	session, err := c.sdk.NewSession(ctx, conclave.WithTTL(30*time.Second))
+	if err != nil {
+		return fmt.Errorf("workload: nobody drains %s: %w", name, err)
+	}
+	defer func() { _ = session.Close(ctx) }()
+	for {
+		left, err := drainSome(ctx, c, session.Worker(name, conclave.WithClaimFor(30*time.Second)))
+		if err != nil {
+			return fmt.Errorf("workload: %s is not drained: %w", name, err)
+		}
+		if left == 0 {
+			return nil
+		}
 	}
 }
 
@@ -217,15 +225,14 @@ func drainSome(ctx context.Context, c *client, w *conclave.Worker) (left int64, 
 		return left, err
 	}
 	r.Return = c.load.history.Now()
+	var acks errgroup.Group
 	for _, job := range jobs {
 		r.Value, r.Job = string(job.Body), uint64(job.ID)
 		c.load.history.Add(r)
-		if err := job.Ack(ctx); err != nil {
-			return left, err
-		}
+		acks.Go(func() error { return job.Ack(ctx) })
 	}
 	if len(jobs) == 0 && !pause.For(ctx, 50*time.Millisecond) {
 		return left, ctx.Err()
 	}
-	return left, nil
+	return left, acks.Wait()
 }
