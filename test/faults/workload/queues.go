@@ -51,8 +51,7 @@ func queues(l *Load) finish {
 		})
 	}
 	followJobs(l)
-	drain, drainLimited := rig.drain(l), limitedQueue(l)
-	return func(ctx context.Context) error { return errors.Join(drain(ctx), drainLimited(ctx)) }
+	return rig.drain(l, limitedQueue(l))
 }
 
 // queueRig is what producers and workers share.
@@ -161,9 +160,10 @@ func (p *producer) options(r *history.Record) []conclave.EnqueueOption {
 
 // drain takes all jobs that are left when the clients have ended. It drains the queues at the same time,
 // and acknowledges a batch at the same time: on a slow network, round trips in sequence would exceed the bound of the phase.
-func (g *queueRig) drain(l *Load) finish {
+func (g *queueRig) drain(l *Load, drainLimited finish) finish {
 	return func(ctx context.Context) error {
 		var all errgroup.Group
+		all.Go(func() error { return drainLimited(ctx) })
 		for _, name := range g.names {
 			all.Go(func() error { return drainQueue(ctx, l, name) })
 		}
