@@ -402,6 +402,53 @@ hunts:
       operations: 344370
       drills: {aside-of-five: {started: 1, completed: 1}, aside-of-three: {started: 1, completed: 1}, clocks: {started: 2, completed: 2}, crowded-queues: {started: 1, completed: 1}, divergence: {started: 1, completed: 1}, drain: {started: 2, completed: 2}, etcd-maintenance: {started: 2, completed: 2}, etcd-members: {started: 2, completed: 2}, etcd-watches: {started: 2, completed: 2}, finalize: {started: 1, completed: 1}, force-cluster: {started: 2, completed: 2}, full-node: {started: 1, completed: 1}, full-node-and-placement: {started: 1, completed: 1}, full-node-returns: {started: 1, completed: 1}, hung-node: {started: 1, completed: 1}, id-tokens: {started: 1, completed: 1}, large-delete: {started: 1, completed: 1}, old-schedule: {started: 2, completed: 2}, one-clock: {started: 2, completed: 2}, outage: {started: 2, completed: 2}, repair: {started: 2, completed: 2}, rescue-shard: {started: 2, completed: 2}, restore-cluster: {started: 2, completed: 2}, save-stopped: {started: 2, completed: 2}, slow-node: {started: 1, completed: 1}, standby: {started: 2, completed: 2}, tenants: {started: 1, completed: 1}, tokens: {started: 1, completed: 1}}
       waits: {drain: 8.919s, health: 367ms, moves: 1ms, restart: 4.366s}
+    - commit: 6d697cd249
+      first_seed: 5000
+      duration: 30s
+      runs: 280
+      failed:
+        - seed: 5001
+          finding: 'complaint: drain: took 1m11.953s after the faults, and the bound is 30s'
+          cause: The harness drained its queues one job after the other, which took too long with 40 ms between the nodes.
+          fix: a0f5ed04
+        - seed: 5024
+          finding: 'complaint: F45: in the drill aside-of-five, N1: the new replicas on a failed node: got 1, want 0 (aside.go:109, aside.go:110, aside.go:145)'
+          cause: A node whose shards were idle did not notice that its disk hung, so it was given new replicas.
+          fix: fde45cbe
+        - seed: 5054
+          finding: 'complaint: F45: in the drill aside-of-five, N1: the new replicas on a failed node: got 1, want 0 (aside.go:109, aside.go:110, aside.go:145)'
+          cause: A node whose shards were idle did not notice that its disk hung, so it was given new replicas.
+          fix: fde45cbe
+        - seed: 5071
+          finding: 'complaint: F45: in the drill slow-node, N1: the condition of n3 is "unconfirmed", want "slow_disk" (unwell.go:57, unwell.go:33, drill.go:90)'
+          cause: The drill did not know the condition unconfirmed.
+          fix: 95fba0df
+        - seed: 5104
+          finding: 'complaint: F45: in the drill aside-of-five, N1: the new replicas on a failed node: got 1, want 0 (aside.go:109, aside.go:110, aside.go:145)'
+          cause: A node whose shards were idle did not notice that its disk hung, so it was given new replicas.
+          fix: fde45cbe
+        - seed: 5134
+          finding: 'complaint: F45: in the drill slow-node, N1: the condition of n1 is "unconfirmed", want "slow_disk" (unwell.go:57, unwell.go:33, drill.go:90)'
+          cause: The drill did not know the condition unconfirmed.
+          fix: 95fba0df
+        - seed: 5220
+          finding: 'complaint: F45: in the drill aside-of-five, N1: the new replicas on a failed node: got 1, want 0 (aside.go:109, aside.go:110, aside.go:145)'
+          cause: A node whose shards were idle did not notice that its disk hung, so it was given new replicas.
+          fix: fde45cbe
+        - seed: 5276
+          finding: 'complaint: F45: in the drill aside-of-five, N1: the new replicas on a failed node: got 1, want 0 (aside.go:109, aside.go:110, aside.go:145)'
+          cause: A node whose shards were idle did not notice that its disk hung, so it was given new replicas.
+          fix: fde45cbe
+      repeated: 14
+      simulated: 17h48m57.427s
+      idle: 11h0m0s
+      cpu: 1h31m27.316s
+      wall: 1h0m57s
+      by_fault: {F01: 167, F02: 149, F03: 153, F04: 49, F05: 177, F06: 143, F07: 56, F08: 53, F09: 53, F10: 50, F11: 46, F12: 56, F13: 54, F14: 54, F15: 165, F16: 42, F17: 48, F18: 48, F19: 36, F20: 45, F21: 45, F22: 108, F28: 305, F29: 39, F31: 38, F32: 31, F33: 49, F34: 34, F35: 53, F36: 48, F37: 48, F38: 28, F39: 22, F40: 22, F41: 19, F42: 21, F43: 20, F44: 21, F45: 22}
+      moves: 3412
+      operations: 3099097
+      drills: {aside-of-five: {started: 22, completed: 16}, aside-of-three: {started: 22, completed: 22}, clocks: {started: 21, completed: 21}, crowded-queues: {started: 22, completed: 22}, divergence: {started: 19, completed: 19}, drain: {started: 22, completed: 22}, etcd-maintenance: {started: 21, completed: 21}, etcd-members: {started: 21, completed: 21}, etcd-watches: {started: 21, completed: 21}, finalize: {started: 19, completed: 19}, force-cluster: {started: 22, completed: 22}, full-node: {started: 22, completed: 22}, full-node-and-placement: {started: 22, completed: 22}, full-node-returns: {started: 22, completed: 22}, hung-node: {started: 22, completed: 22}, id-tokens: {started: 20, completed: 20}, large-delete: {started: 19, completed: 19}, old-schedule: {started: 21, completed: 21}, one-clock: {started: 21, completed: 21}, outage: {started: 21, completed: 21}, repair: {started: 22, completed: 22}, rescue-shard: {started: 22, completed: 22}, restore-cluster: {started: 22, completed: 22}, save-stopped: {started: 22, completed: 22}, slow-node: {started: 22, completed: 20}, standby: {started: 22, completed: 22}, tenants: {started: 20, completed: 20}, tokens: {started: 20, completed: 20}}
+      waits: {drain: 20.068s, health: 1.365s, moves: 1.501s, restart: 4.575s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
