@@ -99,12 +99,12 @@ func (d *nodeDisk) FailSyncs(fail func(path string) bool) (cancel func()) {
 	return func() { d.Before = nil }
 }
 
-// isCrashPoint reports whether a call may change the disk. It omits writes of write-ahead logs and of the
-// applied index, which outnumber all others, and which any power loss interrupts.
+// isCrashPoint reports whether a call may change the disk. It omits writes of write-ahead logs, of the
+// applied index and of the probe, which outnumber all others, and which any power loss interrupts.
 func isCrashPoint(call, path string) bool {
 	switch call {
 	case "write", "pwrite64", "fdatasync":
-		return !strings.HasSuffix(path, ".log") && !strings.HasSuffix(path, ".applied")
+		return !strings.HasSuffix(path, ".log") && !strings.HasSuffix(path, ".applied") && !strings.HasSuffix(path, "/probe")
 	case "openat", "mkdirat", "unlinkat", "renameat", "linkat", "fsync", "ftruncate", "fallocate":
 		return true
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 
@@ -137,6 +138,39 @@ func TestUnwellDiskOfAnIdleNode(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestBriefDelayOfAnIdleDisk(t *testing.T) {
+	simulate(t, rig.Config{Nodes: 3}, func(c *cluster) {
+		c.elapse(40 * time.Second)
+		n := c.leader()
+		injector, err := n.Disk().Inject(n.PID(), disk.Injection{Calls: []string{"fdatasync"}, Delay: 150 * time.Millisecond})
+		c.must(err)
+		for injector.Hits() < 2 {
+			time.Sleep(10 * time.Millisecond)
+		}
+		c.must(injector.Stop())
+		c.elapse(10 * time.Second)
+		c.wantConditions(nil)
+	})
+}
+
+// Guarantee S3
+func TestFailedDiskOfAnIdleNode(t *testing.T) {
+	simulate(t, rig.Config{Nodes: 3}, func(c *cluster) {
+		c.elapse(40 * time.Second)
+		n := c.follower()
+		n.Doom()
+		injector, err := n.Disk().Inject(n.PID(), disk.Injection{Calls: []string{"fdatasync"}, Errno: syscall.EIO})
+		c.must(err)
+		select {
+		case <-n.Exited():
+		case <-time.After(3 * time.Second):
+			c.t.Fatal("the node still runs")
+		}
+		c.must(injector.Stop())
+		c.start(n)
+	})
 }
 
 // Guarantee N1: the quorum gets the unwell node back when it needs it, so no session is lost.

@@ -79,7 +79,8 @@ func (m *Monitor) Run(ctx context.Context) {
 }
 
 // probeDisk measures the disk while this node's shards are idle, until ctx is done. Otherwise a node
-// whose disk hangs would count as working, and be given new replicas.
+// whose disk hangs would count as working, and be given new replicas. With fewer probes, two slow
+// ones would determine the write time for all of slowSteps.
 func (m *Monitor) probeDisk(ctx context.Context) {
 	for pause.For(ctx, time.Second) {
 		if !m.opts.Catalog.Alone() {

@@ -8,7 +8,7 @@ import (
 
 const (
 	// probeAfter is how long the last writes describe a disk that is idle.
-	probeAfter = 2 * time.Second
+	probeAfter = 500 * time.Millisecond
 	// prober is the worker ID of a probe. Dragonboat's begin at 1.
 	prober = 0
 )

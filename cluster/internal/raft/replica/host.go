@@ -13,6 +13,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/internal/raft/datadir"
 	"github.com/conclavehq/conclave/cluster/internal/raft/leader"
+	"github.com/conclavehq/conclave/cluster/internal/raft/logfile"
 	"github.com/conclavehq/conclave/cluster/internal/raft/raftdb"
 	"github.com/conclavehq/conclave/cluster/internal/raft/transport"
 	"github.com/conclavehq/conclave/internal/stats"
@@ -63,9 +64,10 @@ type Options struct {
 // Host is the set of this node's replicas. It is safe for concurrent use.
 type Host struct {
 	opts Options
-	// raft, store and onBatch, Dragonboat's handler of received messages, are set by Open.
+	// raft, store, probe and onBatch, Dragonboat's handler of received messages, are set by Open.
 	raft    *raftHost
 	store   raftio.ILogDB
+	probe   *logfile.Probe
 	onBatch raftio.MessageHandler
 	durable raftdb.Durable
 	timing  raftdb.Timing
@@ -152,6 +154,9 @@ func (h *Host) Open(ctx context.Context, factory *transport.Factory, registry *t
 		return err
 	}
 	h.raft = newRaftHost(nodeHost)
+	if h.probe, err = logfile.OpenProbe(h.opts.Dir.RaftLog()); err != nil {
+		return fmt.Errorf("cannot write beside the Raft log: %w", err)
+	}
 	if err := h.startAll(ctx); err != nil {
 		return err
 	}
@@ -194,6 +199,9 @@ func (h *Host) StopProposals() {
 func (h *Host) Close() {
 	if h.raft != nil {
 		h.closeLog()
+	}
+	if h.probe != nil {
+		h.probe.Close()
 	}
 	for _, r := range h.All() {
 		if err := r.machine.Close(); err != nil {

@@ -7,11 +7,4 @@ func (h *Host) LogWriteTime() time.Duration { return h.timing.WriteTime() }
 
 // ProbeLog keeps LogWriteTime current while no shard writes. It blocks for as long as the disk hangs,
 // and is not safe for concurrent use.
-func (h *Host) ProbeLog() {
-	h.timing.Probe(func() {
-		// Only the duration matters. The log handles its own errors, and diskspace a full disk.
-		if err := h.opts.Dir.ProbeLogDisk(); err != nil {
-			h.opts.Log.Debug().Err(err).Msg("cannot probe the disk of the Raft log")
-		}
-	})
-}
+func (h *Host) ProbeLog() { h.timing.Probe(h.probe.Write) }

@@ -51,7 +51,8 @@ var patterns = map[Kind][]string{
 	Identity:      {"identity"},
 	Marker:        {"LOCK", "raft/LOCK", "raft/*/*/logdb-*/LOCK", "sm/*/db-*/LOCK", "sm/*/db-*/marker.*", "sm/*/db-*/*.log"},
 	Metadata: {
-		"starts", "peers", "last-backup", "raft/dragonboat.ds", "raft/NODEHOST.ID", "raft/*/*/logdb-*/OPTIONS-*", "sm/*/copied", "sm/*/db-*/OPTIONS-*",
+		"starts", "peers", "last-backup", "raft/dragonboat.ds", "raft/NODEHOST.ID", "raft/probe",
+		"raft/*/*/logdb-*/OPTIONS-*", "sm/*/copied", "sm/*/db-*/OPTIONS-*",
 	},
 }
 
