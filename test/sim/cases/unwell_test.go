@@ -146,9 +146,7 @@ func TestBriefDelayOfAnIdleDisk(t *testing.T) {
 		n := c.leader()
 		injector, err := n.Disk().Inject(n.PID(), disk.Injection{Calls: []string{"fdatasync"}, Delay: 150 * time.Millisecond})
 		c.must(err)
-		for injector.Hits() < 2 {
-			time.Sleep(10 * time.Millisecond)
-		}
+		c.await("two slow syncs", func() bool { return injector.Hits() >= 2 })
 		c.must(injector.Stop())
 		c.elapse(10 * time.Second)
 		c.wantConditions(nil)
