@@ -142,7 +142,7 @@ func transfers(ctx context.Context, s *Scene) error {
 			break
 		}
 		to := s.Cluster.Nodes()[s.Rand.IntN(len(s.Cluster.Nodes()))].Name()
-		step, cancel := context.WithTimeout(ctx, time.Second)
+		step, cancel := context.WithTimeout(ctx, 2*time.Second) // with 40 ms between the nodes, it takes about 1 s
 		// One that fails may have worked all the same: two transfers may cross.
 		if err := s.Client.MoveLeader(step, to, rig.DefaultShard); err == nil && to != leader {
 			moves++
