@@ -5,6 +5,7 @@ package rig
 import (
 	"context"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 
@@ -48,8 +49,14 @@ func (c *Cluster) Healthy(ctx context.Context) error {
 		if goals == nil {
 			goals = newest(states)
 		}
+		// A node may still have listed a dropped shard in its first response.
+		listed, remaining := newest(states), maps.Clone(goals)
+		maps.DeleteFunc(remaining, func(shard, _ uint64) bool {
+			_, exists := listed[shard]
+			return !exists
+		})
 		for i, s := range states {
-			if err := c.well(s, goals); err != nil {
+			if err := c.well(s, remaining); err != nil {
 				return fmt.Errorf("%s: %w", c.nodes[i].name, err)
 			}
 		}
