@@ -449,6 +449,29 @@ hunts:
       operations: 3099097
       drills: {aside-of-five: {started: 22, completed: 16}, aside-of-three: {started: 22, completed: 22}, clocks: {started: 21, completed: 21}, crowded-queues: {started: 22, completed: 22}, divergence: {started: 19, completed: 19}, drain: {started: 22, completed: 22}, etcd-maintenance: {started: 21, completed: 21}, etcd-members: {started: 21, completed: 21}, etcd-watches: {started: 21, completed: 21}, finalize: {started: 19, completed: 19}, force-cluster: {started: 22, completed: 22}, full-node: {started: 22, completed: 22}, full-node-and-placement: {started: 22, completed: 22}, full-node-returns: {started: 22, completed: 22}, hung-node: {started: 22, completed: 22}, id-tokens: {started: 20, completed: 20}, large-delete: {started: 19, completed: 19}, old-schedule: {started: 21, completed: 21}, one-clock: {started: 21, completed: 21}, outage: {started: 21, completed: 21}, repair: {started: 22, completed: 22}, rescue-shard: {started: 22, completed: 22}, restore-cluster: {started: 22, completed: 22}, save-stopped: {started: 22, completed: 22}, slow-node: {started: 22, completed: 20}, standby: {started: 22, completed: 22}, tenants: {started: 20, completed: 20}, tokens: {started: 20, completed: 20}}
       waits: {drain: 20.068s, health: 1.365s, moves: 1.501s, restart: 4.575s}
+    - commit: cfefd88bf7
+      first_seed: 6000
+      duration: 30s
+      runs: 245
+      failed:
+        - seed: 6016
+          finding: F05 did no harm in 1 turns
+          cause: The harness gave up on its only transfer of leadership just before it completed, and so counted no injection.
+          fix: 0c7ea08b
+        - seed: 6169
+          finding: 'complaint: F40: in the drill drain, n1: its replica of shard 6 is at 0, another one was at 6 (placement.go:60) (ledger.go:42, placement.go:48, drill.go:90)'
+          cause: The harness waited for the replicas of a shard that the drill had just dropped.
+          fix: 6815da92
+      repeated: 13
+      simulated: 13h59m17.495s
+      idle: 7h50m0s
+      cpu: 1h44m35.139s
+      wall: 1h0m27s
+      by_fault: {F01: 129, F02: 103, F03: 149, F04: 40, F05: 127, F06: 138, F07: 38, F08: 37, F09: 40, F10: 43, F11: 38, F12: 39, F13: 50, F14: 45, F15: 119, F16: 41, F17: 37, F18: 40, F19: 39, F20: 41, F21: 38, F22: 110, F28: 243, F29: 33, F31: 35, F32: 30, F33: 38, F34: 29, F35: 42, F36: 41, F37: 40, F38: 20, F39: 19, F40: 18, F41: 20, F42: 19, F43: 19, F44: 18, F45: 18}
+      moves: 2848
+      operations: 2815252
+      drills: {aside-of-five: {started: 18, completed: 18}, aside-of-three: {started: 18, completed: 18}, clocks: {started: 19, completed: 19}, crowded-queues: {started: 18, completed: 18}, divergence: {started: 20, completed: 20}, drain: {started: 18, completed: 17}, etcd-maintenance: {started: 18, completed: 18}, etcd-members: {started: 18, completed: 18}, etcd-watches: {started: 18, completed: 18}, finalize: {started: 20, completed: 20}, force-cluster: {started: 19, completed: 19}, full-node: {started: 18, completed: 18}, full-node-and-placement: {started: 18, completed: 18}, full-node-returns: {started: 18, completed: 18}, hung-node: {started: 18, completed: 18}, id-tokens: {started: 19, completed: 19}, large-delete: {started: 20, completed: 20}, old-schedule: {started: 19, completed: 19}, one-clock: {started: 19, completed: 19}, outage: {started: 19, completed: 19}, repair: {started: 18, completed: 18}, rescue-shard: {started: 18, completed: 18}, restore-cluster: {started: 19, completed: 19}, save-stopped: {started: 19, completed: 19}, slow-node: {started: 18, completed: 18}, standby: {started: 19, completed: 19}, tenants: {started: 19, completed: 19}, tokens: {started: 19, completed: 19}}
+      waits: {drain: 17.722s, health: 1.432s, moves: 2.101s, restart: 4.578s}
 planted:
     - tag: mutant_01
       name: a write is acknowledged before the log is synced
