@@ -85,6 +85,12 @@ func (r *rig) askedAhead() bool {
 	return slices.ContainsFunc(r.Calls("Txn"), func(c *proxy.Call) bool { return claimOf(c).GetAhead() > 0 })
 }
 
+func (r *rig) isClaimed(id conclave.JobID) bool {
+	job, err := r.root.Queue("q").Get(r.brief(), id)
+	r.must(err)
+	return job.State == conclave.JobClaimed
+}
+
 func (r *rig) drained(n int64) {
 	r.until("the jobs to be done", func() bool {
 		stats, err := r.root.Queue("q").Stats(r.brief())
@@ -258,7 +264,8 @@ var aheadCases = map[string]func(*rig){
 
 	"Ahead/UrgentJob": func(r *rig) {
 		worker, running, _ := r.stalled(nil, "waits")
-		for r.elapse(ackTime / 2); slices.ContainsFunc(r.Calls("Txn"), (*proxy.Call).Open); {
+		// The last claim travels with the ack of the previous job. Its response must precede the urgent job.
+		for r.elapse(ackTime / 2); r.isClaimed(conclave.JobID(running-1)) || slices.ContainsFunc(r.Calls("Txn"), (*proxy.Call).Open); {
 			r.elapse(2 * time.Millisecond)
 		}
 		_, err := r.root.Queue("q").Enqueue(r.brief(), []byte("urgent"), conclave.WithPriority(1))

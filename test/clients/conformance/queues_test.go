@@ -257,7 +257,7 @@ var queueCases = map[string]func(*rig){
 			r.do("finish", fields{"of": worker, "job": job})
 		}
 		worker.event("job")
-		claims, acks, both := len(r.Calls("ClaimJobs")), len(r.Calls("AckJob")), len(r.Calls("Txn"))
+		claims, acks, both := r.Count("ClaimJobs"), r.Count("AckJob"), r.Count("Txn")
 		r.require(claims == 1 && acks == 0 && both == 3, "%d claims, %d acks and %d transactions", claims, acks, both)
 	},
 

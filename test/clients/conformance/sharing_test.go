@@ -36,7 +36,7 @@ func (r *rig) lockMany(n int, ttl time.Duration) (holds []*operation) {
 	for i := range n {
 		holds = append(holds, r.acquired(fmt.Sprint("m", i), ttl))
 	}
-	r.require(len(r.Calls("GrantLease")) == 1, "%d locks have %d sessions", n, len(r.Calls("GrantLease")))
+	r.require(r.Count("GrantLease") == 1, "%d locks have %d sessions", n, r.Count("GrantLease"))
 	return holds
 }
 
@@ -274,7 +274,7 @@ var sharingCases = map[string]func(*rig){
 			registration.ok()
 			registrations = append(registrations, registration)
 		}
-		r.require(len(r.Calls("GrantLease")) == 1, "the registrations have %d sessions", len(r.Calls("GrantLease")))
+		r.require(r.Count("GrantLease") == 1, "the registrations have %d sessions", r.Count("GrantLease"))
 		r.do("release", fields{"of": registrations[0]})
 		left := r.instances()
 		r.require(len(left) == 2 && left[0].ID == "w1" && left[1].ID == "w2", "the instances are %v", left)

@@ -45,6 +45,8 @@ type Call struct {
 	cancel   context.CancelFunc
 	messages atomic.Int32
 	relay    atomic.Pointer[relay]
+	// unauthenticated is set if the node has rejected the credentials.
+	unauthenticated atomic.Bool
 }
 
 func newCall(p *Proxy, node int, target string, w http.ResponseWriter, r *http.Request) (*Call, error) {
@@ -147,6 +149,7 @@ func (c *Call) send(ctx context.Context) *http.Response {
 	}
 	res, err := c.proxy.upstream.RoundTrip(req)
 	c.check(err)
+	c.unauthenticated.Store(res.StatusCode == http.StatusUnauthorized)
 	return res
 }
 

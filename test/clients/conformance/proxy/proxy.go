@@ -150,6 +150,11 @@ func (p *Proxy) Reset() {
 	}
 }
 
+// Count returns the number of a method's calls, without those that the client repeats because its token has expired.
+func (p *Proxy) Count(method string) int {
+	return len(slices.DeleteFunc(p.Calls(method), func(c *Call) bool { return c.unauthenticated.Load() }))
+}
+
 // Calls returns the calls of a method so far, in the order of their arrival.
 func (p *Proxy) Calls(method string) (calls []*Call) {
 	p.mu.Lock()
