@@ -338,6 +338,7 @@ public final class JobQueue {
                         request.jobId(response.jobId).dedupId("").expect(false);
                     }
                     limitMs = MAX_WAIT_MS;
+                    request.resumed = true; // hundreds of these must not delay a new lock or watch
                 } catch (UnavailableException e) {
                     outage = e;
                     leases.rpc.log.debug("waiting for a job of \"" + name + "\" failed, retrying: " + e.getMessage());

@@ -87,7 +87,7 @@ public final class Follower<O> implements AutoCloseable {
         SharedStream<O> opened = new SharedStream<>(stay.node(), rpc.threads, request, signal, stay.left());
         stream = opened;
         double timeoutMs = idleMs == Time.FOREVER ? idleMs : Rpc.ATTEMPT_TIMEOUT_MS;
-        Credentials.Attempt<O> open = (token, leftMs) -> opened.open(token, timeoutMs);
+        Credentials.Attempt<O> open = (bearer, leftMs) -> opened.open(bearer, timeoutMs);
         return rpc.credentials.authorize(stay.node(), opened.signal, timeoutMs, () -> {}, open);
     }
 

@@ -77,13 +77,13 @@ public final class Endpoint {
     }
 
     /** Makes one attempt of a unary call. It runs {@code sending} just before the request is sent. */
-    public <O> Reply<O> call(Request<O> request, String token, Signal signal, double timeoutMs, Runnable sending)
+    public <O> Reply<O> call(Request<O> request, Bearer bearer, Signal signal, double timeoutMs, Runnable sending)
             throws Failure {
         Exchange exchange = new Exchange(request, Json.encode(request), Time.ms() + timeoutMs, sending);
         if (signal.aborted() || Thread.currentThread().isInterrupted()) {
             throw Failure.ofNetwork(url, new IOException("the call was canceled"), false, signal);
         }
-        Pipeline pipeline = lane(request).send(token, exchange);
+        Pipeline pipeline = lane(request).send(bearer.token(), exchange);
         if (pipeline != null) {
             try {
                 Frames.Reply reply = pipeline.receive(exchange, signal, exchange.deadline);
@@ -99,13 +99,13 @@ public final class Endpoint {
                 }
             }
         }
-        return post(request, exchange.body, token, signal, exchange.deadline, sending);
+        return post(request, exchange.body, bearer, signal, exchange.deadline, sending);
     }
 
     /** Sends a login. It needs no pipeline, which would have to be replaced by one with the token. */
     public Wire.LoginResponse logIn(Wire.LoginRequest request, Signal signal, double timeoutMs) throws Failure {
         request.traffic = Traffic.RENEWAL;
-        return post(request, Json.encode(request), "", signal, Time.ms() + timeoutMs, () -> {})
+        return post(request, Json.encode(request), Bearer.NONE, signal, Time.ms() + timeoutMs, () -> {})
                 .message();
     }
 
@@ -115,7 +115,7 @@ public final class Endpoint {
 
     /** Makes an attempt over plain HTTP. */
     private <O> Reply<O> post(
-            Request<O> request, byte[] body, String token, Signal signal, double deadline, Runnable sending)
+            Request<O> request, byte[] body, Bearer bearer, Signal signal, double deadline, Runnable sending)
             throws Failure {
         Lane lane = lane(request);
         Connection connection = null;
@@ -124,8 +124,13 @@ public final class Endpoint {
         Signal attempt = new Signal(signal);
         try (attempt) {
             attempt.abortAfter(threads, deadline - Time.ms(), Errors::timedOut);
-            queued = (request.traffic == Traffic.WAIT ? waits : lane.gate).enter(request, attempt);
+            Gate.Permit permit = (request.traffic == Traffic.WAIT ? waits : lane.gate).enter(request, attempt);
+            queued = permit.delayed;
             connection = reuse(lane, attempt);
+            permit.connected();
+            // A wait whose token has expired in the queue would be rejected, and lose its turn. Other requests must
+            // not wait for a login here, because it may need their permit.
+            String token = request.traffic == Traffic.WAIT ? bearer.refresh(attempt) : bearer.token();
             BasicClassicHttpRequest head = head("POST", request.method().path(), token);
             head.addHeader("Content-Type", "application/json");
             if (deadline - Time.ms() < Integer.MAX_VALUE) {

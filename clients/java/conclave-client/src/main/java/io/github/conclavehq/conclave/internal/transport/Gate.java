@@ -7,7 +7,10 @@ import io.github.conclavehq.conclave.internal.error.Signal;
 import io.github.conclavehq.conclave.internal.util.Threads;
 import io.github.conclavehq.conclave.internal.util.Time;
 import io.github.conclavehq.conclave.internal.wire.Request;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
@@ -16,22 +19,55 @@ import java.util.concurrent.CompletableFuture;
  * one that is held back may be the one that can end the others.
  */
 final class Gate {
+    /** More TLS handshakes at once would all be slow, and take the CPU from calls and renewals. */
+    private static final int MAX_CONNECTING = 8;
+    /** After this time, a request counts as connected, because its node may be silent. */
+    private static final double SLOW_CONNECT_MS = 2000;
+
+    private static final double TICK_MS = 250;
+    /** Each turn that ends costs a new connection. */
+    private static final int MAX_EVICTIONS_PER_TICK = 32;
+    /** New requests get most permits, because few of them have to wait. One in so many goes to a resumed request. */
+    private static final int RESUMED_SHARE = 4;
+
     private static final ConclaveException TURN_OVER =
             Errors.of(Reason.UNAVAILABLE, "another wait needs the connection");
 
     private final Threads threads;
     private final int limit;
     private final double turnMs;
-    /** Each is in the order of arrival. New requests go first, because most of them do not have to wait. */
-    private final Set<Turn> fresh = new LinkedHashSet<>();
+    /** Each is in the order of arrival. */
+    private final Set<Permit> fresh = new LinkedHashSet<>();
 
-    private final Set<Turn> resumed = new LinkedHashSet<>();
-    private final Set<Turn> admitted = new LinkedHashSet<>();
+    private final Set<Permit> resumed = new LinkedHashSet<>();
+    /** The admitted requests, oldest first, with the time at which each entered that state. */
+    private final Map<Permit, Double> connecting = new LinkedHashMap<>();
+
+    private final Map<Permit, Double> running = new LinkedHashMap<>();
+    private long admissions;
     private boolean scheduled;
 
-    private record Turn(Request<?> request, Signal signal, CompletableFuture<Double> admittedAt) {}
+    /** A request's right to a connection, which it has until its signal aborts. */
+    final class Permit {
+        /** Whether the request had to wait for it. */
+        boolean delayed;
 
-    /** A request is ended after {@code turnMs} if another needs its connection. */
+        private final Request<?> request;
+        private final Signal signal;
+        private final CompletableFuture<Boolean> admitted = new CompletableFuture<>();
+
+        private Permit(Request<?> request, Signal signal) {
+            this.request = request;
+            this.signal = signal;
+        }
+
+        /** Begins the request's turn, and lets the next one connect. */
+        void connected() {
+            begin(this);
+        }
+    }
+
+    /** A request is ended {@code turnMs} after it has connected, if another needs its connection. */
     Gate(Threads threads, int limit, double turnMs) {
         this.threads = threads;
         this.limit = limit;
@@ -43,63 +79,80 @@ final class Gate {
         return signal.aborted() && signal.reason() == TURN_OVER;
     }
 
-    /** Waits for a permit, which the request has until its signal aborts. It reports whether it had to wait. */
-    boolean enter(Request<?> request, Signal signal) throws Failure {
-        Turn turn = new Turn(request, signal, new CompletableFuture<>());
+    /** Waits until the request may connect. */
+    Permit enter(Request<?> request, Signal signal) throws Failure {
+        Permit permit = new Permit(request, signal);
         synchronized (this) {
-            (request.resumed ? resumed : fresh).add(turn);
+            (request.resumed ? resumed : fresh).add(permit);
             advance();
         }
-        signal.listen(reason -> leave(turn));
-        boolean waits = !turn.admittedAt().isDone();
+        signal.listen(reason -> leave(permit));
+        permit.delayed = !permit.admitted.isDone();
         try {
-            if (!waits || signal.await(turn.admittedAt(), Time.FOREVER)) {
-                return waits;
+            if (!permit.delayed || signal.await(permit.admitted, Time.FOREVER)) {
+                return permit;
             }
         } catch (ConclaveException e) {
             signal.abort(e); // the caller sees the flag of the interrupt
         }
-        throw Failure.resumable("all " + limit + " connections are in use", false);
+        throw Failure.resumable("this client's connections are all in use", false);
     }
 
-    private synchronized void leave(Turn turn) {
-        fresh.remove(turn);
-        resumed.remove(turn);
-        admitted.remove(turn);
+    private synchronized void begin(Permit permit) {
+        if (connecting.remove(permit) != null) {
+            running.put(permit, Time.ms());
+            advance();
+        }
+    }
+
+    private synchronized void leave(Permit permit) {
+        fresh.remove(permit);
+        resumed.remove(permit);
+        connecting.remove(permit);
+        running.remove(permit);
         advance();
     }
 
-    private boolean hasWaiters() {
-        return !fresh.isEmpty() || !resumed.isEmpty();
+    private int waiting() {
+        return fresh.size() + resumed.size();
     }
 
     private void advance() {
-        while (hasWaiters() && admitted.size() < limit) {
-            Set<Turn> queue = fresh.isEmpty() ? resumed : fresh;
-            Turn turn = queue.iterator().next();
-            queue.remove(turn);
-            admitted.add(turn);
-            turn.admittedAt().complete(Time.ms());
+        while (waiting() > 0 && connecting.size() < MAX_CONNECTING && connecting.size() + running.size() < limit) {
+            boolean resumes = ++admissions % RESUMED_SHARE == 0 ? !resumed.isEmpty() : fresh.isEmpty();
+            Set<Permit> queue = resumes ? resumed : fresh;
+            Permit permit = queue.iterator().next();
+            queue.remove(permit);
+            connecting.put(permit, Time.ms());
+            permit.admitted.complete(true);
         }
-        if (hasWaiters() && !scheduled && turnMs != Time.FOREVER) {
+        if (waiting() > 0 && !scheduled) {
             scheduled = true;
-            threads.after(admitted.iterator().next().admittedAt().join() + turnMs - Time.ms(), this::evict);
+            threads.after(TICK_MS, this::tick);
         }
     }
 
-    /** Ends the oldest turn if it is over and another request still waits. */
-    private void evict() {
-        Turn oldest;
+    /** Ends the oldest turns, but none while earlier ones are being replaced. So a busy process takes fewer turns. */
+    private void tick() {
+        List<Permit> over;
         synchronized (this) {
-            oldest = hasWaiters() ? admitted.iterator().next() : null;
-        }
-        if (oldest != null && Time.ms() - oldest.admittedAt().join() >= turnMs) {
-            oldest.request().resumed = true;
-            oldest.signal().abort(TURN_OVER);
-        }
-        synchronized (this) {
+            olderThan(connecting, SLOW_CONNECT_MS, MAX_CONNECTING).forEach(this::begin);
+            over = olderThan(running, turnMs, connecting.isEmpty() ? Math.min(waiting(), MAX_EVICTIONS_PER_TICK) : 0);
             scheduled = false;
             advance();
         }
+        for (Permit permit : over) {
+            permit.request.resumed = true;
+            permit.signal.abort(TURN_OVER);
+        }
+    }
+
+    private static List<Permit> olderThan(Map<Permit, Double> since, double ms, int most) {
+        double now = Time.ms();
+        return since.entrySet().stream()
+                .limit(most)
+                .takeWhile(entry -> now - entry.getValue() >= ms)
+                .map(Map.Entry::getKey)
+                .toList();
     }
 }

@@ -8,6 +8,7 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import org.apache.hc.core5.http.ClassicHttpResponse;
 import org.apache.hc.core5.http.message.BasicClassicHttpRequest;
 import org.jspecify.annotations.Nullable;
@@ -34,23 +35,23 @@ public final class ServerStream<O> implements AutoCloseable {
         return connection != null;
     }
 
-    /** Connects, and returns the first message. It sends nothing unless the request is still wanted by then. */
-    public O open(String token, BooleanSupplier wanted) throws Failure {
+    /** Connects, gets the token, and returns the first message. It sends nothing unless the request is still wanted. */
+    public O open(Supplier<String> token, BooleanSupplier wanted) throws Failure {
         byte[] json = Json.encode(request);
         byte[] body = ByteBuffer.allocate(Connection.PREFIX_BYTES + json.length)
                 .put((byte) 0)
                 .putInt(json.length)
                 .put(json)
                 .array();
-        BasicClassicHttpRequest head = node.head("POST", request.method().path(), token);
-        head.addHeader("Content-Type", "application/connect+json");
-        head.addHeader("Connection", "close"); // or a proxy may delay the close of a stream that it has cut
         try {
             if (connection != null) { // the node has rejected an earlier token
                 connection.close();
                 connection = null;
             }
             Connection opened = node.connect(signal, false);
+            BasicClassicHttpRequest head = node.head("POST", request.method().path(), token.get());
+            head.addHeader("Content-Type", "application/connect+json");
+            head.addHeader("Connection", "close"); // or a proxy may delay the close of a stream that it has cut
             if (!wanted.getAsBoolean()) {
                 opened.close();
                 throw Failure.unavailable("the attempt was postponed");

@@ -9,7 +9,7 @@ public abstract class Request<O> extends Message {
     public String namespace = "";
     public Wire.@Nullable RequestId requestId;
     public Traffic traffic = Traffic.CALL;
-    /** Whether it continues a wait that has had its turn at a Gate. */
+    /** Whether it continues an earlier wait. A Gate prefers new requests. */
     public volatile boolean resumed;
 
     public abstract Method method();
