@@ -51,10 +51,10 @@ var ownSessions = []string{"WorkerOutlastsItsClaims", "RegistrationInTheBackgrou
 var clients = []*client{
 	{name: "go", dir: "../../../sdk", extra: append([]string{"UnknownDowngrade", "Presence/Killed/partitions"}, loopCases...)},
 
-	{name: "python", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: slices.Concat([]string{"Shared/Fallback", "Shared/FewConnections", "Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives"}, ownSessions, loopCases), unreachable: true, shares: true},
-	{name: "asyncio", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: slices.Concat([]string{"Shared/Fallback", "Shared/FewConnections"}, ownSessions, loopCases), unreachable: true, cancels: true, shares: true},
+	{name: "python", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: slices.Concat([]string{"Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives"}, ownSessions, loopCases), unreachable: true, shares: true},
+	{name: "asyncio", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: slices.Concat(ownSessions, loopCases), unreachable: true, cancels: true, shares: true},
 	{
-		name: "typescript", dir: "../../../clients/typescript", extra: slices.Concat([]string{"Shared/Fallback", "Shared/FewConnections", "Presence/Killed/partitions"}, ownSessions, loopCases), shares: true,
+		name: "typescript", dir: "../../../clients/typescript", extra: slices.Concat([]string{"Presence/Killed/partitions"}, ownSessions, loopCases), shares: true,
 		build: []string{"npm", "run", "--silent", "build:test"}, run: []string{"node", "build/test/driver.js"},
 	},
 	javaClient,

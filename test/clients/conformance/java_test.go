@@ -24,7 +24,7 @@ func javaRun(java string, flags ...string) []string {
 }
 
 // javaClient needs the jar that Maven builds.
-var javaClient = &client{name: "java", dir: javaModule, run: javaRun("java"), extra: append([]string{"Shared/Fallback", "Shared/FewConnections"}, ownSessions...), artifact: javaJar, quick: quickJava, shares: true}
+var javaClient = &client{name: "java", dir: javaModule, run: javaRun("java"), extra: ownSessions, artifact: javaJar, quick: quickJava, shares: true}
 
 // interruptingJava is the same with interruptOnLoss.
 var interruptingJava = &client{name: "java-interrupts", dir: javaModule, run: javaRun("java", "-Ddriver.interrupts=true"), artifact: javaJar}

@@ -19,7 +19,7 @@ const (
 )
 
 // slowSharing has the cases of this file that do not run for every commit.
-var slowSharing = []string{"Shared/FewConnections", "Shared/SlowWatch", "Shared/Fallback", "Shared/FallbackLeavesASilentNode", "Shared/SilentConnection", "Shared/DeniedRelease", "Shared/BrokenLockKeepsItsSession"}
+var slowSharing = []string{"Shared/FewConnections", "Shared/SlowWatch", "Shared/Fallback", "Shared/FallbackWithSlowHandshakes", "Shared/FallbackLeavesASilentNode", "Shared/SilentConnection", "Shared/DeniedRelease", "Shared/BrokenLockKeepsItsSession"}
 
 func isSharing(name string) bool { return strings.HasPrefix(name, "Shared/") }
 
@@ -54,6 +54,30 @@ func (r *rig) connections(methods ...string) map[string]bool {
 // openCalls counts the calls of a method that are in progress, or with delivered those streams that have begun.
 func (r *rig) openCalls(method string, delivered bool) int {
 	return len(slices.DeleteFunc(r.Calls(method), func(c *proxy.Call) bool { return !c.Open() || delivered && c.Messages() == 0 }))
+}
+
+// waitsTakeTurns starts more waits than may have a connection. They must not block a watch or a lock.
+func waitsTakeTurns(r *rig) {
+	const followers = plainConnections + 100
+	r.RejectPipelines()
+	r.enqueue(conclave.WithDedup("d"))
+	hold := r.lock(3 * ttl)
+	watch := r.start("watch", fields{"key": "k/"})
+	r.streaming("Watch")
+	waits := r.startMany(followers, "follow", func(int) fields { return fields{"name": "q", "key": "d"} })
+	for end := time.Now().Add(3 * ttl); time.Now().Before(end); r.elapse(100 * time.Millisecond) {
+		open := r.openCalls("WaitJob", false)
+		r.require(open <= plainConnections, "%d waits have a connection each", open)
+	}
+	r.put("k/1")
+	watch.sees("k/1")
+	r.do("release", fields{"of": r.acquired("free", 3*ttl)})
+	r.require(hold.held(), "the hold was lost")
+	r.do("release", fields{"of": hold})
+	r.ackNext("")
+	for _, wait := range waits {
+		wait.ok()
+	}
 }
 
 // sharingCases are about the connections and sessions that the callers of one client share.
@@ -161,27 +185,12 @@ var sharingCases = map[string]func(*rig){
 		r.require(hold.held() && r.mutex("m").Hold != nil, "the hold was lost")
 	},
 
-	"Shared/Fallback": func(r *rig) {
-		const followers = plainConnections + 100
-		r.RejectPipelines()
-		r.enqueue(conclave.WithDedup("d"))
-		hold := r.lock(3 * ttl)
-		watch := r.start("watch", fields{"key": "k/"})
-		r.streaming("Watch")
-		waits := r.startMany(followers, "follow", func(int) fields { return fields{"name": "q", "key": "d"} })
-		for end := time.Now().Add(3 * ttl); time.Now().Before(end); r.elapse(100 * time.Millisecond) {
-			open := r.openCalls("WaitJob", false)
-			r.require(open <= plainConnections, "%d waits have a connection each", open)
-		}
-		r.put("k/1")
-		watch.sees("k/1")
-		r.do("release", fields{"of": r.acquired("free", 3*ttl)})
-		r.require(hold.held(), "the hold was lost")
-		r.do("release", fields{"of": hold})
-		r.ackNext("")
-		for _, wait := range waits {
-			wait.ok()
-		}
+	"Shared/Fallback": waitsTakeTurns,
+
+	// Connecting all waits takes longer than a turn. If that time counted, no request would be sent.
+	"Shared/FallbackWithSlowHandshakes": func(r *rig) {
+		r.SlowHandshakes(12 * time.Millisecond)
+		waitsTakeTurns(r)
 	},
 
 	// Without a pipeline, no ping finds the silence.

@@ -30,10 +30,10 @@ var cases = func() map[string]func(*rig) {
 }()
 
 // optionalCases need a feature that only some clients have.
-var optionalCases = slices.Concat([]string{"Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives", "Presence/Killed/partitions", "UnknownDowngrade", "Shared/Fallback", "Shared/FewConnections"}, ownSessions, loopCases)
+var optionalCases = slices.Concat([]string{"Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives", "Presence/Killed/partitions", "UnknownDowngrade"}, ownSessions, loopCases)
 
 // securedCases need TLS or users.
-var securedCases = slices.AppendSeq([]string{"OneLogin", "ReplacedCertificates", "Presence/ExpiringToken"}, maps.Keys(identityCases))
+var securedCases = slices.AppendSeq([]string{"OneLogin", "ReplacedCertificates", "Presence/ExpiringToken", "Shared/FallbackWithSlowHandshakes"}, maps.Keys(identityCases))
 
 func TestOpen(t *testing.T) {
 	testtier.Full(t)

@@ -14,6 +14,9 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"github.com/conclavehq/conclave/internal/pause"
 )
 
 // Handler decides the fate of a call. Calls are handled concurrently.
@@ -31,6 +34,9 @@ type Proxy struct {
 
 	upgrades  atomic.Bool
 	pipelines sync.Map // the keys are the open ones
+
+	handshaking   sync.Mutex // protects handshakeTime, and is held for that long by each TLS handshake
+	handshakeTime time.Duration
 
 	mu       sync.Mutex // protects the fields below
 	handlers map[string]Handler
@@ -56,6 +62,7 @@ func Start(nodes []string, server, client *tls.Config) *Proxy {
 		} else {
 			s.TLS, s.EnableHTTP2 = server.Clone(), true
 			s.TLS.NextProtos = []string{"h2", "http/1.1"}
+			s.TLS.GetConfigForClient = p.delayHandshake
 			s.StartTLS()
 		}
 		p.servers, p.URLs = append(p.servers, s), append(p.URLs, s.URL)
@@ -79,6 +86,20 @@ func (p *Proxy) StopListening() (err error) {
 		err = errors.Join(err, s.Listener.Close())
 	}
 	return err
+}
+
+// SlowHandshakes makes TLS handshakes run one at a time, and take at least d each, as on a busy CPU.
+func (p *Proxy) SlowHandshakes(d time.Duration) {
+	p.handshaking.Lock()
+	defer p.handshaking.Unlock()
+	p.handshakeTime = d
+}
+
+func (p *Proxy) delayHandshake(*tls.ClientHelloInfo) (*tls.Config, error) {
+	p.handshaking.Lock()
+	defer p.handshaking.Unlock()
+	pause.For(p.ctx, p.handshakeTime)
+	return nil, nil // keeps the listener's configuration
 }
 
 func (p *Proxy) serve(node int, target string, w http.ResponseWriter, r *http.Request) {
