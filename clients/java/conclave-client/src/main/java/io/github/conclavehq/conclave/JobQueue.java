@@ -338,12 +338,12 @@ public final class JobQueue {
                         request.jobId(response.jobId).dedupId("").expect(false);
                     }
                     limitMs = MAX_WAIT_MS;
-                    request.resumed = true; // hundreds of these must not delay a new lock or watch
                 } catch (UnavailableException e) {
                     outage = e;
                     leases.rpc.log.debug("waiting for a job of \"" + name + "\" failed, retrying: " + e.getMessage());
                     signal.pause(Math.min(backoff.next(0), deadline - Time.ms()));
                 }
+                request.resumed |= waitMs > 0; // hundreds of long waits must not delay a new lock or watch
                 if (Time.ms() >= deadline) {
                     throw Errors.of(
                             Reason.WAIT_TIMEOUT, "a job of queue \"" + name + "\" has not ended in time", outage);

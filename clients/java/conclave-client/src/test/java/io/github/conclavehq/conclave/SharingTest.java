@@ -14,6 +14,8 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.IntFunction;
 import java.util.stream.IntStream;
@@ -124,6 +126,25 @@ class SharingTest extends ClientTestBase {
         hold.close();
         for (Future<Hold> wait : waits) {
             assertTrue(wait.get().isHeld());
+        }
+    }
+
+    @Test
+    void aWaitThatWasResentTooLateCausesNoFailover() throws Exception {
+        long id = rival.queue("q").enqueue(NewJob.of("x")).id();
+        try (Relay other = new Relay();
+                Conclave both = TestNode.builder(namespace)
+                        .endpoints(relay.url(), other.url())
+                        .build()) {
+            both.put("k", "v");
+            Relay first = relay.connections() > 0 ? relay : other;
+            Future<ConclaveException> wait = pool.submit(() ->
+                    assertThrows(ConclaveException.class, () -> both.queue("q").await(id, Duration.ofSeconds(4))));
+            assertThrows(TimeoutException.class, () -> wait.get(2, TimeUnit.SECONDS));
+            first.cut(); // the next node is asked to wait for longer than the call has left
+            assertEquals(Reason.WAIT_TIMEOUT, wait.get().reason());
+            both.put("k", "v");
+            assertEquals(0, first.connections());
         }
     }
 

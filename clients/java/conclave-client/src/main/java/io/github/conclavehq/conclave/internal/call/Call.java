@@ -22,6 +22,10 @@ public final class Call<O> implements AutoCloseable {
     private static final double RESEND_MS = 240_000;
     /** A shorter attempt would only make the outcome unknown. */
     private static final double MIN_ATTEMPT_MS = 50;
+    /** A wait that is sent this long after its call began may have less time left than it asks the node to wait. */
+    private static final double LATE_MS = 250;
+    /** An attempt that fails after this part of its time has timed out. A node gives up a little before the client. */
+    private static final double TIMED_OUT = 0.8;
 
     private final Rpc rpc;
     private final Request<O> request;
@@ -37,6 +41,10 @@ public final class Call<O> implements AutoCloseable {
     private @Nullable Time firstSent;
     private @Nullable ConclaveException last;
     private int misconfigured;
+    /** Whether an attempt has lost time in the client's own queue. */
+    private boolean queued;
+    /** When the last attempt began, or was sent. */
+    private volatile double attemptedAt;
 
     public Call(Rpc rpc, Request<O> request) {
         this.rpc = rpc;
@@ -141,13 +149,15 @@ public final class Call<O> implements AutoCloseable {
     private @Nullable O attempt(double began, double deadline) throws Failure {
         Endpoints.Stay stay = rpc.endpoints.current();
         double sent = Time.ms();
+        double shareMs = share(deadline - sent);
+        attemptedAt = sent;
         Signal scope = blocks ? new Signal(signal, stay.left()) : signal;
         Failure failure;
         try {
             if (blocks) {
                 scope.abortAfter(rpc.threads, RESEND_MS, Errors::timedOut);
             }
-            return rpc.attempt(stay.node(), request, scope, share(deadline - sent), this::leftWait, this::sending);
+            return rpc.attempt(stay.node(), request, scope, shareMs, this::leftWait, this::sending);
         } catch (Failure e) {
             failure = e;
         } finally {
@@ -178,7 +188,11 @@ public final class Call<O> implements AutoCloseable {
         if (blocks && Time.ms() - sent > 1000) {
             backoff.reset();
         }
-        if (failure.failOver) {
+        // A timeout says nothing about a node that has had too little time. Each failover reopens all waits, which
+        // would make more calls late.
+        queued |= failure.queued;
+        boolean late = blocks ? attemptedAt - began > LATE_MS : queued;
+        if (failure.failOver && !(late && Time.ms() - sent > TIMED_OUT * shareMs)) {
             rpc.endpoints.failOver(stay.node());
         }
         pause(failure, began, deadline);
@@ -221,6 +235,7 @@ public final class Call<O> implements AutoCloseable {
     }
 
     private void sending() {
+        attemptedAt = Time.ms();
         if (firstSent == null) {
             firstSent = Time.now();
         }

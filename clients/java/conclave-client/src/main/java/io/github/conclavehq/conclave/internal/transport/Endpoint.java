@@ -36,6 +36,8 @@ public final class Endpoint {
     private static final int MAX_PLAIN_WAITS = 128;
 
     private static final double TURN_MS = 1000;
+    /** How long a request that is connecting can hold back others. */
+    static final double SLOW_CONNECT_MS = 2000;
     /** How long a new connection waits for a name lookup if it has earlier addresses. */
     private static final double LOOKUP_WAIT_MS = 50;
     /** How long a connection to one address may take if the name has another. */
@@ -73,7 +75,7 @@ public final class Endpoint {
         this.threads = threads;
         calls = new Lane(this, threads);
         renewals = new Lane(this, threads);
-        waits = new Gate(threads, MAX_PLAIN_WAITS, TURN_MS);
+        waits = new Gate(threads, MAX_PLAIN_WAITS, TURN_MS, SLOW_CONNECT_MS);
     }
 
     /** Makes one attempt of a unary call. It runs {@code sending} just before the request is sent. */
@@ -121,11 +123,15 @@ public final class Endpoint {
         Connection connection = null;
         boolean reusable = false;
         boolean queued = false;
+        boolean sent = false;
+        double began = Time.ms();
         Signal attempt = new Signal(signal);
         try (attempt) {
             attempt.abortAfter(threads, deadline - Time.ms(), Errors::timedOut);
-            Gate.Permit permit = (request.traffic == Traffic.WAIT ? waits : lane.gate).enter(request, attempt);
-            queued = permit.delayed;
+            // In a long queue, each request would otherwise connect just before its timeout, and waste the handshake.
+            Gate gate = request.traffic == Traffic.WAIT ? waits : lane.gate;
+            Gate.Permit permit = gate.enter(request, attempt, (deadline - began) * 3 / 4);
+            queued = Time.ms() - began > (deadline - began) / 4;
             connection = reuse(lane, attempt);
             permit.connected();
             // A wait whose token has expired in the queue would be rejected, and lose its turn. Other requests must
@@ -136,18 +142,25 @@ public final class Endpoint {
             if (deadline - Time.ms() < Integer.MAX_VALUE) {
                 head.addHeader("Connect-Timeout-Ms", (long) Math.max(1, deadline - Time.ms()));
             }
+            if (attempt.aborted()) {
+                throw new IOException("the call was canceled");
+            }
             sending.run();
+            sent = true;
             ClassicHttpResponse response = connection.post(head, body);
             byte[] received = Connection.body(response);
             reusable = attempt.remove(connection.closer) && !"close".equalsIgnoreCase(header(response, "Connection"));
             if (response.getCode() != 200) {
-                throw Failure.ofResponse(url, response.getCode(), received);
+                Failure failure = Failure.ofResponse(url, response.getCode(), received);
+                failure.queued = queued;
+                throw failure;
             }
             return new Reply<>(Json.decode(request, received), header(response, "Conclave-Leader"));
         } catch (IOException e) {
-            Failure failure = Failure.ofNetwork(url, e, connection != null, attempt);
+            Failure failure = Failure.ofNetwork(url, e, sent, attempt);
             if (attempt.aborted() && !signal.aborted()) {
-                failure.failOver &= !queued; // the node has not had all of the time
+                failure.queued = queued;
+                failure.failOver &= !queued; // the node has had too little of the time
                 if (failure.failOver) {
                     lane.disconnect(); // the others may be silent too
                 }

@@ -28,6 +28,8 @@ public final class Failure extends Exception {
     boolean unsupported;
     /** Nothing is wrong, so its retry deserves no warning. */
     public boolean routine;
+    /** The attempt has lost much of its time in the client's own queue. */
+    public boolean queued;
 
     public Failure(ConclaveException error) {
         super(error.getMessage(), null, false, false);

@@ -21,14 +21,12 @@ import java.util.concurrent.CompletableFuture;
 final class Gate {
     /** More TLS handshakes at once would all be slow, and take the CPU from calls and renewals. */
     private static final int MAX_CONNECTING = 8;
-    /** After this time, a request counts as connected, because its node may be silent. */
-    private static final double SLOW_CONNECT_MS = 2000;
 
     private static final double TICK_MS = 250;
     /** Each turn that ends costs a new connection. */
     private static final int MAX_EVICTIONS_PER_TICK = 32;
-    /** New requests get most permits, because few of them have to wait. One in so many goes to a resumed request. */
-    private static final int RESUMED_SHARE = 4;
+    /** New requests go first, because few of them have to wait. Only so many in a row pass a resumed one. */
+    private static final int MAX_OVERTAKES = 3;
 
     private static final ConclaveException TURN_OVER =
             Errors.of(Reason.UNAVAILABLE, "another wait needs the connection");
@@ -36,6 +34,7 @@ final class Gate {
     private final Threads threads;
     private final int limit;
     private final double turnMs;
+    private final double connectMs;
     /** Each is in the order of arrival. */
     private final Set<Permit> fresh = new LinkedHashSet<>();
 
@@ -44,14 +43,11 @@ final class Gate {
     private final Map<Permit, Double> connecting = new LinkedHashMap<>();
 
     private final Map<Permit, Double> running = new LinkedHashMap<>();
-    private long admissions;
+    private int overtakes;
     private boolean scheduled;
 
     /** A request's right to a connection, which it has until its signal aborts. */
     final class Permit {
-        /** Whether the request had to wait for it. */
-        boolean delayed;
-
         private final Request<?> request;
         private final Signal signal;
         private final CompletableFuture<Boolean> admitted = new CompletableFuture<>();
@@ -65,13 +61,22 @@ final class Gate {
         void connected() {
             begin(this);
         }
+
+        private void evict() {
+            request.resumed = true;
+            signal.abort(TURN_OVER);
+        }
     }
 
-    /** A request is ended {@code turnMs} after it has connected, if another needs its connection. */
-    Gate(Threads threads, int limit, double turnMs) {
+    /**
+     * A request is ended {@code turnMs} after it has connected, if another needs its connection. It counts as connected
+     * after {@code connectMs} at the latest, because its node may be silent.
+     */
+    Gate(Threads threads, int limit, double turnMs, double connectMs) {
         this.threads = threads;
         this.limit = limit;
         this.turnMs = turnMs;
+        this.connectMs = connectMs;
     }
 
     /** Reports whether a gate has aborted a signal. */
@@ -79,23 +84,28 @@ final class Gate {
         return signal.aborted() && signal.reason() == TURN_OVER;
     }
 
-    /** Waits until the request may connect. */
-    Permit enter(Request<?> request, Signal signal) throws Failure {
+    /** Waits until the request may connect. After a failure, the caller must abort the signal. */
+    Permit enter(Request<?> request, Signal signal, double maxWaitMs) throws Failure {
         Permit permit = new Permit(request, signal);
+        List<Permit> over;
         synchronized (this) {
             (request.resumed ? resumed : fresh).add(permit);
             advance();
+            // A lone new request, such as one for a free lock, does not wait for the next tick.
+            over = olderThan(running, turnMs, fresh.equals(Set.of(permit)) ? 1 : 0);
         }
         signal.listen(reason -> leave(permit));
-        permit.delayed = !permit.admitted.isDone();
+        over.forEach(Permit::evict);
         try {
-            if (!permit.delayed || signal.await(permit.admitted, Time.FOREVER)) {
+            if (permit.admitted.isDone() || signal.await(permit.admitted, maxWaitMs)) {
                 return permit;
             }
         } catch (ConclaveException e) {
             signal.abort(e); // the caller sees the flag of the interrupt
         }
-        throw Failure.resumable("this client's connections are all in use", false);
+        Failure failure = Failure.resumable("this client's connections are all in use", false);
+        failure.queued = true;
+        throw failure;
     }
 
     private synchronized void begin(Permit permit) {
@@ -119,7 +129,8 @@ final class Gate {
 
     private void advance() {
         while (waiting() > 0 && connecting.size() < MAX_CONNECTING && connecting.size() + running.size() < limit) {
-            boolean resumes = ++admissions % RESUMED_SHARE == 0 ? !resumed.isEmpty() : fresh.isEmpty();
+            boolean resumes = fresh.isEmpty() || (overtakes == MAX_OVERTAKES && !resumed.isEmpty());
+            overtakes = resumes || resumed.isEmpty() ? 0 : overtakes + 1;
             Set<Permit> queue = resumes ? resumed : fresh;
             Permit permit = queue.iterator().next();
             queue.remove(permit);
@@ -136,15 +147,12 @@ final class Gate {
     private void tick() {
         List<Permit> over;
         synchronized (this) {
-            olderThan(connecting, SLOW_CONNECT_MS, MAX_CONNECTING).forEach(this::begin);
+            olderThan(connecting, connectMs, MAX_CONNECTING).forEach(this::begin);
             over = olderThan(running, turnMs, connecting.isEmpty() ? Math.min(waiting(), MAX_EVICTIONS_PER_TICK) : 0);
             scheduled = false;
             advance();
         }
-        for (Permit permit : over) {
-            permit.request.resumed = true;
-            permit.signal.abort(TURN_OVER);
-        }
+        over.forEach(Permit::evict);
     }
 
     private static List<Permit> olderThan(Map<Permit, Double> since, double ms, int most) {

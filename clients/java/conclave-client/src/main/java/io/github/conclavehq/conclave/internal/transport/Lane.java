@@ -34,7 +34,7 @@ public final class Lane {
     Lane(Endpoint node, Threads threads) {
         this.node = node;
         this.threads = threads;
-        gate = new Gate(threads, MAX_CONNECTIONS, Time.FOREVER);
+        gate = new Gate(threads, MAX_CONNECTIONS, Time.FOREVER, Endpoint.SLOW_CONNECT_MS);
     }
 
     /** Sends a request, and returns its pipeline. It returns null if the request needs plain HTTP. */

@@ -55,7 +55,7 @@ public final class SharedStream<O> implements AutoCloseable {
         }
         ServerStream<O> own = new ServerStream<>(node, request, signal);
         plain = own;
-        Gate.Permit permit = node.waits.enter(request, own.signal);
+        Gate.Permit permit = node.waits.enter(request, own.signal, Time.FOREVER);
         own.signal.abortAfter(threads, timeoutMs, Errors::timedOut);
         Supplier<String> token = () -> {
             permit.connected();
