@@ -81,6 +81,10 @@ func runLanguages(ctx context.Context, b *Bench, m *Matrix, callers int) error {
 			return err
 		}
 		started = append(started, cmd)
+		// Wait until it has started, or that would take the CPU from the first measurement.
+		if err := run[client](round{recipe: "put", name: "start-", callers: 1, times: 1}); err != nil {
+			return fmt.Errorf("%s: %w", client, err)
+		}
 	}
 	for _, recipe := range m.Recipes {
 		for _, client := range m.Clients {
