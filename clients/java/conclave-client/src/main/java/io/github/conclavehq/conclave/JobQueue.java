@@ -330,7 +330,7 @@ public final class JobQueue {
                         .timeout(Math.min(waitMs + Rpc.ATTEMPT_TIMEOUT_MS, leftMs + LAST_RESPONSE_MS));
                 ConclaveException outage = null;
                 try {
-                    Wire.WaitJobResponse response = (waitMs > 0 ? call.blocking() : call).run();
+                    Wire.WaitJobResponse response = (waitMs > 0 ? call.blocking(waitMs) : call).run();
                     if (response.outcome != Wire.JobOutcome.PENDING) {
                         return new JobEnd(response);
                     }

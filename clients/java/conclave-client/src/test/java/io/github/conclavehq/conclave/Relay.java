@@ -19,6 +19,8 @@ import java.util.function.Predicate;
 final class Relay implements AutoCloseable {
     /** Whether it responds to an upgrade like a proxy that does not support one. */
     volatile boolean plain;
+    /** Whether it accepts new connections, and never responds on them. */
+    volatile boolean silent;
     /** Sees each piece that a client sends. While it matches, that connection is not read any further. */
     volatile Predicate<String> holds = sent -> false;
 
@@ -54,6 +56,10 @@ final class Relay implements AutoCloseable {
         URI target = URI.create(TestNode.URL);
         try (client;
                 Socket node = new Socket(target.getHost(), target.getPort())) {
+            if (silent) {
+                client.getInputStream().transferTo(OutputStream.nullOutputStream());
+                return;
+            }
             client.setTcpNoDelay(true);
             node.setTcpNoDelay(true);
             pool.execute(() -> respond(node, client));

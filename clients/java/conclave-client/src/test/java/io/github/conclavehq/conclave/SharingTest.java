@@ -149,6 +149,26 @@ class SharingTest extends ClientTestBase {
     }
 
     @Test
+    void aWaitThatWasSentLateLeavesASilentNode() throws Exception {
+        long id = rival.queue("q").enqueue(NewJob.of("x")).id();
+        try (Relay other = new Relay();
+                Conclave both = TestNode.builder(namespace)
+                        .endpoints(relay.url(), other.url())
+                        .build()) {
+            both.put("k", "v");
+            Relay first = relay.connections() > 0 ? relay : other;
+            Relay next = first == relay ? other : relay;
+            next.silent = true;
+            Future<JobEnd> wait = pool.submit(() -> both.queue("q").await(id, Duration.ofMinutes(1)));
+            assertThrows(TimeoutException.class, () -> wait.get(1, TimeUnit.SECONDS));
+            first.cut();
+            TestNode.until("the wait to move", () -> next.connections() > 0);
+            rival.queue("q").cancel(id, "test");
+            wait.get(15, TimeUnit.SECONDS); // a second request to the silent node would take 10 s more
+        }
+    }
+
+    @Test
     void twoThousandHoldsAreLostOneByOne() throws Exception {
         List<Hold> holds = new ArrayList<>();
         for (Future<List<Hold>> some : times(

@@ -22,8 +22,8 @@ public final class Call<O> implements AutoCloseable {
     private static final double RESEND_MS = 240_000;
     /** A shorter attempt would only make the outcome unknown. */
     private static final double MIN_ATTEMPT_MS = 50;
-    /** A wait that is sent this long after its call began may have less time left than it asks the node to wait. */
-    private static final double LATE_MS = 250;
+    /** How long before a request's timeout a node gives up, at most. */
+    private static final double NODE_MARGIN_MS = 500;
     /** An attempt that fails after this part of its time has timed out. A node gives up a little before the client. */
     private static final double TIMED_OUT = 0.8;
 
@@ -34,6 +34,7 @@ public final class Call<O> implements AutoCloseable {
     private Signal signal;
     private double timeoutMs;
     private boolean blocks;
+    private double waitMs;
     private boolean harmless;
     private RequestIds ids;
     private boolean replacedId;
@@ -73,6 +74,12 @@ public final class Call<O> implements AutoCloseable {
         ids = rpc.waitIds;
         request.traffic = Traffic.WAIT;
         return this;
+    }
+
+    /** Like {@link #blocking()}, for a request that asks the node to wait for part of the call's time. */
+    public Call<O> blocking(double ms) {
+        waitMs = ms;
+        return blocking();
     }
 
     /** Is for GrantLease. A copy of the process must not repeat its ID, and an unused lease expires by itself. */
@@ -191,7 +198,7 @@ public final class Call<O> implements AutoCloseable {
         // A timeout says nothing about a node that has had too little time. Each failover reopens all waits, which
         // would make more calls late.
         queued |= failure.queued;
-        boolean late = blocks ? attemptedAt - began > LATE_MS : queued;
+        boolean late = blocks ? deadline - attemptedAt < waitMs + NODE_MARGIN_MS : queued;
         if (failure.failOver && !(late && Time.ms() - sent > TIMED_OUT * shareMs)) {
             rpc.endpoints.failOver(stay.node());
         }
