@@ -6,12 +6,14 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.error.Signal;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
@@ -165,6 +167,28 @@ class SharingTest extends ClientTestBase {
             TestNode.until("the wait to move", () -> next.connections() > 0);
             rival.queue("q").cancel(id, "test");
             wait.get(15, TimeUnit.SECONDS); // a second request to the silent node would take 10 s more
+        }
+    }
+
+    @Test
+    void aShortWaitLeavesASilentNodeThatIsSlowToConnect() throws Exception {
+        // The default namespace needs no lookup, so the wait opens the connection.
+        try (Relay other = new Relay();
+                Conclave both = TestNode.builder("default")
+                        .endpoints(relay.url(), other.url())
+                        .build()) {
+            Set<Relay> used = ConcurrentHashMap.newKeySet();
+            for (Relay each : List.of(relay, other)) {
+                each.holds = sent -> {
+                    if (used.add(each)) {
+                        new Signal().pause(700);
+                    }
+                    return sent.contains("WaitJob");
+                };
+            }
+            assertThrows(ConclaveException.class, () -> both.queue("q").await(1, Duration.ofSeconds(2)));
+            both.put(namespace, "v");
+            assertEquals(2, used.size());
         }
     }
 

@@ -44,8 +44,8 @@ public final class Call<O> implements AutoCloseable {
     private int misconfigured;
     /** Whether an attempt has lost time in the client's own queue. */
     private boolean queued;
-    /** When the last attempt began, or was sent. */
-    private volatile double attemptedAt;
+
+    private volatile double lastSent;
 
     public Call(Rpc rpc, Request<O> request) {
         this.rpc = rpc;
@@ -157,7 +157,6 @@ public final class Call<O> implements AutoCloseable {
         Endpoints.Stay stay = rpc.endpoints.current();
         double sent = Time.ms();
         double shareMs = share(deadline - sent);
-        attemptedAt = sent;
         Signal scope = blocks ? new Signal(signal, stay.left()) : signal;
         Failure failure;
         try {
@@ -195,15 +194,22 @@ public final class Call<O> implements AutoCloseable {
         if (blocks && Time.ms() - sent > 1000) {
             backoff.reset();
         }
-        // A timeout says nothing about a node that has had too little time. Each failover reopens all waits, which
-        // would make more calls late.
         queued |= failure.queued;
-        boolean late = blocks ? deadline - attemptedAt < waitMs + NODE_MARGIN_MS : queued;
-        if (failure.failOver && !(late && Time.ms() - sent > TIMED_OUT * shareMs)) {
+        boolean timedOut = Time.ms() - sent > TIMED_OUT * shareMs;
+        if (failure.failOver && !(timedOut && hadTooLittleTime(failure, sent, deadline))) {
             rpc.endpoints.failOver(stay.node());
         }
         pause(failure, began, deadline);
         return null;
+    }
+
+    /**
+     * Reports whether a timeout says nothing about the node. A failover would reopen all waits, and make more calls
+     * late. The time for connecting excuses only a node that responded, or a slow handshake would hide a silent one.
+     */
+    private boolean hadTooLittleTime(Failure failure, double attemptBegan, double deadline) {
+        double leftMs = deadline - (failure.reportedTimeout ? lastSent : attemptBegan);
+        return blocks ? leftMs < waitMs + NODE_MARGIN_MS : queued;
     }
 
     /** Waits before the next attempt, or throws if there is none. */
@@ -242,7 +248,7 @@ public final class Call<O> implements AutoCloseable {
     }
 
     private void sending() {
-        attemptedAt = Time.ms();
+        lastSent = Time.ms();
         if (firstSent == null) {
             firstSent = Time.now();
         }

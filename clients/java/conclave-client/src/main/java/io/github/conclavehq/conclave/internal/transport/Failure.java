@@ -30,6 +30,8 @@ public final class Failure extends Exception {
     public boolean routine;
     /** The attempt has lost much of its time in the client's own queue. */
     public boolean queued;
+    /** The node itself has reported the timeout, so it is not silent. */
+    public boolean reportedTimeout;
 
     public Failure(ConclaveException error) {
         super(error.getMessage(), null, false, false);
@@ -124,6 +126,7 @@ public final class Failure extends Exception {
         boolean ended = status == 200 && details.message.isEmpty();
         Failure failure = unavailable("no response from " + url + ": " + (ended ? "its stream ended" : text));
         failure.unknown = true;
+        failure.reportedTimeout = details.code.equals("deadline_exceeded");
         return failure;
     }
 
@@ -143,6 +146,7 @@ public final class Failure extends Exception {
     private static final class Details {
         /** A pipeline has the numbers of the codes. */
         private static final Map<String, String> CODES = Map.of(
+                "4", "deadline_exceeded",
                 "5", "not_found",
                 "8", "resource_exhausted",
                 "9", "failed_precondition",
