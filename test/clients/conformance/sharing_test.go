@@ -18,8 +18,11 @@ const (
 	plainConnections = 600
 )
 
+// manyWaits has the cases that start hundreds of waits.
+var manyWaits = []string{"Shared/FewConnections", "Shared/Fallback", "Shared/FallbackWithSlowHandshakes"}
+
 // slowSharing has the cases of this file that do not run for every commit.
-var slowSharing = []string{"Shared/FewConnections", "Shared/SlowWatch", "Shared/Fallback", "Shared/FallbackWithSlowHandshakes", "Shared/FallbackLeavesASilentNode", "Shared/SilentConnection", "Shared/DeniedRelease", "Shared/BrokenLockKeepsItsSession"}
+var slowSharing = append([]string{"Shared/SlowWatch", "Shared/FallbackLeavesASilentNode", "Shared/SilentConnection", "Shared/DeniedRelease", "Shared/BrokenLockKeepsItsSession"}, manyWaits...)
 
 func isSharing(name string) bool { return strings.HasPrefix(name, "Shared/") }
 

@@ -49,7 +49,14 @@ func TestProduction(t *testing.T) {
 func TestSlowInProduction(t *testing.T) {
 	testtier.Full(t)
 	c, _ := productionCluster(t)
-	runCases(t, c, (*client).isSlow)
+	runCases(t, c, func(of *client, name string) bool { return of.isSlow(name) && !slices.Contains(manyWaits, name) })
+}
+
+// TestManyWaits has the cases that fill the CPU with TLS handshakes. Beside them, short sessions would expire.
+func TestManyWaits(t *testing.T) {
+	testtier.Full(t)
+	c, _ := productionCluster(t)
+	runCases(t, c, func(_ *client, name string) bool { return slices.Contains(manyWaits, name) })
 }
 
 func runCases(t *testing.T, c *cluster, selected func(of *client, name string) bool) {
