@@ -102,7 +102,7 @@ func TestReleasedKeptRows(t *testing.T) {
 
 		// These relays did not record when they began to keep rows, and no older row shows that they kept all.
 		p.says(1, "added 2 rows to the outbox\nconclave: rows may be missing", "outbox", "replay", "--since", time.Now().Add(-time.Hour).Format(time.RFC3339))
-		p.says(0, "relayed 2 rows", "outbox", "relay", "--once")
+		p.says(0, "relayed 2 rows", once...)
 		p.want("a", "b", "a", "b")
 		if keys := p.keys(); !slices.Equal(keys, slices.Concat(first, first)) {
 			t.Errorf("the jobs have the keys %q, and the first two had %q", keys, first)
