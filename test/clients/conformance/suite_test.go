@@ -52,11 +52,18 @@ func TestSlowInProduction(t *testing.T) {
 	runCases(t, c, func(of *client, name string) bool { return of.isSlow(name) && !slices.Contains(manyWaits, name) })
 }
 
-// TestManyWaits has the cases that fill the CPU with TLS handshakes. Beside them, short sessions would expire.
+// TestManyWaits runs one case at a time, because each fills a core with TLS handshakes.
 func TestManyWaits(t *testing.T) {
 	testtier.Full(t)
 	c, _ := productionCluster(t)
-	runCases(t, c, func(_ *client, name string) bool { return slices.Contains(manyWaits, name) })
+	for _, client := range clients {
+		if !client.shares {
+			continue
+		}
+		for _, name := range manyWaits {
+			t.Run(client.name+"/"+name, func(t *testing.T) { playCase(t, c, client, client.driver(t), cases[name]) })
+		}
+	}
 }
 
 func runCases(t *testing.T, c *cluster, selected func(of *client, name string) bool) {
@@ -82,6 +89,10 @@ func runCases(t *testing.T, c *cluster, selected func(of *client, name string) b
 
 func runCase(t *testing.T, c *cluster, of *client, start command, steps func(*rig)) {
 	t.Parallel()
+	playCase(t, c, of, start, steps)
+}
+
+func playCase(t *testing.T, c *cluster, of *client, start command, steps func(*rig)) {
 	r := newRig(t, c, newNamespace(t, c), of, start)
 	if failure := r.play(steps); failure != "" {
 		t.Errorf("%s\n%s", failure, r.report())
