@@ -250,13 +250,15 @@ var aheadCases = map[string]func(*rig){
 			}
 			return n
 		}
+		r.streaming("WatchLease")
 		before := losses()
 		r.must(r.root.Queue("q").Cancel(r.brief(), waiting[0], "withdrawn"))
 		for end := time.Now().Add(time.Second); losses() == before && time.Now().Before(end); { // it may have been returned
 			r.elapse(2 * time.Millisecond)
 		}
-		r.elapse(50 * time.Millisecond)
-		r.do("finish", fields{"of": worker, "job": running})
+		// Losses arrive in order, so the worker knows of the first one when the second ends its handler.
+		r.must(r.root.Queue("q").Cancel(r.brief(), conclave.JobID(running), "withdrawn"))
+		worker.event("lost")
 		r.elapse(50 * time.Millisecond)
 		finished.Store(true)
 		worker.neverStarts(waiting[0])
