@@ -186,6 +186,9 @@ var sharingCases = map[string]func(*rig){
 		})
 		r.elapse(ttl + ttl/2)
 		r.require(hold.held() && r.mutex("m").Hold != nil, "the hold was lost")
+		// A new login also opens a connection, which can save the hold by chance.
+		renewals := r.Calls("RenewLease")
+		r.require(renewals[1].Connection() != renewals[0].Connection(), "the retry used the silent connection")
 	},
 
 	"Shared/Fallback": waitsTakeTurns,
