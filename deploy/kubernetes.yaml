@@ -51,7 +51,7 @@ metadata:
   name: conclave
   labels: {app.kubernetes.io/name: conclave}
   annotations:
-    conclave/template: "9871c10dd81d6c31"
+    conclave/template: "fa27f29cb776c7d3"
 spec:
   serviceName: conclave-nodes
   replicas: 3
@@ -85,7 +85,7 @@ spec:
           labelSelector: {matchLabels: {app.kubernetes.io/name: conclave}}
       containers:
         - name: conclave
-          image: conclave:0.7.0
+          image: conclave:0.8.0-dev
           command:
             - conclave
             - server
@@ -216,7 +216,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: backup
-              image: conclave:0.7.0
+              image: conclave:0.8.0-dev
               command: [conclave, snapshot, save, --all, --keep=24, --period=1h, /backups]
               env:
                 - {name: CONCLAVE_ENDPOINTS, value: "https://conclave:7400"}
@@ -267,7 +267,7 @@ data:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: conclave-config-ee266a28 # a Job cannot change, so a new one replaces it
+  name: conclave-config-d49cc7c6 # a Job cannot change, so a new one replaces it
   labels: {app.kubernetes.io/name: conclave-config}
 spec:
   backoffLimit: 10 # it fails until the nodes are ready
@@ -288,7 +288,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: apply
-          image: conclave:0.7.0
+          image: conclave:0.8.0-dev
           command: [conclave, apply, --timeout=1m, -f, /etc/conclave-config/config.yaml]
           env:
             - {name: CONCLAVE_ENDPOINTS, value: "https://conclave:7400"}
@@ -341,7 +341,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: conclave-founded-d842d223 # a Job cannot change, so a new one replaces it
+  name: conclave-founded-584d9002 # a Job cannot change, so a new one replaces it
   labels: {app.kubernetes.io/name: conclave-founded}
 spec:
   backoffLimit: 10 # it fails while the API server is unreachable
@@ -363,7 +363,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: mark
-          image: conclave:0.7.0
+          image: conclave:0.8.0-dev
           command:
             - conclave
             - mark-founded

@@ -12,6 +12,7 @@ const (
 	format15 = 15
 	format16 = 16
 	format17 = 17
+	format18 = 18
 )
 
 // since reports whether the running command follows the rules of a format. A rule that changes

@@ -4,7 +4,7 @@
   <parent>
     <groupId>io.github.conclavehq</groupId>
     <artifactId>conclave-parent</artifactId>
-    <version>0.7.0</version>
+    <version>0.8.0-SNAPSHOT</version>
   </parent>
 
   <artifactId>database-tests</artifactId>

@@ -66,7 +66,7 @@ from .errors import (
     WaitTimeout,
 )
 
-__version__ = "0.7.0"
+__version__ = "0.8.0.dev0"
 
 if TYPE_CHECKING:
     from . import aio as aio
