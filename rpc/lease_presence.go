@@ -84,8 +84,6 @@ func (w *leaseWatch) servePresence(ctx context.Context, p *conclavev1.Presence) 
 	result, err := w.cluster.Propose(ctx, w.where.Shard, attach) // it sets attach.User
 	result, err = apierror.Decided(ctx, result, err)
 	switch _, rejected := errors.AsType[*api.RefusedError](err); {
-	case refusedWith(err, logv1.Reason_REASON_UNKNOWN_COMMAND): // the upgrade is not finalized
-		return w.serveLosses(ctx)
 	case rejected:
 		return err
 	case err == nil:

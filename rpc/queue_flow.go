@@ -30,7 +30,7 @@ func planSetQueuePolicy(req *conclavev1.SetQueuePolicyRequest) (out change[*conc
 	}
 	set := &logv1.SetQueuePolicy{
 		Queue: req.GetQueue(), MaxRunning: req.MaxRunning, MaxRunningPerLane: req.MaxRunningPerLane, JobTimeoutMs: millisIfSet(req.GetJobTimeout()),
-		RetainDoneMs: millisIfSet(req.GetRetainDone()), ExpireDeadMs: millisIfSet(req.GetExpireDead()), FreeDedupOnDeath: req.FreeDedupOnDeath,
+		RetainDoneMs: millisIfSet(req.GetRetainDone()), ExpireDeadMs: millisIfSet(req.GetExpireDead()),
 	}
 	if limitsRate {
 		set.Rate = translate.LogRate(req.GetRate())

@@ -78,6 +78,7 @@ func claimedJob(j *logv1.ClaimedJob) *conclavev1.ClaimedJob {
 		Headers:     jobHeaders(j.GetJobId(), j.GetKeySuffix(), j.GetHeaders()),
 		ClaimFor:    Duration(j.GetClaimMs()),
 		Enqueued:    Timestamp(j.GetEnqueuedMs()),
+		Ready:       Timestamp(j.GetReadyMs()),
 		Unconfirmed: j.GetUnconfirmed(),
 		MayStart:    j.GetMayStart(),
 		Lane:        j.GetLane(),
@@ -218,7 +219,7 @@ func QueuePolicy(p *logv1.QueuePolicy) *conclavev1.QueuePolicy {
 	return &conclavev1.QueuePolicy{
 		MaxRunning: p.GetMaxRunning(), MaxRunningPerLane: p.GetMaxRunningPerLane(),
 		Rate: apiRate(p.GetRate()), JobTimeout: OptionalDuration(p.GetJobTimeoutMs()),
-		RetainDone: OptionalDuration(p.GetRetainDoneMs()), ExpireDead: OptionalDuration(p.GetExpireDeadMs()), FreeDedupOnDeath: p.GetFreeDedupOnDeath(),
+		RetainDone: OptionalDuration(p.GetRetainDoneMs()), ExpireDead: OptionalDuration(p.GetExpireDeadMs()),
 	}
 }
 

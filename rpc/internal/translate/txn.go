@@ -94,7 +94,7 @@ func txnOpResponse(revision int64, op *conclavev1.TxnOp, r *logv1.TxnOpResult) *
 			ClaimJobs: ClaimJobsResponse(revision, result.ClaimJobs)}}
 	case *logv1.TxnOpResult_AckJob:
 		return &conclavev1.TxnOpResponse{Response: &conclavev1.TxnOpResponse_AckJob{
-			AckJob: &conclavev1.AckJobResponse{Revision: revision, ResultDropped: result.AckJob.GetResultDropped()}}}
+			AckJob: &conclavev1.AckJobResponse{Revision: revision}}}
 	case *logv1.TxnOpResult_NackJob:
 		return &conclavev1.TxnOpResponse{Response: &conclavev1.TxnOpResponse_NackJob{
 			NackJob: NackJobResponse(revision, result.NackJob)}}

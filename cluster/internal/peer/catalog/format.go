@@ -78,8 +78,8 @@ func CheckMinFormat(node string, format uint32) error {
 	if format >= entry.MinFormat {
 		return nil
 	}
-	return fmt.Errorf("node %q runs a version before 0.6.0, which cannot be in one cluster with this one: "+
-		"upgrade to 0.6.0 first, or stop all nodes and start them with this version", node)
+	return fmt.Errorf("node %q runs a version before 0.7.0, which cannot be in one cluster with this one: "+
+		"upgrade to 0.7.0 first, or stop all nodes and start them with this version", node)
 }
 
 // admitVersion rejects a peer that is older than the previous release. A rejection can stop that peer, so it is

@@ -64,7 +64,7 @@ func TestOldPeerIsRejected(t *testing.T) {
 	for own, final := range map[uint32]bool{15: false, entry.MinFormat: true} {
 		c.mu.nodes = map[string]*logv1.Node{"n1": {Format: own}, "n2": {Format: 15, Generation: 1, Incarnation: 7}}
 		err := c.Admit(transport.Hello{Name: "n2", Generation: 1, Incarnation: 7, Format: entry.MinFormat - 1})
-		if err == nil || errors.Is(err, transport.ErrNotYet) == final || !strings.Contains(err.Error(), "upgrade to 0.6.0 first, or stop all nodes") {
+		if err == nil || errors.Is(err, transport.ErrNotYet) == final || !strings.Contains(err.Error(), "upgrade to 0.7.0 first, or stop all nodes") {
 			t.Errorf("with format %d registered: %v", own, err)
 		}
 		if err := c.Admit(transport.Hello{Name: "n2", Generation: 1, Incarnation: 7, Format: entry.MinFormat}); err != nil {

@@ -66,7 +66,7 @@ func (g *Governor) node(record *logv1.Node) (planner.Node, *peerv1.StatusRespons
 	if node.Name == g.self {
 		status, silent = g.Status(), 0
 	}
-	if status != nil && !api.Active(status) { // nodes of 0.6.0 do not report since when
+	if status != nil && !api.Active(status) {
 		silent = max(silent, time.Millisecond, time.Duration(status.GetFitness().GetAsideMs())*time.Millisecond)
 	}
 	node.Silent, node.Uptime = silent, time.Duration(status.GetUptimeMs())*time.Millisecond

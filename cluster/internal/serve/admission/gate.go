@@ -38,9 +38,7 @@ type Options struct {
 	Hosts func(node string, shard uint64) bool
 	// Learner reports whether a node has no vote. It may be nil.
 	Learner func(node string) bool
-	// Format returns the cluster's command format.
-	Format func() uint32
-	Log    zerolog.Logger
+	Log     zerolog.Logger
 }
 
 // Shard is the replica that proposes commands.

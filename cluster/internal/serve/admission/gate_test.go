@@ -21,7 +21,6 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // rig is a gate with fixed measurements, and a shard whose leader queues commands but decides none.
@@ -33,15 +32,14 @@ type rig struct {
 	state   measured
 	leader  *leader.Leader
 	claims  chan []byte
-	format  uint32
 }
 
 func newRig(t *testing.T) *rig {
-	r := &rig{t: t, format: entry.Format, claims: make(chan []byte), state: measured{keyBytes: func(uint32, []byte, []byte) int64 { return 80 << 20 }}}
+	r := &rig{t: t, claims: make(chan []byte), state: measured{keyBytes: func(uint32, []byte, []byte) int64 { return 80 << 20 }}}
 	r.Gate = New(Options{
 		Name: "self", Disk: func() *diskspace.Measurement { return &r.disk }, Reports: func() peers.Reports { return r.reports },
 		Tenant: func(uint32) *quota.Tenant { return nil }, Hosts: func(node string, _ uint64) bool { return node != "elsewhere" },
-		Format: func() uint32 { return r.format }, DiskIn: func(uint64) *diskspace.Measurement { return &r.disk },
+		DiskIn: func(uint64) *diskspace.Measurement { return &r.disk },
 	})
 	r.leader = leader.New(r, r.state, leader.Config{MaxOps: 1 << 20, MaxBytes: 1 << 30})
 	return r

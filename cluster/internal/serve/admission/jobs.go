@@ -11,9 +11,6 @@ import (
 // the locks (guarantee Q23). New jobs are rejected a little before the limit. Halfway from there, an ack tells
 // apply that its result uses the reserve. That field is not part of a request's fingerprint.
 
-// reserveFormat is the first command format in which a queue can wait for space.
-const reserveFormat = 17
-
 // jobOverhead estimates what a job's records take beyond its command.
 const jobOverhead = 256
 
@@ -47,7 +44,7 @@ func (b *batch) checkJobs(c *candidate, tenant *quota.Tenant) (err error) {
 	}
 	marked := false
 	eachOperation(command, func(op operation) {
-		if ack := op.GetAckJob(); len(ack.GetResult()) > 0 && b.gate.resultsAtLimit(b.nodes, tenant, c.size) {
+		if ack := op.GetAckJob(); len(ack.GetResult()) > 0 && resultsAtLimit(b.nodes, tenant, c.size) {
 			ack.AtLimit, marked = true, true
 		}
 	})
@@ -70,13 +67,13 @@ func (b *batch) rejectJobs(tenant *quota.Tenant, size int64, nextSteps bool) err
 	return tenant.CheckJobs(size, nextSteps)
 }
 
-func (g *Gate) resultsAtLimit(of nodes, tenant *quota.Tenant, size int64) bool {
-	return (of.resultsAtLimit || tenant.ResultsAtLimit(size)) && g.opts.Format() >= reserveFormat
+func resultsAtLimit(of nodes, tenant *quota.Tenant, size int64) bool {
+	return of.resultsAtLimit || tenant.ResultsAtLimit(size)
 }
 
 // ResultsAtLimit reports whether the queues of a namespace that wait for space must continue to wait.
 func (g *Gate) ResultsAtLimit(shard uint64, namespace uint32) bool {
-	return g.resultsAtLimit(g.nodesOf(shard), g.opts.Tenant(namespace), 0)
+	return resultsAtLimit(g.nodesOf(shard), g.opts.Tenant(namespace), 0)
 }
 
 // JobsAtLimit reports whether new jobs of a namespace are rejected for lack of space.

@@ -52,11 +52,9 @@ func TestNextStepsNearALimit(t *testing.T) {
 func TestResultsAtALimit(t *testing.T) {
 	for _, c := range []struct {
 		reached limits
-		format  uint32
 		granted int
-	}{{diskLimit, 17, 0}, {diskLimit, 16, 1}, {memoryLimits, 17, 1}} {
+	}{{diskLimit, 0}, {memoryLimits, 1}} {
 		s := newApplying(t)
-		s.format, s.model.Format = c.format, c.format
 		s.must(0, withClaim+withJob)
 		s.must(c.reached, `txn{success{ack_job{queue:"x" job_id:1 receipt:3 result:"`+strings.Repeat("r", 2000)+`"}}}`)
 		job := s.model.Ask(&queryv1.Query{NamespaceId: 1, Body: &queryv1.Query_GetJob{GetJob: &queryv1.GetJob{Queue: "x", JobId: 1}}})
@@ -117,31 +115,28 @@ func TestRejectedHandlers(t *testing.T) {
 	}
 	for _, text := range append(rejections, "no such user", noEffect+`namespace "a" is over its write quota`) {
 		for _, field := range []string{"reason", "stack"} {
-			for _, format := range []uint32{16, 17} {
-				s := newApplying(t)
-				s.format, s.model.Format = format, format
-				s.must(0, `enqueue{queue:"idle"}; enqueue{queue:"x" max_attempts:1}; claim_jobs{queue:"x" lease_id:1}`)
-				result, err := s.apply(diskLimit, s.parse(fmt.Sprintf(`nack_job{queue:"x" job_id:1 receipt:$rev %s:%q} request_id{client:"worker" sequence:1}`, field, text)))
-				testkit.Must(t, err)
-				if !result.GetNackJob().GetDead() {
-					t.Errorf("format %d, %s %q: the attempt did not count", format, field, text)
-				}
-				stalled := format == 17 && slices.Contains(rejections, text)
-				for job, fits := range map[string]bool{
-					`namespace_id:1 enqueue{queue:"x"} request_id{client:"worker" sequence:2}`:   stalled,
-					`namespace_id:1 enqueue{queue:"y"} request_id{client:"nested" sequence:2}`:   stalled,
-					`namespace_id:1 enqueue{queue:"x"} request_id{client:"producer" sequence:2}`: false,
-					`namespace_id:1 enqueue{queue:"idle"}`:                                       false,
-					`namespace_id:1 enqueue{queue:"x"}`:                                          false,
-					`namespace_id:2 enqueue{queue:"y"} request_id{client:"worker" sequence:2}`:   false,
-					`namespace_id:1 txn{guards{claim{queue:"x"}} success{enqueue{queue:"x"}}}`:   true,
-					`namespace_id:1 txn{guards{mutex{name:"x"}} success{enqueue{queue:"x"}}}`:    false,
-					`namespace_id:1 run_schedule{name:"s"}`:                                      false,
-				} {
-					for _, of := range []nodes{{near: true}, {reached: memoryLimit}} {
-						if err := (&batch{gate: s.Gate, to: s, nodes: of}).check(&candidate{encoded: encode(t, job)}); (err == nil) != fits {
-							t.Errorf("format %d, %s %q: %s with %+v: %v", format, field, text, job, of, err)
-						}
+			s := newApplying(t)
+			s.must(0, `enqueue{queue:"idle"}; enqueue{queue:"x" max_attempts:1}; claim_jobs{queue:"x" lease_id:1}`)
+			result, err := s.apply(diskLimit, s.parse(fmt.Sprintf(`nack_job{queue:"x" job_id:1 receipt:$rev %s:%q} request_id{client:"worker" sequence:1}`, field, text)))
+			testkit.Must(t, err)
+			if !result.GetNackJob().GetDead() {
+				t.Errorf("%s %q: the attempt did not count", field, text)
+			}
+			stalled := slices.Contains(rejections, text)
+			for job, fits := range map[string]bool{
+				`namespace_id:1 enqueue{queue:"x"} request_id{client:"worker" sequence:2}`:   stalled,
+				`namespace_id:1 enqueue{queue:"y"} request_id{client:"nested" sequence:2}`:   stalled,
+				`namespace_id:1 enqueue{queue:"x"} request_id{client:"producer" sequence:2}`: false,
+				`namespace_id:1 enqueue{queue:"idle"}`:                                       false,
+				`namespace_id:1 enqueue{queue:"x"}`:                                          false,
+				`namespace_id:2 enqueue{queue:"y"} request_id{client:"worker" sequence:2}`:   false,
+				`namespace_id:1 txn{guards{claim{queue:"x"}} success{enqueue{queue:"x"}}}`:   true,
+				`namespace_id:1 txn{guards{mutex{name:"x"}} success{enqueue{queue:"x"}}}`:    false,
+				`namespace_id:1 run_schedule{name:"s"}`:                                      false,
+			} {
+				for _, of := range []nodes{{near: true}, {reached: memoryLimit}} {
+					if err := (&batch{gate: s.Gate, to: s, nodes: of}).check(&candidate{encoded: encode(t, job)}); (err == nil) != fits {
+						t.Errorf("%s %q: %s with %+v: %v", field, text, job, of, err)
 					}
 				}
 			}

@@ -34,7 +34,7 @@ const (
 
 // markStalls marks the nacks of handlers that a limit has rejected.
 func (b *batch) markStalls(c *candidate) (err error) {
-	if !bytes.Contains(c.encoded, []byte(noEffect)) || b.gate.opts.Format() < reserveFormat {
+	if !bytes.Contains(c.encoded, []byte(noEffect)) {
 		return nil
 	}
 	command, marked := c.decode(), false

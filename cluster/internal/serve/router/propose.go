@@ -41,7 +41,7 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 		if id := cmd.GetNamespaceId(); id > api.DefaultNamespaceID {
 			cmd.FirstRevision = r.catalog.NamespaceByID(id).GetFirstRevision()
 		}
-		r.adapt(cmd)
+		r.keepHistory(cmd)
 		size += cmd.SizeVT()
 	}
 	encoded := make([]byte, size)
@@ -68,24 +68,15 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 	r.proposals.Latency.Observe(time.Since(began))
 }
 
-// adapt sets the fields of format 17 whose value true means what earlier formats do anyway. Before that format is
-// active, they must be false.
-func (r *Router) adapt(cmd *logv1.Command) {
+// keepHistory exempts the namespace that a command creates from the default retention, if this node has none.
+func (r *Router) keepHistory(cmd *logv1.Command) {
 	switch body := cmd.GetBody().(type) {
-	case *logv1.Command_BreakMutex:
-		body.BreakMutex.Now = body.BreakMutex.Now && r.hasFormat17()
-	case *logv1.Command_HandOver:
-		body.HandOver.Now = body.HandOver.Now && r.hasFormat17()
-	case *logv1.Command_BreakMembership:
-		body.BreakMembership.Now = body.BreakMembership.Now && r.hasFormat17()
 	case *logv1.Command_CreateNamespace:
-		body.CreateNamespace.KeepHistory = r.KeepHistory && r.hasFormat17()
+		body.CreateNamespace.KeepHistory = r.KeepHistory
 	case *logv1.Command_AddShard:
-		body.AddShard.KeepHistory = r.KeepHistory && r.hasFormat17()
+		body.AddShard.KeepHistory = r.KeepHistory
 	}
 }
-
-func (r *Router) hasFormat17() bool { return r.catalog.Format() >= 17 }
 
 // ProposeSystem proposes a command to the system shard and returns a rejection as an
 // error.

@@ -644,7 +644,9 @@ type ClaimedJob struct {
 	MayStart bool   `protobuf:"varint,12,opt,name=may_start,json=mayStart,proto3" json:"may_start,omitempty"`
 	Lane     string `protobuf:"bytes,13,opt,name=lane,proto3" json:"lane,omitempty"`
 	// The time until the server ends this attempt. Absent without a time limit.
-	Timeout       *durationpb.Duration `protobuf:"bytes,14,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	Timeout *durationpb.Duration `protobuf:"bytes,14,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// When the job became ready for this attempt, as after a delay or a backoff. Absent if that was when it was enqueued.
+	Ready         *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=ready,proto3" json:"ready,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -773,6 +775,13 @@ func (x *ClaimedJob) GetLane() string {
 func (x *ClaimedJob) GetTimeout() *durationpb.Duration {
 	if x != nil {
 		return x.Timeout
+	}
+	return nil
+}
+
+func (x *ClaimedJob) GetReady() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Ready
 	}
 	return nil
 }
@@ -992,10 +1001,8 @@ func (x *AckJobRequest) GetResult() *Value {
 }
 
 type AckJobResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Only from a cluster whose leader runs 0.6.0: a disk limit or size quota left no space for the result.
-	ResultDropped bool `protobuf:"varint,2,opt,name=result_dropped,json=resultDropped,proto3" json:"result_dropped,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1035,13 +1042,6 @@ func (x *AckJobResponse) GetRevision() int64 {
 		return x.Revision
 	}
 	return 0
-}
-
-func (x *AckJobResponse) GetResultDropped() bool {
-	if x != nil {
-		return x.ResultDropped
-	}
-	return false
 }
 
 type NackJobRequest struct {
@@ -2531,11 +2531,9 @@ type QueuePolicy struct {
 	// How long a done job is kept, unless it has its own retention time.
 	RetainDone *durationpb.Duration `protobuf:"bytes,5,opt,name=retain_done,json=retainDone,proto3" json:"retain_done,omitempty"`
 	// How long a dead job is kept. Absent: until it is kicked or removed.
-	ExpireDead *durationpb.Duration `protobuf:"bytes,6,opt,name=expire_dead,json=expireDead,proto3" json:"expire_dead,omitempty"`
-	// Whether a job's death frees its deduplication ID in command format 16. In later formats, it always does.
-	FreeDedupOnDeath bool `protobuf:"varint,7,opt,name=free_dedup_on_death,json=freeDedupOnDeath,proto3" json:"free_dedup_on_death,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	ExpireDead    *durationpb.Duration `protobuf:"bytes,6,opt,name=expire_dead,json=expireDead,proto3" json:"expire_dead,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *QueuePolicy) Reset() {
@@ -2608,13 +2606,6 @@ func (x *QueuePolicy) GetExpireDead() *durationpb.Duration {
 		return x.ExpireDead
 	}
 	return nil
-}
-
-func (x *QueuePolicy) GetFreeDedupOnDeath() bool {
-	if x != nil {
-		return x.FreeDedupOnDeath
-	}
-	return false
 }
 
 // QueuePause is why and until when a queue is paused.
@@ -2965,7 +2956,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x11ClaimJobsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12+\n" +
 	"\x04jobs\x18\x02 \x03(\v2\x17.conclave.v1.ClaimedJobR\x04jobs\x12!\n" +
-	"\fallows_ahead\x18\x03 \x01(\bR\vallowsAhead\"\xc8\x04\n" +
+	"\fallows_ahead\x18\x03 \x01(\bR\vallowsAhead\"\xfa\x04\n" +
 	"\n" +
 	"ClaimedJob\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x18\n" +
@@ -2982,7 +2973,8 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\vunconfirmed\x18\v \x01(\bR\vunconfirmed\x12\x1b\n" +
 	"\tmay_start\x18\f \x01(\bR\bmayStart\x12\x12\n" +
 	"\x04lane\x18\r \x01(\tR\x04lane\x123\n" +
-	"\atimeout\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\atimeout\x1a:\n" +
+	"\atimeout\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\atimeout\x120\n" +
+	"\x05ready\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\x05ready\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfc\x01\n" +
@@ -3003,10 +2995,9 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x05queue\x18\x03 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x04 \x01(\x04R\x05jobId\x12\x18\n" +
 	"\areceipt\x18\x05 \x01(\x03R\areceipt\x12*\n" +
-	"\x06result\x18\x06 \x01(\v2\x12.conclave.v1.ValueR\x06result\"S\n" +
+	"\x06result\x18\x06 \x01(\v2\x12.conclave.v1.ValueR\x06result\"B\n" +
 	"\x0eAckJobResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\x12%\n" +
-	"\x0eresult_dropped\x18\x02 \x01(\bR\rresultDropped\"\xaa\x02\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevisionJ\x04\b\x02\x10\x03R\x0eresult_dropped\"\xaa\x02\n" +
 	"\x0eNackJobRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -3143,7 +3134,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x06policy\x18\x0f \x01(\v2\x18.conclave.v1.QueuePolicyR\x06policy\x12-\n" +
 	"\x05pause\x18\x10 \x01(\v2\x17.conclave.v1.QueuePauseR\x05pause\x12,\n" +
 	"\aheld_by\x18\x11 \x01(\x0e2\x13.conclave.v1.HeldByR\x06heldBy\x123\n" +
-	"\astalled\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\astalled\"\xe9\x02\n" +
+	"\astalled\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\astalled\"\xd5\x02\n" +
 	"\vQueuePolicy\x12\x1f\n" +
 	"\vmax_running\x18\x01 \x01(\x03R\n" +
 	"maxRunning\x12/\n" +
@@ -3154,8 +3145,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\vretain_done\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"retainDone\x12:\n" +
 	"\vexpire_dead\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"expireDead\x12-\n" +
-	"\x13free_dedup_on_death\x18\a \x01(\bR\x10freeDedupOnDeath\"\x90\x01\n" +
+	"expireDeadJ\x04\b\a\x10\bR\x13free_dedup_on_death\"\x90\x01\n" +
 	"\n" +
 	"QueuePause\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x120\n" +
@@ -3290,78 +3280,79 @@ var file_conclave_v1_queue_proto_depIdxs = []int32{
 	39, // 15: conclave.v1.ClaimedJob.claim_for:type_name -> google.protobuf.Duration
 	42, // 16: conclave.v1.ClaimedJob.enqueued:type_name -> google.protobuf.Timestamp
 	39, // 17: conclave.v1.ClaimedJob.timeout:type_name -> google.protobuf.Duration
-	37, // 18: conclave.v1.ExtendClaimRequest.request_id:type_name -> conclave.v1.RequestId
-	39, // 19: conclave.v1.ExtendClaimRequest.claim_for:type_name -> google.protobuf.Duration
-	37, // 20: conclave.v1.AckJobRequest.request_id:type_name -> conclave.v1.RequestId
-	38, // 21: conclave.v1.AckJobRequest.result:type_name -> conclave.v1.Value
-	37, // 22: conclave.v1.NackJobRequest.request_id:type_name -> conclave.v1.RequestId
-	39, // 23: conclave.v1.NackJobRequest.delay:type_name -> google.protobuf.Duration
-	37, // 24: conclave.v1.BuryJobRequest.request_id:type_name -> conclave.v1.RequestId
-	37, // 25: conclave.v1.KickJobsRequest.request_id:type_name -> conclave.v1.RequestId
-	37, // 26: conclave.v1.CancelJobRequest.request_id:type_name -> conclave.v1.RequestId
-	37, // 27: conclave.v1.CancelClaimRequest.request_id:type_name -> conclave.v1.RequestId
-	41, // 28: conclave.v1.JobAttempt.worker:type_name -> conclave.v1.Card
-	42, // 29: conclave.v1.JobAttempt.ended:type_name -> google.protobuf.Timestamp
-	0,  // 30: conclave.v1.Job.state:type_name -> conclave.v1.JobState
-	38, // 31: conclave.v1.Job.body:type_name -> conclave.v1.Value
-	42, // 32: conclave.v1.Job.enqueued:type_name -> google.protobuf.Timestamp
-	39, // 33: conclave.v1.Job.due_in:type_name -> google.protobuf.Duration
-	41, // 34: conclave.v1.Job.worker:type_name -> conclave.v1.Card
-	21, // 35: conclave.v1.Job.history:type_name -> conclave.v1.JobAttempt
-	38, // 36: conclave.v1.Job.result:type_name -> conclave.v1.Value
-	36, // 37: conclave.v1.Job.headers:type_name -> conclave.v1.Job.HeadersEntry
-	40, // 38: conclave.v1.Job.backoff:type_name -> conclave.v1.Backoff
-	39, // 39: conclave.v1.Job.retain:type_name -> google.protobuf.Duration
-	39, // 40: conclave.v1.Job.blocked_delay:type_name -> google.protobuf.Duration
-	39, // 41: conclave.v1.Job.timeout:type_name -> google.protobuf.Duration
-	39, // 42: conclave.v1.Job.timeout_in:type_name -> google.protobuf.Duration
-	22, // 43: conclave.v1.GetJobResponse.job:type_name -> conclave.v1.Job
-	0,  // 44: conclave.v1.PeekJobsRequest.state:type_name -> conclave.v1.JobState
-	22, // 45: conclave.v1.PeekJobsResponse.jobs:type_name -> conclave.v1.Job
-	39, // 46: conclave.v1.QueueStats.oldest_ready:type_name -> google.protobuf.Duration
-	28, // 47: conclave.v1.QueueStats.policy:type_name -> conclave.v1.QueuePolicy
-	29, // 48: conclave.v1.QueueStats.pause:type_name -> conclave.v1.QueuePause
-	1,  // 49: conclave.v1.QueueStats.held_by:type_name -> conclave.v1.HeldBy
-	39, // 50: conclave.v1.QueueStats.stalled:type_name -> google.protobuf.Duration
-	43, // 51: conclave.v1.QueuePolicy.rate:type_name -> conclave.v1.Rate
-	39, // 52: conclave.v1.QueuePolicy.job_timeout:type_name -> google.protobuf.Duration
-	39, // 53: conclave.v1.QueuePolicy.retain_done:type_name -> google.protobuf.Duration
-	39, // 54: conclave.v1.QueuePolicy.expire_dead:type_name -> google.protobuf.Duration
-	42, // 55: conclave.v1.QueuePause.since:type_name -> google.protobuf.Timestamp
-	39, // 56: conclave.v1.QueuePause.resumes_in:type_name -> google.protobuf.Duration
-	27, // 57: conclave.v1.GetQueueResponse.stats:type_name -> conclave.v1.QueueStats
-	27, // 58: conclave.v1.ListQueuesResponse.queues:type_name -> conclave.v1.QueueStats
-	2,  // 59: conclave.v1.QueueService.Enqueue:input_type -> conclave.v1.EnqueueRequest
-	4,  // 60: conclave.v1.QueueService.ClaimJobs:input_type -> conclave.v1.ClaimJobsRequest
-	7,  // 61: conclave.v1.QueueService.ExtendClaim:input_type -> conclave.v1.ExtendClaimRequest
-	9,  // 62: conclave.v1.QueueService.AckJob:input_type -> conclave.v1.AckJobRequest
-	11, // 63: conclave.v1.QueueService.NackJob:input_type -> conclave.v1.NackJobRequest
-	13, // 64: conclave.v1.QueueService.BuryJob:input_type -> conclave.v1.BuryJobRequest
-	15, // 65: conclave.v1.QueueService.KickJobs:input_type -> conclave.v1.KickJobsRequest
-	17, // 66: conclave.v1.QueueService.CancelJob:input_type -> conclave.v1.CancelJobRequest
-	19, // 67: conclave.v1.QueueService.CancelClaim:input_type -> conclave.v1.CancelClaimRequest
-	23, // 68: conclave.v1.QueueService.GetJob:input_type -> conclave.v1.GetJobRequest
-	25, // 69: conclave.v1.QueueService.PeekJobs:input_type -> conclave.v1.PeekJobsRequest
-	30, // 70: conclave.v1.QueueService.GetQueue:input_type -> conclave.v1.GetQueueRequest
-	32, // 71: conclave.v1.QueueService.ListQueues:input_type -> conclave.v1.ListQueuesRequest
-	3,  // 72: conclave.v1.QueueService.Enqueue:output_type -> conclave.v1.EnqueueResponse
-	5,  // 73: conclave.v1.QueueService.ClaimJobs:output_type -> conclave.v1.ClaimJobsResponse
-	8,  // 74: conclave.v1.QueueService.ExtendClaim:output_type -> conclave.v1.ExtendClaimResponse
-	10, // 75: conclave.v1.QueueService.AckJob:output_type -> conclave.v1.AckJobResponse
-	12, // 76: conclave.v1.QueueService.NackJob:output_type -> conclave.v1.NackJobResponse
-	14, // 77: conclave.v1.QueueService.BuryJob:output_type -> conclave.v1.BuryJobResponse
-	16, // 78: conclave.v1.QueueService.KickJobs:output_type -> conclave.v1.KickJobsResponse
-	18, // 79: conclave.v1.QueueService.CancelJob:output_type -> conclave.v1.CancelJobResponse
-	20, // 80: conclave.v1.QueueService.CancelClaim:output_type -> conclave.v1.CancelClaimResponse
-	24, // 81: conclave.v1.QueueService.GetJob:output_type -> conclave.v1.GetJobResponse
-	26, // 82: conclave.v1.QueueService.PeekJobs:output_type -> conclave.v1.PeekJobsResponse
-	31, // 83: conclave.v1.QueueService.GetQueue:output_type -> conclave.v1.GetQueueResponse
-	33, // 84: conclave.v1.QueueService.ListQueues:output_type -> conclave.v1.ListQueuesResponse
-	72, // [72:85] is the sub-list for method output_type
-	59, // [59:72] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	42, // 18: conclave.v1.ClaimedJob.ready:type_name -> google.protobuf.Timestamp
+	37, // 19: conclave.v1.ExtendClaimRequest.request_id:type_name -> conclave.v1.RequestId
+	39, // 20: conclave.v1.ExtendClaimRequest.claim_for:type_name -> google.protobuf.Duration
+	37, // 21: conclave.v1.AckJobRequest.request_id:type_name -> conclave.v1.RequestId
+	38, // 22: conclave.v1.AckJobRequest.result:type_name -> conclave.v1.Value
+	37, // 23: conclave.v1.NackJobRequest.request_id:type_name -> conclave.v1.RequestId
+	39, // 24: conclave.v1.NackJobRequest.delay:type_name -> google.protobuf.Duration
+	37, // 25: conclave.v1.BuryJobRequest.request_id:type_name -> conclave.v1.RequestId
+	37, // 26: conclave.v1.KickJobsRequest.request_id:type_name -> conclave.v1.RequestId
+	37, // 27: conclave.v1.CancelJobRequest.request_id:type_name -> conclave.v1.RequestId
+	37, // 28: conclave.v1.CancelClaimRequest.request_id:type_name -> conclave.v1.RequestId
+	41, // 29: conclave.v1.JobAttempt.worker:type_name -> conclave.v1.Card
+	42, // 30: conclave.v1.JobAttempt.ended:type_name -> google.protobuf.Timestamp
+	0,  // 31: conclave.v1.Job.state:type_name -> conclave.v1.JobState
+	38, // 32: conclave.v1.Job.body:type_name -> conclave.v1.Value
+	42, // 33: conclave.v1.Job.enqueued:type_name -> google.protobuf.Timestamp
+	39, // 34: conclave.v1.Job.due_in:type_name -> google.protobuf.Duration
+	41, // 35: conclave.v1.Job.worker:type_name -> conclave.v1.Card
+	21, // 36: conclave.v1.Job.history:type_name -> conclave.v1.JobAttempt
+	38, // 37: conclave.v1.Job.result:type_name -> conclave.v1.Value
+	36, // 38: conclave.v1.Job.headers:type_name -> conclave.v1.Job.HeadersEntry
+	40, // 39: conclave.v1.Job.backoff:type_name -> conclave.v1.Backoff
+	39, // 40: conclave.v1.Job.retain:type_name -> google.protobuf.Duration
+	39, // 41: conclave.v1.Job.blocked_delay:type_name -> google.protobuf.Duration
+	39, // 42: conclave.v1.Job.timeout:type_name -> google.protobuf.Duration
+	39, // 43: conclave.v1.Job.timeout_in:type_name -> google.protobuf.Duration
+	22, // 44: conclave.v1.GetJobResponse.job:type_name -> conclave.v1.Job
+	0,  // 45: conclave.v1.PeekJobsRequest.state:type_name -> conclave.v1.JobState
+	22, // 46: conclave.v1.PeekJobsResponse.jobs:type_name -> conclave.v1.Job
+	39, // 47: conclave.v1.QueueStats.oldest_ready:type_name -> google.protobuf.Duration
+	28, // 48: conclave.v1.QueueStats.policy:type_name -> conclave.v1.QueuePolicy
+	29, // 49: conclave.v1.QueueStats.pause:type_name -> conclave.v1.QueuePause
+	1,  // 50: conclave.v1.QueueStats.held_by:type_name -> conclave.v1.HeldBy
+	39, // 51: conclave.v1.QueueStats.stalled:type_name -> google.protobuf.Duration
+	43, // 52: conclave.v1.QueuePolicy.rate:type_name -> conclave.v1.Rate
+	39, // 53: conclave.v1.QueuePolicy.job_timeout:type_name -> google.protobuf.Duration
+	39, // 54: conclave.v1.QueuePolicy.retain_done:type_name -> google.protobuf.Duration
+	39, // 55: conclave.v1.QueuePolicy.expire_dead:type_name -> google.protobuf.Duration
+	42, // 56: conclave.v1.QueuePause.since:type_name -> google.protobuf.Timestamp
+	39, // 57: conclave.v1.QueuePause.resumes_in:type_name -> google.protobuf.Duration
+	27, // 58: conclave.v1.GetQueueResponse.stats:type_name -> conclave.v1.QueueStats
+	27, // 59: conclave.v1.ListQueuesResponse.queues:type_name -> conclave.v1.QueueStats
+	2,  // 60: conclave.v1.QueueService.Enqueue:input_type -> conclave.v1.EnqueueRequest
+	4,  // 61: conclave.v1.QueueService.ClaimJobs:input_type -> conclave.v1.ClaimJobsRequest
+	7,  // 62: conclave.v1.QueueService.ExtendClaim:input_type -> conclave.v1.ExtendClaimRequest
+	9,  // 63: conclave.v1.QueueService.AckJob:input_type -> conclave.v1.AckJobRequest
+	11, // 64: conclave.v1.QueueService.NackJob:input_type -> conclave.v1.NackJobRequest
+	13, // 65: conclave.v1.QueueService.BuryJob:input_type -> conclave.v1.BuryJobRequest
+	15, // 66: conclave.v1.QueueService.KickJobs:input_type -> conclave.v1.KickJobsRequest
+	17, // 67: conclave.v1.QueueService.CancelJob:input_type -> conclave.v1.CancelJobRequest
+	19, // 68: conclave.v1.QueueService.CancelClaim:input_type -> conclave.v1.CancelClaimRequest
+	23, // 69: conclave.v1.QueueService.GetJob:input_type -> conclave.v1.GetJobRequest
+	25, // 70: conclave.v1.QueueService.PeekJobs:input_type -> conclave.v1.PeekJobsRequest
+	30, // 71: conclave.v1.QueueService.GetQueue:input_type -> conclave.v1.GetQueueRequest
+	32, // 72: conclave.v1.QueueService.ListQueues:input_type -> conclave.v1.ListQueuesRequest
+	3,  // 73: conclave.v1.QueueService.Enqueue:output_type -> conclave.v1.EnqueueResponse
+	5,  // 74: conclave.v1.QueueService.ClaimJobs:output_type -> conclave.v1.ClaimJobsResponse
+	8,  // 75: conclave.v1.QueueService.ExtendClaim:output_type -> conclave.v1.ExtendClaimResponse
+	10, // 76: conclave.v1.QueueService.AckJob:output_type -> conclave.v1.AckJobResponse
+	12, // 77: conclave.v1.QueueService.NackJob:output_type -> conclave.v1.NackJobResponse
+	14, // 78: conclave.v1.QueueService.BuryJob:output_type -> conclave.v1.BuryJobResponse
+	16, // 79: conclave.v1.QueueService.KickJobs:output_type -> conclave.v1.KickJobsResponse
+	18, // 80: conclave.v1.QueueService.CancelJob:output_type -> conclave.v1.CancelJobResponse
+	20, // 81: conclave.v1.QueueService.CancelClaim:output_type -> conclave.v1.CancelClaimResponse
+	24, // 82: conclave.v1.QueueService.GetJob:output_type -> conclave.v1.GetJobResponse
+	26, // 83: conclave.v1.QueueService.PeekJobs:output_type -> conclave.v1.PeekJobsResponse
+	31, // 84: conclave.v1.QueueService.GetQueue:output_type -> conclave.v1.GetQueueResponse
+	33, // 85: conclave.v1.QueueService.ListQueues:output_type -> conclave.v1.ListQueuesResponse
+	73, // [73:86] is the sub-list for method output_type
+	60, // [60:73] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_queue_proto_init() }

@@ -36,12 +36,10 @@ type SetQueuePolicyRequest struct {
 	// 100 ms to 366 days. It applies to later claims.
 	JobTimeout *durationpb.Duration `protobuf:"bytes,7,opt,name=job_timeout,json=jobTimeout,proto3" json:"job_timeout,omitempty"`
 	// Up to 366 days each. They apply to jobs that end later.
-	RetainDone *durationpb.Duration `protobuf:"bytes,8,opt,name=retain_done,json=retainDone,proto3" json:"retain_done,omitempty"`
-	ExpireDead *durationpb.Duration `protobuf:"bytes,9,opt,name=expire_dead,json=expireDead,proto3" json:"expire_dead,omitempty"`
-	// Whether a job's death frees its deduplication ID in command format 16. In later formats, it always does.
-	FreeDedupOnDeath *bool `protobuf:"varint,10,opt,name=free_dedup_on_death,json=freeDedupOnDeath,proto3,oneof" json:"free_dedup_on_death,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	RetainDone    *durationpb.Duration `protobuf:"bytes,8,opt,name=retain_done,json=retainDone,proto3" json:"retain_done,omitempty"`
+	ExpireDead    *durationpb.Duration `protobuf:"bytes,9,opt,name=expire_dead,json=expireDead,proto3" json:"expire_dead,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetQueuePolicyRequest) Reset() {
@@ -135,13 +133,6 @@ func (x *SetQueuePolicyRequest) GetExpireDead() *durationpb.Duration {
 		return x.ExpireDead
 	}
 	return nil
-}
-
-func (x *SetQueuePolicyRequest) GetFreeDedupOnDeath() bool {
-	if x != nil && x.FreeDedupOnDeath != nil {
-		return *x.FreeDedupOnDeath
-	}
-	return false
 }
 
 type SetQueuePolicyResponse struct {
@@ -632,7 +623,7 @@ var File_conclave_v1_queueflow_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_queueflow_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/v1/queueflow.proto\x12\vconclave.v1\x1a\x17conclave/v1/queue.proto\x1a\x16conclave/v1/rate.proto\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\"\xae\x04\n" +
+	"\x1bconclave/v1/queueflow.proto\x12\vconclave.v1\x1a\x17conclave/v1/queue.proto\x1a\x16conclave/v1/rate.proto\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\"\xfd\x03\n" +
 	"\x15SetQueuePolicyRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -647,12 +638,10 @@ const file_conclave_v1_queueflow_proto_rawDesc = "" +
 	"\vretain_done\x18\b \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"retainDone\x12:\n" +
 	"\vexpire_dead\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"expireDead\x122\n" +
-	"\x13free_dedup_on_death\x18\n" +
-	" \x01(\bH\x02R\x10freeDedupOnDeath\x88\x01\x01B\x0e\n" +
+	"expireDeadB\x0e\n" +
 	"\f_max_runningB\x17\n" +
-	"\x15_max_running_per_laneB\x16\n" +
-	"\x14_free_dedup_on_death\"f\n" +
+	"\x15_max_running_per_laneJ\x04\b\n" +
+	"\x10\vR\x13free_dedup_on_death\"f\n" +
 	"\x16SetQueuePolicyResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x120\n" +
 	"\x06policy\x18\x02 \x01(\v2\x18.conclave.v1.QueuePolicyR\x06policy\"\xcd\x01\n" +

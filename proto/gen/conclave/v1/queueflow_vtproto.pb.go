@@ -50,16 +50,6 @@ func (m *SetQueuePolicyRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error)
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.FreeDedupOnDeath != nil {
-		i--
-		if *m.FreeDedupOnDeath {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
-		i--
-		dAtA[i] = 0x50
-	}
 	if m.ExpireDead != nil {
 		size, err := (*durationpb.Duration)(m.ExpireDead).MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -621,9 +611,6 @@ func (m *SetQueuePolicyRequest) SizeVT() (n int) {
 		l = (*durationpb.Duration)(m.ExpireDead).SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.FreeDedupOnDeath != nil {
-		n += 2
-	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1109,27 +1096,6 @@ func (m *SetQueuePolicyRequest) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
-		case 10:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field FreeDedupOnDeath", wireType)
-			}
-			var v int
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				v |= int(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-			b := bool(v != 0)
-			m.FreeDedupOnDeath = &b
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -13,7 +13,6 @@ import { LaneService } from "@conclavehq/client/gen/lane_pb";
 import { QueueFlowService } from "@conclavehq/client/gen/queueflow_pb";
 import { RegistryService } from "@conclavehq/client/gen/registry_pb";
 import { ScheduleService } from "@conclavehq/client/gen/schedule_pb";
-import { UpgradeService } from "@conclavehq/client/gen/upgrade_pb";
 import { needsLogin, token } from "./token";
 
 const identify: Interceptor = (next) => async (request) => {
@@ -61,7 +60,6 @@ export const lanes = createClient(LaneService, transport);
 export const queueFlow = createClient(QueueFlowService, transport);
 export const registry = createClient(RegistryService, transport);
 export const schedules = createClient(ScheduleService, transport);
-export const upgrades = createClient(UpgradeService, transport);
 
 /** Reports whether a call may succeed if it is repeated, and its outcome may be unknown. */
 export function isTemporary(error: ConnectError): boolean {

@@ -10,17 +10,15 @@ import { type Action, ActionButton, actor } from "../ui/action";
 import { Badge, Card, Command, Empty, Facts, MissingPage, More, ownerFacts, Tag, Title } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { age, identity, optional, SessionLink, Text, textOf, ValueBlock, When } from "../ui/text";
-import { Now, useUnfinalized } from "./force";
+import { Now } from "./force";
 
 /** Ends a term. Without a chosen candidate, the first one leads. */
-function handOver({ term, card, leaseId }: Leader, hasCandidates: boolean, unfinalized: boolean, chosen?: Candidate): Action {
+function handOver({ term, card, leaseId }: Leader, hasCandidates: boolean, chosen?: Candidate): Action {
   const { namespace, name } = route.value;
   const atOnce = signal(false);
-  const [to, toLeaseId] = unfinalized ? [chosen?.card?.identity, undefined] : [undefined, chosen?.leaseId];
+  const toLeaseId = chosen?.leaseId;
   const successor = chosen ? <><Text of={identity(chosen.card, chosen.leaseId)} chip /> (session {String(chosen.leaseId)})</> : "The first candidate";
-  const when = unfinalized
-    ? "at once, because the upgrade is not finalized."
-    : `once the leader has resigned, or after one TTL of the leader's session, unless you choose not to wait.${chosen ? " If it withdraws during the wait, the first candidate leads." : ""}`;
+  const when = `once the leader has resigned, or after one TTL of the leader's session, unless you choose not to wait.${chosen ? " If it withdraws during the wait, the first candidate leads." : ""}`;
   const next = hasCandidates ? <>{successor} leads {when}</> : "There is no candidate, so the election will have no leader.";
   return {
     title: <>Hand over <Text of={name} chip /></>,
@@ -32,18 +30,13 @@ function handOver({ term, card, leaseId }: Leader, hasCandidates: boolean, unfin
     confirm: "Hand over",
     destructive: true,
     reason: "required",
-    fields: !unfinalized && <Now chosen={atOnce} who="leader" />,
-    command: (reason) => commandLine(namespace, "election resign", [name], { term, to, "to-session": toLeaseId, reason }, atOnce.value ? "--now" : ""),
+    fields: <Now chosen={atOnce} who="leader" />,
+    command: (reason) => commandLine(namespace, "election resign", [name], { term, "to-session": toLeaseId, reason }, atOnce.value ? "--now" : ""),
     run: async (steps, reason) => {
-      const { nextTerm } = await steps.run((requestId) => elections.handOver({ namespace, requestId, name, term, to, toLeaseId, reason, actor: actor(), now: atOnce.value }));
+      const { nextTerm } = await steps.run((requestId) => elections.handOver({ namespace, requestId, name, term, toLeaseId, reason, actor: actor(), now: atOnce.value }));
       return nextTerm ? `Term ${nextTerm} has begun.` : "The term has ended.";
     },
   };
-}
-
-/** Reports whether a candidate's identity is known to name no other. */
-function isUnique({ candidates, waiting }: Election, { card }: Candidate): boolean {
-  return Boolean(card?.identity) && candidates.length >= waiting && candidates.filter((c) => c.card?.identity === card?.identity).length === 1;
 }
 
 function outlook({ leader, waiting, delayedFor }: Election): string {
@@ -55,7 +48,6 @@ function outlook({ leader, waiting, delayedFor }: Election): string {
 export function ElectionScreen(): JSX.Element {
   const { namespace, name } = route.value;
   const polled = usePoll([namespace, name], (options) => elections.getElection({ namespace, name, candidates: 100 }, options));
-  const unfinalized = useUnfinalized();
   const election = polled.data?.election;
   if (!election) return <MissingPage name={name} of={polled} />;
   const { leader, waiting } = election;
@@ -72,11 +64,7 @@ export function ElectionScreen(): JSX.Element {
         c.leaseId === leader?.leaseId ? (
           <span class="tag green promoted">Leader</span>
         ) : leader && (
-          <ActionButton
-            needs={["admin", "election", name]}
-            unless={unfinalized && !isUnique(election, c) && "Until the upgrade is finalized, only a candidate with its own identity can be chosen."}
-            action={() => handOver(leader, true, unfinalized, c)}
-          >
+          <ActionButton needs={["admin", "election", name]} action={() => handOver(leader, true, c)}>
             Make leader…
           </ActionButton>
         ),
@@ -86,7 +74,7 @@ export function ElectionScreen(): JSX.Element {
     <>
       <Title name={name} tags={leader ? <Tag>Term {String(leader.term)}</Tag> : <Tag tone="amber">No leader</Tag>}>
         {leader && (
-          <ActionButton needs={["admin", "election", name]} action={() => handOver(leader, waiting > 0n, unfinalized)}>
+          <ActionButton needs={["admin", "election", name]} action={() => handOver(leader, waiting > 0n)}>
             Hand over…
           </ActionButton>
         )}

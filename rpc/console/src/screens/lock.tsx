@@ -13,10 +13,10 @@ import { Icon } from "../ui/icon";
 import { Badge, Card, Command, Empty, Facts, MissingPage, More, ownerFacts, ReadAt, Tag, Title, type Tone } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { age, dash, identity, optional, SessionLink, Text, When } from "../ui/text";
-import { Now, useUnfinalized } from "./force";
+import { Now } from "./force";
 import { Graph, nameOf, pathOf } from "./graph";
 
-function breakHold(mutex: Mutex, hold: MutexHold, unfinalized: boolean): Action {
+function breakHold(mutex: Mutex, hold: MutexHold): Action {
   const atOnce = signal(false);
   const { namespace } = route.value;
   const [name, token, slot] = [mutex.name, hold.token, mutex.used ? hold.slot : undefined];
@@ -24,15 +24,15 @@ function breakHold(mutex: Mutex, hold: MutexHold, unfinalized: boolean): Action 
     title: <>Break the hold of <Text of={name} chip /></>,
     body: (
       <p>
-        <Text of={identity(hold.card, hold.leaseId)} chip /> loses the lock, and writes that are guarded by token {String(token)} are rejected.{" "}
-        {unfinalized ? "Until the upgrade is finalized, the next holder waits only for a lock delay." : "The next holder waits until it has released the lock, or for one TTL of its session, unless you choose not to wait."} If this
+        <Text of={identity(hold.card, hold.leaseId)} chip /> loses the lock, and writes that are guarded by token {String(token)} are rejected.
+        The next holder waits until it has released the lock, or for one TTL of its session, unless you choose not to wait. If this
         hold has already ended, nothing is broken.
       </p>
     ),
     confirm: "Break lock",
     destructive: true,
     reason: "required",
-    fields: !unfinalized && <Now chosen={atOnce} who="holder" />,
+    fields: <Now chosen={atOnce} who="holder" />,
     command: (reason) => commandLine(namespace, "mutex break", [name], { token, slot, reason }, atOnce.value ? "--now" : ""),
     run: async (steps, reason) => {
       await steps.run((requestId) => mutexes.breakMutex({ namespace, requestId, name, token, slot, reason, actor: actor(), now: atOnce.value }));
@@ -95,7 +95,7 @@ function Waiters({ graph, mutex }: { graph: WaitGraph; mutex: Mutex }): JSX.Elem
   );
 }
 
-function Sharers({ mutex, unfinalized }: { mutex: Mutex; unfinalized: boolean }): JSX.Element {
+function Sharers({ mutex }: { mutex: Mutex }): JSX.Element {
   const columns: Column<MutexHold>[] = [
     { title: "Slot", class: "faint", cell: (h) => h.slot },
     { title: "Session", class: "text main", cell: (h) => <SessionLink card={h.card} leaseId={h.leaseId} /> },
@@ -105,7 +105,7 @@ function Sharers({ mutex, unfinalized }: { mutex: Mutex; unfinalized: boolean })
       title: "Action",
       class: "number",
       cell: (h) => (
-        <ActionButton needs={["admin", "mutex", mutex.name]} unless={!h.leaseId && "This hold has already ended."} class="red" action={() => breakHold(mutex, h, unfinalized)}>
+        <ActionButton needs={["admin", "mutex", mutex.name]} unless={!h.leaseId && "This hold has already ended."} class="red" action={() => breakHold(mutex, h)}>
           Break…
         </ActionButton>
       ),
@@ -174,7 +174,6 @@ function PastHolds(): JSX.Element {
 export function LockScreen(): JSX.Element {
   const { namespace, name } = route.value;
   const explained = usePoll([namespace, name], (options) => inspect.explain({ namespace, kind: ResourceKind.MUTEX, name }, options));
-  const unfinalized = useUnfinalized();
   const graph = explained.data?.graph;
   const here = graph?.locks[0];
   if (!explained.data || !graph || !here?.mutex) return <MissingPage name={name} of={explained} />;
@@ -195,7 +194,7 @@ export function LockScreen(): JSX.Element {
     <>
       <Title name={name} tags={tags}>
         {hold && (
-          <ActionButton needs={["admin", "mutex", name]} class="red" action={() => breakHold(mutex, hold, unfinalized)}>
+          <ActionButton needs={["admin", "mutex", name]} class="red" action={() => breakHold(mutex, hold)}>
             Break lock…
           </ActionButton>
         )}
@@ -224,7 +223,7 @@ export function LockScreen(): JSX.Element {
       </section>
       <div class="split">
         <div class="stack">
-          {mutex.used > 0n && <Sharers mutex={mutex} unfinalized={unfinalized} />}
+          {mutex.used > 0n && <Sharers mutex={mutex} />}
           <Waiters graph={graph} mutex={mutex} />
         </div>
         <Card title={hold ? "Holder" : "History"} aside={hold && <More to={href("sessions", String(hold.leaseId))}>Open session</More>}>

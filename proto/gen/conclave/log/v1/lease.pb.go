@@ -705,10 +705,10 @@ const file_conclave_log_v1_lease_proto_rawDesc = "" +
 	"\x06stream\x18\x02 \x01(\v2\x1f.conclave.log.v1.PresenceStreamR\x06stream\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\x04R\x04user\"8\n" +
 	"\x12DetachStreamResult\x12\"\n" +
-	"\fdisconnected\x18\x01 \x01(\bR\fdisconnected\"X\n" +
+	"\fdisconnected\x18\x01 \x01(\bR\fdisconnected\"N\n" +
 	"\fExpireTimers\x12\x14\n" +
-	"\x05limit\x18\x01 \x01(\x05R\x05limit\x122\n" +
-	"\x10results_at_limit\x18\x02 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\x0eresultsAtLimit\"\xcb\x01\n" +
+	"\x05limit\x18\x01 \x01(\x05R\x05limit\x12(\n" +
+	"\x10results_at_limit\x18\x02 \x01(\bR\x0eresultsAtLimit\"\xcb\x01\n" +
 	"\x12ExpireTimersResult\x12\x14\n" +
 	"\x05fired\x18\x01 \x01(\x05R\x05fired\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12*\n" +

@@ -534,13 +534,13 @@ const file_conclave_log_v1_partition_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x03 \x03(\v2\x1f.conclave.log.v1.PartitionRangeR\n" +
 	"partitions\"\x17\n" +
-	"\x15YieldPartitionsResult\"\x8a\x01\n" +
+	"\x15YieldPartitionsResult\"\x80\x01\n" +
 	"\x0fBreakMembership\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05actor\x18\x04 \x01(\tR\x05actor\x12\x1a\n" +
-	"\x03now\x18\x05 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\x03now\"\x17\n" +
+	"\x05actor\x18\x04 \x01(\tR\x05actor\x12\x10\n" +
+	"\x03now\x18\x05 \x01(\bR\x03now\"\x17\n" +
 	"\x15BreakMembershipResultB\xc3\x01\n" +
 	"\x13com.conclave.log.v1B\x0ePartitionProtoP\x01Z>github.com/conclavehq/conclave/proto/gen/conclave/log/v1;logv1\xa2\x02\x03CLX\xaa\x02\x0fConclave.Log.V1\xca\x02\x0fConclave\\Log\\V1\xe2\x02\x1bConclave\\Log\\V1\\GPBMetadata\xea\x02\x11Conclave::Log::V1b\x06proto3"
 

@@ -931,13 +931,13 @@ const file_conclave_log_v1_placement_proto_rawDesc = "" +
 	"\tDrainNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04undo\x18\x02 \x01(\bR\x04undo\"\x11\n" +
-	"\x0fDrainNodeResult\"\xb4\x01\n" +
+	"\x0fDrainNodeResult\"\xaa\x01\n" +
 	"\bAddShard\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\x14\n" +
 	"\x05nodes\x18\x02 \x03(\tR\x05nodes\x12\x1c\n" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12,\n" +
-	"\x05quota\x18\x04 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12+\n" +
-	"\fkeep_history\x18\x05 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\vkeepHistory\">\n" +
+	"\x05quota\x18\x04 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12!\n" +
+	"\fkeep_history\x18\x05 \x01(\bR\vkeepHistory\">\n" +
 	"\x0eAddShardResult\x12,\n" +
 	"\x05shard\x18\x01 \x01(\v2\x16.conclave.log.v1.ShardR\x05shard\"\x98\x03\n" +
 	"\vChangeShard\x12\x19\n" +

@@ -650,7 +650,9 @@ type ClaimedJob struct {
 	// The time until the attempt reaches its time limit; 0 without one.
 	TimeoutMs int64 `protobuf:"varint,14,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// As in JobRecord.
-	KeySuffix     uint64 `protobuf:"fixed64,15,opt,name=key_suffix,json=keySuffix,proto3" json:"key_suffix,omitempty"`
+	KeySuffix uint64 `protobuf:"fixed64,15,opt,name=key_suffix,json=keySuffix,proto3" json:"key_suffix,omitempty"`
+	// As in JobRecord.
+	ReadyMs       int64 `protobuf:"varint,16,opt,name=ready_ms,json=readyMs,proto3" json:"ready_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -786,6 +788,13 @@ func (x *ClaimedJob) GetTimeoutMs() int64 {
 func (x *ClaimedJob) GetKeySuffix() uint64 {
 	if x != nil {
 		return x.KeySuffix
+	}
+	return 0
+}
+
+func (x *ClaimedJob) GetReadyMs() int64 {
+	if x != nil {
+		return x.ReadyMs
 	}
 	return 0
 }
@@ -2853,7 +2862,7 @@ var File_conclave_log_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\xf0\x04\n" +
+	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\xdc\x04\n" +
 	"\aEnqueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12\x1a\n" +
@@ -2873,10 +2882,10 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"timeout_ms\x18\x0e \x01(\x03R\ttimeoutMs\x12\x14\n" +
 	"\x05evict\x18\x0f \x01(\x05R\x05evict\x12\x19\n" +
-	"\bat_limit\x18\x10 \x01(\bR\aatLimit\x12*\n" +
-	"\fdedup_by_key\x18\x11 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\n" +
-	"dedupByKey\x12$\n" +
-	"\breplayed\x18\x12 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\breplayed\x1a:\n" +
+	"\bat_limit\x18\x10 \x01(\bR\aatLimit\x12 \n" +
+	"\fdedup_by_key\x18\x11 \x01(\bR\n" +
+	"dedupByKey\x12\x1a\n" +
+	"\breplayed\x18\x12 \x01(\bR\breplayed\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +
@@ -2884,7 +2893,7 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12/\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x10\n" +
-	"\x03key\x18\x04 \x01(\tR\x03key\"\xe9\x01\n" +
+	"\x03key\x18\x04 \x01(\tR\x03key\"\xdf\x01\n" +
 	"\tClaimJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x10\n" +
@@ -2892,12 +2901,12 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\bclaim_ms\x18\x04 \x01(\x03R\aclaimMs\x12\x17\n" +
 	"\await_ms\x18\x05 \x01(\x03R\x06waitMs\x12)\n" +
 	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x1a\n" +
-	"\bconfirms\x18\a \x01(\bR\bconfirms\x12\x1e\n" +
-	"\x05ahead\x18\b \x01(\x05B\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\x05ahead\"}\n" +
+	"\bconfirms\x18\a \x01(\bR\bconfirms\x12\x14\n" +
+	"\x05ahead\x18\b \x01(\x05R\x05ahead\"}\n" +
 	"\x0fClaimJobsResult\x12/\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1b.conclave.log.v1.ClaimedJobR\x04jobs\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12!\n" +
-	"\fallows_ahead\x18\x03 \x01(\bR\vallowsAhead\"\x8d\x04\n" +
+	"\fallows_ahead\x18\x03 \x01(\bR\vallowsAhead\"\xa8\x04\n" +
 	"\n" +
 	"ClaimedJob\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x18\n" +
@@ -2918,7 +2927,8 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"timeout_ms\x18\x0e \x01(\x03R\ttimeoutMs\x12\x1d\n" +
 	"\n" +
-	"key_suffix\x18\x0f \x01(\x06R\tkeySuffix\x1a:\n" +
+	"key_suffix\x18\x0f \x01(\x06R\tkeySuffix\x12\x19\n" +
+	"\bready_ms\x18\x10 \x01(\x03R\areadyMs\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x83\x01\n" +
@@ -2928,16 +2938,16 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\areceipt\x18\x03 \x01(\x03R\areceipt\x12\x19\n" +
 	"\bclaim_ms\x18\x04 \x01(\x03R\aclaimMs\x12\x12\n" +
 	"\x04note\x18\x05 \x01(\tR\x04note\"\x13\n" +
-	"\x11ExtendClaimResult\"\xb3\x01\n" +
+	"\x11ExtendClaimResult\"\xa9\x01\n" +
 	"\x06AckJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x18\n" +
 	"\areceipt\x18\x03 \x01(\x03R\areceipt\x12\x16\n" +
 	"\x06result\x18\x04 \x01(\fR\x06result\x12%\n" +
-	"\x0eresult_dropped\x18\x05 \x01(\bR\rresultDropped\x12#\n" +
-	"\bat_limit\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\aatLimit\"5\n" +
+	"\x0eresult_dropped\x18\x05 \x01(\bR\rresultDropped\x12\x19\n" +
+	"\bat_limit\x18\x06 \x01(\bR\aatLimit\"5\n" +
 	"\fAckJobResult\x12%\n" +
-	"\x0eresult_dropped\x18\x01 \x01(\bR\rresultDropped\"\x80\x02\n" +
+	"\x0eresult_dropped\x18\x01 \x01(\bR\rresultDropped\"\xf6\x01\n" +
 	"\aNackJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x18\n" +
@@ -2947,8 +2957,8 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"not_failed\x18\x06 \x01(\bR\tnotFailed\x12\x14\n" +
 	"\x05stack\x18\a \x01(\tR\x05stack\x12\x19\n" +
-	"\bat_limit\x18\b \x01(\bR\aatLimit\x12+\n" +
-	"\flacked_space\x18\t \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\vlackedSpace\"#\n" +
+	"\bat_limit\x18\b \x01(\bR\aatLimit\x12!\n" +
+	"\flacked_space\x18\t \x01(\bR\vlackedSpace\"#\n" +
 	"\rNackJobResult\x12\x12\n" +
 	"\x04dead\x18\x01 \x01(\bR\x04dead\"\x88\x01\n" +
 	"\aBuryJob\x12\x14\n" +

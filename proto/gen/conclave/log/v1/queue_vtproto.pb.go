@@ -152,6 +152,7 @@ func (m *ClaimedJob) CloneVT() *ClaimedJob {
 	r.Lane = m.Lane
 	r.TimeoutMs = m.TimeoutMs
 	r.KeySuffix = m.KeySuffix
+	r.ReadyMs = m.ReadyMs
 	if rhs := m.Body; rhs != nil {
 		tmpBytes := make([]byte, len(rhs))
 		copy(tmpBytes, rhs)
@@ -1239,6 +1240,13 @@ func (m *ClaimedJob) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.ReadyMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ReadyMs))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x80
 	}
 	if m.KeySuffix != 0 {
 		i -= 8
@@ -3387,6 +3395,9 @@ func (m *ClaimedJob) SizeVT() (n int) {
 	}
 	if m.KeySuffix != 0 {
 		n += 9
+	}
+	if m.ReadyMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.ReadyMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5618,6 +5629,25 @@ func (m *ClaimedJob) UnmarshalVT(dAtA []byte) error {
 			}
 			m.KeySuffix = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
+		case 16:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ReadyMs", wireType)
+			}
+			m.ReadyMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ReadyMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -2170,12 +2170,12 @@ const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tprotected\x18\x02 \x01(\bR\tprotected\"R\n" +
 	"\x16ProtectNamespaceResult\x128\n" +
-	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"\x9d\x01\n" +
+	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"\x93\x01\n" +
 	"\x0fCreateNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tshard_ids\x18\x02 \x03(\x04R\bshardIds\x12,\n" +
-	"\x05quota\x18\x03 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12+\n" +
-	"\fkeep_history\x18\x04 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x11R\vkeepHistory\"Q\n" +
+	"\x05quota\x18\x03 \x01(\v2\x16.conclave.log.v1.QuotaR\x05quota\x12!\n" +
+	"\fkeep_history\x18\x04 \x01(\bR\vkeepHistory\"Q\n" +
 	"\x15CreateNamespaceResult\x128\n" +
 	"\tnamespace\x18\x01 \x01(\v2\x1a.conclave.log.v1.NamespaceR\tnamespace\"f\n" +
 	"\x0fDeleteNamespace\x12\x12\n" +

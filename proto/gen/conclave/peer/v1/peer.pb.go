@@ -1212,10 +1212,9 @@ type StatusResponse struct {
 	// The node is near its limit of disk space or its quota, or at it.
 	NearNoSpace bool `protobuf:"varint,56,opt,name=near_no_space,json=nearNoSpace,proto3" json:"near_no_space,omitempty"`
 	// The node has used a quarter of the disk space that must stay free.
-	ReserveUsed bool     `protobuf:"varint,57,opt,name=reserve_used,json=reserveUsed,proto3" json:"reserve_used,omitempty"`
-	Fitness     *Fitness `protobuf:"bytes,58,opt,name=fitness,proto3" json:"fitness,omitempty"`
-	// Absent in 0.6.0.
-	OpenPorts *OpenPorts `protobuf:"bytes,60,opt,name=open_ports,json=openPorts,proto3" json:"open_ports,omitempty"`
+	ReserveUsed bool       `protobuf:"varint,57,opt,name=reserve_used,json=reserveUsed,proto3" json:"reserve_used,omitempty"`
+	Fitness     *Fitness   `protobuf:"bytes,58,opt,name=fitness,proto3" json:"fitness,omitempty"`
+	OpenPorts   *OpenPorts `protobuf:"bytes,60,opt,name=open_ports,json=openPorts,proto3" json:"open_ports,omitempty"`
 	// The node is at least halfway from near_no_space to no_space.
 	ResultsAtLimit bool `protobuf:"varint,59,opt,name=results_at_limit,json=resultsAtLimit,proto3" json:"results_at_limit,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -1502,7 +1501,7 @@ type Fitness struct {
 	// more bytes it needs.
 	LowDir       string `protobuf:"bytes,7,opt,name=low_dir,json=lowDir,proto3" json:"low_dir,omitempty"`
 	MissingBytes int64  `protobuf:"varint,8,opt,name=missing_bytes,json=missingBytes,proto3" json:"missing_bytes,omitempty"`
-	// Set if the others can do without a node that is short of disk space, except in some shards. Absent in 0.6.0.
+	// Set if the others can do without a node that is short of disk space, except in some shards.
 	NeededIn      *NeededIn `protobuf:"bytes,9,opt,name=needed_in,json=neededIn,proto3" json:"needed_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

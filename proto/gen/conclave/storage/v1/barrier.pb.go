@@ -88,8 +88,10 @@ type BarrierRound struct {
 	// format 7.
 	Absent []*AbsentParty `protobuf:"bytes,9,rep,name=absent,proto3" json:"absent,omitempty"`
 	// The identities of the parties, if the round waits for lost ones and has begun with an identity
-	// more than once. Such an identity is listed twice. Since command format 17.
-	Identities    []string `protobuf:"bytes,10,rep,name=identities,proto3" json:"identities,omitempty"`
+	// more than once. Such an identity is listed twice. Only in command format 17.
+	Identities []string `protobuf:"bytes,10,rep,name=identities,proto3" json:"identities,omitempty"`
+	// The sessions that must renew before the complete round begins. Since command format 18.
+	Unconfirmed   []int64 `protobuf:"varint,11,rep,packed,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -190,6 +192,13 @@ func (x *BarrierRound) GetAbsent() []*AbsentParty {
 func (x *BarrierRound) GetIdentities() []string {
 	if x != nil {
 		return x.Identities
+	}
+	return nil
+}
+
+func (x *BarrierRound) GetUnconfirmed() []int64 {
+	if x != nil {
+		return x.Unconfirmed
 	}
 	return nil
 }
@@ -308,7 +317,7 @@ const file_conclave_storage_v1_barrier_proto_rawDesc = "" +
 	"\n" +
 	"!conclave/storage/v1/barrier.proto\x12\x13conclave.storage.v1\x1a\x1dconclave/log/v1/barrier.proto\x1a\x1bconclave/log/v1/types.proto\"J\n" +
 	"\rBarrierRecord\x129\n" +
-	"\x06rounds\x18\x01 \x03(\v2!.conclave.storage.v1.BarrierRoundR\x06rounds\"\xc6\x02\n" +
+	"\x06rounds\x18\x01 \x03(\v2!.conclave.storage.v1.BarrierRoundR\x06rounds\"\xe8\x02\n" +
 	"\fBarrierRound\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x03R\x05round\x12\x18\n" +
 	"\aparties\x18\x02 \x01(\x05R\aparties\x12\x18\n" +
@@ -322,7 +331,8 @@ const file_conclave_storage_v1_barrier_proto_rawDesc = "" +
 	"\n" +
 	"identities\x18\n" +
 	" \x03(\tR\n" +
-	"identities\"L\n" +
+	"identities\x12 \n" +
+	"\vunconfirmed\x18\v \x03(\x03R\vunconfirmed\"L\n" +
 	"\vAbsentParty\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12!\n" +
 	"\fafter_ticket\x18\x02 \x01(\x03R\vafterTicket\"W\n" +

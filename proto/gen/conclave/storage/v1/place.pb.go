@@ -29,7 +29,9 @@ type PlaceRecord struct {
 	LeaseId int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	Card    *v1.Card               `protobuf:"bytes,2,opt,name=card,proto3" json:"card,omitempty"`
 	// Log clock at which the wait ends; 0: with the session.
-	UntilMs       int64 `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	UntilMs int64 `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	// Log clock at which the party entered a barrier. Since command format 18.
+	EnteredMs     int64 `protobuf:"varint,4,opt,name=entered_ms,json=enteredMs,proto3" json:"entered_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -85,15 +87,24 @@ func (x *PlaceRecord) GetUntilMs() int64 {
 	return 0
 }
 
+func (x *PlaceRecord) GetEnteredMs() int64 {
+	if x != nil {
+		return x.EnteredMs
+	}
+	return 0
+}
+
 var File_conclave_storage_v1_place_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_place_proto_rawDesc = "" +
 	"\n" +
-	"\x1fconclave/storage/v1/place.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"n\n" +
+	"\x1fconclave/storage/v1/place.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\x8d\x01\n" +
 	"\vPlaceRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12)\n" +
 	"\x04card\x18\x02 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x19\n" +
-	"\buntil_ms\x18\x03 \x01(\x03R\auntilMsB\xdb\x01\n" +
+	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs\x12\x1d\n" +
+	"\n" +
+	"entered_ms\x18\x04 \x01(\x03R\tenteredMsB\xdb\x01\n" +
 	"\x17com.conclave.storage.v1B\n" +
 	"PlaceProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 

@@ -520,7 +520,9 @@ type JobRecord struct {
 	// As enqueued.
 	Replayed bool `protobuf:"varint,33,opt,name=replayed,proto3" json:"replayed,omitempty"`
 	// CLAIMED only: the worker has extended the claim while the job was free to start.
-	Extended      bool `protobuf:"varint,34,opt,name=extended,proto3" json:"extended,omitempty"`
+	Extended bool `protobuf:"varint,34,opt,name=extended,proto3" json:"extended,omitempty"`
+	// READY and CLAIMED only, from format 18: the leader's wall clock when it became ready, or 0 if that is enqueued_ms.
+	ReadyMs       int64 `protobuf:"varint,35,opt,name=ready_ms,json=readyMs,proto3" json:"ready_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -793,6 +795,13 @@ func (x *JobRecord) GetExtended() bool {
 	return false
 }
 
+func (x *JobRecord) GetReadyMs() int64 {
+	if x != nil {
+		return x.ReadyMs
+	}
+	return 0
+}
+
 // JobLostResultRecord is a removed job that had a result, or whose result was dropped.
 type JobLostResultRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1047,7 +1056,7 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"\x05floor\x18\x02 \x01(\x03R\x05floor\x12$\n" +
 	"\x0efloor_clock_ms\x18\x03 \x01(\x03R\ffloorClockMs\x12\x18\n" +
 	"\askipped\x18\x04 \x01(\x04R\askipped\x12\x1b\n" +
-	"\tjob_floor\x18\x05 \x01(\x04R\bjobFloor\"\x8e\t\n" +
+	"\tjob_floor\x18\x05 \x01(\x04R\bjobFloor\"\xa9\t\n" +
 	"\tJobRecord\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x15\n" +
 	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12\x1a\n" +
@@ -1090,7 +1099,8 @@ const file_conclave_storage_v1_queue_proto_rawDesc = "" +
 	"key_suffix\x18\x1f \x01(\x06R\tkeySuffix\x12*\n" +
 	"\x11isolated_until_ms\x18  \x01(\x03R\x0fisolatedUntilMs\x12\x1a\n" +
 	"\breplayed\x18! \x01(\bR\breplayed\x12\x1a\n" +
-	"\bextended\x18\" \x01(\bR\bextended\x1a:\n" +
+	"\bextended\x18\" \x01(\bR\bextended\x12\x19\n" +
+	"\bready_ms\x18# \x01(\x03R\areadyMs\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +

@@ -154,6 +154,7 @@ func (m *JobRecord) CloneVT() *JobRecord {
 	r.IsolatedUntilMs = m.IsolatedUntilMs
 	r.Replayed = m.Replayed
 	r.Extended = m.Extended
+	r.ReadyMs = m.ReadyMs
 	if rhs := m.Headers; rhs != nil {
 		tmpContainer := make(map[string]string, len(rhs))
 		for k, v := range rhs {
@@ -650,6 +651,13 @@ func (m *JobRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.ReadyMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ReadyMs))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x98
 	}
 	if m.Extended {
 		i--
@@ -1427,6 +1435,9 @@ func (m *JobRecord) SizeVT() (n int) {
 	}
 	if m.Extended {
 		n += 3
+	}
+	if m.ReadyMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.ReadyMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3339,6 +3350,25 @@ func (m *JobRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Extended = bool(v != 0)
+		case 35:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ReadyMs", wireType)
+			}
+			m.ReadyMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ReadyMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

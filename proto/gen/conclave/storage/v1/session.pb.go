@@ -34,9 +34,11 @@ type LeaseRecord struct {
 	// The user whose session it is, 0 if it was opened without users.
 	Owner uint64 `protobuf:"varint,4,opt,name=owner,proto3" json:"owner,omitempty"`
 	// Absent until a presence stream attaches. Since command format 15.
-	Presence      *PresenceRecord `protobuf:"bytes,5,opt,name=presence,proto3" json:"presence,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Presence *PresenceRecord `protobuf:"bytes,5,opt,name=presence,proto3" json:"presence,omitempty"`
+	// The round of a barrier may be waiting for the next renewal. Since command format 18.
+	AwaitedAtBarrier bool `protobuf:"varint,6,opt,name=awaited_at_barrier,json=awaitedAtBarrier,proto3" json:"awaited_at_barrier,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *LeaseRecord) Reset() {
@@ -102,6 +104,13 @@ func (x *LeaseRecord) GetPresence() *PresenceRecord {
 		return x.Presence
 	}
 	return nil
+}
+
+func (x *LeaseRecord) GetAwaitedAtBarrier() bool {
+	if x != nil {
+		return x.AwaitedAtBarrier
+	}
+	return false
 }
 
 // PresenceRecord is the state of a session with release_on_disconnect.
@@ -537,14 +546,15 @@ var File_conclave_storage_v1_session_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_session_proto_rawDesc = "" +
 	"\n" +
-	"!conclave/storage/v1/session.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\xc5\x01\n" +
+	"!conclave/storage/v1/session.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\xf3\x01\n" +
 	"\vLeaseRecord\x12\x15\n" +
 	"\x06ttl_ms\x18\x01 \x01(\x03R\x05ttlMs\x12)\n" +
 	"\x04card\x18\x02 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x1d\n" +
 	"\n" +
 	"granted_ms\x18\x03 \x01(\x03R\tgrantedMs\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\x04R\x05owner\x12?\n" +
-	"\bpresence\x18\x05 \x01(\v2#.conclave.storage.v1.PresenceRecordR\bpresence\"\x89\x01\n" +
+	"\bpresence\x18\x05 \x01(\v2#.conclave.storage.v1.PresenceRecordR\bpresence\x12,\n" +
+	"\x12awaited_at_barrier\x18\x06 \x01(\bR\x10awaitedAtBarrier\"\x89\x01\n" +
 	"\x0ePresenceRecord\x12\x1f\n" +
 	"\vpresence_id\x18\x01 \x01(\x06R\n" +
 	"presenceId\x12\x19\n" +

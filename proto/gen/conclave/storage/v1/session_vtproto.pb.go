@@ -30,6 +30,7 @@ func (m *LeaseRecord) CloneVT() *LeaseRecord {
 	r.GrantedMs = m.GrantedMs
 	r.Owner = m.Owner
 	r.Presence = m.Presence.CloneVT()
+	r.AwaitedAtBarrier = m.AwaitedAtBarrier
 	if rhs := m.Card; rhs != nil {
 		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.Card }); ok {
 			r.Card = vtpb.CloneVT()
@@ -221,6 +222,16 @@ func (m *LeaseRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.AwaitedAtBarrier {
+		i--
+		if m.AwaitedAtBarrier {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
 	}
 	if m.Presence != nil {
 		size, err := m.Presence.MarshalToSizedBufferVT(dAtA[:i])
@@ -685,6 +696,9 @@ func (m *LeaseRecord) SizeVT() (n int) {
 		l = m.Presence.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.AwaitedAtBarrier {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1004,6 +1018,26 @@ func (m *LeaseRecord) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AwaitedAtBarrier", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.AwaitedAtBarrier = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
