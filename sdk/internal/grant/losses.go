@@ -17,7 +17,7 @@ import (
 
 // listenForLosses starts watchLosses once, unless presence streams report the losses.
 func (s *Session) listenForLosses() {
-	if !s.Presence.reportsLosses() {
+	if s.Presence == nil {
 		s.losses.Do(func() { s.Start(s.watchLosses) })
 	}
 }
@@ -28,7 +28,7 @@ const lossStreamTimeout = time.Second
 // AwaitLossStream opens the loss stream before a grant that can be lost at once. The server does not store why
 // a barrier's round was broken, so only a stream that is already open reports the reason.
 func (s *Session) AwaitLossStream(ctx context.Context) {
-	if s.listenForLosses(); !s.Presence.reportsLosses() && s.Ctx.Err() == nil {
+	if s.listenForLosses(); s.Presence == nil && s.Ctx.Err() == nil {
 		pause.Unless(ctx, s.listened, lossStreamTimeout)
 	}
 }

@@ -23,8 +23,8 @@ type presences struct {
 	// no connection, and failovers and leader hints do not affect them (rules 2 and 3).
 	routes [leases.Streams][]*connection.Route
 	// second is the endpoint at which a stream with index 1 last attached.
-	second                        atomic.Int64
-	warnUnsupported, warnSameNode sync.Once
+	second       atomic.Int64
+	warnSameNode sync.Once
 }
 
 // Presence keeps the two presence streams of a session. Only run and what it calls change its state.
@@ -41,8 +41,6 @@ type Presence struct {
 	opened chan error
 	// failure is the error of the latest failed attempt.
 	failure atomic.Pointer[fault.Info]
-	// unsupported is set if the cluster cannot attach streams.
-	unsupported atomic.Bool
 
 	streams [leases.Streams]presenceStream
 	opening bool
@@ -163,9 +161,6 @@ func (p *Presence) finishOpening(err error) {
 		p.opened <- err
 	}
 }
-
-// reportsLosses reports whether the session needs no other loss stream. p may be nil.
-func (p *Presence) reportsLosses() bool { return p != nil && !p.unsupported.Load() }
 
 // Revoked closes the streams (rule 10). p may be nil.
 func (p *Presence) Revoked() {

@@ -51,7 +51,7 @@ func (p *Presence) maintain() time.Duration {
 
 // mayAttempt applies rule 5: an attempt must not break the session's last unbroken stream.
 func (p *Presence) mayAttempt(st *presenceStream) bool {
-	return !p.unsupported.Load() && (st.broken != nil || st.other.broken == nil && st.other.attempt == nil)
+	return st.broken != nil || st.other.broken == nil && st.other.attempt == nil
 }
 
 // untilAttempt returns the time until a stream must be replaced (rules 2, 4 and 7).

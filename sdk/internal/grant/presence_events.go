@@ -30,9 +30,7 @@ func (p *Presence) handle(e presenceEvent) {
 		}
 		p.report(e.message.GetLost())
 	}
-	if p.reportsLosses() {
-		p.session.listening.Store(p.streams[0].attached != nil || p.streams[1].attached != nil)
-	}
+	p.session.listening.Store(p.streams[0].attached != nil || p.streams[1].attached != nil)
 }
 
 // confirmed makes an attempt the stream of its index.
@@ -84,9 +82,6 @@ func (p *Presence) ended(r *presenceRequest, err error, at Stamp) {
 		}
 	}
 	switch {
-	case err == errNoPresence:
-		st.attempt = nil
-		p.fallBack()
 	case r == st.attempt:
 		p.failed(st, err)
 	default:
@@ -115,21 +110,6 @@ func (p *Presence) markBroken(st *presenceStream, at Stamp) {
 			return cause.Err()
 		})
 	}
-}
-
-// fallBack leaves the session to its TTL.
-func (p *Presence) fallBack() {
-	s := p.session
-	p.unsupported.Store(true)
-	s.listening.Store(false)
-	s.shared.presences.warnUnsupported.Do(func() {
-		s.client.Warnings.Warn("conclave: release_on_disconnect has no effect, and sessions end by their TTL, " +
-			"because the cluster does not attach presence streams; run: conclave upgrade finalize")
-	})
-	if !p.opening {
-		s.listenForLosses()
-	}
-	p.finishOpening(nil)
 }
 
 // report passes on the losses that the other stream has not reported.

@@ -3,11 +3,9 @@ package grant
 import (
 	"cmp"
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -15,9 +13,6 @@ import (
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
-
-// errNoPresence is the end of a request to a cluster that cannot attach streams.
-var errNoPresence = errors.New("the cluster does not support presence streams")
 
 // presenceRequest is one call of WatchLease.
 type presenceRequest struct {
@@ -78,7 +73,7 @@ func (p *Presence) serve(r *presenceRequest) {
 	if r.ctx.Err() != nil {
 		return
 	}
-	if err == nil || err == connection.ErrAvoided || err == errNoPresence {
+	if err == nil || err == connection.ErrAvoided {
 		r.exposed.Store(false)
 	} else {
 		e := fault.From(err)
@@ -126,7 +121,7 @@ func (p *Presence) receive(r *presenceRequest, link *connection.Link) error {
 			link.Avoided(r.avoid.GetNode())
 			return connection.ErrAvoided
 		case first:
-			return errNoPresence
+			return fault.New(fault.Unavailable, "the node did not attach the stream")
 		}
 		p.post(presenceEvent{request: r, message: res})
 		if lost := res.GetLost(); len(lost) > 0 && lost[len(lost)-1].GetKind() == conclavev1.Lost_KIND_UNSPECIFIED {
@@ -134,12 +129,8 @@ func (p *Presence) receive(r *presenceRequest, link *connection.Link) error {
 			return nil
 		}
 	}
-	switch err := stream.Err(); {
-	case err == nil:
-		return fault.New(fault.Unavailable, "the stream ended")
-	case first && connect.IsWireError(err) && connect.CodeOf(err) == connect.CodeInvalidArgument:
-		return errNoPresence
-	default:
+	if err := stream.Err(); err != nil {
 		return err
 	}
+	return fault.New(fault.Unavailable, "the stream ended")
 }

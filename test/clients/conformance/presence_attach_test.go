@@ -30,31 +30,6 @@ func (r *rig) behindOneEndpoint(route func(n int) int) {
 	})
 }
 
-// fallsBack is for a cluster that responds to requests for presence streams without supporting them.
-func fallsBack(respond proxy.Handler) func(*rig) {
-	return func(r *rig) {
-		r.withGrace(shortGrace)
-		r.Handle("WatchLease", func(c *proxy.Call) {
-			if presenceOf(c) == nil {
-				c.Pass()
-			} else {
-				respond(c)
-			}
-		})
-		hold := r.lock(longTTL)
-		r.warnings().event("warned")
-		r.session(longTTL)
-		r.elapse(moment)
-		r.warnings().never("warned")
-		before := len(r.attempts())
-		r.Reset()
-		hold.outlastsGrace(shortGrace)
-		r.require(len(r.attempts()) == before, "the client still tries to attach streams")
-		r.breakHold("m")
-		hold.event("lost") // from a loss stream, because no renewal is due
-	}
-}
-
 // losesSession is for a response to an attempt that ends the session, although one stream is still attached.
 func losesSession(respond proxy.Handler) func(*rig) {
 	return func(r *rig) {
@@ -74,14 +49,6 @@ var attachCases = map[string]func(*rig){
 		r.require(len(r.Calls("GrantLease")) == 0, "a lease was requested")
 	},
 
-	"Presence/Unfinalized": fallsBack(func(c *proxy.Call) {
-		request := proto.CloneOf(c.Request.(*conclavev1.WatchLeaseRequest))
-		request.Presence = nil
-		c.Rewrite(request)
-		c.Pass()
-	}),
-	"Presence/InvalidArgument": fallsBack(rejectWith(connect.CodeInvalidArgument, conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT)),
-
 	"Presence/LeaseNotFound":     losesSession(rejectWith(connect.CodeNotFound, conclavev1.ErrorReason_ERROR_REASON_LEASE_NOT_FOUND)),
 	"Presence/NamespaceNotFound": losesSession(rejectWith(connect.CodeNotFound, conclavev1.ErrorReason_ERROR_REASON_NAMESPACE_NOT_FOUND)),
 	"Presence/OtherCluster": losesSession(func(c *proxy.Call) {
@@ -96,7 +63,8 @@ var attachCases = map[string]func(*rig){
 	"Presence/FailedAttempts": func(r *rig) {
 		r.withGrace(shortGrace)
 		unconfirmed := func(c *proxy.Call) { c.PassMessages(0) }
-		faults := []proxy.Handler{unconfirmed, (*proxy.Call).Hang, noQuorum, (*proxy.Call).BadGateway, (*proxy.Call).Pass}
+		invalid := rejectWith(connect.CodeInvalidArgument, conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT)
+		faults := []proxy.Handler{unconfirmed, (*proxy.Call).Hang, noQuorum, invalid, (*proxy.Call).BadGateway, (*proxy.Call).Pass}
 		var calls atomic.Int32
 		r.Handle("WatchLease", func(c *proxy.Call) { faults[min(int(calls.Add(1)), len(faults))-1](c) })
 		hold := r.lock(2 * ttl)

@@ -27,7 +27,7 @@ const (
 
 // quickPresence has the cases that run for every commit.
 var quickPresence = []string{
-	"Presence/AttachesFirst", "Presence/OneEndpoint", "Presence/Unfinalized", "Presence/OneCut",
+	"Presence/AttachesFirst", "Presence/OneEndpoint", "Presence/OneCut",
 	"Presence/BothCut/lock", "Presence/RevokesFirst", "Presence/Killed/lock",
 }
 
@@ -35,7 +35,7 @@ func isPresence(name string) bool { return strings.HasPrefix(name, "Presence/") 
 
 func isSlow(name string) bool {
 	return isPresence(name) && !slices.Contains(quickPresence, name) || slices.Contains(slowRuntime, name) || slices.Contains(slowSharing, name) || name == "JobWaitLeavesASilentNode" || name == "View/Silent" ||
-		name == "DeniedReleaseAfterALoss" || name == "DeniedResendOfAGrant"
+		name == "View/BlockedParser" || name == "DeniedReleaseAfterALoss" || name == "DeniedResendOfAGrant"
 }
 
 // withGrace continues with a driver that has release_on_disconnect.

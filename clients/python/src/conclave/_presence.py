@@ -63,7 +63,6 @@ class Presence:
         self._lock = threading.Lock()  # protects the slots; no application thread takes it
         self._wake: SimpleQueue[None] = simple_queue()
         self._closed = Signal()
-        self._supported = True
         self._open_by = math.inf
         self._reconnected_at = -math.inf
         self._looks = 0  # the attempts to find another node since the streams have shared one
@@ -111,7 +110,7 @@ class Presence:
     def _may_attempt(self, slot: Slot) -> bool:
         """An attempt can break its stream, which must not be the last unbroken one."""
         other = self._other(slot)
-        return self._supported and (slot.broken or not (other.broken or other.attempt))
+        return slot.broken or not (other.broken or other.attempt)
 
     def _shares_node(self) -> bool:
         first, second = (slot.attachment for slot in self._slots)
@@ -172,12 +171,9 @@ class Presence:
                 return None
             except Error as error:
                 explained = _explains(error)
-                if request.attachment is not None:
-                    lease.end_if_gone(error)
-                elif error.reason == "INVALID_ARGUMENT":
-                    self._fall_back(error)
-                else:
+                if request.attachment is None:
                     raise
+                lease.end_if_gone(error)
                 return error
             finally:
                 if connection.sent and not explained:  # before the node can see the close
@@ -200,8 +196,6 @@ class Presence:
         """Returns only after an end that the node does not report as a disconnect."""
         response: api.WatchLeaseResponse | None = reader.read(signals, request.deadline)
         if response is not None and "attached" not in response:
-            if not response.get("avoided"):
-                self._fall_back("the cluster does not attach presence streams")
             return
         while response is not None:
             request.heard, first = now(), request.attachment is None
@@ -272,14 +266,3 @@ class Presence:
         else:
             failed = failure is not None or slot.misses >= MAX_AVOIDING
             slot.missed(request, failed, failure.retry_after if failure else 0)
-
-    def _fall_back(self, why: object) -> None:
-        """Attaches no more streams. Those that are attached, and their breaks, still count."""
-        self._supported = False
-        self._core.warn_once(
-            "release_on_disconnect has no effect, so sessions end by their TTL; "
-            "run `conclave upgrade finalize`: %s",
-            why,
-        )
-        self._lease.listen()
-        self.ready.fire()

@@ -99,7 +99,7 @@ export class Lease {
 
   /** Opens the loss stream. It is not needed before the first grant, or beside presence streams. */
   watch(): void {
-    if (this.#watching || this.presence?.supported) return;
+    if (this.#watching || this.presence) return;
     this.#watching = true;
     void inBackground(() => watchLosses(this));
   }

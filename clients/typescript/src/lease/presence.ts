@@ -2,7 +2,7 @@
 
 import { randomBytes, randomInt } from "node:crypto";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
-import { type ConclaveError, createError, hasReason } from "../errors.js";
+import { type ConclaveError, createError } from "../errors.js";
 import type { Attachment } from "../gen/conclave/v1/lease_pb.js";
 import { Lost_Kind } from "../gen/conclave/v1/types_pb.js";
 import type { Endpoint } from "../rpc/endpoints.js";
@@ -55,8 +55,6 @@ class Slot {
 /** Keeps the two presence streams of a session attached, and shortens its deadline while both are broken. */
 export class Presence {
   readonly graceMs: number;
-  /** False once the cluster has turned out not to support presence streams. */
-  supported = true;
   /** Why the last request has ended. */
   problem = "no response";
   readonly #lease: Attachable;
@@ -92,7 +90,7 @@ export class Presence {
     this.#openBy = performance.now() + timeoutMs;
     for (const slot of this.#slots) void this.#keep(slot);
     void rpc.credentials.keepFresh(lifetime);
-    while (!wait.aborted && this.supported && !this.#slots.every((slot) => slot.open)) await this.#change();
+    while (!wait.aborted && !this.#slots.every((slot) => slot.open)) await this.#change();
     this.#openBy = Infinity;
     return !wait.aborted;
   }
@@ -135,7 +133,7 @@ export class Presence {
 
   /** An attachment renews the lease, so a session that has ended makes none (rule 11). */
   get #active(): boolean {
-    return this.supported && this.#lease.alive;
+    return this.#lease.alive;
   }
 
   /** Rule 5. */
@@ -194,12 +192,11 @@ export class Presence {
     stream.close();
     slot.cursor++;
     if (avoidNode) slot.misses++;
-    if ("error" in first && !hasReason(first.error, "INVALID_ARGUMENT")) {
+    if ("error" in first) {
       this.#ended(slot, first);
       const delayMs = Math.max(slot.backoff.next(rpc.endpoints.all.length), first.error.retryAfterMs);
       return Math.min(delayMs, lease.ttlMs / 10);
     }
-    if ("error" in first || !first.avoided) this.#fallBack();
     return avoidNode ? 0 : reattachMs;
   }
 
@@ -287,14 +284,6 @@ export class Presence {
   #holdLog(hold: boolean): void {
     this.#quiet?.[Symbol.dispose]();
     this.#quiet = hold && !this.#closed.aborted ? this.#lease.rpc.log.hold() : undefined;
-  }
-
-  #fallBack(): void {
-    this.supported = false;
-    this.#lease.rpc.log.warnOnce(
-      "releaseOnDisconnectMs has no effect, and sessions end by their TTL; run: conclave upgrade finalize",
-    );
-    if (this.#lease.grants.size > 0) this.#lease.watch();
   }
 
   /** Resolves at the next change of state, or after a time. */

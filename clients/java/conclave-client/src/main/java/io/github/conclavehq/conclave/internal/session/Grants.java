@@ -184,7 +184,7 @@ public final class Grants {
 
     /** Opens the loss stream. It is not needed before the first grant, or beside presence streams. */
     public void watch() {
-        if ((lease.presence == null || !lease.presence.supported()) && !watching.getAndSet(true)) {
+        if (lease.presence == null && !watching.getAndSet(true)) {
             lease.rpc.threads.run(this::watchLosses);
         }
     }

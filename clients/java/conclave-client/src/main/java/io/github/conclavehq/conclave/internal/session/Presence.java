@@ -38,7 +38,6 @@ final class Presence {
     private final List<PresenceSlot> slots;
     private final Signal closed = new Signal();
     private final CompletableFuture<@Nullable Object> ready = new CompletableFuture<>();
-    private volatile boolean supported = true;
     private volatile String problem = "no response";
     private boolean started;
     private double openBy;
@@ -56,11 +55,6 @@ final class Presence {
         slots = List.of(
                 new PresenceSlot(0, all.indexOf(rpc.endpoints.current().node())),
                 new PresenceSlot(1, ThreadLocalRandom.current().nextInt(all.size())));
-    }
-
-    /** Is false once the cluster has turned out not to support presence streams. */
-    boolean supported() {
-        return supported;
     }
 
     /** Returns why the last request has ended. */
@@ -120,7 +114,7 @@ final class Presence {
 
     /** An attachment renews the lease, so a session that has ended makes none (rule 11). */
     private boolean active() {
-        return started && supported && lease.alive();
+        return started && lease.alive();
     }
 
     /** Rule 5. */
@@ -153,7 +147,7 @@ final class Presence {
                 nextMs = Math.min(nextMs, dueMs);
             }
         }
-        if (!supported || bothOpen()) {
+        if (bothOpen()) {
             openBy = Time.FOREVER;
             ready.complete(null);
         }
@@ -202,18 +196,13 @@ final class Presence {
             stream.signal.abortAfter(rpc.threads, Time.FOREVER, Errors::timedOut);
             stream.node.silentAt = -Time.FOREVER;
             if (first.attached == null) {
-                supported &= first.avoided;
                 missed(slot, avoids, avoids ? 0 : REATTACH_MS);
             } else if (adopt(slot, stream, first.attached)) {
                 follow(slot, stream);
             }
         } catch (Failure failure) {
             synchronized (this) {
-                if (Errors.is(failure.error, Reason.INVALID_ARGUMENT)) {
-                    supported = false;
-                } else {
-                    ended(slot, failure, stream.sent());
-                }
+                ended(slot, failure, stream.sent());
                 double delayMs = Math.max(slot.backoff.next(rpc.endpoints.all.size()), (double)
                         failure.error.retryAfter().toMillis());
                 missed(slot, avoids, Math.min(delayMs, ttlMs / 10));
@@ -225,11 +214,6 @@ final class Presence {
     private synchronized void missed(PresenceSlot slot, boolean avoided, double pauseMs) {
         slot.cursor++;
         slot.misses += avoided ? 1 : 0;
-        if (!supported) {
-            rpc.log.warnOnce("releaseOnDisconnect has no effect, and sessions end by their TTL;"
-                    + " run: conclave upgrade finalize");
-            lease.grants.watch();
-        }
         endAttempt(slot, pauseMs);
     }
 
