@@ -16,10 +16,13 @@ import (
 // partitions, rate limiters or schedules.
 const firstRelease = "8621430"
 
-// hasRetention reports whether a release can store retained jobs, lanes and presence.
-func hasRetention(release string) bool {
-	return slices.Index(launch.Releases(), release) >= slices.Index(launch.Releases(), "431b9a69")
+// since reports whether a release is the release first, or a later one.
+func since(release, first string) bool {
+	return slices.Index(launch.Releases(), release) >= slices.Index(launch.Releases(), first)
 }
+
+// hasRetention reports whether a release can store retained jobs, lanes and presence.
+func hasRetention(release string) bool { return since(release, "431b9a69") }
 
 // eachRelease runs a parallel subtest for each release.
 func eachRelease(t *testing.T, test func(t *testing.T, release string)) {

@@ -55,9 +55,7 @@ func TestCrashedClusterOpens(t *testing.T) {
 		all.client(3).compareHashes("with a fourth node")
 
 		c.wantOutput(c.must(now, "upgrade", "finalize"), "a rollback is not possible")
-		finalized := newWorkload(all.client(3))
-		finalized.now = `,"now":true`
-		finalized.run(launch.LastRelease())
+		newWorkload(all.client(3)).run(launch.LastRelease())
 		all.client(3).wantWrites(writes)
 		all.client(3).compareHashes("after the finalization")
 	})

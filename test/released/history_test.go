@@ -14,13 +14,13 @@ import (
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
-// The default retention, which is shortened here, applies only to namespaces that are created after the upgrade.
+// The default retention, which is shortened here, applies only to namespaces that are created after an upgrade from 0.6.0.
 //
 // Promise U1.
 func TestUpgradeKeepsTheHistory(t *testing.T) {
 	testtier.Full(t)
 	t.Parallel()
-	old := startCluster(t, 1, launch.Release(t, launch.LastRelease())).nodes[0]
+	old := startCluster(t, 1, launch.Release(t, "27a87827")).nodes[0]
 	testkit.Must(t, old.Stop())
 	s := config.Default()
 	s.Name, s.DataDir, s.ListenPeerURLs, s.ListenClientURLs, s.ListenEtcdURLs = nodeName(0), old.Dir, old.PeerURL, "http://127.0.0.1:0", ""

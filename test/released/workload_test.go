@@ -21,7 +21,7 @@ import (
 type workload struct {
 	*client
 	holder, other string // lease IDs
-	// now makes a break take effect at once in format 17, as it does in earlier formats.
+	// now makes a break take effect at once, as it always does before 0.7.0.
 	now string
 }
 
@@ -36,6 +36,9 @@ func newWorkload(c *client) *workload {
 
 // run uses the recipes that a release has.
 func (w *workload) run(release string) {
+	if since(release, "d4d58aab") {
+		w.now = `,"now":true`
+	}
 	steps := []func(){w.keys, w.mutex, w.election, w.queue, w.registry, w.expiry}
 	if release != firstRelease {
 		steps = append(steps, w.sharedLocks, w.barrier, w.partitions, w.counters, w.schedule)
@@ -43,8 +46,11 @@ func (w *workload) run(release string) {
 	if hasRetention(release) {
 		steps = append(steps, w.retention, w.lanes, w.presence)
 	}
-	if release == launch.LastRelease() {
+	if since(release, "27a87827") {
 		steps = append(steps, w.deleteCounters, w.suspects, w.deadDuplicate)
+	}
+	if since(release, "d4d58aab") {
+		steps = append(steps, w.delayedBreaks, w.claimsAhead, w.repeatedParty)
 	}
 	for _, step := range steps {
 		step()
@@ -153,7 +159,7 @@ func (w *workload) expiry() {
 
 // finishJobs sets a queue's retention, and leaves a done job with a result and a dead job.
 func (w *workload) finishJobs(queue, retention string) (done, dead string) {
-	w.apply("QueueFlowService/SetQueuePolicy", `"queue":%q,"retainDone":%q,"expireDead":%[2]q,"freeDedupOnDeath":true`, queue, retention)
+	w.apply("QueueFlowService/SetQueuePolicy", `"queue":%q,"retainDone":%q,"expireDead":%[2]q`, queue, retention)
 	done, receipt := w.claim(queue, "60s")
 	w.apply("QueueService/AckJob", `"queue":%q,"jobId":%q,"receipt":%q,"result":{"text":"result"}`, queue, done, receipt)
 	dead, _ = w.claim(queue, "60s")
@@ -274,6 +280,51 @@ func (w *workload) deadDuplicate() {
 	w.apply("QueueService/BuryJob", queue+`,"jobId":%q,"reason":"obsolete"`, job)
 	w.apply("QueueService/Enqueue", queue+`,"dedupId":"d"`)
 	w.apply("QueueService/KickJobs", queue+`,"limit":1`)
+}
+
+// delayedBreaks leaves a mutex, an election and a partition group that wait for a broken holder.
+func (w *workload) delayedBreaks() {
+	const held, broken = `"name":"$name-delayed","leaseId":%q`, `"name":"$name-delayed","reason":"stuck","actor":"operator"`
+	w.apply("MutexService/AcquireMutex", held, w.holder)
+	w.apply("MutexService/BreakMutex", broken)
+	w.reject("MutexService/AcquireMutex", held, w.other)
+	w.apply("ElectionService/Campaign", held, w.holder)
+	w.apply("ElectionService/HandOver", broken)
+	w.reject("ElectionService/Campaign", held, w.other)
+	w.apply("PartitionService/JoinGroup", held+`,"of":2`, w.holder)
+	w.apply("PartitionService/BreakMembership", broken+`,"leaseId":%q`, w.holder)
+}
+
+// claimsAhead leaves a claim set with a job that was claimed ahead, and takes one job out of it.
+func (w *workload) claimsAhead() {
+	const queue = `"queue":"$name-ahead"`
+	for range 3 {
+		w.apply("QueueService/Enqueue", queue)
+	}
+	jobs := w.apply("QueueService/ClaimJobs", queue+`,"leaseId":%q,"max":3,"ahead":1,"confirms":true,"claimFor":"600s"`, w.holder).list("jobs")
+	if len(jobs) != 3 {
+		w.Fatalf("claimed %v", jobs)
+	}
+	w.apply("QueueService/ExtendClaim", queue+`,"jobId":%q,"receipt":%q,"claimFor":"900s"`, jobs[0].text("jobId"), jobs[0].text("receipt"))
+}
+
+// repeatedParty begins a round of a barrier whose two parties have one identity.
+func (w *workload) repeatedParty() {
+	var parties sync.WaitGroup
+	for _, lease := range []string{w.holder, w.other} {
+		id := w.nextID()
+		parties.Go(func() {
+			w.ok("BarrierService/EnterBarrier", id+`"name":"$name-twice","parties":2,"leaseId":%q,"card":{"identity":"worker"},"wait":"30s"`, lease)
+		})
+	}
+	testkit.Until(w, launch.Patience, "the round", func() bool {
+		for _, lease := range []string{w.holder, w.other} {
+			w.ok("LeaseService/RenewLease", `"leaseId":%q`, lease)
+		}
+		rounds := w.ok("BarrierService/GetBarrier", `"name":"$name-twice"`).object("barrier").list("rounds")
+		return len(rounds) == 1 && rounds[0]["begun"] == true
+	})
+	parties.Wait()
 }
 
 const scheduleFields = `"schedule":{"name":%q,"cron":%q,"job":{"queue":"$name-scheduled"}}`

@@ -19,8 +19,8 @@ const storedTextsFile = "statemachine/testdata/stored_texts.txt"
 
 // The file's first lines are released and never change. A release raises both constants.
 const (
-	releasedTextLines  = 309
-	releasedTextDigest = "96baa888841702e0916399c17c92ee3abeb864fb4b45bf40f61159813a7352f9"
+	releasedTextLines  = 323
+	releasedTextDigest = "6b14f09e711dd3e9a19beecc55c5846dad6aaf86206184b957bd526c6607b811"
 )
 
 // The strings in the source of apply are exactly those of the golden file.

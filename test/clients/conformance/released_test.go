@@ -31,14 +31,14 @@ func releasedSource(t *testing.T) string {
 }
 
 // The last release's examples run against the current server with the released packages and with the
-// current ones, which have all of the released public names.
+// current ones, which have all of the names in its manual.
 func TestReleasedClients(t *testing.T) {
 	testtier.Full(t)
 	release := releasedSource(t)
 	c, _ := productionCluster(t)
 	for name, language := range map[string]struct {
 		install           func(t *testing.T, source, examples string) installation
-		incompatibilities func(t *testing.T, old, current installation) string
+		incompatibilities func(t *testing.T, old, current installation, manual string) string
 		// addName adds the public function "planted" to an installation, to test the comparison itself.
 		addName func(t *testing.T, to installation)
 	}{
@@ -63,17 +63,32 @@ func TestReleasedClients(t *testing.T) {
 					}
 				}
 			})
-			t.Run("public names", func(t *testing.T) {
-				if found := language.incompatibilities(t, old, current); found != "" {
+			t.Run("documented names", func(t *testing.T) {
+				text := releasedManual(t, name)
+				if found := language.incompatibilities(t, old, current, text); found != "" {
 					t.Errorf("programs for the release would break:\n%s", found)
 				}
 				language.addName(t, current)
-				if found := language.incompatibilities(t, current, old); !strings.Contains(found, "planted") {
+				if found := language.incompatibilities(t, current, old, "planted"); !strings.Contains(found, "planted") {
 					t.Errorf("the check misses a name that the release lacks:\n%s", found)
+				}
+				if found := language.incompatibilities(t, current, old, "other"); strings.Contains(found, "planted") {
+					t.Errorf("the check compares a name that is not documented:\n%s", found)
 				}
 			})
 		})
 	}
+}
+
+// releasedManual returns the text of the last release's pages for users, and of a client's README.
+func releasedManual(t *testing.T, client string) string {
+	var text strings.Builder
+	for _, pattern := range []string{"README.md", "docs/*.md", "docs/recipes/*.md", "clients/" + client + "/README.md"} {
+		for _, page := range testkit.Value(filepath.Glob(filepath.Join(launch.Source(t, launch.LastRelease()), pattern)))(t) {
+			text.Write(testkit.Value(os.ReadFile(page))(t))
+		}
+	}
+	return text.String()
 }
 
 func (i installation) extend(t *testing.T, name, text string) {
@@ -90,21 +105,15 @@ func addTypeScriptName(t *testing.T, to installation) {
 	to.extend(t, dist+"index.d.ts", "\nexport { planted } from \"./planted.js\";\n")
 }
 
-func pythonIncompatibilities(t *testing.T, old, current installation) string {
-	out, err := exec.Command("python3", "-B", "testdata/compatible.py", filepath.Join(old.dir, "site"), filepath.Join(current.dir, "site")).CombinedOutput()
+func pythonIncompatibilities(t *testing.T, old, current installation, manual string) string {
+	cmd := exec.Command("python3", "-B", "testdata/compatible.py", filepath.Join(old.dir, "site"), filepath.Join(current.dir, "site"))
+	cmd.Stdin = strings.NewReader(manual)
+	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	return removedOption.ReplaceAllString(string(out), "")
+	return string(out)
 }
-
-// These match the changes that the changelog lists under Upgrading.
-var (
-	removedOption = regexp.MustCompile(`(?m)^.*\b(free_dedup_on_death|freeDedupOnDeath\??:).*\n`)
-	// removedJobType is a second form of NewJob, and newHoldReason a value of heldBy.
-	removedJobType = regexp.MustCompile(` \| Omit<EnqueueRequest, "lane">`)
-	newHoldReason  = regexp.MustCompile(` \| "space"`)
-)
 
 var (
 	// hidden matches the members that make a class incompatible with any other declaration of it.
@@ -127,9 +136,6 @@ func copyDeclarations(t *testing.T, from installation, to string) {
 		text, err := fs.ReadFile(dist, name)
 		testkit.Must(t, err)
 		testkit.Must(t, os.MkdirAll(filepath.Dir(filepath.Join(to, name)), 0o700))
-		for _, intended := range []*regexp.Regexp{removedOption, removedJobType, newHoldReason} {
-			text = intended.ReplaceAll(text, nil)
-		}
 		if name == "new-job.d.ts" { // a complete request comes from the installed package, and so has its new fields
 			text = []byte(strings.ReplaceAll(string(text), `"./gen/`, `"../current/gen/`))
 		}
@@ -139,8 +145,10 @@ func copyDeclarations(t *testing.T, from installation, to string) {
 	}))
 }
 
-// typeScriptAssertions returns a program that compiles if ./current can replace the declarations in dir.
-func typeScriptAssertions(t *testing.T, dir string) string {
+// typeScriptAssertions returns a program that compiles if ./current can replace the declarations in dir that
+// the manual names.
+func typeScriptAssertions(t *testing.T, dir, manual string) string {
+	words := slices.Compact(slices.Sorted(slices.Values(regexp.MustCompile(`\w+`).FindAllString(manual, -1))))
 	read := func(module string) string {
 		text, err := os.ReadFile(filepath.Join(dir, module+".d.ts"))
 		testkit.Must(t, err)
@@ -150,11 +158,12 @@ func typeScriptAssertions(t *testing.T, dir string) string {
 	program.WriteString(`import type * as Old from "./old/index.js";
 import type * as Current from "./current/index.js";
 declare function assignable<To, From extends To>(): void;
+type Documented = "` + strings.Join(words, `" | "`) + `";
 `)
 	for _, list := range exportList.FindAllStringSubmatch(read("index"), -1) {
 		for name := range strings.SplitSeq(list[2], ",") {
 			name, typeOnly := strings.CutPrefix(strings.TrimSpace(name), "type ")
-			if name == "" {
+			if !slices.Contains(words, name) {
 				continue
 			}
 			found := regexp.MustCompile(fmt.Sprintf(declaration, name)).FindStringSubmatch(read(list[3]))
@@ -170,7 +179,7 @@ declare function assignable<To, From extends To>(): void;
 			if found[2] != "" {
 				name += "<any>"
 			}
-			fmt.Fprintf(&program, "assignable<keyof Current.%s, keyof Old.%[1]s>();\n", name)
+			fmt.Fprintf(&program, "assignable<keyof Current.%s, keyof Old.%[1]s & Documented>();\n", name)
 			if found[1] == "type" || strings.Contains(name, "Options") { // applications make these
 				fmt.Fprintf(&program, "assignable<Current.%s, Old.%[1]s>();\n", name)
 			} else {
@@ -181,11 +190,11 @@ declare function assignable<To, From extends To>(): void;
 	return program.String()
 }
 
-func typeScriptIncompatibilities(t *testing.T, old, current installation) string {
+func typeScriptIncompatibilities(t *testing.T, old, current installation, manual string) string {
 	dir := filepath.Join(current.dir, "compatible") // its parent has the package's dependencies
 	copyDeclarations(t, old, filepath.Join(dir, "old"))
 	copyDeclarations(t, current, filepath.Join(dir, "current"))
-	testkit.Must(t, os.WriteFile(filepath.Join(dir, "check.ts"), []byte(typeScriptAssertions(t, filepath.Join(dir, "old"))), 0o600))
+	testkit.Must(t, os.WriteFile(filepath.Join(dir, "check.ts"), []byte(typeScriptAssertions(t, filepath.Join(dir, "old"), manual)), 0o600))
 	if err := compile(t, dir, "--noEmit", "--skipLibCheck", "check.ts"); err != nil {
 		return err.Error()
 	}

@@ -15,7 +15,9 @@ import (
 )
 
 // tablesReleases has the releases with the fence and the outbox, and the directory of each one's driver.py.
-var tablesReleases = map[string]string{"0a7823b5": "test/database", "431b9a69": "test/clients/database", "27a87827": "test/clients/database"}
+var tablesReleases = map[string]string{
+	"0a7823b5": "test/database", "431b9a69": "test/clients/database", "27a87827": "test/clients/database", "d4d58aab": "test/clients/database",
+}
 
 // Promise U1: the tables of the release's manual work with the current clients, as do the rows that its
 // Python client has written. That client then continues with their rows.
@@ -66,7 +68,7 @@ func testReleasedTables(t *testing.T, release string) {
 }
 
 // floorReleases has the releases whose CLI stores a floor for the fence, and keeps relayed rows.
-var floorReleases = []string{"27a87827"}
+var floorReleases = []string{"27a87827", "d4d58aab"}
 
 // Promises U1, R8: a floor that a release has stored still fences, and the current CLI raises it.
 func TestReleasedFloor(t *testing.T) {

@@ -18,9 +18,8 @@ import (
 	"github.com/conclavehq/conclave/test/rig/manual"
 )
 
-// pages are the patterns of the pages whose Go blocks are checked. The page on tests is
-// testing-applications.md, and in 0.6.0 conclavetest.md.
-var pages = []string{"README.md", "docs/go-sdk.md", "docs/*test*.md", "docs/recipes/*.md"}
+// pages are the patterns of the pages whose Go blocks are checked.
+var pages = []string{"README.md", "docs/go-sdk.md", "docs/testing-applications.md", "docs/recipes/*.md"}
 
 // prelude declares the names that an example may use without declaring them.
 const prelude = `package example

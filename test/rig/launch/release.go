@@ -21,7 +21,7 @@ var releases string
 func Releases() []string { return strings.Fields(releases) }
 
 // LastVersion is the version that [LastRelease] reports.
-const LastVersion = "0.6.0"
+const LastVersion = "0.7.0"
 
 // LastRelease returns the commit of the newest release.
 func LastRelease() string {

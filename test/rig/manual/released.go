@@ -14,16 +14,7 @@ import (
 //	clients/python/examples/worker            one in Python or TypeScript
 //	sdk.Client.Put                            a Go name
 //	conclave lock has no flag --slots         a command or flag
-var exceptions = map[string]string{
-	"no command has the flag --free-dedup-on-death":        deadJobs,
-	"conclave queue set has no flag --free-dedup-on-death": deadJobs,
-	"sdk.FreeDedupOnDeath":                                 deadJobs,
-	"sdk.QueuePolicy.FreeDedupOnDeath":                     deadJobs,
-	"docs/recipes/jobs.md:152":                             deadJobs,
-	"docs/recipes/mutex.md:93":                             "update copies of the [nightly job]",
-}
-
-const deadJobs = "Remove `free-dedup-on-death` from your"
+var exceptions = map[string]string{}
 
 // IsException reports whether an example of the last release's manual is listed as no longer working.
 func IsException(example string) bool { return exceptions[example] != "" }

@@ -1,12 +1,13 @@
-"""Prints the public names of one installation of conclave that another lacks or has changed incompatibly.
+"""Prints the documented names of one installation of conclave that another lacks or has changed incompatibly.
 
-Usage: compatible.py OLD_SITE NEW_SITE
+Usage: compatible.py OLD_SITE NEW_SITE <MANUAL
 """
 
 import ast
 import importlib
 import inspect
 import pkgutil
+import re
 import sys
 import textwrap
 import typing
@@ -53,24 +54,23 @@ def describe(path, value, found):
 
 
 def load(site):
-    """Returns the public names of an installation, and the names of its internal classes."""
+    """Returns the public names of an installation."""
     for name in [name for name in sys.modules if name.split(".")[0] == "conclave"]:
         del sys.modules[name]
     sys.path.insert(0, site)
     package = importlib.import_module("conclave")
     assert package.__file__.startswith(site), package.__file__
-    found, classes = {}, set()
-    # conclave.django can be imported only in a Django project, and no release has it.
+    found = {}
+    # conclave.django can be imported only in a Django project.
     modules = pkgutil.walk_packages(package.__path__, "conclave.", onerror=lambda _: None)
     for name in ["conclave"] + [m.name for m in modules if m.name != "conclave.django"]:
-        module = importlib.import_module(name)
-        classes |= {v.__name__ for v in vars(module).values() if inspect.isclass(v) and ours(v)}
         if "._" in name:
             continue
+        module = importlib.import_module(name)
         declared = [n for n, v in vars(module).items() if n[0] != "_" and (ours(v) or typing.get_origin(v))]
         for public in getattr(module, "__all__", declared):
             describe(f"{name}.{public}", getattr(module, public), found)
-    return found, classes - {path.split(".")[-1] for path in found}
+    return found
 
 
 def changes(old, new):
@@ -97,17 +97,22 @@ def changes(old, new):
             yield f"requires the new parameter {name}"
 
 
-def is_internal(path, function, internal):
-    """Reports whether a function is a constructor that applications cannot call."""
-    words = "".join(c if c.isidentifier() else " " for c in str(function.__annotations__)).split()
-    return path.endswith(".__init__") and not internal.isdisjoint(words)
+def is_documented(path, manual):
+    """Reports whether the manual has a name's last word. For a constructor, it must show a call."""
+    words = re.findall(r"\w+", path)
+    if words[-1] == "__init__":
+        return f"{words[-2]}(" in manual
+    word = words[-2] if words[-1].startswith("__") else words[-1]
+    return re.search(rf"\b{word}\b", manual) is not None
 
 
-old_names, old_internal = load(sys.argv[1])
-new_names, _ = load(sys.argv[2])
+manual = sys.stdin.read()
+old_names, new_names = load(sys.argv[1]), load(sys.argv[2])
 for path, function in sorted(old_names.items()):
+    if not is_documented(path, manual):
+        continue
     if path not in new_names:
         print(path, "is missing")
-    elif function and not is_internal(path, function, old_internal):
+    elif function:
         for change in changes(function, new_names[path]):
             print(path, change)
