@@ -2,11 +2,13 @@ package rpc
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
+	"github.com/conclavehq/conclave/internal/net/shape"
 	"github.com/conclavehq/conclave/internal/net/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -101,7 +103,9 @@ func polling[Req, Res procedures.Message](of procedures.Procedure[Req, Res], han
 // decode decodes a request. It may share the memory of data.
 func decode[Req procedures.Message](data []byte) (none Req, _ error) {
 	req := wire.New(none)
-	if err := wire.Decode(data, req); err != nil {
+	if err := shape.Limit(0).Binary(data, req, func() error { return wire.Decode(data, req) }); errors.Is(err, shape.ErrTooComplex) {
+		return none, apierror.Unreadable(err)
+	} else if err != nil {
 		return none, apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT,
 			"the request is not a %s", req.ProtoReflect().Descriptor().Name())
 	}

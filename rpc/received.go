@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/net/wire"
-	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/internal/streamlimit"
 )
@@ -18,7 +17,7 @@ import (
 // unreadable returns the API's error if the body of a request could not be decoded.
 func unreadable(received *wire.Received) error {
 	if received.Err != nil {
-		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "%v", received.Err)
+		return apierror.Unreadable(received.Err)
 	}
 	return nil
 }

@@ -41,7 +41,8 @@ func (c *check) span(span *conclavev1.Span) {
 	}
 }
 
-// value accepts values within the limit, and JSON that can be stored exactly.
+// value accepts values within the limit, and JSON that can be stored exactly. It replaces JSON with its text,
+// which takes a fraction of the memory while the request waits.
 func (c *check) value(field string, v *conclavev1.Value, limit int) {
 	size := 0
 	switch kind := v.GetKind().(type) {
@@ -55,7 +56,8 @@ func (c *check) value(field string, v *conclavev1.Value, limit int) {
 		if c.err != nil {
 			return
 		}
-		size = len(translate.ValueBytes(v))
+		text := translate.ValueBytes(v)
+		v.Kind, size = &conclavev1.Value_Bytes{Bytes: text}, len(text)
 	}
 	if size > limit {
 		c.tooLarge(field, "must have at most %d bytes, not %d", limit, size)

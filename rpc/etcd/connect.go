@@ -23,13 +23,14 @@ import (
 // Connect under the paths of etcd's services, JSON under /v3/, and /health.
 // Versions has the fields of /version for etcd's clients.
 func (s *Server) Mount(mux *http.ServeMux) {
+	limit := s.config.Tuning.elements()
 	options := []connect.HandlerOption{
 		connect.WithReadMaxBytes(s.config.Tuning.maxMessageBytes()),
 		connect.WithSendMaxBytes(math.MaxInt32),
 		connect.WithInterceptors(connectEdge{s}),
-		connect.WithCodec(countingCodec{metrics: s.metrics}),
-		connect.WithCodec(jsoncodec.Codec{ContentType: "json", IgnoreUnknown: true}),
-		connect.WithCodec(jsoncodec.Codec{ContentType: "json; charset=utf-8", IgnoreUnknown: true}),
+		connect.WithCodec(countingCodec{wire.Binary{Limit: limit}, s.metrics}),
+		connect.WithCodec(jsoncodec.Codec{ContentType: "json", IgnoreUnknown: true, Limit: limit}),
+		connect.WithCodec(jsoncodec.Codec{ContentType: "json; charset=utf-8", IgnoreUnknown: true, Limit: limit}),
 	}
 	s.mountCalls(mux, options)
 	if !s.config.Tuning.NoGateway {

@@ -3,6 +3,7 @@ package etcd
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +21,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/conclavehq/conclave/internal/net/shape"
 	"github.com/conclavehq/conclave/rpc/internal/edge"
 )
 
@@ -37,14 +39,14 @@ type gateway struct {
 }
 
 // newGateway serves the gRPC server inside the process. mark returns metadata for the call
-// that is made of a request, which has at most maxMessage bytes.
-func newGateway(native *grpc.Server, mark func(context.Context, *http.Request) metadata.MD, maxMessage int) (gateway, error) {
-	maxBytes := gatewayBytes(maxMessage)
+// that is made of a request, which is within the limits of tuning.
+func newGateway(native *grpc.Server, mark func(context.Context, *http.Request) metadata.MD, tuning *Tuning) (gateway, error) {
+	maxBytes := gatewayBytes(tuning.maxMessageBytes())
 	g := gateway{
 		maxBytes: maxBytes,
 		// JSON as etcd writes it: names as in the protos, without default values.
 		mux: runtime.NewServeMux(runtime.WithMetadata(mark), runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.HTTPBodyMarshaler{
-			Marshaler: boundedJSON{maxBytes: maxBytes, JSONPb: &runtime.JSONPb{
+			Marshaler: boundedJSON{maxBytes: maxBytes, limit: tuning.elements(), JSONPb: &runtime.JSONPb{
 				MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
 				UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
 			}},
@@ -125,18 +127,21 @@ var errGatewayTooLarge = errors.New("the request is too large")
 type boundedJSON struct {
 	*runtime.JSONPb
 	maxBytes int64
+	limit    shape.Limit
 }
 
 // NewDecoder implements runtime.Marshaler.
 func (b boundedJSON) NewDecoder(r io.Reader) runtime.Decoder {
 	message := &io.LimitedReader{R: r}
-	decoder := b.JSONPb.NewDecoder(message)
+	decoder := json.NewDecoder(message)
 	return runtime.DecoderFunc(func(v any) error {
 		message.N = b.maxBytes
-		err := decoder.Decode(v)
-		if err != nil && message.N <= 0 {
+		var text json.RawMessage
+		if err := decoder.Decode(&text); err != nil && message.N <= 0 {
 			return errGatewayTooLarge
+		} else if err != nil {
+			return err
 		}
-		return err
+		return b.limit.JSON(text, func() error { return b.Unmarshal(text, v) })
 	})
 }

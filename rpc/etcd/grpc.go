@@ -46,7 +46,7 @@ func (s *Server) newNative() *grpc.Server {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: t.KeepaliveInterval, Timeout: t.KeepaliveTimeout}),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: t.KeepaliveMinTime}),
-		grpc.ForceServerCodecV2(newCodec(s.metrics)),
+		grpc.ForceServerCodecV2(newCodec(s.metrics, t.elements())),
 		grpc.WaitForHandlers(true),
 		grpc.UnaryInterceptor(s.unary),
 		grpc.StreamInterceptor(s.stream),

@@ -2,13 +2,16 @@ package etcd
 
 import (
 	"context"
+	"fmt"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
+	protobuf "google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/format/kvpage"
+	"github.com/conclavehq/conclave/internal/net/shape"
 )
 
 // encodedRange is the response to a Range whose keys the state machine has encoded.
@@ -36,14 +39,23 @@ func (s *Server) rangeEncoded(ctx context.Context, req *pb.RangeRequest) (any, e
 type codec struct {
 	encoding.CodecV2
 	metrics *metrics
+	limit   shape.Limit
 }
 
-func newCodec(m *metrics) codec { return codec{encoding.GetCodecV2(proto.Name), m} }
+func newCodec(m *metrics, limit shape.Limit) codec {
+	return codec{encoding.GetCodecV2(proto.Name), m, limit}
+}
 
 // Unmarshal decodes a message.
 func (c codec) Unmarshal(data mem.BufferSlice, message any) error {
 	c.metrics.received.Add(float64(data.Len()))
-	return c.CodecV2.Unmarshal(data, message)
+	m, ok := message.(protobuf.Message)
+	if !ok {
+		return fmt.Errorf("%T is not a message", message)
+	}
+	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer whole.Free()
+	return c.limit.Binary(whole.ReadOnlyData(), m, func() error { return protobuf.Unmarshal(whole.ReadOnlyData(), m) })
 }
 
 // Marshal encodes a message. The chunks of an encodedRange are released when they have been sent.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
+	"github.com/conclavehq/conclave/internal/net/shape"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rpc/auth"
 	"github.com/conclavehq/conclave/rpc/internal/leaders"
@@ -103,7 +104,7 @@ func New(config Config) (*Server, error) {
 		s.metrics.addMethods(service, s.native.GetServiceInfo()[service].Methods)
 	}
 	var err error
-	if s.gateway, err = newGateway(s.native, s.mark, config.Tuning.maxMessageBytes()); err != nil {
+	if s.gateway, err = newGateway(s.native, s.mark, &config.Tuning); err != nil {
 		s.Close()
 		return nil, err
 	}
@@ -207,6 +208,9 @@ func (t *Tuning) fill() {
 	t.KeepaliveInterval = cmp.Or(t.KeepaliveInterval, time.Minute)
 	t.KeepaliveTimeout = cmp.Or(t.KeepaliveTimeout, 20*time.Second)
 }
+
+// elements bounds the elements of a request. It admits three full lists in a transaction, also in JSON.
+func (t *Tuning) elements() shape.Limit { return shape.Limit(16 * t.MaxTxnOps) }
 
 // maxMessageBytes bounds a message, with its framing.
 func (t *Tuning) maxMessageBytes() int { return t.MaxRequestBytes + maxOverheadBytes }

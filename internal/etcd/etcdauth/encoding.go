@@ -7,6 +7,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/conclavehq/conclave/internal/net/shape"
 )
 
 // maxHashBytes limits a password hash. One of bcrypt has 60 bytes.
@@ -63,8 +65,16 @@ func decode[T any, M interface {
 	proto.Message
 	GetName() []byte
 }](records [][]byte) (messages []M, err error) {
+	elements := 0
 	for _, record := range records {
 		m := M(new(T))
+		n, err := shape.Elements(record, m)
+		if err != nil {
+			return nil, err
+		}
+		if elements += n; elements > shape.MaxElements {
+			return nil, fmt.Errorf("more than %d permissions or roles of users", shape.MaxElements)
+		}
 		if err := proto.Unmarshal(record, m); err != nil {
 			return nil, err
 		}

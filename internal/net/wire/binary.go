@@ -6,11 +6,13 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/conclavehq/conclave/internal/net/shape"
 )
 
 // Binary is like Connect's own codec for protobuf, except that its errors are for the
-// sender of a message: Connect's name a Go type.
-type Binary struct{}
+// sender of a message: Connect's name a Go type. It decodes only requests within its limit.
+type Binary struct{ Limit shape.Limit }
 
 // Name returns the codec's name in the content type.
 func (Binary) Name() string { return "proto" }
@@ -44,7 +46,7 @@ func (c Binary) Unmarshal(data []byte, message any) error {
 	if !ok {
 		return errNoMessage
 	}
-	if err := proto.Unmarshal(data, m); err != nil {
+	if err := c.Limit.Binary(data, m, func() error { return proto.Unmarshal(data, m) }); err != nil {
 		return Unreadable(m, err)
 	}
 	return nil
@@ -55,6 +57,9 @@ var errNoMessage = errors.New("wire: no message")
 // Unreadable returns the error for a body that is not a message m, with the reason from
 // the protobuf library.
 func Unreadable(m proto.Message, err error) error {
+	if errors.Is(err, shape.ErrTooComplex) {
+		return err
+	}
 	// The space after the library's prefix differs between builds, so that nobody
 	// relies on its messages.
 	why := strings.TrimLeft(strings.TrimPrefix(err.Error(), "proto:"), " \u00a0")

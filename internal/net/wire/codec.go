@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/conclavehq/conclave/internal/net/shape"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
@@ -68,15 +69,15 @@ func (Codec) Unmarshal(data []byte, message any) error {
 
 // Decode decodes a message, which may share the memory of data. Only frequent and large messages do:
 // calling UnmarshalVTUnsafe through an interface would link that of every message, which is 2 MB.
-// A new case also belongs in internal/dev/generate.
+// A new case also belongs in internal/dev/generate. The messages of streams to a node are measured first.
 func Decode(data []byte, m Message) error {
 	switch m := m.(type) {
 	case *conclavev1.PipelineRequest:
-		return m.UnmarshalVTUnsafe(data)
+		return shape.Limit(0).Binary(data, m, func() error { return m.UnmarshalVTUnsafe(data) })
 	case *conclavev1.PipelineResponse:
 		return m.UnmarshalVTUnsafe(data)
 	case *conclavev1.WatchManyRequest:
-		return m.UnmarshalVTUnsafe(data)
+		return shape.Limit(0).Binary(data, m, func() error { return m.UnmarshalVTUnsafe(data) })
 	case *conclavev1.WatchManyResponse:
 		return m.UnmarshalVTUnsafe(data)
 	case *conclavev1.PutRequest:

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/conclavehq/conclave/internal/net/shape"
 	"github.com/conclavehq/conclave/internal/net/wire"
 )
 
@@ -19,6 +20,8 @@ type Codec struct {
 	ContentType string
 	// IgnoreUnknown makes it ignore fields that it does not know, as etcd does.
 	IgnoreUnknown bool
+	// Limit bounds the elements of a request.
+	Limit shape.Limit
 }
 
 // Name is the codec's name in the content type.
@@ -55,7 +58,8 @@ func (c Codec) Unmarshal(data []byte, message any) error {
 	if len(data) == 0 {
 		return errors.New("the body is empty; send {} for a request without fields")
 	}
-	if err := (protojson.UnmarshalOptions{DiscardUnknown: c.IgnoreUnknown}).Unmarshal(data, m); err != nil {
+	options := protojson.UnmarshalOptions{DiscardUnknown: c.IgnoreUnknown}
+	if err := c.Limit.JSON(data, func() error { return options.Unmarshal(data, m) }); err != nil {
 		return wire.Unreadable(m, err)
 	}
 	return nil

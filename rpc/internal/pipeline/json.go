@@ -2,10 +2,12 @@ package pipeline
 
 import (
 	"encoding/json"
+	"fmt"
 	"strconv"
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/conclavehq/conclave/internal/net/shape"
 	"github.com/conclavehq/conclave/internal/net/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -27,8 +29,9 @@ func (s *Server) decodeJSON(data []byte) (*conclavev1.PipelineRequest, error) {
 	var message struct {
 		Calls []jsonCall `json:"calls"`
 	}
-	if err := json.Unmarshal(data, &message); err != nil {
-		return nil, apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "a message of the stream is not a PipelineRequest in JSON: %v", err)
+	const levels = 2 // the message and its list of calls
+	if err := shape.Limit(0).Envelope(data, levels, func() error { return json.Unmarshal(data, &message) }); err != nil {
+		return nil, apierror.Unreadable(fmt.Errorf("a message of the stream is not a PipelineRequest in JSON: %w", err))
 	}
 	request := &conclavev1.PipelineRequest{Calls: make([]*conclavev1.Call, len(message.Calls))}
 	for i, c := range message.Calls {
@@ -46,7 +49,7 @@ func transcode(call *conclavev1.Call, procedure *Procedure) (err error) {
 	}
 	request := procedure.Request.ProtoReflect().New().Interface()
 	if err := (jsoncodec.Codec{}).Unmarshal(call.Request, request); err != nil {
-		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "%v", err)
+		return apierror.Unreadable(err)
 	}
 	call.Request, err = wire.Codec{}.Marshal(request)
 	return err

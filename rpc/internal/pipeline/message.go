@@ -51,12 +51,17 @@ func (p *pipe) serve(calls []*conclavev1.Call) {
 	began := time.Now()
 	refused := p.answers(began, 0)
 	var groups []*group
+	elements := elementsOf(calls)
 	for _, call := range calls {
 		open := openCall{
 			id:        call.GetCallId(),
 			procedure: p.procedures.find(call.GetProcedure()),
 			size:      len(call.GetRequest()),
 			timeout:   time.Duration(call.GetTimeoutMs()) * time.Millisecond,
+		}
+		if !elements.admit(call.GetRequest(), open.procedure) {
+			refused.fail(open.procedure, open.id, open.size, api.ErrOverloaded)
+			continue
 		}
 		if open.procedure.Call != nil {
 			p.alone(began, open, call.GetRequest())

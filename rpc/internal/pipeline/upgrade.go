@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/net/shape"
 	"github.com/conclavehq/conclave/internal/net/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
@@ -207,6 +208,8 @@ func (u upgraded) receive(message wire.Message) error {
 		return nil
 	case errors.Is(err, wire.ErrTooLarge):
 		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_TOO_LARGE, "a message of the stream is larger than %d bytes", u.server.MaxReadBytes)
+	case errors.Is(err, shape.ErrTooComplex):
+		return apierror.Unreadable(err)
 	}
 	return goneError(err)
 }
