@@ -47,7 +47,7 @@ func TestPrecedence(t *testing.T) {
 	if err := os.WriteFile(file, []byte("name: n9\ninitial-cluster: n9=http://127.0.0.1:7401\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, err = load(t, environ, "--log-level", "error", "--config-file", file)
+	s, err = loadEtcd(t, environ, "--log-level", "error", "--config-file", file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,11 +182,10 @@ func TestUnixURLs(t *testing.T) {
 	}
 }
 
-func TestEmptyFileIsReported(t *testing.T) {
-	for _, text := range []string{"", "# name: n1\n", "---\n", "name:\n"} {
-		s, err := load(t, nil, "--config-file", savedFile(t, text))
-		if err != nil || !strings.Contains(strings.Join(s.Notes, "\n"), "has no settings") {
-			t.Errorf("%q: notes %q, error %v", text, s.Notes, err)
+func TestEmptyFileIsRejected(t *testing.T) {
+	for _, text := range []string{"", "# name: n1\n", "---\n", "name:\n", "x-name: &name n1\n"} {
+		if _, err := load(t, nil, "--config-file", savedFile(t, text)); err == nil || !strings.Contains(err.Error(), "has no settings") {
+			t.Errorf("%q: %v", text, err)
 		}
 	}
 }

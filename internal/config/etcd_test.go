@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/conclavehq/conclave/internal/security/openports"
 )
 
 func loadEtcd(t *testing.T, environ []string, args ...string) (Server, error) {
@@ -120,9 +122,42 @@ func TestVariablesBesideAFile(t *testing.T) {
 	if err := os.WriteFile(file, []byte("name: n1\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, err := load(t, []string{"ETCD_ROOT_PASSWORD=x", "CONCLAVE_ENDPOINTS=http://127.0.0.1:7400"}, "--config-file", file)
-	if err != nil || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "ETCD_ROOT_PASSWORD is not supported") {
+	for variable, want := range map[string]string{
+		"CONCLAVE_AUTH_REQUIRED=true": "CONCLAVE_AUTH_REQUIRED would have no effect",
+		"ETCD_ROOT_PASSWORD=x":        "ETCD_ROOT_PASSWORD is not supported",
+	} {
+		_, native := load(t, []string{variable}, "--config-file", file)
+		_, asEtcd := loadEtcd(t, []string{variable}, "--config-file", file)
+		for _, err := range []error{native, asEtcd} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v", variable, err)
+			}
+		}
+	}
+	harmless := []string{"CONCLAVE_ENDPOINTS=http://127.0.0.1:7400", "CONCLAVE_NAME=n1", "CONCLAVE_LOG_LEVEL=info", "ETCD_VERSION=3.5", "CONCLAVE_SERVICE_PORT=7400"}
+	if s, err := load(t, harmless, "--config-file", file); err != nil || len(s.Warnings) != 0 {
 		t.Errorf("the warnings are %q: %v", s.Warnings, err)
+	}
+}
+
+// Promise A4: in etcd mode, a port that bypasses the certificates counts as open.
+func TestPlainURLBesideCertificates(t *testing.T) {
+	const files = " --cert-file=c --key-file=k --trusted-ca-file=a"
+	for args, want := range map[string]openports.Policy{
+		"--listen-client-urls=https://10.0.0.1:2379,http://10.0.0.1:4001 --client-cert-auth" + files:  openports.Forbidden,
+		"--listen-client-urls=https://10.0.0.1:2379,http://0.0.0.0:4001" + files:                      openports.Forbidden,
+		"--listen-client-urls=http://0.0.0.0:2379 --client-cert-auth" + files:                         openports.Forbidden,
+		"--listen-peer-urls=http://10.0.0.1:2380 --peer-client-cert-auth":                             openports.Forbidden,
+		"--listen-client-urls=https://10.0.0.1:2379,http://127.0.0.1:4001 --client-cert-auth" + files: openports.WithoutAuthentication,
+		"--listen-client-urls=http://0.0.0.0:2379":                                                    openports.WithoutAuthentication,
+	} {
+		flags := append(strings.Fields(args), "--advertise-client-urls=http://10.0.0.1:2379")
+		if s, err := loadEtcd(t, nil, flags...); err != nil || s.OpenPorts != want {
+			t.Errorf("%s: %v, %v", args, s.OpenPorts, err)
+		}
+		if s, _ := loadEtcd(t, []string{openports.Variable + "=yes"}, flags...); s.OpenPorts != openports.Allowed {
+			t.Errorf("%s: %v despite the variable", args, s.OpenPorts)
+		}
 	}
 }
 

@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -33,9 +32,7 @@ func (g *given) readFile(flags *pflag.FlagSet, file string, asEtcd bool) error {
 		}
 		return fmt.Errorf("--config-file %s is not valid YAML: %w", file, err)
 	}
-	if !slices.ContainsFunc(slices.Collect(maps.Values(settings)), func(s scalar) bool { return s.typed != nil }) {
-		g.notes = append(g.notes, fmt.Sprintf("--config-file %s has no settings, so the node uses the defaults; check that it is the right file", file))
-	}
+	empty := true
 	for key, value := range settings {
 		f := flags.Lookup(flagOfKey(key))
 		switch {
@@ -47,7 +44,7 @@ func (g *given) readFile(flags *pflag.FlagSet, file string, asEtcd bool) error {
 				g.warn("--config-file %s: %s is empty, so its default applies: set it, or remove it", file, key)
 			}
 		case f != nil && f.Name != "config-file":
-			g.values[f.Name] = value.valueFor(f, asEtcd)
+			g.values[f.Name], empty = value.valueFor(f, asEtcd), false
 			if former := value.formerly(f); f.Value.Type() != "duration" && fmt.Sprint(g.values[f.Name]) != fmt.Sprint(former) {
 				g.retyped[f.Name] = former
 				g.warn("--config-file %s: %s is taken as written, but versions up to 0.3.0 read %q as %v; quote it to confirm", file, key, value.text, former)
@@ -58,23 +55,26 @@ func (g *given) readFile(flags *pflag.FlagSet, file string, asEtcd bool) error {
 			return fmt.Errorf("--config-file %s: unknown setting %q", file, key)
 		}
 	}
+	if empty {
+		return fmt.Errorf("--config-file %s has no settings: check that it is the right file, or start without --config-file to use the defaults", file)
+	}
 	return nil
 }
 
-// checkBesideFile reports the flags and variables that a file makes ineffective. Ignoring
-// --force-new-cluster would leave a recovery undone, and applying it would split a cluster whose
-// command line has carried it without effect, so it is an error.
-func (g *given) checkBesideFile(flags *pflag.FlagSet, environ []string, file string) error {
+// checkBesideFile rejects the flags and variables that a file would make ineffective, because one may be a protection.
+// etcd ignores them, so etcd mode only warns, except of --auth-required and --force-new-cluster. Ignoring the
+// latter would leave a recovery undone, and applying it would split a cluster that has carried it without effect.
+func (g *given) checkBesideFile(flags *pflag.FlagSet, environ []string, file string, asEtcd bool) error {
 	var ignored []string
-	forced := ""
+	forced, tolerated := "", asEtcd
 	beside := func(source string, f *pflag.Flag, value string) {
-		if f == nil || f.Name == "config-file" || fmt.Sprint(g.values[f.Name]) == value {
+		if f == nil || f.Name == "config-file" || g.agrees(f, value) {
 			return
 		}
 		if on, _ := strconv.ParseBool(value); on && f.Name == "force-new-cluster" && g.values[f.Name] != true {
 			forced = source
 		}
-		ignored = append(ignored, source)
+		ignored, tolerated = append(ignored, source), tolerated && f.Name != "auth-required"
 	}
 	flags.Visit(func(f *pflag.Flag) { beside("--"+f.Name, f, f.Value.String()) })
 	for _, entry := range environ {
@@ -85,17 +85,29 @@ func (g *given) checkBesideFile(flags *pflag.FlagSet, environ []string, file str
 			}
 		}
 	}
-	if err := refuseImage(environ); err != nil { // not an error, because releases start with it
-		g.warn("%v", err)
+	if err := refuseImage(environ); err != nil {
+		return err
 	}
 	if forced != "" {
 		return fmt.Errorf("%s cannot be combined with --config-file: remove it, and set `force-new-cluster: true` in %s for one start", forced, file)
 	}
-	if len(ignored) > 0 {
-		slices.Sort(ignored)
-		g.warn("%s: ignored, because only --config-file applies: move the settings to %s", strings.Join(ignored, ", "), file)
+	slices.Sort(ignored)
+	switch sources := strings.Join(ignored, ", "); {
+	case ignored == nil:
+	case tolerated:
+		g.warn("%s: ignored, because only --config-file applies: move the settings to %s", sources, file)
+	default:
+		return fmt.Errorf("%s would have no effect, because only --config-file applies: move the settings to %s, or remove them", sources, file)
 	}
 	return nil
+}
+
+// agrees reports whether the file gives a flag the value that it has beside the file, or leaves it at that default.
+func (g *given) agrees(f *pflag.Flag, value string) bool {
+	if inFile, set := g.values[f.Name]; set {
+		return fmt.Sprint(inFile) == value
+	}
+	return f.DefValue == value
 }
 
 // checkRetyped fails if a value that versions up to 0.3.0 read differently would leave their directory

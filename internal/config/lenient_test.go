@@ -66,7 +66,11 @@ func TestURLMessages(t *testing.T) {
 
 func TestFlagsBesideFile(t *testing.T) {
 	file := savedFile(t, "name: n1\n")
-	s, err := load(t, []string{"ETCD_LOG_LEVEL=warn", "CONCLAVE_ENDPOINTS=x"}, "--config-file", file, "--name=n1", "--data-dir=d")
+	environ, args := []string{"ETCD_LOG_LEVEL=warn", "CONCLAVE_ENDPOINTS=x"}, []string{"--config-file", file, "--name=n1", "--data-dir=d"}
+	if _, err := load(t, environ, args...); err == nil || !strings.HasPrefix(err.Error(), "--data-dir, ETCD_LOG_LEVEL would have no effect") {
+		t.Errorf("outside etcd mode: %v", err)
+	}
+	s, err := loadEtcd(t, environ, args...)
 	if err != nil || len(s.Warnings) != 1 || !strings.HasPrefix(s.Warnings[0], "--data-dir, ETCD_LOG_LEVEL: ignored") {
 		t.Errorf("%q, %v", s.Warnings, err)
 	}

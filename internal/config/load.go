@@ -20,7 +20,7 @@ func Flags(flags *pflag.FlagSet, d Server) {
 	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(current(name))
 	})
-	flags.String("config-file", "", "path to a YAML configuration file with flag names as keys; if set, other flags and environment variables are ignored")
+	flags.String("config-file", "", "path to a YAML configuration file with flag names as keys; it cannot be combined with other flags or their environment variables")
 	flags.String("name", d.Name, "unique name of this node in the cluster")
 	flags.String("zone", "", "failure domain of this node, such as an availability zone; placement spreads each shard's replicas over zones")
 	flags.String("data-dir", "", "path to the data directory (default: NAME.conclave, or NAME.etcd for conclave etcd)")
@@ -104,7 +104,7 @@ func Load(flags *pflag.FlagSet, environ []string, defaults Server) (Server, erro
 		if err := g.readFile(flags, file, defaults.AsEtcd); err != nil {
 			return Server{}, err
 		}
-		if err := g.checkBesideFile(flags, environ, file); err != nil {
+		if err := g.checkBesideFile(flags, environ, file, defaults.AsEtcd); err != nil {
 			return Server{}, err
 		}
 	} else {
@@ -139,6 +139,7 @@ func Load(flags *pflag.FlagSet, environ []string, defaults Server) (Server, erro
 	}
 	g.secureDefaults(&settings)
 	if settings.AsEtcd {
+		settings.requireCertificates()
 		g.tolerate(&settings)
 	}
 	if err := settings.Validate(); err != nil {

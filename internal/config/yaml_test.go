@@ -88,7 +88,7 @@ func TestUnitsAndAnchors(t *testing.T) {
 
 func TestEmptySettings(t *testing.T) {
 	t.Chdir(t.TempDir())
-	_, inFile := loadYAML(t, "auth-required:")
+	_, inFile := loadYAML(t, "name: n1\nauth-required:")
 	_, quoted := loadYAML(t, `auth-required: ""`)
 	_, variable := load(t, []string{"CONCLAVE_AUTH_REQUIRED="})
 	for i, err := range []error{inFile, quoted, variable} {
@@ -96,7 +96,7 @@ func TestEmptySettings(t *testing.T) {
 			t.Errorf("case %d: %v", i, err)
 		}
 	}
-	if s, err := loadYAML(t, "client-cert-auth:"); err != nil || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "client-cert-auth is empty") {
+	if s, err := loadYAML(t, "name: n1\nclient-cert-auth:"); err != nil || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "client-cert-auth is empty") {
 		t.Errorf("%q, %v", s.Warnings, err)
 	}
 }
