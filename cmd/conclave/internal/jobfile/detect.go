@@ -107,7 +107,7 @@ func (f tableFile) checkRows(layout Layout) (_ Report, err error) {
 	if layout.HeaderLine == 0 {
 		err = cmp.Or(title.result(t), total.result(t))
 	}
-	return Report{Layout: t.layout, Index: t.index, ShortLine: short.firstLine}, cmp.Or(short.result(t), err)
+	return Report{Layout: t.layout, ShortLine: short.firstLine}, cmp.Or(short.result(t), err)
 }
 
 // quotes decides what quotes mean. Spreadsheets write tab-separated values with CSV's quoting;

@@ -54,8 +54,6 @@ type Layout struct {
 type Report struct {
 	// Layout is the layout to pass to Jobs.
 	Layout Layout
-	// Index reports whether a column of row numbers is left out.
-	Index bool
 	// ShortLine is the line of the first row that omits its last columns, or 0.
 	ShortLine int
 }

@@ -18,8 +18,6 @@ import (
 const headerHint = "if the column names are in another line, set --header-line"
 
 var (
-	// rowNumber does not require an order, because a sorted or filtered data frame keeps its index.
-	rowNumber = regexp.MustCompile(`^\s*(0|[1-9]\d*)$`)
 	// datum matches values that are rarely names: numbers, dates, e-mail addresses and URLs.
 	datum = regexp.MustCompile(`^[-+]?\d[\d.,:/ -]*$|^\S+@\S+\.\S+$|^\w+://`)
 	isURL = regexp.MustCompile(`^\w+://`).MatchString
@@ -30,7 +28,6 @@ type table struct {
 	*records
 	kind  string
 	names []string // without the unnamed columns at the end
-	index bool     // the first column has no name and has had row numbers
 	rows  int
 	mixed bool // a row has had a foreign separator
 }
@@ -113,11 +110,7 @@ func (t *table) checkColumns(row record) error {
 		return t.shortRow(row)
 	}
 	for i, cell := range row.cells {
-		switch {
-		case i < len(t.names) && t.names[i] != "", strings.TrimSpace(cell) == "":
-		case i == 0 && rowNumber.MatchString(cell):
-			t.index = true
-		default:
+		if named := i < len(t.names) && t.names[i] != ""; !named && i > 0 && strings.TrimSpace(cell) != "" {
 			return t.columnError(row, "column %d has a value, but no name in line %d", i+1, t.layout.HeaderLine)
 		}
 	}
@@ -131,7 +124,8 @@ func (t *table) columnError(row record, format string, args ...any) error {
 	return atLine(row.line, format, args...)
 }
 
-// job returns a row as a JSON object in the order of its columns.
+// job returns a row as a JSON object in the order of its columns. A value in an unnamed first column, such as
+// the index of a data frame, has the empty name.
 func (t *table) job(row record) Job {
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
@@ -143,7 +137,7 @@ func (t *table) job(row record) Job {
 	}
 	before := byte('{')
 	for i, name := range t.names[:len(t.names)-row.omitted] {
-		if name != "" {
+		if name != "" || strings.TrimSpace(row.cells[i]) != "" {
 			put(before, name)
 			put(':', row.cells[i])
 			before = ','

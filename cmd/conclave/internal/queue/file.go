@@ -134,9 +134,6 @@ func (l *fileLoad) check(ctx context.Context, content *io.SectionReader) error {
 	if err != nil {
 		return cli.UsageErrorf("%s: %w", l.file.path, err)
 	}
-	if report.Index {
-		l.app.Notef("%s: ignoring the first column, which has no name and looks like row numbers; name it to keep it", l.file.path)
-	}
 	if report.ShortLine != 0 {
 		l.app.Notef("%s: line %d is the first row with fewer columns than the header; the missing fields are omitted", l.file.path, report.ShortLine)
 	}
