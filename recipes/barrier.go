@@ -36,7 +36,7 @@ func EnterBarrier(tx Tx, cmd *logv1.EnterBarrier) (*logv1.EnterBarrierResult, *l
 	}
 	r := b.gathering()
 	switch {
-	case r == nil && len(b.Rounds) >= maxRounds:
+	case len(b.Rounds) >= maxRounds && (r == nil || since(tx, format18) && b.open() == nil):
 		return nil, refuse(logv1.Reason_REASON_TOO_MANY, "%d rounds of the barrier go on already", maxRounds)
 	case r == nil:
 	case r.GetParties() != cmd.GetParties():
@@ -46,20 +46,26 @@ func EnterBarrier(tx Tx, cmd *logv1.EnterBarrier) (*logv1.EnterBarrierResult, *l
 		return nil, refuse(logv1.Reason_REASON_INVALID_ARGUMENT,
 			"others are at the barrier who want to %s, not to %s", onLoss(r.GetOnLoss()), onLoss(cmd.GetOnLoss()))
 	}
-	if ticket := waitEntering.ticketOf(tx, name, leaseID, r.GetRound()); ticket != 0 {
-		return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_ALREADY_WAITING, Token: ticket}
+	for _, r := range b.GetRounds() {
+		if ticket := waitEntering.ticketOf(tx, name, leaseID, r.GetRound()); ticket != 0 {
+			return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_ALREADY_WAITING, Token: ticket}
+		}
 	}
 
 	dropLapsed(tx, name)
 	b = loadBarrier(tx, name)
-	if r = b.gathering(); r == nil {
+	if r = b.open(); r == nil {
 		r = &storagev1.BarrierRound{Round: int64(tx.NextRevision()), Parties: cmd.GetParties(), OnLoss: cmd.GetOnLoss()}
 		b.Rounds = append(b.Rounds, r)
 	}
 	r.Inside++
 	b.supersede(tx, r, card)
 	b.readmit(tx, r, card)
-	if complete(r) {
+	party := &storagev1.PlaceRecord{LeaseId: leaseID, Card: card, UntilMs: waitUntil(tx, cmd.GetWaitMs())}
+	if since(tx, format18) {
+		party.EnteredMs = int64(tx.Clock())
+	}
+	if complete(r) && r == b.gathering() && b.confirmed(tx, r, party) {
 		b.begin(tx, r)
 		b.admit(tx, r, leaseID, &storagev1.BarrierPartyRecord{Card: card})
 		b.noteRepeats(tx, r)
@@ -67,9 +73,7 @@ func EnterBarrier(tx Tx, cmd *logv1.EnterBarrier) (*logv1.EnterBarrierResult, *l
 		return &logv1.EnterBarrierResult{Round: r.GetRound()}, nil
 	}
 	b.save(tx)
-	return &logv1.EnterBarrierResult{Ticket: waitEntering.join(tx, name, r.GetRound(), &storagev1.PlaceRecord{
-		LeaseId: leaseID, Card: card, UntilMs: waitUntil(tx, cmd.GetWaitMs()),
-	})}, nil
+	return &logv1.EnterBarrierResult{Ticket: waitEntering.join(tx, name, r.GetRound(), party)}, nil
 }
 
 // LeaveBarrier leaves a round, and waits until all others have left.

@@ -91,39 +91,6 @@ func (b *barrier) readmit(r Reader, round *storagev1.BarrierRound, entering *log
 	})
 }
 
-// noteRepeats records the identities of a round that has just begun, if one of them is repeated.
-func (b *barrier) noteRepeats(tx Tx, r *storagev1.BarrierRound) {
-	if !since(tx, format17) || r.GetOnLoss() != logv1.OnLoss_ON_LOSS_UNSPECIFIED {
-		return
-	}
-	var identities []string
-	sessions := make(map[string]int)
-	b.eachParty(tx, r.GetRound(), func(_ int64, party *storagev1.BarrierPartyRecord) {
-		identity := party.GetCard().GetIdentity()
-		if sessions[identity]++; sessions[identity] <= 2 {
-			identities = append(identities, identity)
-		}
-	})
-	if len(identities) > len(sessions) {
-		r.Identities = identities
-	}
-}
-
-// leftOut reports whether a round has begun without a party because it may have counted both sessions of a
-// restarted one, of which one is now lost.
-func leftOut(r *storagev1.BarrierRound, party, lost string) bool {
-	identities := r.GetIdentities()
-	first := slices.Index(identities, lost)
-	return first >= 0 && slices.Contains(identities[first+1:], lost) && !slices.Contains(identities, party)
-}
-
-// noteReplacement records that a party has replaced a lost one.
-func noteReplacement(r *storagev1.BarrierRound, party, lost string) {
-	if party != lost {
-		r.Identities[slices.Index(r.GetIdentities(), lost)] = party
-	}
-}
-
 // fillMissing removes the missing party that an entering one replaces, and reports whether there is one.
 func fillMissing(r *storagev1.BarrierRound, entering string) bool {
 	i := slices.Index(r.GetMissing(), entering)
@@ -161,6 +128,6 @@ func (b *barrier) replace(tx Tx, r *storagev1.BarrierRound, lost *logv1.Card) bo
 	noteReplacement(r, successor.waiter.GetCard().GetIdentity(), lost.GetIdentity())
 	next.Inside--
 	b.grant(tx, r, successor)
-	b.save(tx)
+	b.settle(tx, r)
 	return true
 }

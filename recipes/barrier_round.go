@@ -53,15 +53,18 @@ func (b *barrier) round(number int64) *storagev1.BarrierRound {
 	return nil
 }
 
-// gathering returns the round that has not begun, nil if there is none.
+// gathering returns the first round that has not begun, nil if there is none.
 func (b *barrier) gathering() *storagev1.BarrierRound {
 	for _, r := range b.GetRounds() {
-		if !r.GetBegun() {
+		if gathers(r) {
 			return r
 		}
 	}
 	return nil
 }
+
+// gathers reports whether parties wait for a round to begin.
+func gathers(r *storagev1.BarrierRound) bool { return !r.GetBegun() && r.GetInside() > 0 }
 
 // complete reports whether everybody is there.
 func complete(r *storagev1.BarrierRound) bool {
@@ -75,7 +78,7 @@ func over(r *storagev1.BarrierRound) bool {
 
 // begin lets in everybody who waits for a round.
 func (b *barrier) begin(tx Tx, r *storagev1.BarrierRound) {
-	r.Begun, r.Absent = true, nil
+	r.Begun, r.Absent, r.Unconfirmed = true, nil, nil
 	for _, at := range waitEntering.at(tx, b.name, r.GetRound()) {
 		b.grant(tx, r, at)
 	}
@@ -121,13 +124,17 @@ func (b *barrier) lose(tx Tx, r *storagev1.BarrierRound, card *logv1.Card, why s
 	b.settle(tx, r)
 }
 
-// settle begins a round that is complete, or lets those go who have left one that is over.
+// settle begins the rounds that are complete, and lets those go who have left one that is over.
 func (b *barrier) settle(tx Tx, r *storagev1.BarrierRound) {
 	lapsed := func(at orderedWait) bool { return !leaseExists(tx, at.waiter.GetLeaseId()) }
 	b.readmit(tx, r, nil)
+	b.moveUp(tx)
 	// Whoever has lapsed is about to be lost, and then the round is settled again.
-	if complete(r) && !slices.ContainsFunc(waitEntering.at(tx, b.name, r.GetRound()), lapsed) {
-		b.begin(tx, r)
+	for next := b.gathering(); complete(next); next = b.gathering() {
+		if slices.ContainsFunc(waitEntering.at(tx, b.name, next.GetRound()), lapsed) || !b.confirmed(tx, next, nil) {
+			break
+		}
+		b.begin(tx, next)
 	}
 	if over(r) {
 		for _, at := range waitLeaving.at(tx, b.name, r.GetRound()) {

@@ -72,6 +72,11 @@ func RenewLease(tx Tx, cmd *logv1.RenewLease) (*logv1.RenewLeaseResult, *logv1.R
 		deadline: tx.Clock() + Clock(rec.GetTtlMs()),
 		renewals: term.renewals + 1,
 	})
+	if rec.GetAwaitedAtBarrier() {
+		rec.AwaitedAtBarrier = false
+		save(tx, leaseKey(tx, leaseID), &rec)
+		confirmParty(tx, leaseID)
+	}
 	return &logv1.RenewLeaseResult{TtlMs: rec.GetTtlMs()}, nil
 }
 

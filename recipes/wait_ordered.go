@@ -72,6 +72,15 @@ func (k waitKind) join(tx Tx, name string, order int64, w *storagev1.PlaceRecord
 	return ticket
 }
 
+// move gives a waiter another order.
+func (k waitKind) move(tx Tx, name string, at orderedWait, order int64) {
+	tx.Delete(k.key(tx, name, at.order, at.ticket))
+	save(tx, k.key(tx, name, order, at.ticket), at.waiter)
+	save(tx, ticketKey(tx, at.ticket), &storagev1.TicketRecord{
+		Outcome: logv1.TicketOutcome_TICKET_OUTCOME_WAITING, Place: uint32(k), Order: order,
+	})
+}
+
 // leave removes a waiter and closes its ticket.
 func (k waitKind) leave(tx Tx, name string, at orderedWait, end *storagev1.TicketRecord) {
 	tx.Delete(k.key(tx, name, at.order, at.ticket))

@@ -2,6 +2,7 @@ package recipes_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/dev/testtier"
@@ -14,7 +15,7 @@ import (
 func TestRandomWalkOfBarriers(t *testing.T) {
 	testtier.Slow(t)
 	checkReach(t, walk(t, (*walker).barrierCommand), []string{"TICKET_OUTCOME_GRANTED", "TICKET_OUTCOME_TIMED_OUT", "TICKET_OUTCOME_CANCELED",
-		"TICKET_OUTCOME_SESSION_LOST", "lost broken", "missing", "round left", "REASON_ALREADY_HELD", "REASON_ALREADY_WAITING"})
+		"TICKET_OUTCOME_SESSION_LOST", "lost broken", "missing", "round left", "REASON_ALREADY_HELD", "REASON_ALREADY_WAITING", "unconfirmed", "rounds gather"})
 }
 
 func (w *walker) barrierCommand() *logv1.Command {
@@ -101,8 +102,15 @@ func (w *walker) checkBarriers() (parties, waits int) {
 		}
 		waits++
 	}
+	awaited := map[int64]bool{}
+	for _, rec := range w.state.Records(walkNamespace, keys.Lease) {
+		id, _, _ := keys.ReadI64(rec.Key[keys.HeaderLen:])
+		var session storagev1.LeaseRecord
+		w.decode(rec, &session)
+		awaited[id] = session.GetAwaitedAtBarrier()
+	}
 	for _, policy := range []string{"ON_LOSS_UNSPECIFIED", "ON_LOSS_BREAK", "ON_LOSS_SHRINK"} {
-		gathering := 0
+		gathering, earlierComplete := 0, true
 		for _, r := range w.barrier(policy).GetRounds() {
 			of := fmt.Sprint(policy, r.GetRound())
 			if r.GetInside() != inside[of] || r.GetLeaving() != leaving[of] {
@@ -123,9 +131,18 @@ func (w *walker) checkBarriers() (parties, waits int) {
 				}
 				continue
 			}
-			// Guarantee W1: nobody waits for a round that is complete.
-			if gathering++; living[of] >= r.GetParties()-r.GetWithout() || gathering > 1 {
-				w.Fatalf("%s has not begun with %d of %d parties; %d rounds gather", of, living[of], r.GetParties()-r.GetWithout(), gathering)
+			// Guarantees W1 and W8: a complete round waits only for a renewal that it will notice, or for an earlier round.
+			if !earlierComplete {
+				w.Fatalf("%s gathers, although an earlier round has room", of)
+			}
+			earlierComplete = r.GetInside() == r.GetParties()-r.GetWithout()
+			if gathering++; gathering > 1 {
+				w.kinds["rounds gather"]++
+			} else if living[of] >= r.GetParties()-r.GetWithout() {
+				if len(r.GetUnconfirmed()) == 0 || slices.ContainsFunc(r.GetUnconfirmed(), func(id int64) bool { return !awaited[id] }) {
+					w.Fatalf("%s has not begun with %d parties, and awaits the sessions %v", of, living[of], r.GetUnconfirmed())
+				}
+				w.kinds["unconfirmed"]++
 			}
 		}
 	}

@@ -160,7 +160,11 @@ func (e *Explainer) awaited(depth int, t target) {
 	case logv1.Thing_THING_BARRIER:
 		for _, r := range e.getBarrier(t.name).GetRounds() {
 			if !r.GetBegun() {
-				e.say(depth, "barrier {} waits for more parties: {} of {} have entered", translate.ResourceRef(t.thing, t.name), r.GetInside(), r.GetParties())
+				text := "barrier {} waits for more parties: {} of {} have entered"
+				if r.GetInside() == r.GetParties() {
+					text = "barrier {} waits for renewals that show that no party was restarted: {} of {} have entered"
+				}
+				e.say(depth, text, translate.ResourceRef(t.thing, t.name), r.GetInside(), r.GetParties())
 			}
 		}
 	case logv1.Thing_THING_COUNTER:

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/rig"
 	"github.com/conclavehq/conclave/test/faults/rig/link"
@@ -28,6 +29,37 @@ func TestRoundThatIsBrokenAtOnceHasItsReason(t *testing.T) {
 		err := far.Do(c.ctx, func(context.Context, *conclave.Round) error { return nil })
 		if !strings.Contains(fmt.Sprint(err), "quitter") {
 			t.Errorf("the error does not name the lost party: %v", err)
+		}
+	})
+}
+
+// Guarantee W8: the restart of a crashed party does not take the place of the third one.
+func TestRoundWaitsForTheThirdParty(t *testing.T) {
+	simulate(t, rig.Config{Nodes: 3}, func(c *cluster) {
+		started := make(chan struct{}, 4)
+		enter := func(n *rig.Node) *conclave.Session {
+			s, err := c.at(n).NewSession(c.ctx, conclave.WithIdentity("job"))
+			c.must(err)
+			go func() {
+				_ = s.Barrier("b", 3).Do(c.ctx, func(context.Context, *conclave.Round) error {
+					started <- struct{}{}
+					return nil
+				})
+			}()
+			pause.For(c.ctx, time.Second)
+			return s
+		}
+		nodes := c.Nodes()
+		enter(nodes[0])
+		c.must(c.Network().Set(nodes[0].Name(), link.Clients, link.Rule{Delay: time.Hour}))
+		enter(nodes[1])
+		enter(nodes[2])
+		if pause.For(c.ctx, 20*time.Second); len(started) > 0 {
+			t.Fatalf("%d parties have started without the third", len(started))
+		}
+		enter(nodes[1])
+		if pause.For(c.ctx, 4*time.Second); len(started) != 3 {
+			t.Errorf("%d parties have started a third of the TTL after the last one entered", len(started))
 		}
 	})
 }
