@@ -233,6 +233,7 @@ func (j *job) claimed(r Reader, queue string) *logv1.ClaimedJob {
 		Headers:     j.rec.Headers,
 		ClaimMs:     j.rec.ClaimMs,
 		EnqueuedMs:  j.rec.EnqueuedMs,
+		ReadyMs:     j.rec.ReadyMs,
 		Unconfirmed: j.rec.Unconfirmed,
 		MayStart:    j.rec.MayStart,
 		Lane:        j.rec.Lane,

@@ -44,8 +44,14 @@ func mustJob(r Reader, queue string, id uint64) *job {
 func (q *openQueue) setState(j *job, state logv1.JobState, due Clock) {
 	q.tx.NextRevision()
 	j.rec.State, j.rec.DueMs = state, int64(due)
+	if state != logv1.JobState_JOB_STATE_CLAIMED {
+		j.rec.ReadyMs = 0
+	}
 	switch state {
 	case logv1.JobState_JOB_STATE_READY:
+		if q.tx.WallMS() != j.rec.EnqueuedMs && since(q.tx, format18) {
+			j.rec.ReadyMs = q.tx.WallMS()
+		}
 		q.tx.Set(j.readyKey(q.tx, q.name), keys.I64(nil, int64(q.tx.Clock())))
 	case logv1.JobState_JOB_STATE_DELAYED:
 		q.tx.Set(timerKey(q.tx, due, timerJobReady, jobColumns(q.name, j.id)), q.growth(j))
