@@ -36,6 +36,7 @@ type Client struct {
 
 	registrations registrations
 	rateWaits     rateWaits
+	openTerms     sync.Map // has the function that reports the end of each observed *Term of Campaign
 	abandoned     sync.Map // counts the abandoned handlers of each queue that has had one
 }
 
@@ -136,6 +137,7 @@ const flushTimeout = time.Second
 func (c *Client) Close() error {
 	c.rateWaits.awaitCanceled()
 	c.calls.Close()
+	c.awaitTermReports()
 	c.logs.Flush(flushTimeout)
 	return nil
 }

@@ -179,7 +179,8 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 		return nil, fault.Invalidf("no mutex was specified")
 	}
 	waited := s.client.observeWait(ctx, l.kind(), l.mutexes[0].name)
-	defer func() { waited(err) }()
+	var first *Hold
+	defer func() { waited(first, err) }()
 	req := &conclavev1.AcquireLocksRequest{
 		Namespace: s.client.namespaceAddress(),
 		LeaseId:   int64(s.id),
@@ -244,6 +245,7 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 			return nil, err
 		}
 	}
+	first = holds[0]
 	return holds, nil
 }
 

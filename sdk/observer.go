@@ -28,6 +28,9 @@ type Operation struct {
 	Kind string
 	// Name is that of the lock, election, barrier, group or queue. For several locks, it is that of the first.
 	Name string
+	// Token points to the fencing token of a block, a term or a job. For a wait, it points to 0 until the lock is
+	// granted, so read it at the end. It is nil for other operations, and for partitions, which have one token each.
+	Token *Token
 	// Job is set for OperationJob and OperationJobLost. Use only its fields.
 	Job *Job
 	// Headers is an empty map for OperationJobSend. What the observer adds to it before it returns is added to the job.
@@ -109,12 +112,17 @@ func (c *Client) observeLoss(life context.Context, op Operation) {
 	})
 }
 
-// observeWait starts the wait for a lock.
-func (c *Client) observeWait(ctx context.Context, kind, name string) (end func(error)) {
-	_, ended := c.observe(ctx, Operation{Type: OperationLockWait, Kind: kind, Name: name})
-	return func(err error) {
+// observeWait starts the wait for a lock. end takes the first hold, or the error.
+func (c *Client) observeWait(ctx context.Context, kind, name string) (end func(*Hold, error)) {
+	if c.observer == nil {
+		return func(*Hold, error) {}
+	}
+	op := Operation{Type: OperationLockWait, Kind: kind, Name: name, Token: new(Token)}
+	_, ended := c.observe(ctx, op)
+	return func(hold *Hold, err error) {
 		switch {
-		case err == nil:
+		case hold != nil:
+			*op.Token = hold.Token()
 			ended(EndedGranted, nil)
 		case fault.Is(err, fault.WaitTimeout), errors.Is(err, ErrHeld), errors.Is(err, context.DeadlineExceeded):
 			ended(EndedTimeout, err)
@@ -135,6 +143,9 @@ func (t *tenure) observeBlock(ctx context.Context) (observed context.Context, en
 	if op.Kind == kindTerm {
 		op.Type = OperationTerm
 	}
+	if op.Kind != kindPartitions {
+		op.Token = new(Token(t.grant.CurrentKey().Token))
+	}
 	observed, ended := t.session.client.observe(ctx, op)
 	return observed, func(failure, loss error) {
 		stopped := ctx.Err() != nil && errors.Is(failure, ctx.Err()) || errors.Is(loss, ErrPartitionsChanged)
@@ -145,6 +156,30 @@ func (t *tenure) observeBlock(ctx context.Context) (observed context.Context, en
 			ended(EndedFailed, failure)
 		default:
 			ended(EndedOK, nil)
+		}
+	}
+}
+
+// observeTerm reports a term that runs no function.
+func (t *Term) observeTerm(ctx context.Context) {
+	c := t.session.client
+	if c.observer == nil {
+		return
+	}
+	_, end := t.observeBlock(ctx)
+	report := func() {
+		end(nil, t.grant.Lost())
+		c.openTerms.Delete(t)
+	}
+	c.openTerms.Store(t, report)
+	context.AfterFunc(t.grant.Ctx, report)
+}
+
+// awaitTermReports returns once the observer knows of the terms that have ended, because the process may exit next.
+func (c *Client) awaitTermReports() {
+	for term, report := range c.openTerms.Range {
+		if !term.(*Term).Held() {
+			report.(func())()
 		}
 	}
 }
@@ -200,7 +235,7 @@ func (j *Job) observeAttempt(ctx context.Context) context.Context {
 		return ctx
 	}
 	c.observeLoss(j.ctx, Operation{Type: OperationJobLost, Name: j.worker.name, Job: j})
-	ctx, end := c.observe(ctx, Operation{Type: OperationJob, Name: j.worker.name, Job: j})
+	ctx, end := c.observe(ctx, Operation{Type: OperationJob, Name: j.worker.name, Job: j, Token: &j.Receipt})
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.observed = end

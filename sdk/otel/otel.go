@@ -6,7 +6,10 @@
 package otel
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"strconv"
 	"time"
 
 	global "go.opentelemetry.io/otel"
@@ -85,36 +88,53 @@ func (o *observer) observe(ctx context.Context, op conclave.Operation) (context.
 		counter.Add(ctx, 1, metric.WithAttributes(append(labels, attribute.String("outcome", string(conclave.EndedLost)))...))
 		return ctx, func(conclave.Outcome, error) {}
 	}
-	start := []trace.SpanStartOption{trace.WithAttributes(labels...), trace.WithAttributes(attribute.String("name", op.Name))}
-	if op.Kind == "term" || op.Kind == "partitions" { // these can last for days
-		start = append(start, trace.WithNewRoot())
-	}
-	switch op.Type {
-	case conclave.OperationJobSend:
-		start = append(start, trace.WithSpanKind(trace.SpanKindProducer))
-	case conclave.OperationJob: // it is no part of the trace in which the worker was started
-		ctx = propagator().Extract(trace.ContextWithSpanContext(ctx, trace.SpanContext{}), propagation.MapCarrier(op.Job.Headers))
-		start = append(start, trace.WithSpanKind(trace.SpanKindConsumer),
-			trace.WithAttributes(attribute.String("job.id", op.Job.ID.String()), attribute.Int("job.attempt", op.Job.Attempt)))
-		if op.Job.Attempt == 1 {
-			o.delay.Record(ctx, max(time.Since(op.Job.Enqueued), 0).Seconds(), metric.WithAttributes(labels...))
-		}
+	if op.Job != nil {
+		o.delay.Record(ctx, max(time.Since(op.Job.Ready), 0).Seconds(), metric.WithAttributes(labels...))
 	}
 	began := time.Now()
-	ctx, span := o.tracer.Start(ctx, string(op.Type), start...)
+	ctx, span := o.startSpan(ctx, op)
 	if op.Headers != nil {
 		Inject(ctx, op.Headers)
 	}
 	return ctx, func(outcome conclave.Outcome, err error) {
-		label := attribute.String("outcome", string(outcome))
-		o.times[op.Type].Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(append(labels, label)...))
-		span.SetAttributes(label)
-		if err != nil && isError(op, outcome) {
+		o.times[op.Type].Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(append(labels, attribute.String("outcome", string(outcome)))...))
+		span.SetAttributes(attribute.String("conclave.outcome", string(outcome)))
+		if op.Token != nil && *op.Token != 0 {
+			span.SetAttributes(attribute.String("conclave.token", strconv.FormatInt(int64(*op.Token), 10)))
+		}
+		if isError(op, outcome) {
+			span.SetAttributes(attribute.String("error.type", string(outcome)))
+			span.SetStatus(codes.Error, cmp.Or(err, errors.New(string(outcome))).Error())
 			span.RecordError(err)
-			span.SetStatus(codes.Error, err.Error())
 		}
 		span.End()
 	}
+}
+
+// startSpan returns the span of an operation, and the context for its code.
+func (o *observer) startSpan(ctx context.Context, op conclave.Operation) (context.Context, trace.Span) {
+	name, untraced := string(op.Type), trace.ContextWithSpanContext(ctx, trace.SpanContext{})
+	switch op.Type {
+	case conclave.OperationJobSend:
+		return o.tracer.Start(ctx, name, trace.WithSpanKind(trace.SpanKindProducer), messaging("send", op.Name))
+	case conclave.OperationJob: // it is no part of the trace in which the worker was started
+		producer := propagator().Extract(untraced, propagation.MapCarrier(op.Job.Headers))
+		return o.tracer.Start(producer, name, trace.WithSpanKind(trace.SpanKindConsumer), messaging("process", op.Name),
+			trace.WithAttributes(attribute.String("messaging.message.id", op.Job.ID.String()), attribute.Int("conclave.job.attempt", op.Job.Attempt)))
+	}
+	grant := trace.WithAttributes(attribute.String("conclave.kind", op.Kind), attribute.String("conclave.name", op.Name))
+	if op.Kind == "term" || op.Kind == "partitions" { // these can last for days, so they have no parent and no children
+		_, span := o.tracer.Start(untraced, name, grant)
+		return untraced, span
+	}
+	return o.tracer.Start(ctx, name, grant)
+}
+
+// messaging returns the attributes of OpenTelemetry's conventions for messaging.
+func messaging(operation, queue string) trace.SpanStartOption {
+	return trace.WithAttributes(
+		attribute.String("messaging.system", "conclave"), attribute.String("messaging.destination.name", queue),
+		attribute.String("messaging.operation.name", operation), attribute.String("messaging.operation.type", operation))
 }
 
 // isError reports whether an outcome marks its span as an error. A busy lock is an answer.
@@ -125,15 +145,14 @@ func isError(op conclave.Operation, outcome conclave.Outcome) bool {
 
 // labelsOf returns the attributes of an operation's metric. Locks often have a name for each customer or
 // order, so only spans have that.
-func labelsOf(op conclave.Operation) (labels []attribute.KeyValue) {
-	if op.Kind != "" {
-		labels = append(labels, attribute.String("kind", op.Kind))
-	}
+func labelsOf(op conclave.Operation) []attribute.KeyValue {
 	switch op.Type {
 	case conclave.OperationJob, conclave.OperationJobSend, conclave.OperationJobLost:
-		labels = append(labels, attribute.String("queue", op.Name))
+		return []attribute.KeyValue{attribute.String("queue", op.Name)}
 	case conclave.OperationTerm:
-		labels = append(labels, attribute.String("name", op.Name))
+		return []attribute.KeyValue{attribute.String("name", op.Name)}
+	case conclave.OperationSessionLost:
+		return nil
 	}
-	return labels
+	return []attribute.KeyValue{attribute.String("kind", op.Kind)}
 }

@@ -3,7 +3,9 @@ package otel_test
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
@@ -58,6 +60,62 @@ func TestJobContinuesItsProducersTrace(t *testing.T) {
 	}
 	if len(outcomes) > 0 {
 		t.Errorf("metrics are missing: %v", outcomes)
+	}
+}
+
+func TestDelayCountsFromWhenAJobBecameReady(t *testing.T) {
+	reader := metric.NewManualReader()
+	c := conclavetest.Start(t).Client(t, conclave.WithObserver(otel.Observer(trace.NewTracerProvider(), metric.NewMeterProvider(metric.WithReader(reader)))))
+	s, err := c.NewSession(t.Context())
+	testkit.Must(t, err)
+	began := time.Now()
+	_, err = c.Queue("q").Enqueue(t.Context(), nil, conclave.WithDelay(400*time.Millisecond))
+	testkit.Must(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	testkit.Must(t, s.Worker("q").Work(ctx, 1, func(context.Context, *conclave.Job) error { stop(); return nil }))
+
+	var collected metricdata.ResourceMetrics
+	testkit.Must(t, reader.Collect(t.Context(), &collected))
+	all := collected.ScopeMetrics[0].Metrics
+	delay := all[slices.IndexFunc(all, func(m metricdata.Metrics) bool { return m.Name == "conclave.job.delay" })]
+	if point := delay.Data.(metricdata.Histogram[float64]).DataPoints[0]; point.Count != 1 || point.Sum > time.Since(began).Seconds()-0.3 {
+		t.Errorf("the delay is %+v", point)
+	}
+}
+
+// The application may shut OpenTelemetry down after any of these calls.
+func TestTermIsReportedBeforeItsEndReturns(t *testing.T) {
+	server := conclavetest.Start(t)
+	for name, end := range map[string]func(*conclave.Client, *conclave.Session, *conclave.Term) error{
+		"resign": func(_ *conclave.Client, _ *conclave.Session, term *conclave.Term) error {
+			return term.Resign(t.Context())
+		},
+		"session": func(_ *conclave.Client, s *conclave.Session, _ *conclave.Term) error { return s.Close(t.Context()) },
+		"client":  func(c *conclave.Client, _ *conclave.Session, _ *conclave.Term) error { return c.Close() },
+	} {
+		var reported atomic.Bool
+		other := server.Client(t)
+		c := server.Client(t, conclave.WithObserver(func(ctx context.Context, op conclave.Operation) (context.Context, func(conclave.Outcome, error)) {
+			return ctx, func(conclave.Outcome, error) {
+				if op.Type != conclave.OperationTerm {
+					return
+				}
+				for range 5 { // an export takes time
+					if _, err := other.Put(t.Context(), "span", name); err != nil {
+						t.Error(err)
+					}
+				}
+				reported.Store(true)
+			}
+		}))
+		s, err := c.NewSession(t.Context())
+		testkit.Must(t, err)
+		term, err := s.Election(name).Campaign(t.Context(), "")
+		testkit.Must(t, err)
+		if testkit.Must(t, end(c, s, term)); !reported.Load() {
+			t.Errorf("%s: the term is not reported yet", name)
+		}
 	}
 }
 
