@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import suppress
 from contextvars import Context
@@ -17,7 +18,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 import conclave
 from conclave import api
 from conclave.txn import Ack, Enqueue
-from conftest import PATIENCE, until
+from conftest import PATIENCE, run_program, until
 
 
 class Recorder(conclave.Observer):
@@ -204,3 +205,58 @@ def test_busy_lock_is_no_error_span(settings: dict[str, Any]) -> None:
         with client.lock("m"), pytest.raises(conclave.Held):
             client.locks("m", "n", timeout=0).acquire()
     assert [span.status.is_ok for span in spans.get_finished_spans()] == [True] * 3
+
+
+def test_delay_counts_from_when_a_job_became_ready(settings: dict[str, Any]) -> None:
+    reader, stop = InMemoryMetricReader(), conclave.Stop()
+    observer = conclave.otel.observer(meter_provider=MeterProvider([reader]))
+    with conclave.Client(**settings, observer=observer) as client:
+        began = time.time()
+        client.queue("q").enqueue("x", delay=0.4)
+        client.queue("q").work(lambda _: stop.set(), stop=stop)
+    metrics = reader.get_metrics_data().resource_metrics[0].scope_metrics[0].metrics
+    [delay] = [each.data.data_points[0] for each in metrics if each.name == "conclave.job.delay"]
+    assert delay.count == 1 and delay.sum < time.time() - began - 0.3
+
+
+SLOW_EXPORT = """
+import atexit, threading
+from opentelemetry import trace
+from opentelemetry.sdk.trace import SpanProcessor, TracerProvider, export
+
+class Slow(SpanProcessor):
+    def on_end(self, span):
+        time.sleep(0.1)
+
+client = conclave.Client(observer=conclave.otel.observer())
+client.queue("q").enqueue("before the provider exists")
+provider = TracerProvider()
+provider.add_span_processor(Slow())
+exporter = export.ConsoleSpanExporter(formatter=lambda span: span.name + " ")
+provider.add_span_processor(export.BatchSpanProcessor(exporter))
+trace.set_tracer_provider(provider)
+send = lambda: client.queue("q").enqueue("x")
+"""
+
+
+@pytest.mark.parametrize(
+    "last",
+    [
+        "send()",
+        "atexit.register(send)",
+        "threading.Thread(target=lambda: (threading.main_thread().join(), send())).start()",
+    ],
+)
+def test_exit_without_close_loses_no_span(settings: dict[str, Any], last: str) -> None:
+    assert run_program(SLOW_EXPORT + last, settings).stdout == "conclave.job.send "
+
+
+def test_blocked_observer_does_not_prevent_an_exit(settings: dict[str, Any]) -> None:
+    program = """
+conclave._observer._EXIT_PATIENCE = 0.01
+class Blocked(conclave.Observer):
+    def end(self, operation):
+        time.sleep(600)
+conclave.Client(observer=Blocked()).queue("q").enqueue("x")
+"""
+    assert run_program(program, settings).returncode == 0

@@ -76,15 +76,11 @@ class _NotText(ValueError, Bury):
     """Likewise."""
 
 
-async def _unreported(_: str) -> None:
-    """Discards a note."""
-
-
 class Job(Fenced, Payload):
     """A job that this worker has claimed. `lost` is set when the handler must stop."""
 
     def __init__(
-        self, grant: Grant, claimed: api.ClaimedJob, report: Callable[[str], Awaitable[None]] = _unreported
+        self, grant: Grant, claimed: api.ClaimedJob, report: Callable[[str], Awaitable[None]]
     ) -> None:
         super().__init__(grant)
         self.id = grant.key.job
@@ -95,6 +91,7 @@ class Job(Fenced, Payload):
         """For an idempotent handler. It stays the same when an outbox or a schedule repeats the job."""
         self._format = self.headers.pop(FORMAT_HEADER, "")
         self._enqueued = claimed.get("enqueued", "")
+        self._ready = claimed.get("ready", self._enqueued)
         self.attempt = number(claimed, "attempt")
         """The number of this attempt, from 1."""
         self.max_attempts = number(claimed, "maxAttempts")
@@ -112,11 +109,16 @@ class Job(Fenced, Payload):
         """When the job was enqueued, by the cluster's clock."""
         return datetime.fromisoformat(self._enqueued)
 
-    def json(self) -> Any:
-        """Returns the body parsed as JSON, or other text as a string.
+    @property
+    def ready(self) -> datetime:
+        """When the job became ready for this attempt, as after a delay or a backoff, by the same clock."""
+        return datetime.fromisoformat(self._ready)
 
-        A malformed object or array that is not marked as text raises a ValueError, which dead-letters the job
-        unless it is caught.
+    def json(self) -> Any:
+        """Returns the body parsed as JSON. A string that was enqueued, such as "41", stays a string.
+
+        A malformed object or array that is not marked as a string raises a ValueError, which dead-letters the
+        job unless it is caught.
         """
         try:
             return parse_body(self.body, self._format)

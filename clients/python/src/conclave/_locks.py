@@ -112,7 +112,7 @@ class Locks(Reusable[Hold]):
 
     async def _acquire(self) -> Hold:
         names = frozenset(("mutex", name) for name in self.names)
-        wait = self._source.caller.core.telemetry.observe("conclave.lock.wait", ",".join(self.names), "locks")
+        wait = self._source.caller.core.telemetry.observe("conclave.lock.wait", self.names[0], "locks")
         return await self._source.acquire(
             Hold, names, partial(_AskAll, self), self._timeout, self._stop, wait
         )

@@ -1,13 +1,16 @@
 """Reports lock waits, blocks, terms and jobs to the application's observer."""
 
+import atexit
 import itertools
+import threading
 import time
 from collections import deque
 from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager, ExitStack
+from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Protocol, Self
+from weakref import WeakSet
 
 from ._clock import now
 from ._log import log
@@ -16,6 +19,8 @@ from .errors import Canceled, Closed, Lost, WaitTimeout
 
 _MAX_PENDING = 100_000
 """How many ends may wait for a blocked observer. Further ones are dropped."""
+_EXIT_PATIENCE = 2.0
+"""How long an exiting process waits for a blocked observer."""
 
 
 class ObservedJob(Protocol):
@@ -27,6 +32,9 @@ class ObservedJob(Protocol):
 
     @property
     def enqueued(self) -> datetime: ...
+
+    @property
+    def ready(self) -> datetime: ...
 
 
 @dataclass(eq=False)
@@ -47,6 +55,8 @@ class Operation:
     error: BaseException | None = None
     state: Any = None
     """For the observer's own use."""
+    token: int = 0
+    """The fencing token of a block, a term or a job, or at its end that of a wait. Partitions have none."""
 
 
 class Observer:
@@ -79,7 +89,7 @@ class Observation:
     def exit(self) -> None:
         """Leaves that context."""
 
-    def end(self, outcome: str, error: BaseException | None = None) -> None:
+    def end(self, outcome: str, error: BaseException | None = None, token: int = 0) -> None:
         """Any thread may call it. Only the first call counts, and only if it has started."""
 
     def fail_wait(self, error: BaseException) -> None:
@@ -141,9 +151,10 @@ class _Observed(Observation):
     def exit(self) -> None:
         _safely(self._entered.close)
 
-    def end(self, outcome: str, error: BaseException | None = None) -> None:
+    def end(self, outcome: str, error: BaseException | None = None, token: int = 0) -> None:
         if not next(self._ends):
             operation = self._operation
+            operation.token = token or operation.token
             operation.outcome, operation.error, operation.duration = outcome, error, now() - self._began
             self._half_done()
 
@@ -169,12 +180,16 @@ class Telemetry:
         self._pending = deque[Operation]()
         self._reporter: dict[None, object] = {}
         self._overflows = itertools.count()
+        if observer is not None:
+            _observing.add(self)
 
-    def observe(self, type: str, name: str, kind: str = "", job: ObservedJob | None = None) -> Observation:
+    def observe(
+        self, type: str, name: str, kind: str = "", job: ObservedJob | None = None, token: int = 0
+    ) -> Observation:
         """The operation's time counts from this call."""
         if self.observer is None:
             return UNOBSERVED
-        return _Observed(self, self.observer, Operation(type, name, kind, job))
+        return _Observed(self, self.observer, Operation(type, name, kind, job, token=token))
 
     def report_loss(
         self,
@@ -194,8 +209,18 @@ class Telemetry:
         if len(self._pending) < _MAX_PENDING:
             self._pending.append(operation)
             self._wake()
+            if _exiting and threading.current_thread() is threading.main_thread():  # in an exit function
+                self.flush()
         elif not next(self._overflows):
             log.error("the observer is too slow, so it misses the ends of some operations")
+
+    def flush(self) -> None:
+        """Waits until the observer has seen the ends so far."""
+        deadline = now() + _EXIT_PATIENCE
+        while self.observer is not None and self._reporter and now() < deadline:
+            time.sleep(0.001)
+        if self.observer is not None and not self._reporter:  # Python 3.12 starts no thread at its exit
+            self._drain()
 
     def _wake(self) -> None:
         if self._pending and self._reporter.setdefault(None, own := object()) is own:
@@ -211,6 +236,28 @@ class Telemetry:
         finally:
             self._reporter.clear()
             self._wake()  # for an operation that was added just before
+
+
+_observing = WeakSet[Telemetry]()
+_exiting = False
+
+
+def _flush_all() -> None:
+    for telemetry in list(_observing):
+        telemetry.flush()
+
+
+def _begin_exit() -> None:
+    """Runs before the interpreter joins its threads. The last exit function that is registered runs first,
+    and so before the one with which OpenTelemetry shuts down."""
+    global _exiting
+    _exiting = True
+    _flush_all()  # a forked child of multiprocessing runs no exit functions
+    atexit.register(_flush_all)
+
+
+with suppress(RuntimeError):  # the main thread has already ended
+    threading._register_atexit(_begin_exit)  # type: ignore[attr-defined]  # as concurrent.futures does
 
 
 def check_observer(observer: Observer | None) -> Observer | None:

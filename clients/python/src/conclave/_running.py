@@ -213,7 +213,8 @@ class Running:
 
     def observe(self, type: str, name: str, kind: str = "", job: ObservedJob | None = None) -> None:
         """Begins the time of the code's operation."""
-        self.observation = self._supervisor.core.telemetry.observe(type, name, kind, job)
+        token = 0 if kind == "partitions" else self.grant.key.token
+        self.observation = self._supervisor.core.telemetry.observe(type, name, kind, job, token)
 
     def observe_loss(self, type: str, name: str, kind: str = "", job: ObservedJob | None = None) -> None:
         """Reports the loss of the grant when it is signaled, also if the code never ends."""

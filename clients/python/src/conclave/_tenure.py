@@ -135,7 +135,8 @@ class Source:
                 asked, left = ask(lease), timeout and max(timeout - (now() - began), 0.001)
                 asked.seat = seat
                 result = await enclosed(partial(interruptible, partial(send, asked, left), stop))
-                observation.end("granted")  # here, where an interruption still undoes the grant
+                token = result.token if isinstance(result, Tenure) else 0
+                observation.end("granted", token=token)  # here, where an interruption still undoes the grant
                 return result
             except BaseException as error:
                 if asked is not None:
@@ -179,14 +180,10 @@ class Tenure(Fenced, Block):
         self._observe()
 
     def _observe(self) -> None:
-        self._running.observe_loss("conclave.block.lost", self._label, self._ask.kind)
+        self._running.observe_loss("conclave.block.lost", self._grant.key.name, self._ask.kind)
 
     def _observe_block(self) -> None:
-        self._running.observe("conclave.block", self._label, self._ask.kind)
-
-    @property
-    def _label(self) -> str:
-        return ",".join(key.name for key in self._keys)
+        self._running.observe("conclave.block", self._grant.key.name, self._ask.kind)
 
     @property
     def _observation(self) -> Observation:

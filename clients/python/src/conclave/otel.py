@@ -18,7 +18,7 @@ _TIMED = {
     "conclave.term": "The time from an election to the end of the term",
     "conclave.job": "The time from a handler's start until its outcome is recorded",
     "conclave.job.send": "The time of an enqueue",
-    "conclave.job.delay": "The time from a job's enqueue to the start of its first attempt",
+    "conclave.job.delay": "The time for which a job was ready before an attempt started",
 }
 _COUNTED = {
     "conclave.block.lost": "Lost locks, terms, rounds and partitions",
@@ -37,6 +37,22 @@ def _attributes(operation: Operation) -> dict[str, str]:
         attributes["queue"] = operation.name
     elif operation.type == "conclave.term":
         attributes["name"] = operation.name
+    return attributes
+
+
+def _span_attributes(operation: Operation) -> dict[str, str | int]:
+    """Those of jobs follow OpenTelemetry's conventions for messaging."""
+    if not operation.type.startswith("conclave.job"):
+        return {"conclave.kind": operation.kind or "term", "conclave.name": operation.name}
+    action = "send" if operation.job is None else "process"
+    attributes: dict[str, str | int] = {
+        "messaging.system": "conclave",
+        "messaging.destination.name": operation.name,
+        "messaging.operation.name": action,
+        "messaging.operation.type": action,
+    }
+    if (job := operation.job) is not None:
+        attributes |= {"messaging.message.id": str(job.id), "conclave.job.attempt": job.attempt}
     return attributes
 
 
@@ -62,21 +78,18 @@ class _OpenTelemetry(Observer):
         }
 
     def start(self, operation: Operation) -> AbstractContextManager[object] | None:
-        attributes: dict[str, str | int] = {**_attributes(operation), "name": operation.name}
-        parent = context.get_current()
+        # A term or a share can last for days, so it has no parent and no children.
+        endless = operation.type == "conclave.term" or operation.kind == "partitions"
+        parent = context.Context() if endless else context.get_current()
         if (job := operation.job) is not None:
             parent = propagate.extract(job.headers, context.Context())
-            attributes |= {"job.id": job.id, "job.attempt": job.attempt}
-            if job.attempt == 1:
-                delay = max(operation.started_ns / 1e9 - job.enqueued.timestamp(), 0)
-                self._histograms["conclave.job.delay"].record(delay, _attributes(operation))
-        elif operation.type == "conclave.term" or operation.kind == "partitions":
-            parent = context.Context()  # it outlasts whatever has started its loop
+            delay = max(operation.started_ns / 1e9 - job.ready.timestamp(), 0)
+            self._histograms["conclave.job.delay"].record(delay, _attributes(operation))
         kind = _SPAN_KINDS.get(operation.type, trace.SpanKind.INTERNAL)
         operation.state = self._tracer.start_span(
-            operation.type, parent, kind, attributes, start_time=operation.started_ns
+            operation.type, parent, kind, _span_attributes(operation), start_time=operation.started_ns
         )
-        own = trace.set_span_in_context(operation.state, parent)
+        own = parent if endless else trace.set_span_in_context(operation.state, parent)
         if operation.type == "conclave.job.send":
             propagate.inject(operation.headers, own)
         return _current(own)
@@ -88,10 +101,13 @@ class _OpenTelemetry(Observer):
             return
         self._histograms[operation.type].record(operation.duration, attributes)
         if (span := operation.state) is not None:
-            span.set_attribute("outcome", operation.outcome)
+            span.set_attribute("conclave.outcome", operation.outcome)
+            if operation.token:
+                span.set_attribute("conclave.token", str(operation.token))
             end = operation.started_ns + int(operation.duration * 1e9)
             # A lock that is busy is an ordinary result.
             if operation.outcome in _ERRORS or (operation.outcome == "timeout" and operation.job is not None):
+                span.set_attribute("error.type", operation.outcome)
                 span.set_status(trace.StatusCode.ERROR, str(operation.error or operation.outcome))
                 if operation.error is not None:
                     span.record_exception(operation.error, timestamp=end)

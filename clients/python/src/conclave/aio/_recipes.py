@@ -42,6 +42,11 @@ class Job(Fenced[_job.Job], Payload):
         """When the job was enqueued, by the cluster's clock."""
         return self._sync.enqueued
 
+    @property
+    def ready(self) -> datetime:
+        """When the job became ready for this attempt, as after a delay or a backoff, by the same clock."""
+        return self._sync.ready
+
     def json(self) -> Any:
         """Returns the body parsed as JSON, or other text as a string. See conclave.Job.json."""
         return self._sync.json()
