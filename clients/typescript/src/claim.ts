@@ -142,7 +142,7 @@ export class Claim {
     if (telemetry) {
       const { name } = this.grant.key;
       const { lifetime } = this.grant;
-      this.observed = telemetry.start({ type: "conclave.job", name, job });
+      this.observed = telemetry.start({ type: "conclave.job", name, job, token: this.job.receipt });
       onAbort(lifetime, () => {
         const lost = lifetime.reason instanceof LostError && !this.grant.acked;
         if (lost) telemetry.lost({ type: "conclave.job.lost", name, job }, lifetime.reason);

@@ -15,7 +15,7 @@ const maxResultBytes = 64 << 10;
 export interface JobClaim {
   readonly job: Pick<
     ClaimedJob,
-    "jobId" | "receipt" | "attempt" | "maxAttempts" | "group" | "lane" | "headers" | "enqueued"
+    "jobId" | "receipt" | "attempt" | "maxAttempts" | "group" | "lane" | "headers" | "enqueued" | "ready"
   >;
   readonly grant: { readonly key: { readonly name: string } };
   readonly lifetime: Scope;
@@ -84,6 +84,12 @@ export class Job<T> implements Fence {
   get enqueued(): Date {
     const { enqueued } = this.#claim.job;
     return enqueued ? timestampDate(enqueued) : new Date(0);
+  }
+
+  /** When the job became ready for this attempt, as after a delay or a backoff, by the same clock. */
+  get ready(): Date {
+    const { ready } = this.#claim.job;
+    return ready ? timestampDate(ready) : this.enqueued;
   }
 
   /** Aborts when the claim is lost, the time limit has passed, or the worker's grace period is over. */

@@ -119,12 +119,19 @@ export function toRequestForAll(given: readonly string[], options: LockOptions):
 }
 
 /** Reports a request for locks to the observer. */
-export function observeWait<T>(rpc: Rpc, { mutex, kind }: LockRequest, wait: Wait, take: () => Promise<T>): Promise<T> {
-  const observed = rpc.telemetry?.start({ type: "conclave.lock.wait", name: mutex, kind });
-  if (!observed) return take();
+export function observeWait<T extends { token: bigint }>(
+  rpc: Rpc,
+  { mutex, kind }: LockRequest,
+  wait: Wait,
+  take: () => Promise<T>,
+): Promise<T> {
+  if (!rpc.telemetry) return take();
+  const operation = { type: "conclave.lock.wait", name: mutex, kind } as const;
+  const observed = rpc.telemetry.start(operation);
   const observe = async (): Promise<T> => {
     try {
       const hold = await take();
+      Object.assign(operation, { token: hold.token });
       observed.end("granted");
       return hold;
     } catch (error) {

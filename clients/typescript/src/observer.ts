@@ -24,6 +24,7 @@ export interface ObservedJob {
   readonly attempt: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly enqueued: Date;
+  readonly ready: Date;
 }
 
 export interface ObservedOperation {
@@ -31,6 +32,8 @@ export interface ObservedOperation {
   /** The name of the lock, election, queue, barrier or group. It is empty for a session. */
   readonly name: string;
   readonly kind?: ObservedKind;
+  /** The fencing token of a block, a term or a job, or at its end that of a wait. Partitions have none. */
+  readonly token?: bigint;
   /** For `conclave.job` and `conclave.job.lost`. */
   readonly job?: ObservedJob;
   /** For `conclave.job.send`: `start` may add headers for the job to this empty object. */

@@ -2,7 +2,6 @@
 
 import {
   type Attributes,
-  type Context,
   type Counter,
   context,
   type Histogram,
@@ -38,28 +37,31 @@ export function observer(options: OtelOptions = {}): Observer {
   const instruments = new Instruments(options.meterProvider);
   return {
     start(operation: ObservedOperation): Observation | undefined {
-      const { type, name, job } = operation;
+      const { type, job } = operation;
       const attributes = attributesOf(operation);
       if (type.endsWith(".lost")) return void instruments.counter(type).add(1, { ...attributes, outcome: "lost" });
-      if (job?.attempt === 1) {
-        const delayMs = Math.max(0, Date.now() - job.enqueued.getTime());
+      if (job) {
+        const delayMs = Math.max(0, Date.now() - job.ready.getTime());
         instruments.histogram("conclave.job.delay").record(delayMs / 1000, attributes);
       }
-      const parent = parentOf(operation);
+      // A term or a share can last for days, so it has no parent and no children.
+      const endless = type === "conclave.term" || operation.kind === "partitions";
+      const parent = job ? propagation.extract(ROOT_CONTEXT, job.headers) : endless ? ROOT_CONTEXT : context.active();
       const kind = job ? SpanKind.CONSUMER : operation.headers ? SpanKind.PRODUCER : SpanKind.INTERNAL;
-      const details = { ...attributes, name, ...(job && { "job.id": String(job.id), "job.attempt": job.attempt }) };
       const tracer = (options.tracerProvider ?? trace.getTracerProvider()).getTracer(scope);
-      const span = tracer.startSpan(type, { kind, attributes: details }, parent);
-      const inside = trace.setSpan(parent, span);
+      const span = tracer.startSpan(type, { kind, attributes: spanAttributesOf(operation) }, parent);
+      const inside = endless ? parent : trace.setSpan(parent, span);
       if (operation.headers) propagation.inject(inside, operation.headers);
       const began = performance.now();
       return {
         run: (code) => context.with(inside, code),
         end(outcome, error) {
           instruments.histogram(type).record((performance.now() - began) / 1000, { ...attributes, outcome });
-          span.setAttribute("outcome", outcome);
+          span.setAttribute("conclave.outcome", outcome);
+          if (operation.token) span.setAttribute("conclave.token", String(operation.token));
           // A lock that is busy is an ordinary result.
           if (failures.includes(outcome) && (job || outcome !== "timeout")) {
+            span.setAttribute("error.type", outcome);
             span.setStatus({ code: SpanStatusCode.ERROR, message: messageOf(error ?? outcome) });
             if (error instanceof Error) span.recordException(error);
           }
@@ -76,10 +78,17 @@ function attributesOf({ type, name, kind }: ObservedOperation): Attributes {
   return type === "conclave.term" ? { name } : kind ? { kind } : {};
 }
 
-/** A job continues its producer's trace. Terms and shares outlast the call that has started their loop. */
-function parentOf({ type, kind, job }: ObservedOperation): Context {
-  if (job) return propagation.extract(ROOT_CONTEXT, job.headers);
-  return type === "conclave.term" || kind === "partitions" ? ROOT_CONTEXT : context.active();
+/** Those of jobs follow OpenTelemetry's conventions for messaging. */
+function spanAttributesOf({ type, name, kind = "term", job }: ObservedOperation): Attributes {
+  if (!type.startsWith("conclave.job")) return { "conclave.kind": kind, "conclave.name": name };
+  const action = job ? "process" : "send";
+  return {
+    "messaging.system": "conclave",
+    "messaging.destination.name": name,
+    "messaging.operation.name": action,
+    "messaging.operation.type": action,
+    ...(job && { "messaging.message.id": String(job.id), "conclave.job.attempt": job.attempt }),
+  };
 }
 
 /** Creates instruments on first use, and again if the application registers its global provider later. */

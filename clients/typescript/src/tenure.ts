@@ -80,7 +80,8 @@ export abstract class Possession implements AsyncDisposable {
       if (this.#observed && !this.#block?.entered && !this.#releasing)
         lease.rpc.log.defer(() => this.#observeEnd(reason));
     });
-    if (init.kind === "term") this.#observed = lease.rpc.telemetry?.start({ type: "conclave.term", name: this.name });
+    const { name, token } = this;
+    if (init.kind === "term") this.#observed = lease.rpc.telemetry?.start({ type: "conclave.term", name, token });
     if (lease.rpc.watchdog) this.#block = new Block(lease, grant, this);
   }
 
@@ -172,7 +173,7 @@ export abstract class Possession implements AsyncDisposable {
     this.#block ??= new Block(this.#init.lease, this.#init.grant, this);
     this.#block.entered = true;
     const { lease, kind } = this.#init;
-    this.#observed ??= lease.rpc.telemetry?.start({ type: "conclave.block", name: this.name, kind });
+    this.#observed ??= lease.rpc.telemetry?.start({ type: "conclave.block", name: this.name, kind, token: this.token });
     return this.#block;
   }
 

@@ -160,6 +160,20 @@ test("the OpenTelemetry adapter passes a trace on to a job, and records metrics"
   ]);
 });
 
+test("a job's delay counts from when it became ready", async () => {
+  const delays: number[] = [];
+  const createHistogram = (name: string) => ({
+    record: (seconds: number) => name === "conclave.job.delay" && delays.push(1000 * seconds),
+  });
+  await using c = node.connect({
+    observer: otel({ meterProvider: { getMeter: () => ({ createHistogram }) } as never }),
+  });
+  const [queue, stop, began] = [c.queue("delayed"), new AbortController(), Date.now()];
+  await queue.enqueue(1, { delayMs: 400 });
+  await queue.work(() => stop.abort(), { signal: stop.signal });
+  assert.equal(delays.filter((ms) => ms < Date.now() - began - 300).length, 1, `the delays are ${delays}`);
+});
+
 test("an enqueue in a branch that did not run is skipped", async () => {
   const { c, expect } = observed();
   await using _ = c;
