@@ -13,7 +13,7 @@
 
   <properties>
     <wire.directory>${project.build.directory}/generated-sources/wire</wire.directory>
-    <opentelemetry.version>1.49.0</opentelemetry.version>
+    <opentelemetry.version>1.57.0</opentelemetry.version>
   </properties>
 
   <!-- The first two are shaded, and an application gets none of them. -->
@@ -138,7 +138,7 @@
           </execution>
         </executions>
       </plugin>
-      <!-- The conformance suite compiles its mutants against target/lib. -->
+      <!-- The conformance suite runs its driver with target/lib, and compiles its mutants against it. -->
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
         <version>3.8.1</version>
@@ -149,7 +149,7 @@
               <goal>copy-dependencies</goal>
             </goals>
             <configuration>
-              <includeArtifactIds>httpcore5,jackson-core,jspecify,kotlin-stdlib,opentelemetry-api,opentelemetry-context</includeArtifactIds>
+              <includeArtifactIds>httpcore5,jackson-core,jspecify,kotlin-stdlib,opentelemetry-api,opentelemetry-common,opentelemetry-context,opentelemetry-sdk-common,opentelemetry-sdk-trace</includeArtifactIds>
               <stripVersion>true</stripVersion>
               <overWriteReleases>true</overWriteReleases>
               <outputDirectory>${project.build.directory}/lib</outputDirectory>

@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave;
 
+import java.util.HashMap;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
@@ -22,6 +23,9 @@ public interface ClientObserver {
             return () -> {};
         }
 
+        /** Is called before the end of a block, a term, a job or a granted wait. Partitions have no single token. */
+        default void granted(long fencingToken) {}
+
         /** Is called at the end, possibly on another thread. */
         void end(Outcome outcome, @Nullable Throwable error);
     }
@@ -34,7 +38,39 @@ public interface ClientObserver {
      * @param job the job of {@link Type#JOB} and {@link Type#JOB_LOST}
      * @param headers for {@link Type#JOB_SEND}, a map to which {@code start} may add the headers of the new job
      */
-    record Operation(Type type, String name, String kind, Optional<Job> job, Map<String, String> headers) {}
+    record Operation(Type type, String name, String kind, Optional<Job> job, Map<String, String> headers) {
+        /** Returns the attributes with which its span starts, by OpenTelemetry's conventions for messaging if they apply. */
+        public Map<String, Object> spanAttributes() {
+            if (type != Type.JOB && type != Type.JOB_SEND) {
+                return Map.of("conclave.kind", type == Type.TERM ? "term" : kind, "conclave.name", name);
+            }
+            String action = type == Type.JOB ? "process" : "send";
+            Map<String, Object> all = new HashMap<>(Map.of(
+                    "messaging.system", "conclave",
+                    "messaging.destination.name", name,
+                    "messaging.operation.name", action,
+                    "messaging.operation.type", action));
+            job.ifPresent(claimed -> {
+                all.put("messaging.message.id", Long.toString(claimed.id()));
+                all.put("conclave.job.attempt", claimed.attempt());
+            });
+            return all;
+        }
+
+        /** Reports whether it is a term or a share. Those can last for days, so their spans have no parent or children. */
+        public boolean isLongLived() {
+            return type == Type.TERM || kind.equals("partitions");
+        }
+
+        /** Reports whether an outcome makes its span an error. A lock that is busy is an ordinary result. */
+        public boolean isError(Outcome outcome) {
+            return switch (outcome) {
+                case FAILED, LOST, BURIED -> true;
+                case TIMEOUT -> type == Type.JOB;
+                default -> false;
+            };
+        }
+    }
 
     /** The types of operations. Their texts, such as {@code conclave.lock.wait}, are the same in all clients. */
     enum Type {

@@ -68,6 +68,11 @@ public final class Job extends Grant {
         return claim.job.enqueued;
     }
 
+    /** Returns when it became ready for this attempt, as after a delay or a backoff, by the same clock. */
+    public Instant ready() {
+        return claim.job.ready != null ? claim.job.ready : enqueued();
+    }
+
     /** Returns the number of this attempt, from 1. */
     public int attempt() {
         return claim.job.attempt;

@@ -241,7 +241,7 @@ public final class Mutex {
                 hold.leave();
                 hold.check();
             }
-            observed.end(ClientObserver.Outcome.GRANTED, null);
+            observed.granted(hold.token()).end(ClientObserver.Outcome.GRANTED, null);
             return hold;
         } catch (RuntimeException | Error e) {
             observed.end(e instanceof ConclaveException own ? outcomeOf(own) : ClientObserver.Outcome.FAILED, e);

@@ -107,6 +107,8 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
             loss = finish();
         } catch (ConclaveException e) {
             throw Errors.about(e, this);
+        } finally {
+            awaitReport();
         }
         if (loss != null) {
             throw new LostException(loss.reason(), loss.getMessage(), null);
@@ -181,9 +183,13 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
         return holding.lifetime.reason() == Errors.RELEASED || holding.lifetime.reason() == invalidated.get();
     }
 
+    /** Waits until the observer knows of its end. */
+    void awaitReport() {}
+
     /** Records that a transaction has released the grant. */
     final void releasedByTxn() {
         seat.close();
+        awaitReport();
     }
 
     /** Releases the grant on a thread of the client, for as long as the session lasts. */

@@ -17,7 +17,8 @@ public final class Term extends Tenure {
 
     Term(Wait.Won won) {
         super(won, "term");
-        observed = Observed.start(holding.lease.rpc, ClientObserver.Type.TERM, name(), "");
+        observed = Observed.start(holding.lease.rpc, ClientObserver.Type.TERM, name(), "")
+                .granted(token());
         holding.lifetime.listen(reason -> {
             if (reason instanceof LostException) {
                 observed.endLater(ClientObserver.Outcome.LOST, reason);
@@ -34,6 +35,11 @@ public final class Term extends Tenure {
      */
     public static Term current() {
         return Block.current(Term.class);
+    }
+
+    @Override
+    void awaitReport() {
+        observed.flush();
     }
 
     @Override

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.conclavehq.conclave.otel.OpenTelemetryObserver;
+import io.opentelemetry.api.GlobalOpenTelemetry;
 import io.opentelemetry.api.trace.Span;
 import io.opentelemetry.api.trace.StatusCode;
 import io.opentelemetry.sdk.OpenTelemetrySdk;
@@ -146,6 +147,41 @@ final class ObserverTest extends ClientTestBase {
             assertTrue(own.call("QueueService/GetJob", "{\"queue\":\"q\",\"jobId\":1}")
                     .contains("traceparent"));
         }
+    }
+
+    @Test
+    void globalProvidersMayBeSetAfterAnOperation() {
+        GlobalOpenTelemetry.resetForTest();
+        try (Conclave own = TestNode.builder(namespace)
+                .observer(OpenTelemetryObserver.create())
+                .build()) {
+            own.mutex("m").run(hold -> {});
+            GlobalOpenTelemetry.set(OTEL.getOpenTelemetry());
+            own.mutex("m").run(hold -> {});
+        }
+        assertEquals(2, OTEL.getSpans().size());
+        assertTrue(OTEL.getMetrics().stream().anyMatch(each -> each.getName().equals("conclave.block")));
+    }
+
+    @Test
+    void delayCountsFromWhenAJobBecameReady() {
+        CompletableFuture<Job> started = new CompletableFuture<>();
+        long began = System.currentTimeMillis();
+        try (Conclave own = TestNode.builder(namespace)
+                        .observer(OpenTelemetryObserver.create())
+                        .build();
+                Worker worker = own.queue("delayed").worker().start(started::complete)) {
+            own.queue("delayed").enqueue(NewJob.of("").delay(Duration.ofMillis(400)));
+            started.join();
+        }
+        double seconds = OTEL.getMetrics().stream()
+                .filter(each -> each.getName().equals("conclave.job.delay"))
+                .flatMap(each -> each.getHistogramData().getPoints().stream())
+                .filter(point -> point.getAttributes().asMap().containsValue("delayed"))
+                .findAny()
+                .orElseThrow()
+                .getSum();
+        assertTrue(1000 * seconds < System.currentTimeMillis() - began - 300, seconds + " s");
     }
 
     @Test

@@ -1,7 +1,6 @@
 package io.github.conclavehq.conclave.otel;
 
 import io.github.conclavehq.conclave.ClientObserver;
-import io.github.conclavehq.conclave.Job;
 import io.opentelemetry.api.GlobalOpenTelemetry;
 import io.opentelemetry.api.OpenTelemetry;
 import io.opentelemetry.api.common.Attributes;
@@ -21,32 +20,40 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Makes a span and a histogram in seconds of each timed operation, and a counter of each loss. A job's headers carry
- * the trace from its producer to its handler, and {@code conclave.job.delay} is the time until its first attempt.
+ * the trace from its producer to its handler, and {@code conclave.job.delay} is how long it was ready before an attempt.
  */
 public final class OpenTelemetryObserver implements ClientObserver {
     private static final String SCOPE = "conclave";
     private static final List<Double> BUCKETS = List.of(
             0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0, 300.0, 1800.0,
             3600.0);
-    private static final Set<Outcome> ERRORS = Set.of(Outcome.FAILED, Outcome.LOST, Outcome.BURIED);
 
     private final Supplier<OpenTelemetry> source;
-    private final Map<String, DoubleHistogram> histograms = new ConcurrentHashMap<>();
 
     private OpenTelemetryObserver(Supplier<OpenTelemetry> source) {
         this.source = source;
     }
 
-    /** Returns an observer for the global providers, which must be set before the client's first operation. */
+    /**
+     * Returns an observer for the global providers, also if they are set later.
+     *
+     * @throws IllegalStateException with an opentelemetry-api before 1.57, which cannot read them without setting them
+     */
     public static ClientObserver create() {
-        return new OpenTelemetryObserver(GlobalOpenTelemetry::get);
+        try {
+            GlobalOpenTelemetry.class.getMethod("getOrNoop");
+        } catch (NoSuchMethodException e) {
+            throw new IllegalStateException(
+                    "create() needs opentelemetry-api 1.57 or later; update it, or call of(GlobalOpenTelemetry.get())"
+                            + " after OpenTelemetry is set up",
+                    e);
+        }
+        return new OpenTelemetryObserver(GlobalOpenTelemetry::getOrNoop);
     }
 
     /** Returns an observer for other providers. */
@@ -62,26 +69,31 @@ public final class OpenTelemetryObserver implements ClientObserver {
         if (operation.type().isInstant()) {
             return (outcome, error) -> meter().counterBuilder(name).build().add(1, with(attributes, outcome));
         }
-        operation.job().filter(job -> job.attempt() == 1).ifPresent(job -> {
-            long ms = Duration.between(job.enqueued(), Instant.now()).toMillis();
+        operation.job().ifPresent(job -> {
+            long ms = Duration.between(job.ready(), Instant.now()).toMillis();
             histogram("conclave.job.delay").record(Math.max(0, ms) / 1e3, attributes);
         });
         long began = System.nanoTime();
-        Context context = startSpan(operation, attributes);
+        Context context = startSpan(operation);
+        Span span = Span.fromContext(context);
         return new Observation() {
             @Override
             @SuppressWarnings("MustBeClosedChecker") // the client closes it
             public AutoCloseable enter() {
-                return context.makeCurrent();
+                return (operation.isLongLived() ? Context.root() : context).makeCurrent();
+            }
+
+            @Override
+            public void granted(long fencingToken) {
+                span.setAttribute("conclave.token", Long.toString(fencingToken));
             }
 
             @Override
             public void end(Outcome outcome, @Nullable Throwable error) {
                 histogram(name).record((System.nanoTime() - began) / 1e9, with(attributes, outcome), context);
-                Span span = Span.fromContext(context).setAttribute("outcome", outcome.toString());
-                // A lock that is busy is an ordinary result.
-                if (ERRORS.contains(outcome) || (outcome == Outcome.TIMEOUT && operation.type() == Type.JOB)) {
-                    span.setStatus(StatusCode.ERROR);
+                span.setAttribute("conclave.outcome", outcome.toString());
+                if (operation.isError(outcome)) {
+                    span.setStatus(StatusCode.ERROR).setAttribute("error.type", outcome.toString());
                     Optional.ofNullable(error).ifPresent(span::recordException);
                 }
                 span.end();
@@ -89,7 +101,7 @@ public final class OpenTelemetryObserver implements ClientObserver {
         };
     }
 
-    private Context startSpan(Operation operation, Attributes attributes) {
+    private Context startSpan(Operation operation) {
         OpenTelemetry telemetry = source.get();
         var propagator = telemetry.getPropagators().getTextMapPropagator();
         if (propagator.fields().isEmpty()) { // the default of the SDK
@@ -97,14 +109,17 @@ public final class OpenTelemetryObserver implements ClientObserver {
         }
         SpanBuilder span =
                 telemetry.getTracer(SCOPE).spanBuilder(operation.type().toString());
-        span.setAllAttributes(attributes).setAttribute("name", operation.name());
-        Context parent = Context.current();
+        operation.spanAttributes().forEach((key, value) -> {
+            if (value instanceof Integer number) {
+                span.setAttribute(key, number.longValue());
+            } else {
+                span.setAttribute(key, value.toString());
+            }
+        });
+        Context parent = operation.isLongLived() ? Context.root() : Context.current();
         if (operation.job().isPresent()) {
-            Job job = operation.job().get();
-            parent = propagator.extract(Context.root(), job.headers(), new Headers());
-            span.setSpanKind(SpanKind.CONSUMER)
-                    .setAttribute("job.id", job.id())
-                    .setAttribute("job.attempt", job.attempt());
+            parent = propagator.extract(Context.root(), operation.job().get().headers(), new Headers());
+            span.setSpanKind(SpanKind.CONSUMER);
         } else if (operation.type() == Type.JOB_SEND) {
             span.setSpanKind(SpanKind.PRODUCER);
         }
@@ -137,11 +152,12 @@ public final class OpenTelemetryObserver implements ClientObserver {
         return source.get().getMeter(SCOPE);
     }
 
+    /** It is not cached, because the global provider may be set later. */
     private DoubleHistogram histogram(String name) {
-        return histograms.computeIfAbsent(name, absent -> meter().histogramBuilder(name)
+        return meter().histogramBuilder(name)
                 .setUnit("s")
                 .setExplicitBucketBoundariesAdvice(BUCKETS)
-                .build());
+                .build();
     }
 
     private static final class Headers implements TextMapGetter<Map<String, String>> {

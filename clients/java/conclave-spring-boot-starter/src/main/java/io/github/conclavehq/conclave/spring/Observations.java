@@ -3,12 +3,15 @@ package io.github.conclavehq.conclave.spring;
 import io.github.conclavehq.conclave.ClientObserver;
 import io.github.conclavehq.conclave.LostException;
 import io.github.conclavehq.conclave.Term;
+import io.micrometer.common.KeyValues;
+import io.micrometer.observation.NullObservation;
 import io.micrometer.observation.ObservationRegistry;
 import io.micrometer.observation.transport.Kind;
 import io.micrometer.observation.transport.ReceiverContext;
 import io.micrometer.observation.transport.SenderContext;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
@@ -18,6 +21,7 @@ import org.springframework.util.function.SingletonSupplier;
 final class Observations implements ClientObserver {
     private static final io.micrometer.observation.Observation.Event LOST =
             io.micrometer.observation.Observation.Event.of("lost");
+    private static final Set<String> METER_TAGS = Set.of("name", "queue", "granted", "outcome");
 
     private final Supplier<ObservationRegistry> registry;
     /** The lock that an annotated method of this thread takes. Its template is a name of low cardinality. */
@@ -51,6 +55,7 @@ final class Observations implements ClientObserver {
     @Nullable
     Object inTerm(Term term, Call call) throws Throwable {
         Observation block = start(new Operation(Type.BLOCK, term.name(), "term", Optional.empty(), Map.of()));
+        block.granted(term.token());
         Throwable failure = null;
         try (AutoCloseable scope = block.enter()) {
             return call.run();
@@ -75,11 +80,23 @@ final class Observations implements ClientObserver {
             case JOB, JOB_SEND -> started.lowCardinalityKeyValue("queue", operation.name());
             default -> started.lowCardinalityKeyValue("name", nameOf(operation));
         }
-        started.start();
+        operation.spanAttributes().forEach((key, value) -> started.highCardinalityKeyValue(key, value.toString()));
+        if (operation.isLongLived()) {
+            try (var outside = outsideAnyTrace()) {
+                started.parentObservation(null).start();
+            }
+        } else {
+            started.start();
+        }
         return new Observation() {
             @Override
             public AutoCloseable enter() {
-                return started.openScope();
+                return operation.isLongLived() ? outsideAnyTrace() : started.openScope();
+            }
+
+            @Override
+            public void granted(long fencingToken) {
+                started.highCardinalityKeyValue("conclave.token", Long.toString(fencingToken));
             }
 
             @Override
@@ -89,10 +106,18 @@ final class Observations implements ClientObserver {
                 } else if (outcome == Outcome.LOST || outcome == Outcome.TIMEOUT) {
                     started.event(LOST);
                 }
-                Optional.ofNullable(error).ifPresent(started::error);
+                if (operation.isError(outcome)) {
+                    started.highCardinalityKeyValue("error.type", outcome.toString());
+                    Optional.ofNullable(error).ifPresent(started::error);
+                }
+                started.highCardinalityKeyValue("conclave.outcome", outcome.toString());
                 started.lowCardinalityKeyValue("outcome", outcome.toString()).stop();
             }
         };
+    }
+
+    private io.micrometer.observation.Observation.Scope outsideAnyTrace() {
+        return new NullObservation(registry.get()).openScope();
     }
 
     private String nameOf(Operation operation) {
@@ -106,15 +131,36 @@ final class Observations implements ClientObserver {
     /** A job's headers pass on the trace. */
     private static io.micrometer.observation.Observation.Context contextOf(Operation operation) {
         if (operation.type() == Type.JOB_SEND) {
-            SenderContext<Map<String, String>> sender = new SenderContext<>(Map::put, Kind.PRODUCER);
+            SenderContext<Map<String, String>> sender = new SenderContext<>(Map::put, Kind.PRODUCER) {
+                @Override
+                public KeyValues getAllKeyValues() {
+                    return forSpan(super.getAllKeyValues());
+                }
+            };
             sender.setCarrier(operation.headers());
             return sender;
         }
         if (operation.job().isPresent()) {
-            ReceiverContext<Map<String, String>> receiver = new ReceiverContext<>(Map::get, Kind.CONSUMER);
+            ReceiverContext<Map<String, String>> receiver = new ReceiverContext<>(Map::get, Kind.CONSUMER) {
+                @Override
+                public KeyValues getAllKeyValues() {
+                    return forSpan(super.getAllKeyValues());
+                }
+            };
             receiver.setCarrier(operation.job().get().headers());
             return receiver;
         }
-        return new io.micrometer.observation.Observation.Context();
+        return new io.micrometer.observation.Observation.Context() {
+            @Override
+            public KeyValues getAllKeyValues() {
+                return forSpan(super.getAllKeyValues());
+            }
+        };
+    }
+
+    /** Micrometer would also put the meters' tags on a span, where some backends take "name" for the span's own. */
+    private static KeyValues forSpan(KeyValues all) {
+        return KeyValues.of(
+                all.stream().filter(each -> !METER_TAGS.contains(each.getKey())).toList());
     }
 }

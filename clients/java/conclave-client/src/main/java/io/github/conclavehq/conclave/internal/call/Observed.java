@@ -66,6 +66,15 @@ public final class Observed {
         Objects.requireNonNull(log).warn("the observer has failed", error);
     }
 
+    /** Tells the observer the fencing token. */
+    public Observed granted(long token) {
+        Observation observation = open.get();
+        if (observation != null) {
+            safely(() -> observation.granted(token));
+        }
+        return this;
+    }
+
     /** Lets the observer surround the application's code. */
     public <G extends Grant, T extends @Nullable Object, E extends Throwable> Task<G, T, E> around(Task<G, T, E> code) {
         Observation observation = open.get();
@@ -103,6 +112,13 @@ public final class Observed {
         Observation observation = open.getAndSet(null);
         if (observation != null) {
             Objects.requireNonNull(log).queue(() -> safely(() -> observation.end(outcome, error)));
+        }
+    }
+
+    /** Waits briefly for {@link #endLater}, because the process may exit next. */
+    public void flush() {
+        if (log != null) {
+            log.flush();
         }
     }
 

@@ -195,7 +195,8 @@ public final class Claim implements Holding.TimeLimit {
     /** Tells the observer that the handler starts. */
     public Observed observe(Job started) {
         Observed.reportLoss(lease.rpc, holding.lifetime, ClientObserver.Type.JOB_LOST, started.name(), "", started);
-        observed = Observed.start(lease.rpc, ClientObserver.Type.JOB, started.name(), "", started, Map.of());
+        observed = Observed.start(lease.rpc, ClientObserver.Type.JOB, started.name(), "", started, Map.of())
+                .granted(started.token());
         return observed;
     }
 
