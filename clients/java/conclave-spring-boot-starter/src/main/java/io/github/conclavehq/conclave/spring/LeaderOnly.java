@@ -10,8 +10,8 @@ import java.lang.annotation.Target;
 /**
  * Runs a method only in the process that leads an election. Elsewhere, a call does nothing, and returns null
  * or an empty {@code Optional}. {@link Term#current} returns the term. A process joins the election at its first
- * call from a schedule; before that, it leads until a minute after its last call. A schedule of the method, or of a
- * task that calls it, needs a period of at most an hour.
+ * call. Each call must come from a schedule of the method, or of a task that calls it, without a gap of more than an
+ * hour. For an event or a request, use {@link Locked}.
  */
 @Documented
 @Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})

@@ -26,10 +26,7 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.context.ApplicationContext;
 import org.springframework.util.ClassUtils;
 
-/**
- * Implements {@link LeaderOnly}. It campaigns in an election from the first call that a schedule of this process will
- * repeat. Until then, calls run in a {@link Stint}.
- */
+/** Implements {@link LeaderOnly}. It campaigns in an election from the first call, which a schedule will repeat. */
 final class Leaders extends Loops implements MethodInterceptor, SmartInitializingSingleton {
     private static final Log LOG = LogFactory.getLog(Leaders.class);
     private static final boolean HAS_METERS = Transactions.isPresent("io.micrometer.core.instrument.MeterRegistry");
@@ -41,10 +38,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
 
     private final class Election {
         final String name;
-        final Stint stint;
         volatile boolean fenced;
-        /** Whether one of its methods has a schedule that runs here, and whether one has none. */
-        volatile boolean scheduled, calledByOthers;
 
         private volatile boolean joined;
         private volatile @Nullable Candidacy candidacy;
@@ -54,9 +48,8 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
 
         Election(String name) {
             this.name = name;
-            stint = new Stint(blocks.client().election(name));
             if (HAS_METERS) {
-                Meters.gauge(context, name, () -> term().or(stint::term).isPresent() ? 1 : 0);
+                Meters.gauge(context, name, () -> term().isPresent() ? 1 : 0);
             }
         }
 
@@ -83,7 +76,6 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                         .withTimeout(Duration.ofSeconds(1))
                         .election(name)
                         .leader()
-                        .filter(leader -> !leader.value().equals(Stint.VALUE)) // it is about to resign
                         .ifPresent(leader -> {
                             LOG.info("another process leads the election \"" + name + "\", in term " + leader.token());
                             decided.complete(false);
@@ -139,9 +131,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                     !name.isBlank() && !name.contains("${"),
                     "needs the name of an election; set spring.application.name, or name one");
             Election election = elections.computeIfAbsent(name, Election::new);
-            boolean scheduled = new Periods(blocks.methods().beans()).isScheduled(found);
-            election.scheduled |= scheduled;
-            election.calledByOthers |= !scheduled;
+            new Periods(blocks.methods().beans()).check(found);
             election.fenced |= blocks.fencing().isWanted(found.annotation().fenced(), found.method());
         }
     }
@@ -172,19 +162,13 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                     + invocation.getMethod().getName()
                     + " is skipped; remove @LeaderOnly, because each job runs in one process");
         }
-        boolean recurs =
-                election.calledByOthers && new Periods(blocks.methods().beans()).recurs(invocation.getMethod());
-        // A leader that is never called again would keep the method from running anywhere.
-        boolean candidate = recurs || election.scheduled || election.joined;
-        if (candidate) {
+        Term enclosing = enclosingTerm(name);
+        if (enclosing == null) {
+            new Periods(blocks.methods().beans()).checkCaller(invocation);
             election.join();
         }
-        Term term = candidate ? election.term().orElse(null) : enclosingTerm(name);
-        boolean reentrant = term != null && Block.grants().contains(term);
-        return blocks.enter(
-                invocation,
-                reentrant,
-                call -> candidate || reentrant ? run(call, election, term) : runInStint(call, election));
+        Term term = enclosing != null ? enclosing : election.term().orElse(null);
+        return blocks.enter(invocation, enclosing != null, call -> run(call, election, term));
     }
 
     private static @Nullable Term enclosingTerm(String name) {
@@ -193,14 +177,6 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                 .map(Term.class::cast)
                 .findFirst()
                 .orElse(null);
-    }
-
-    private @Nullable Object runInStint(MethodInvocation call, Election election) throws Throwable {
-        try {
-            return run(call, election, election.stint.begin().orElse(null));
-        } finally {
-            election.stint.end();
-        }
     }
 
     private @Nullable Object run(MethodInvocation call, Election election, @Nullable Term term) throws Throwable {

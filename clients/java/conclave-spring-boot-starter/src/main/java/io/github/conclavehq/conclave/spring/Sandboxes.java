@@ -18,6 +18,9 @@ import org.springframework.util.ClassUtils;
 
 /** Gives the context of a test with {@code @ConclaveTest} a namespace on a temporary node, and its sandbox as a bean. */
 final class Sandboxes implements ContextCustomizerFactory {
+    /** The name of the sandbox's bean. A constant does not load this class, which needs spring-test. */
+    static final String BEAN = "conclaveSandbox";
+
     /** It is a name, because a test need not have conclave-junit. */
     private static final String ANNOTATION = "io.github.conclavehq.conclave.junit.ConclaveTest";
 
@@ -36,9 +39,8 @@ final class Sandboxes implements ContextCustomizerFactory {
         @Override
         public void customizeContext(ConfigurableApplicationContext context, MergedContextConfiguration configuration) {
             BeanDefinitionRegistry beans = (BeanDefinitionRegistry) context.getBeanFactory();
-            beans.registerBeanDefinition(
-                    "conclaveSandbox", new RootBeanDefinition(Sandbox.class, () -> TestServer.shared()
-                            .sandbox()));
+            beans.registerBeanDefinition(BEAN, new RootBeanDefinition(Sandbox.class, () -> TestServer.shared()
+                    .sandbox()));
             // This replaces the starter's client, and so ignores the application's endpoints and credentials.
             beans.registerBeanDefinition(
                     "conclaveTest", new RootBeanDefinition(Conclave.class, () -> connect(context)));

@@ -6,11 +6,14 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.github.conclavehq.conclave.junit.Sandbox;
 import io.github.conclavehq.conclave.spring.ConclaveAutoConfiguration;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import org.junit.jupiter.api.function.Executable;
 import org.springframework.boot.WebApplicationType;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.scheduling.config.Task;
 
 /** Starts applications on a sandbox. The property jdbc.url has a database with the tables of the fence and the outbox. */
 final class Applications {
@@ -33,6 +36,13 @@ final class Applications {
                         "spring.datasource.url=" + System.getProperty("jdbc.url"),
                         "conclave.endpoints=" + sandbox.environment().get("CONCLAVE_ENDPOINTS"),
                         "conclave.namespace=" + sandbox.environment().get("CONCLAVE_NAMESPACE"));
+    }
+
+    /** Makes a call on this thread as Spring's scheduler does. */
+    static <T> T scheduled(Supplier<T> call) {
+        AtomicReference<T> result = new AtomicReference<>();
+        new Task(() -> result.set(call.get())).getRunnable().run();
+        return result.get();
     }
 
     static void eventually(BooleanSupplier condition) {

@@ -2,6 +2,7 @@ package io.github.conclavehq.conclave.boot;
 
 import static io.github.conclavehq.conclave.boot.Applications.assertFails;
 import static io.github.conclavehq.conclave.boot.Applications.eventually;
+import static io.github.conclavehq.conclave.boot.Applications.scheduled;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -167,7 +168,7 @@ final class DatabaseTest {
     void callInViewIsRejectedBeforeItRuns() {
         inView(() -> {
             assertFails("spring.jpa.open-in-view=false", () -> bank.book(id, DatabaseTest::add));
-            assertFails("spring.jpa.open-in-view=false", () -> bank.lead(DatabaseTest::add));
+            assertFails("spring.jpa.open-in-view=false", () -> scheduled(() -> bank.lead(DatabaseTest::add)));
             assertFails("spring.jpa.open-in-view=false", () -> bank.report(DatabaseTest::add));
         });
         assertEquals(0, balance());
@@ -241,7 +242,8 @@ final class DatabaseTest {
     @Test
     void lockInsideATransactionIsRejected() {
         assertFails("was called in a transaction", () -> transaction(() -> bank.book(id, DatabaseTest::add)));
-        assertFails("was called in a transaction", () -> transaction(() -> bank.lead(DatabaseTest::add)));
+        assertFails(
+                "was called in a transaction", () -> transaction(() -> scheduled(() -> bank.lead(DatabaseTest::add))));
         transaction(() -> bank.separately(id, DatabaseTest::add));
         bank.book(id, () -> bank.book(id, DatabaseTest::add));
         assertEquals(2, balance());
@@ -295,11 +297,11 @@ final class DatabaseTest {
         String rows = "SELECT count(*) FROM conclave_fence WHERE name = ?";
         bank.unfenced(id, DatabaseTest::add);
         assertEquals(0, jdbc.queryForObject(rows, Long.class, "account/" + id));
-        eventually(() -> bank.leadUnfenced(DatabaseTest::add).isPresent());
+        eventually(() -> scheduled(() -> bank.leadUnfenced(DatabaseTest::add)).isPresent());
         assertEquals(0, jdbc.queryForObject(rows, Long.class, "unfenced"));
         bank.book(id, DatabaseTest::add);
         context.getBean(Conclave.class).mutex("client").run(hold -> transaction(DatabaseTest::add));
-        eventually(() -> bank.lead(DatabaseTest::add).isPresent());
+        eventually(() -> scheduled(() -> bank.lead(DatabaseTest::add)).isPresent());
         bank.report(DatabaseTest::add);
         for (String name :
                 List.of("account/" + id, "client", "shop/" + Bank.class.getName() + ".lead", "shedlock/report")) {

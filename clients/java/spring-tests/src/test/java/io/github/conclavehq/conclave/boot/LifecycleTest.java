@@ -2,6 +2,7 @@ package io.github.conclavehq.conclave.boot;
 
 import static io.github.conclavehq.conclave.boot.Applications.assertFails;
 import static io.github.conclavehq.conclave.boot.Applications.eventually;
+import static io.github.conclavehq.conclave.boot.Applications.scheduled;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertSame;
@@ -14,7 +15,6 @@ import io.github.conclavehq.conclave.Hold;
 import io.github.conclavehq.conclave.Job;
 import io.github.conclavehq.conclave.LostException;
 import io.github.conclavehq.conclave.NewJob;
-import io.github.conclavehq.conclave.Tenure;
 import io.github.conclavehq.conclave.Term;
 import io.github.conclavehq.conclave.junit.ConclaveTest;
 import io.github.conclavehq.conclave.junit.Sandbox;
@@ -37,11 +37,11 @@ import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -97,7 +97,7 @@ final class LifecycleTest {
 
     private static boolean leads(ApplicationContext context, Runnable code) {
         Service.CODE.set(code);
-        return context.getBean(Service.class).lead().isPresent();
+        return scheduled(context.getBean(Service.class)::lead).isPresent();
     }
 
     private static boolean leads(ApplicationContext context) {
@@ -131,50 +131,16 @@ final class LifecycleTest {
     }
 
     @Test
-    void processWithoutSchedulingLeadsUntilAnotherJoins(Sandbox sandbox) {
-        try (var web = Applications.on(sandbox, Applications.Plain.class, Service.class)
-                .run()) {
-            assertTrue(leads(web, () -> assertTrue(leads(web), "a nested call")));
-            try (var worker = service(sandbox).run()) {
-                assertTrue(leads(worker));
-                assertFalse(leads(web));
-            }
-            try (var restarted = service(sandbox).run()) {
-                assertTrue(leads(restarted));
-            }
-        }
-    }
-
-    @Test
-    void eventThatReachesEveryProcessRunsInOne(Sandbox sandbox) {
-        try (var first = Applications.on(sandbox, Applications.Plain.class, Service.class)
-                        .run();
-                var second = Applications.on(sandbox, Applications.Plain.class, Service.class)
-                        .run()) {
-            for (int event = 0; event < 2; event++) {
-                assertTrue(leads(first));
-                assertFalse(leads(second));
-            }
-            assertEquals(List.of(), Tenure.ofCurrentThread(), "the term that outlasts the call fences no later SQL");
-            leads(
-                    first,
-                    () -> assertTrue(
-                            CompletableFuture.supplyAsync(() -> leads(first)).join(), "a concurrent event"));
-            first.close();
-            assertTrue(leads(second));
-        }
-    }
-
-    @Test
-    @Tag("slow")
-    void processThatIsNoLongerCalledGivesUpTheLead(Sandbox sandbox) throws InterruptedException {
-        try (var web = Applications.on(sandbox, Applications.Plain.class, Service.class)
-                        .run();
-                var listener = Applications.on(sandbox, Applications.Plain.class, Service.class)
-                        .run()) {
-            assertTrue(leads(web));
-            TimeUnit.SECONDS.sleep(55);
-            eventually(() -> leads(listener));
+    void callWithinATermNeedsNoSchedule(Sandbox sandbox) {
+        try (var context = service(sandbox).run()) {
+            Service service = context.getBean(Service.class);
+            assertTrue(leads(context, () -> {
+                Executor inTerm = Term.current().executor(task -> new Thread(task).start());
+                assertTrue(CompletableFuture.supplyAsync(service::lead, inTerm)
+                        .join()
+                        .isPresent());
+            }));
+            assertFails("use @Locked", service::lead);
         }
     }
 
@@ -293,10 +259,9 @@ final class LifecycleTest {
                 .properties("logging.level.io.github.conclavehq.conclave.spring=INFO");
         try (var web = tasks.get().run();
                 var worker = tasks.get().run()) {
-            assertEquals(Optional.of(prefix + "warm"), web.getBean(Tasks.class).warm());
-            assertEquals(
-                    Optional.of(prefix + "send"), worker.getBean(Tasks.class).send());
-            assertEquals(Optional.empty(), web.getBean(Tasks.class).send());
+            assertEquals(Optional.of(prefix + "warm"), scheduled(web.getBean(Tasks.class)::warm));
+            assertEquals(Optional.of(prefix + "send"), scheduled(worker.getBean(Tasks.class)::send));
+            assertEquals(Optional.empty(), scheduled(web.getBean(Tasks.class)::send));
             MeterRegistry meters = web.getBean(MeterRegistry.class);
             assertEquals(
                     1,

@@ -61,6 +61,11 @@ final class SandboxTest {
     }
 
     @Test
+    void testMayCallAScheduledMethodOfTheLeader() {
+        assertTrue(service.lead().isPresent());
+    }
+
+    @Test
     void clientIsPrimaryAndHasTheApplicationsSettings() {
         client.put("key", "value");
         assertTrue(sandbox.client().get("key").isPresent());

@@ -1,6 +1,7 @@
 package io.github.conclavehq.conclave.boot;
 
 import static io.github.conclavehq.conclave.boot.Applications.assertFails;
+import static io.github.conclavehq.conclave.boot.Applications.scheduled;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -16,9 +17,11 @@ import java.lang.annotation.RetentionPolicy;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.Timer;
 import java.util.TimerTask;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -32,17 +35,20 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.context.event.EventListener;
 import org.springframework.data.repository.Repository;
 import org.springframework.http.ResponseEntity;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
 import org.springframework.orm.jpa.support.OpenEntityManagerInViewFilter;
 import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.EnableAsync;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.scheduling.concurrent.SimpleAsyncTaskScheduler;
@@ -249,38 +255,68 @@ final class StartupTest {
         return Applications.on(sandbox, Applications.Plain.class, UnscheduledLeader.class, Triggers.class);
     }
 
-    @Test
-    void processWithoutSchedulingDoesNotKeepTheLeadFromATask(Sandbox sandbox) {
-        try (var web = triggered(sandbox).run();
-                var worker = triggered(sandbox)
-                        .sources(LifecycleTest.Scheduling.class)
-                        .run()) {
-            assertEquals(
-                    Optional.of("led"), web.getBean(UnscheduledLeader.class).run());
-            assertEquals(Optional.of("led"), worker.getBean(Triggers.class).hourly());
-        }
-    }
-
     private static SpringApplicationBuilder untriggered(Sandbox sandbox) {
         return Applications.on(sandbox, Applications.Plain.class, UnscheduledLeader.class);
     }
 
-    @ParameterizedTest
-    @ValueSource(booleans = {false, true})
-    void manualCallDoesNotTakeTheLeadFromARestartedWorker(boolean scheduling, Sandbox sandbox) {
-        SpringApplicationBuilder builder = untriggered(sandbox);
-        try (var web = (scheduling ? builder.sources(LifecycleTest.Scheduling.class) : builder).run()) {
-            UnscheduledLeader manual = web.getBean(UnscheduledLeader.class);
-            for (int start = 0; start < 2; start++) {
-                try (var worker = triggered(sandbox)
-                        .sources(LifecycleTest.Scheduling.class)
-                        .run()) {
-                    assertEquals(
-                            Optional.of("led"), worker.getBean(Triggers.class).hourly());
-                    assertEquals(Optional.empty(), manual.run());
-                }
-                assertEquals(Optional.of("led"), manual.run());
-            }
+    static class Events {
+        @EventListener
+        @LeaderOnly("shared")
+        public void on(Duration event) {}
+
+        @Scheduled(initialDelay = 1, fixedDelay = 1, timeUnit = TimeUnit.HOURS)
+        @LeaderOnly("shared")
+        public Optional<String> poll() {
+            return Optional.of("led");
+        }
+    }
+
+    @Test
+    void callWithoutAScheduleIsRejectedEvenInTheLeader(Sandbox sandbox) {
+        try (var context = triggered(sandbox)
+                .sources(Events.class, LifecycleTest.Scheduling.class)
+                .run()) {
+            Events events = context.getBean(Events.class);
+            assertEquals(Optional.of("led"), scheduled(events::poll));
+            assertFails("use @Locked", () -> context.publishEvent(Duration.ZERO));
+            assertFails("use @Locked", events::poll);
+            assertFails("use @Locked", context.getBean(UnscheduledLeader.class)::run);
+            assertFails("use @Locked", context.getBean(Triggers.class)::hourly);
+        }
+    }
+
+    @EnableAsync
+    @EnableScheduling
+    static class RealTasks {
+        static final Set<String> RAN = ConcurrentHashMap.newKeySet();
+
+        @Autowired
+        UnscheduledLeader leader;
+
+        @Scheduled(cron = "* * * * * *")
+        @LeaderOnly
+        public void byCron() {
+            RAN.add("cron");
+        }
+
+        @Async
+        @Scheduled(fixedDelay = 200)
+        @LeaderOnly
+        public void async() {
+            RAN.add("async");
+        }
+
+        @Async
+        @Scheduled(fixedDelay = 200)
+        public void asyncCaller() {
+            leader.run().ifPresent(RAN::add);
+        }
+    }
+
+    @Test
+    void schedulerCallsByCronAndAsynchronously(Sandbox sandbox) {
+        try (var context = untriggered(sandbox).sources(RealTasks.class).run()) {
+            Applications.eventually(() -> context.isRunning() && RealTasks.RAN.equals(Set.of("cron", "async", "led")));
         }
     }
 
@@ -289,24 +325,22 @@ final class StartupTest {
         Duration hour = Duration.ofHours(1);
         ScheduledExecutorService executor = Executors.newSingleThreadScheduledExecutor();
         Timer timer = new Timer(true);
-        try (var threadPerTask = new SimpleAsyncTaskScheduler();
-                var web = untriggered(sandbox).run()) {
+        try (var threadPerTask = new SimpleAsyncTaskScheduler()) {
             ScheduledTaskRegistrar registrar = new ScheduledTaskRegistrar();
             registrar.setScheduler(threadPerTask);
             for (Consumer<Runnable> schedule : List.<Consumer<Runnable>>of(
                     task -> executor.scheduleWithFixedDelay(task, 0, 1, TimeUnit.HOURS),
                     task -> timer.schedule(timerTask(task), 0, hour.toMillis()),
                     task -> registrar.scheduleFixedRateTask(new FixedRateTask(task, hour, Duration.ZERO)))) {
-                try (var worker = untriggered(sandbox).run()) {
+                try (var worker = untriggered(sandbox).run();
+                        var web = untriggered(sandbox).run()) {
                     CompletableFuture<Optional<String>> first = new CompletableFuture<>();
                     schedule.accept(() -> first.complete(
                             worker.getBean(UnscheduledLeader.class).run()));
                     assertEquals(
                             Optional.of("led"),
                             first.orTimeout(1, TimeUnit.MINUTES).join());
-                    assertEquals(
-                            Optional.empty(),
-                            web.getBean(UnscheduledLeader.class).run());
+                    assertEquals(Optional.empty(), scheduled(web.getBean(UnscheduledLeader.class)::run));
                 }
             }
         } finally {
@@ -342,9 +376,7 @@ final class StartupTest {
         try (var context =
                 triggered(sandbox).sources(LifecycleTest.Scheduling.class).run()) {
             Triggers triggers = context.getBean(Triggers.class);
-            assertEquals(Optional.of("led"), triggers.hourly());
-            assertEquals(
-                    Optional.of("led"), context.getBean(UnscheduledLeader.class).run());
+            assertEquals(Optional.of("led"), scheduled(triggers::hourly));
             assertFails("would skip a time", triggers::byCron);
         }
     }
@@ -376,6 +408,9 @@ final class StartupTest {
         @Scheduled(fixedDelayString = "${period:30s}")
         @Scheduled(fixedDelayString = "#{60 * 1000}")
         @Scheduled(cron = "${cron:-}")
+        @Scheduled(cron = "*/10 * * * * *")
+        @Scheduled(cron = "59 59 * * * ?", zone = "Europe/Berlin")
+        @Scheduled(cron = "@hourly")
         public void run() {}
     }
 
@@ -389,8 +424,17 @@ final class StartupTest {
     @EnableScheduling
     static class LeaderWithCron {
         @LeaderOnly
-        @Scheduled(cron = "0 0 3 * * *")
+        @Scheduled(cron = "${cron:0 0 3 * * *}")
         public void run() {}
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {"0 * 0-22 * * *", "0 * * * * MON-SAT", "0 * * 1-30 * *", "0 * * * 1,3-12 *", "0 0 0 30 2 *"})
+    void cronWithALongGapIsRejected(String cron, Sandbox sandbox) {
+        assertFails("would skip a time", () -> Applications.on(sandbox, Applications.Plain.class, LeaderWithCron.class)
+                .run("--cron=" + cron, "--logging.level.root=OFF")
+                .close());
     }
 
     @Retention(RetentionPolicy.RUNTIME)
