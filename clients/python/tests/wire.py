@@ -43,6 +43,25 @@ class _Observer(conclave.Observer):
         emit(0, {"event": "observed", "message": message})
 
 
+def _emit_span(span: Any) -> str:
+    words = [span.name, span.kind.name, "child" if span.parent else "root", span.status.status_code.name]
+    attributes = [f"{key}={json.dumps(value)}" for key, value in span.attributes.items()]
+    emit(0, {"event": "span", "message": " ".join(words).lower(), "attributes": attributes})
+    return ""
+
+
+def _observer() -> conclave.Observer | None:
+    if "DRIVER_SPANS" not in os.environ:
+        return _Observer() if "DRIVER_OBSERVE" in os.environ else None
+    from opentelemetry.sdk.trace import TracerProvider, export
+
+    traces = TracerProvider()
+    traces.add_span_processor(
+        export.SimpleSpanProcessor(export.ConsoleSpanExporter(out=sys.stderr, formatter=_emit_span))
+    )
+    return conclave.otel.observer(tracer_provider=traces)
+
+
 def settings():
     """Sets up the logger, and returns the arguments for the client."""
     grace = int(os.environ.get("DRIVER_RELEASE_ON_DISCONNECT_MS") or 0) / 1000
@@ -52,7 +71,7 @@ def settings():
         "job_headers": inject,
         "exit_on_loss": "DRIVER_EXIT_ON_LOSS" in os.environ,
         "release_on_disconnect": grace,
-        "observer": _Observer() if "DRIVER_OBSERVE" in os.environ else None,
+        "observer": _observer(),
     }
 
 
@@ -202,7 +221,9 @@ class Request:
 
     def emit_job(self, job):
         self.jobs[job.id] = job
-        fields = {"job": job.id, "value": job.text, "attempt": job.attempt, "token": job.token}
+        value = job.json() if self.fields.get("parse") else job.text
+        value = value if isinstance(value, str) else f"no string: {value!r}"
+        fields = {"job": job.id, "value": value, "attempt": job.attempt, "token": job.token}
         emit(self.id, {"event": "job", "key": job.key, "headers": job.headers, **fields})
 
     def emit_change(self, event):
@@ -211,6 +232,8 @@ class Request:
     def parse(self, state: conclave.State) -> conclave.State:
         if self.fields.get("parse") and any(entry.text == "bad" for entry in state.values()):
             raise ApplicationError("a value is bad")
+        if any(entry.text == "slow" for entry in state.values()):
+            time.sleep(self.fields["linger_ms"] / 1000)
         return state
 
     def emit_state(self, state: conclave.State) -> None:

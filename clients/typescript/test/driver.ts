@@ -14,6 +14,7 @@ import {
   Later,
   LostAfterBlockError,
   type Observer,
+  type Queue,
   type Session,
   type View,
   type ViewState,
@@ -100,7 +101,11 @@ const reporter: Observer = {
     end: (outcome) => send({ id: 0, event: "observed", message: `${type} ${name || "-"} ${outcome}` }),
   }),
 };
-const observer = process.env.DRIVER_OBSERVE ? reporter : undefined;
+let observer = process.env.DRIVER_OBSERVE ? reporter : undefined;
+if (process.env.DRIVER_SPANS) {
+  const { tracing } = await import("./driver-spans.js");
+  observer = tracing((message, attributes) => send({ id: 0, event: "span", message, attributes }));
+}
 const client = new Conclave({ logger, observer, jobHeaders, exitOnLoss, releaseOnDisconnectMs });
 const realTime = Date.now;
 const states = new Map<number | undefined, State>();
@@ -152,6 +157,10 @@ function lock(request: Request, state: State, emit: Emit): Promise<Fields> {
   });
 }
 
+function queueOf(name: string, parse: boolean | undefined): Queue<string> {
+  return parse ? client.queue<string>(name) : client.queue(name, { format: "text" });
+}
+
 const operations: Record<string, Operation> = {
   lock,
   enter: lock,
@@ -167,8 +176,8 @@ const operations: Record<string, Operation> = {
     await client.txn({ compare: [{ key, version: 0 }], success: [{ put: key, value: "" }], release, timeoutMs });
     return {};
   },
-  async enqueue({ name, value = "", key, trace, txn, backoff_ms, max_backoff_ms }) {
-    const queue = client.queue(name, { format: "text" });
+  async enqueue({ name, value = "", key, trace, txn, backoff_ms, max_backoff_ms, parse }) {
+    const queue = queueOf(name, parse);
     const headers = key ? { traceparent: key } : undefined;
     const backoff = backoff_ms === undefined ? undefined : { initialMs: backoff_ms, maxMs: max_backoff_ms };
     const added = await traces.run(trace, async () =>
@@ -221,11 +230,11 @@ const operations: Record<string, Operation> = {
     );
     return {};
   },
-  async work({ name, concurrency, claim_ms, grace_ms, ttl_ms }, state, emit) {
+  async work({ name, concurrency, claim_ms, grace_ms, ttl_ms, parse }, state, emit) {
     const { jobs } = state;
     const { signal } = state.controller;
     state.release = () => client.close();
-    await client.queue(name, { format: "text" }).work(
+    await queueOf(name, parse).work(
       (job) =>
         new Promise<Later | Bury | undefined>((resolve, reject) => {
           if (job.data === "fast") return resolve(undefined);
@@ -244,6 +253,7 @@ const operations: Record<string, Operation> = {
           jobs.set(Number(job.id), { job, finish });
           const { attempt, token, key, headers } = job;
           emit("job", { job: job.id, value: job.data, attempt, token, key, headers });
+          if (job.data === "blocks") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
         }),
       { concurrency, claimMs: claim_ms, graceMs: grace_ms, ttlMs: ttl_ms, signal },
     );
@@ -291,8 +301,9 @@ const operations: Record<string, Operation> = {
     if (!response.ok) throw new Error(`status ${response.status}`);
     return { value: await response.text() };
   },
-  async view({ key, parse: checks }, state, emit) {
-    const parse = (keys: ViewState): ViewState => {
+  async view({ key, parse: checks, linger_ms }, state, emit) {
+    const parse = async (keys: ViewState): Promise<ViewState> => {
+      if ([...keys.values()].some(({ value }) => value === "slow")) await sleep(linger_ms);
       if (checks && [...keys.values()].some(({ value }) => value === "bad")) throw new ApplicationError("a bad value");
       return keys;
     };
@@ -303,8 +314,9 @@ const operations: Record<string, Operation> = {
     }
     return {};
   },
-  async watch({ key, revision = 0, linger_ms, delay_ms }, { controller: { signal } }, emit) {
+  async watch({ key, value, revision = 0, linger_ms, delay_ms }, { controller: { signal } }, emit) {
     const events = client.watch(key, { prefix: true, fromRevision: BigInt(revision), signal });
+    if (value) await client.put(key + value, value);
     if (delay_ms) {
       await events.ready;
       emit("standing", {});

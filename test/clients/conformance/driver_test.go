@@ -32,7 +32,7 @@ type message struct {
 	Token, Revision, Job  int64
 	Attempt               int
 	Held, Ran, Completed  bool
-	IDs                   []string
+	IDs, Attributes       []string
 	Headers               map[string]string
 
 	arrived time.Time

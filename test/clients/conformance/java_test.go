@@ -19,8 +19,12 @@ const (
 
 // javaRun returns the command of the Java driver. The flags shorten the start of the JVM.
 func javaRun(java string, flags ...string) []string {
+	path := javaJar + ":target/lib/jackson-core.jar:target/test-classes"
+	for _, part := range []string{"api", "common", "context", "sdk-common", "sdk-trace"} {
+		path += ":target/lib/opentelemetry-" + part + ".jar"
+	}
 	return slices.Concat([]string{java, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx256m"}, flags,
-		[]string{"-cp", javaJar + ":target/lib/jackson-core.jar:target/test-classes", "io.github.conclavehq.conclave.driver.Driver"})
+		[]string{"-cp", path, "io.github.conclavehq.conclave.driver.Driver"})
 }
 
 // javaClient needs the jar that Maven builds.
@@ -32,7 +36,7 @@ var interruptingJava = &client{name: "java-interrupts", dir: javaModule, run: ja
 // quickJava has the cases that run for every commit, because each JVM costs seconds of CPU time.
 var quickJava = []string{
 	"AckClaimsTheNextJob", "Ahead/Stopped", "BreakIsPushed", "CancelInTransit", "CommitReleases", "CutOff", "Deadlock", "Discovery", "Enclosed/late/lock",
-	"ExitOnLoss/lock/never", "Guard", "IDToken/BadFileAndUnavailableIssuer", "LossIsFoundAfterTheBlock", "LostResponse", "NextNode",
+	"ExitOnLoss/lock/never", "Guard", "IDToken/BadFileAndUnavailableIssuer", "LossIsFoundAfterTheBlock", "LostResponse", "NextNode", "Observer/Spans",
 	"Presence/BothCut/lock", "Presence/Killed/lock", "RegistrationTakesOverItsInstance", "ReplacedCertificates",
 	"SessionHasItsOwnClientID", "ShutdownCostsNoAttempt", "View/Compacted", "WatchResumes",
 }

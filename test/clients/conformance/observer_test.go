@@ -49,6 +49,8 @@ func (r *rig) observedBlock(grant *grantKind, form string) *scene {
 
 // observerCases are about telemetry.
 var observerCases = map[string]func(*rig){
+	"Observer/Spans": sameSpans,
+
 	"Observer/Lock": observing(func(r *rig) {
 		for _, failure := range []string{"", "declined"} {
 			s := r.observedBlock(lockGrant, "plain")

@@ -137,6 +137,9 @@ func main() {
 	if os.Getenv("DRIVER_OBSERVE") != "" {
 		opts = append(opts, conclave.WithObserver(observe))
 	}
+	if os.Getenv("DRIVER_SPANS") != "" {
+		opts = append(opts, conclave.WithObserver(tracing()))
+	}
 	if disconnectMs != "" {
 		grace, err := time.ParseDuration(disconnectMs + "ms")
 		if err != nil {

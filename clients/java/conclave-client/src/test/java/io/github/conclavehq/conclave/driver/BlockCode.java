@@ -74,7 +74,7 @@ final class BlockCode {
 
     private void await(String name) {
         switch (op.text("value")) {
-            case "lock" -> client.mutex(name).ttl(op.time("ttl_ms")).acquire();
+            case "lock" -> client.mutex(name).ttl(op.time("ttl_ms")).acquire().close();
             case "semaphore" -> client.semaphore(name, 2).acquire();
             case "term" -> client.election(name).campaign();
             case "rate" -> client.rateLimit(name, 1, Duration.ofHours(1)).take(1);

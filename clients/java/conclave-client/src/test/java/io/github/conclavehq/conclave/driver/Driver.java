@@ -84,6 +84,8 @@ public final class Driver {
         }
         if (System.getenv("DRIVER_OBSERVE") != null) {
             builder.observer(Driver::observe);
+        } else if (System.getenv("DRIVER_SPANS") != null) {
+            builder.observer(Spans.observer());
         }
         client = builder.build();
         onSigterm(() -> terminated.complete(null));
@@ -259,6 +261,9 @@ public final class Driver {
 
     private void watch(Operation op) throws InterruptedException {
         Watch<WatchEvent> watch = client.watch(Span.prefix(op.text("key")), op.number("revision"));
+        if (op.has("value")) {
+            client.put(op.text("key") + op.text("value"), op.text("value"));
+        }
         if (op.has("delay_ms")) {
             op.emit("standing");
             Thread.sleep(op.number("delay_ms"));
@@ -281,6 +286,9 @@ public final class Driver {
             if (op.flag("parse")
                     && state.values().stream().anyMatch(entry -> entry.text().equals("bad"))) {
                 throw new Declined("a value is bad");
+            }
+            if (state.values().stream().anyMatch(entry -> entry.text().equals("slow"))) {
+                Thread.sleep(op.number("linger_ms"));
             }
             return state;
         });
