@@ -5,23 +5,14 @@
 import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
 import { Conclave } from "@conclavehq/client";
-import express from "express";
+import { createApp } from "./express-app.mjs";
 
 const address = process.env.ADDRESS;
 const { hostname, port } = new URL(`http://${address}`);
 const stopped = Promise.race([once(process, "SIGINT"), once(process, "SIGTERM")]);
 const conclave = new Conclave({ releaseOnDisconnectMs: 100 });
 
-const app = express();
-app.get("/healthz", (_request, response) => response.send("ok"));
-app.post("/invoices/:number", async (request, response) => {
-  const name = `invoice/${request.params.number}`;
-  await conclave.withLock(name, { timeoutMs: 10_000 }, (hold) =>
-    conclave.put(`${name}/state`, "sent", { guard: hold }),
-  );
-  response.send(address);
-});
-const server = app.listen(Number(port), hostname);
+const server = createApp(conclave, address).listen(Number(port), hostname);
 await once(server, "listening");
 
 const web = await conclave.register("web", address, {

@@ -42,5 +42,6 @@ def check_isolation(config: Config) -> None:
             raise InvalidArgument(
                 f"a test uses a sandbox, so this client may not call {endpoint.url}; create it during the "
                 "test, or replace it with the sandbox's client, as in "
-                'monkeypatch.setattr(app, "client", conclave_sandbox.client)'
+                'monkeypatch.setattr(app, "client", conclave_sandbox.client), or for asyncio with a new '
+                "conclave.aio.Client()"
             )

@@ -138,8 +138,8 @@ class Registration(Block):
     def drain_on_signals(self, *signals: signal.Signals, delay: Seconds = 1) -> None:
         """Holds back the first of these signals until the instance has drained for `delay`.
 
-        The default signals are SIGINT and SIGTERM, and a second one skips the wait. Call it in the main
-        thread, after the web server has installed its own handlers.
+        The default signals are SIGINT and SIGTERM, and a second one skips the wait. Call it after the web
+        server has installed its own handlers. Outside the main thread, as in a test client, it only warns.
         """
         notice_fork()
         if any(map(handled_by_event_loop, signals or STOP_SIGNALS)):
@@ -169,8 +169,12 @@ class Registration(Block):
                     if not passed.fired:
                         os.kill(os.getpid(), numbers[0])
 
-        handlers = Handlers(signals, handle)
-        threads.spawn(relay)
+        try:
+            handlers = Handlers(signals, handle)
+        except ValueError as error:  # only the main thread gets signals
+            log.warning("%s does not drain on signals: %s", self._name, error)
+        else:
+            threads.spawn(relay)
 
     @blocking
     async def close(self) -> None:
