@@ -59,15 +59,24 @@ func (f *following) identify(ctx context.Context) bool {
 	return true
 }
 
+// head reads the current revision.
+func (f *following) head(ctx context.Context) (Revision, error) {
+	page, err := f.client.Range(ctx, f.prefix, WithPrefix(), WithLimit(1), KeysOnly(), withoutCount())
+	if err != nil {
+		return 0, err
+	}
+	return page.Revision, nil
+}
+
 // load yields how the keys differ from the known ones. It reports whether to go on.
 func (f *following) load(ctx context.Context) bool {
-	head, err := f.client.Range(ctx, f.prefix, WithPrefix(), WithLimit(1), KeysOnly(), withoutCount())
+	head, err := f.head(ctx)
 	if err != nil {
 		return f.failed(err)
 	}
 	gone := f.known
 	f.known = make(map[string]Revision, len(gone))
-	for kv, err := range f.client.All(ctx, f.prefix, WithPrefix(), AtRevision(head.Revision)) {
+	for kv, err := range f.client.All(ctx, f.prefix, WithPrefix(), AtRevision(head)) {
 		if err != nil {
 			for key, version := range gone { // not read yet
 				f.known[key] = version
@@ -81,11 +90,11 @@ func (f *following) load(ctx context.Context) bool {
 		delete(gone, kv.Key)
 	}
 	for key := range gone {
-		if !f.yield(Event{Type: EventDelete, Revision: head.Revision, KV: KV{Key: key, Modified: head.Revision}}, nil) {
+		if !f.yield(Event{Type: EventDelete, Revision: head, KV: KV{Key: key, Modified: head}}, nil) {
 			return false
 		}
 	}
-	f.at, f.loading = head.Revision, false
+	f.at, f.loading = head, false
 	return f.yield(Event{Type: EventProgress, Revision: f.at}, nil)
 }
 

@@ -158,7 +158,7 @@ func (c *Client) watchIn(ctx context.Context, history *historyID, key string, op
 		var replaced error
 		err := call.Follow(ctx, c.calls, watchKeys, w.open, func(n *watchMessage) bool {
 			replaced = history.check(n.history)
-			return replaced == nil && w.yieldEvents(n, yield)
+			return replaced == nil && w.yieldEvents(ctx, n, yield)
 		})
 		if err = cmp.Or(err, replaced); err != nil {
 			yield(Event{}, withOp(err, "watch %q", key))
@@ -190,7 +190,7 @@ type streamListener interface {
 	// opening is called before each attempt to open a stream.
 	opening()
 	// reached is called after each message: all changes up to that revision were yielded.
-	reached(Revision)
+	reached(context.Context, Revision)
 }
 
 // watchMessage is a message to one watch, or to several that share it.
@@ -225,7 +225,7 @@ func (w *watch) open() *conclavev1.WatchRequest {
 }
 
 // yieldEvents yields the new changes in a message.
-func (w *watch) yieldEvents(n *watchMessage, yield func(Event, error) bool) bool {
+func (w *watch) yieldEvents(ctx context.Context, n *watchMessage, yield func(Event, error) bool) bool {
 	for i := range n.events {
 		revision := int64(n.events[i].Revision)
 		if revision < w.req.GetStartRevision() {
@@ -251,7 +251,7 @@ func (w *watch) yieldEvents(n *watchMessage, yield func(Event, error) bool) bool
 	}
 	w.bookmark = max(w.bookmark, n.revision)
 	if w.streams != nil {
-		w.streams.reached(Revision(w.bookmark))
+		w.streams.reached(ctx, Revision(w.bookmark))
 	} else if len(n.events) == 0 && w.req.GetProgressEvery() != nil {
 		return yield(Event{Type: EventProgress, Revision: Revision(w.bookmark)}, nil)
 	}

@@ -31,7 +31,7 @@ func TestViewKeepsOldStatesAndSkipsAhead(t *testing.T) {
 		if states = append(states, state); state.Revision == last {
 			break
 		}
-		for i := 0; len(states) == 1 && i < 1100; i++ {
+		for i := 0; len(states) == 1 && i < 5; i++ {
 			last, err = c.Put(ctx, "k/count", fmt.Sprint(i))
 			testkit.Must(t, err)
 		}
@@ -39,11 +39,37 @@ func TestViewKeepsOldStatesAndSkipsAhead(t *testing.T) {
 			t.Fatal("the view does not follow")
 		}
 	}
-	if _, found := states[0].Get("k/count"); found || states[0].Len() != 3000 || len(states) != 101 || view.Value().Len() != 3001 {
+	if _, found := states[0].Get("k/count"); found || states[0].Len() != 3000 || len(states) != 2 || view.Value().Len() != 3001 {
 		t.Errorf("the first of %d states has %d keys, and the last %d", len(states), states[0].Len(), view.Value().Len())
 	}
 	if view.Close(); view.Current() {
 		t.Error("a closed view is current")
+	}
+}
+
+func TestBusyParserGetsOnlyTheNewestState(t *testing.T) {
+	c, ctx := conclavetest.Start(t).Client(t), t.Context()
+	sizes, free := make(chan int, 100), make(chan struct{})
+	view, err := conclave.ParsedView(ctx, c, "k/", func(s conclave.State) (int, error) {
+		if sizes <- s.Len(); s.Len() > 0 {
+			<-free
+		}
+		return s.Len(), nil
+	})
+	testkit.Must(t, err)
+	defer view.Close()
+	for i := range 50 {
+		_, err := c.Put(ctx, fmt.Sprint("k/", i), "")
+		testkit.Must(t, err)
+	}
+	close(free)
+	for size := range view.Values(ctx) {
+		if size == 50 {
+			break
+		}
+	}
+	if len(sizes) > 25 || !view.Current() {
+		t.Errorf("the parser got %d states; current: %v", len(sizes), view.Current())
 	}
 }
 

@@ -177,7 +177,8 @@ export class Conclave implements AsyncDisposable {
   /**
    * Yields each change once and in order, also across reconnects. It throws an error with the reason
    * `COMPACTED` if the changes to resume from were discarded, and `CLUSTER_REPLACED` in a recreated or restored
-   * cluster. It starts at once: after `await watch.ready`, it misses no change, even if the iteration begins later.
+   * cluster. It has every write that this client makes after the call, even if the iteration begins later. After
+   * `await watch.ready`, it also has every later write of other clients.
    */
   watch(key: string, options: WatchOptions = {}): Watch {
     checkOptions("watch", options, knownOptions.watch);

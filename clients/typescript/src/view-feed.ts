@@ -1,6 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
-import { KVService } from "./gen/conclave/v1/kv_pb.js";
 import { KVEvent_Type, type WatchRequestSchema, WatchService } from "./gen/conclave/v1/watch_pb.js";
 import { Entry, pages, toSpan } from "./keys.js";
 import { Stamp } from "./lease/deadline.js";
@@ -8,17 +7,24 @@ import type { Rpc } from "./rpc/rpc.js";
 import { follow } from "./rpc/stream.js";
 import type { Scope } from "./util/abort.js";
 import { type Tree, ViewState, withEntry, withoutKey } from "./view-state.js";
+import { headRevision } from "./watch.js";
 
 const progressMs = 2000;
 const silentMs = 3 * progressMs;
+
+export interface Version {
+  readonly state: ViewState;
+  /** When the stream last showed that this is the cluster's state. */
+  confirmed?: Stamp | undefined;
+}
 
 /** Reads the states of a prefix in one history. */
 export class Feed {
   readonly #rpc: Rpc;
   readonly #prefix: string;
   readonly #signal: Scope;
-  /** When the last message arrived, if the stream is open and has caught up. */
-  #heard: Stamp | undefined;
+  /** Whether the stream is open and has caught up. */
+  #following = false;
 
   constructor(rpc: Rpc, prefix: string, signal: Scope) {
     this.#rpc = rpc;
@@ -26,37 +32,43 @@ export class Feed {
     this.#signal = signal;
   }
 
-  get current(): boolean {
-    return this.#heard !== undefined && this.#heard.ageMs < silentMs;
+  isFresh({ confirmed }: Version): boolean {
+    return this.#following && confirmed !== undefined && confirmed.ageMs < silentMs;
   }
 
-  /** Loads the keys, and then yields a state for each revision that changes them. It ends if the history changes. */
-  async *states(): AsyncGenerator<ViewState, void> {
+  /** Loads the keys, and yields the newest complete state after each message. It ends if the history changes. */
+  async *versions(): AsyncGenerator<Version, void> {
     const span = toSpan(this.#prefix, { prefix: true });
     // `tree` has all changes up to the revision `complete`, and `next` also a part of the revision `partial`.
     let tree: Tree | undefined;
     let next: Tree | undefined;
     let complete: bigint | undefined;
     let partial: bigint | undefined;
+    let newest: Version | undefined;
     let [history, head] = [0n, 0n];
     const request = (): MessageInitShape<typeof WatchRequestSchema> => {
       [next, partial] = [tree, undefined];
       const startRevision = complete === undefined ? 0n : complete + 1n;
       return { span, startRevision, progressEvery: durationFromMs(progressMs) };
     };
-    const commit = (revision: bigint): ViewState => {
+    const commit = (revision: bigint): Version => {
       [tree, complete, partial] = [next, revision, undefined];
-      return new ViewState(tree, revision);
+      return { state: new ViewState(tree, revision) };
+    };
+    const confirm = (version: Version, caughtUp: boolean): Version => {
+      this.#following = caughtUp;
+      if (caughtUp) version.confirmed = new Stamp();
+      return version;
     };
     const onBreak = (): void => {
-      this.#heard = undefined;
+      this.#following = false;
     };
     const options = { signal: this.#signal, idleMs: silentMs, onBreak };
     try {
       for await (const { message, first } of follow(this.#rpc, WatchService.method.watch, request, options)) {
         history ||= message.historyId;
         if (message.historyId && message.historyId !== history) return;
-        if (complete === undefined) {
+        if (newest === undefined || complete === undefined) {
           // The stream stands and has named its history, so it reports whatever follows the load.
           let revision = message.revision;
           const reading = { revision, signal: this.#signal.signal, timeoutMs: Infinity };
@@ -64,32 +76,24 @@ export class Feed {
             for (const entry of page.entries) next = withEntry(next, entry);
             revision = page.revision;
           }
-          this.#heard = new Stamp();
-          yield commit(revision);
+          newest = commit(revision);
+          yield confirm(newest, true);
           continue;
         }
-        if (first) head = await this.#head();
-        if (this.#heard) this.#heard = new Stamp();
+        if (first) head = await headRevision(this.#rpc, span, this.#signal);
         for (const { type, kv } of message.events) {
           if (!kv || kv.modRevision <= complete) continue;
-          if (partial !== undefined && partial !== kv.modRevision) yield commit(partial);
+          if (partial !== undefined && partial !== kv.modRevision) newest = commit(partial);
           const entry = new Entry(kv);
           next = type === KVEvent_Type.DELETE ? withoutKey(next, entry.key) : withEntry(next, entry);
           partial = kv.modRevision;
         }
-        if (partial !== undefined && partial <= message.revision) yield commit(partial);
+        if (partial !== undefined && partial <= message.revision) newest = commit(partial);
         if (message.revision > complete) complete = message.revision;
-        if (complete >= head) this.#heard ??= new Stamp();
+        yield confirm(newest, complete >= head);
       }
     } finally {
       onBreak();
     }
-  }
-
-  /** Returns the revision that a new stream must reach. */
-  async #head(): Promise<bigint> {
-    const request = { span: toSpan(this.#prefix, { prefix: true }), limit: 1n, keysOnly: true, skipCount: true };
-    return (await this.#rpc.call(KVService.method.range, request, { signal: this.#signal, timeoutMs: Infinity }))
-      .revision;
   }
 }

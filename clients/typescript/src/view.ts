@@ -1,17 +1,15 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { createError, hasReason, messageOf, released } from "./errors.js";
 import type { Rpc } from "./rpc/rpc.js";
 import { onAbort, pause, Scope, settles } from "./util/abort.js";
 import { checkFunction, checkMs, checkSignal, checkString } from "./util/arguments.js";
 import { inBackground } from "./util/background.js";
 import { Backoff } from "./util/backoff.js";
-import { Feed } from "./view-feed.js";
+import { Feed, type Version } from "./view-feed.js";
 import type { ViewState } from "./view-state.js";
 
-/** An iterator that is further behind skips values. */
-const maxBehind = 1000;
-
 export interface ViewOptions<T> {
-  /** Converts each state to the view's value. If it throws, the view keeps the last state that it has accepted. */
+  /** Converts the newest state to the view's value. If it throws, the view keeps the last state that it has accepted. */
   parse?: (state: ViewState) => T | PromiseLike<T>;
   /** Closes the view. */
   signal?: AbortSignal;
@@ -29,8 +27,13 @@ export class View<T> implements AsyncIterable<T>, Disposable, AsyncDisposable {
   readonly #parse: (state: ViewState) => T | PromiseLike<T>;
   readonly #closed: Scope;
   readonly #feed: Feed;
-  readonly #readers = new Set<{ unread: T[]; wake?: () => void }>();
-  #accepted: { state: ViewState; value: T } | undefined;
+  /** The iterations that wait for a new value. */
+  readonly #waiting: (() => void)[] = [];
+  /** The newest state, and the last one that the parser has got. */
+  #newest: Version | undefined;
+  #parsed: Version | undefined;
+  #parsing = false;
+  #accepted: { version: Version; value: T } | undefined;
   #rejection: { error: unknown } | undefined;
   #failure: unknown;
 
@@ -43,7 +46,7 @@ export class View<T> implements AsyncIterable<T>, Disposable, AsyncDisposable {
     this.#feed = new Feed(rpc, prefix, this.#closed);
     onAbort(this.#closed, () => {
       this.#closed[Symbol.dispose]();
-      for (const reader of this.#readers) reader.wake?.();
+      this.#wake();
     });
   }
 
@@ -51,7 +54,10 @@ export class View<T> implements AsyncIterable<T>, Disposable, AsyncDisposable {
   static async open<T>(rpc: Rpc, prefix: string, options: ViewOptions<T>): Promise<View<T>> {
     const timeoutMs = checkMs("timeoutMs", options.timeoutMs ?? rpc.timeoutMs, 1);
     const view = new View(rpc, prefix, options);
-    const loaded = new Promise<void>((resolve, reject) => inBackground(() => view.#keep(resolve)).catch(reject));
+    const loaded = new Promise<void>((resolve, reject) => {
+      view.#waiting.push(resolve);
+      inBackground(() => view.#follow(reject)).catch(reject);
+    });
     try {
       if (!(await settles(loaded, timeoutMs, { signal: view.#closed }))) {
         view.#closed.throwIfAborted();
@@ -61,6 +67,7 @@ export class View<T> implements AsyncIterable<T>, Disposable, AsyncDisposable {
         );
       }
       await loaded;
+      view.#closed.throwIfAborted();
       return view;
     } catch (error) {
       view.close();
@@ -70,7 +77,7 @@ export class View<T> implements AsyncIterable<T>, Disposable, AsyncDisposable {
 
   /** The last state that the parser has accepted. */
   get state(): ViewState {
-    return this.#accepted?.state as ViewState;
+    return this.#accepted?.version.state as ViewState;
   }
 
   /** The parser's result for `state`. Without a parser, it is the state. */
@@ -83,22 +90,24 @@ export class View<T> implements AsyncIterable<T>, Disposable, AsyncDisposable {
     return this.#failure ?? this.#rejection?.error;
   }
 
-  /** False while the view is disconnected or catching up, while its newest state is rejected, and once it is closed. */
+  /**
+   * Whether the view is connected, and `state` was the cluster's within the last 6 s. It is false while the newest
+   * state is rejected, and once the view is closed.
+   */
   get current(): boolean {
-    return this.#feed.current && !this.#rejection && !this.#closed.aborted;
+    const fresh = this.#accepted !== undefined && this.#feed.isFresh(this.#accepted.version);
+    return fresh && !this.#rejection && !this.#closed.aborted;
   }
 
-  /** Yields the present value, and then one for each revision that changes the keys, until the view is closed. */
+  /** Yields the present value, and then the newest one whenever it has changed, until the view is closed. */
   async *[Symbol.asyncIterator](): AsyncGenerator<T, void> {
-    const reader: { unread: T[]; wake?: () => void } = { unread: [this.value] };
-    this.#readers.add(reader);
-    try {
-      while (!this.#closed.aborted) {
-        if (reader.unread.length > 0) yield reader.unread.shift() as T;
-        else await new Promise<void>((wake) => Object.assign(reader, { wake }));
+    for (let last: unknown; !this.#closed.aborted; ) {
+      if (last === this.#accepted) {
+        await new Promise<void>((wake) => this.#waiting.push(wake));
+      } else {
+        last = this.#accepted;
+        yield this.value;
       }
-    } finally {
-      this.#readers.delete(reader);
     }
   }
 
@@ -119,16 +128,20 @@ export class View<T> implements AsyncIterable<T>, Disposable, AsyncDisposable {
     return `the view of "${this.prefix}"`;
   }
 
-  /** It rejects only before the first state. */
-  async #keep(loaded: () => void): Promise<void> {
+  #wake(): void {
+    for (const wake of this.#waiting.splice(0)) wake();
+  }
+
+  /** Applies the changes, and never waits for the parser. It fails, or calls `rejected`, only before the first value. */
+  async #follow(rejected: (error: unknown) => void): Promise<void> {
     const signal = this.#closed;
     for (const backoff = new Backoff(); !signal.aborted; await pause(backoff.next(), { signal })) {
       try {
-        for await (const state of this.#feed.states()) {
+        for await (const version of this.#feed.versions()) {
           this.#failure = undefined;
-          await this.#publish(state);
+          this.#newest = version;
           backoff.reset();
-          loaded();
+          if (!this.#parsing) this.#parseNewest().catch(rejected);
         }
       } catch (error) {
         if (signal.aborted || hasReason(error, "COMPACTED", "FUTURE_REVISION")) continue;
@@ -140,7 +153,19 @@ export class View<T> implements AsyncIterable<T>, Disposable, AsyncDisposable {
     }
   }
 
-  async #publish(state: ViewState): Promise<void> {
+  async #parseNewest(): Promise<void> {
+    this.#parsing = true;
+    while (this.#newest && this.#newest !== this.#parsed) {
+      await nextTurn(); // so that all messages that have arrived are applied, also after a parser that blocks
+      if (this.#closed.aborted) return;
+      this.#parsed = this.#newest;
+      await this.#publish(this.#parsed);
+    }
+    this.#parsing = false;
+  }
+
+  async #publish(version: Version): Promise<void> {
+    const { state } = version;
     let value: T;
     try {
       value = await this.#parse(state);
@@ -152,11 +177,8 @@ export class View<T> implements AsyncIterable<T>, Disposable, AsyncDisposable {
       return;
     }
     if (this.#closed.aborted) return;
-    this.#accepted = { state, value };
+    this.#accepted = { version, value };
     this.#rejection = undefined;
-    for (const reader of this.#readers) {
-      if (reader.unread.push(value) > maxBehind) reader.unread.shift();
-      reader.wake?.();
-    }
+    this.#wake();
   }
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { KVService } from "../src/gen/conclave/v1/kv_pb.js";
-import type { Entry, ViewState } from "../src/index.js";
+import { Conclave, type Entry, type ViewState } from "../src/index.js";
 import { ViewState as State, type Tree, withEntry, withoutKey } from "../src/view-state.js";
 import { failure, runProgram, TestNode, until } from "./fixture.js";
 
@@ -45,12 +45,14 @@ test("a view yields whole revisions, and keeps the last state that its parser ha
   const values = view[Symbol.asyncIterator]();
   assert.deepEqual([(await values.next()).value, view.current], ["v/a=1,v/b=1", true]);
   const { revision } = await set("2");
+  await until(() => view.state.revision === revision);
   await set("bad");
   await until(() => warnings.length > 0);
   assert.deepEqual([view.current, view.state.revision, view.value], [false, revision, "v/a=2,v/b=2"]);
   assert(view.error instanceof assert.AssertionError);
   await c.delete("v/", { prefix: true });
-  for (const value of ["v/a=2,v/b=2", ""]) assert.equal((await values.next()).value, value);
+  await until(() => view.value === "");
+  assert.equal((await values.next()).value, "", "an iteration gets only the newest value");
   assert.deepEqual([view.current, view.error, warnings.length], [true, undefined, 1]);
   const end = values.next();
   view.close();
@@ -61,38 +63,50 @@ test("a view recovers from an outage and a compaction", async () => {
   await using c = node.connect();
   await using writer = node.connect();
   await c.put("o/a", "1");
-  let blocked: Promise<unknown> | undefined;
-  let unblock = (): void => {};
-  using view = await c.view("o/", { parse: (state) => Promise.resolve(blocked).then(() => show(state)) });
+  using view = await c.view("o/", { parse: show });
   await node.kill();
   await until(() => !view.current);
   await node.start();
-  await until(() => view.current);
-  // The parser holds the view back until the revisions that it needs are gone.
-  blocked = new Promise<void>((resolve) => {
-    unblock = resolve;
-  });
   await writer.put("o/b", "2");
-  await sleep(100);
-  await node.kill();
-  await node.start();
   await writer.delete("o/a");
   await writer.api(KVService).compact({ revision: await writer.put("other", "") });
-  unblock();
   await until(() => view.current && view.value === "o/b=2");
+});
+
+test("a parser that blocks the event loop gets only the newest of the states that have arrived", async () => {
+  await using c = node.connect();
+  const writer = `for (let i = 0; i < 20; i++) await fetch("${node.url}/conclave.v1.KVService/Put", {
+    method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ key: "b/" + i }) });`;
+  const sizes: number[] = [];
+  const parse = ({ size }: ViewState): number => {
+    sizes.push(size);
+    if (size === 1) execFileSync(process.execPath, ["--input-type=module", "-e", writer]);
+    return size;
+  };
+  using view = await c.view("b/", { parse });
+  await c.put("b/first", "");
+  await until(() => view.value === 21);
+  assert(sizes.length < 10, `the parser got states of ${sizes} keys`);
+});
+
+test("a call that waits for the start of a watch keeps its timeout and its signal", async () => {
+  await using c = new Conclave({ endpoints: ["http://127.0.0.1:1"], logger: { debug() {}, warn() {} } });
+  const watch = c.watch("k");
+  await assert.rejects(c.put("k", "", { timeoutMs: 20 }), failure("UNAVAILABLE"));
+  await assert.rejects(c.put("k", "", { signal: AbortSignal.abort() }), { name: "AbortError" });
+  const next = watch.next();
+  await watch.return();
+  assert.equal((await next).done, true);
 });
 
 test("a watch stands when it is ready, whenever its iteration begins", async () => {
   await using c = node.connect();
-  for (const delayMs of [0, 1200]) {
-    const watch = c.watch("ready");
-    await watch.ready;
-    await c.put("ready", "1");
-    await sleep(delayMs);
-    await c.put("ready", "2");
-    for (const value of ["1", "2"]) assert.equal((await watch.next()).value?.value, value);
-    await watch.return();
-  }
+  await using other = node.connect();
+  const watch = c.watch("ready");
+  await watch.ready;
+  for (const value of ["1", "2"]) await other.put("ready", value);
+  for (const value of ["1", "2"]) assert.equal((await watch.next()).value?.value, value);
+  await watch.return();
   assert.throws(() => c.watch("config/"), failure("INVALID_ARGUMENT", undefined, /prefix: true/));
   await c.watch("config/", { prefix: false }).ready;
 });

@@ -7,7 +7,7 @@ from typing import Any, Generic, cast
 
 from . import api
 from ._clock import now
-from ._core import Core, renewing
+from ._core import Core, earlier_watches, renewing
 from ._ids import RequestIDs
 from ._isolation import check_isolation
 from ._log import log
@@ -15,10 +15,19 @@ from ._method import Method, Req, Res, Unary
 from ._nodes import Node
 from ._retry import ATTEMPT_TIMEOUT, BEFORE_LOOKUP, Retry, had_no_effect, is_transient
 from ._signal import Signal, raise_if_fired
-from ._steps import blocking
+from ._steps import blocking, until
 from ._transport import Interrupted, NoResponse
 from ._values import encode
-from .errors import Error, Lost, NotFound, OutcomeUnknown, PermissionDenied, Unauthenticated, _name_subject
+from .errors import (
+    Error,
+    Lost,
+    NotFound,
+    OutcomeUnknown,
+    PermissionDenied,
+    Unauthenticated,
+    Unavailable,
+    _name_subject,
+)
 
 _DENIED = (Unauthenticated, PermissionDenied)
 _ENDS = {
@@ -96,6 +105,8 @@ class Call(Generic[Req, Res]):
         core, signals = self._core, self._core.signals()
         if not self._body:
             check_isolation(core.config)
+            if earlier_watches.get() and self._method.name not in _ENDS:
+                await _await_watches(deadline, signals)
             if self._method.namespace and "namespace" not in self._message:
                 self._message["namespace"] = await _resolve(core, deadline)
             self._encode()
@@ -176,6 +187,14 @@ class Call(Generic[Req, Res]):
         if leader:
             self._core.nodes.follow(node, leader)
         return cast(Res, response)
+
+
+async def _await_watches(deadline: float, signals: tuple[Signal, ...]) -> None:
+    """Keeps a call from overtaking the start of an earlier watch, which would then miss its change."""
+    for started in earlier_watches.get():
+        if not started.fired and not await until((started, *signals), deadline - now()):
+            raise Unavailable("no node has responded in time; check that the cluster is running")
+        raise_if_fired(signals)
 
 
 async def call(core: Core, method: Unary[Req, Res], request: Req, deadline: float, wait: float = 0) -> Res:

@@ -218,8 +218,8 @@ class Client:
     ) -> View[Any]:
         """Loads the keys with a prefix, and follows them. No state has only a part of a transaction.
 
-        `parse(state)` runs on a thread of the client, for each state. If it raises, the view keeps the last
-        state that it has accepted. If it rejects the first one, this call raises that error.
+        `parse(state)` runs on a thread of the client, with the newest state. If it raises, the view keeps the
+        last state that it has accepted. If it rejects the first one, this call raises that error.
         """
         return block(self._view(prefix, parse, signal_of(stop)))
 

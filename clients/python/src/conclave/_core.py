@@ -42,6 +42,9 @@ outlives_close: ContextVar[bool] = ContextVar("conclave.outlives_close", default
 renewing: ContextVar[bool] = ContextVar("conclave.renewing", default=False)
 """Whether the current call keeps a session or a claim alive, or ends a session."""
 
+earlier_watches: ContextVar[tuple[Signal, ...]] = ContextVar("conclave.earlier_watches", default=())
+"""The `starting_watches` at the time when the application made the current call."""
+
 _cores: weakref.WeakSet["Core"] = weakref.WeakSet()
 
 
@@ -97,6 +100,8 @@ class Core:
         self._tasks = Scheduler(self.threads)
         self.drivers: dict[Any, Any] = {}
         """The state of conclave.aio for each event loop."""
+        self.starting_watches: set[Signal] = set()
+        """The watches of conclave.aio that lack their first revision. Each signal fires when that is read."""
         self.leases: set[OpenLease] = set()
         self.nodes = Nodes([self._new_node(endpoint) for endpoint in self.config.endpoints])
         self.login = Login(self.config, self.nodes, self.threads, self.closed)

@@ -209,6 +209,12 @@ def watch_span(key: str, prefix: bool) -> api.Span:
     return to_span(key, prefix)
 
 
+async def head_revision(caller: Caller, span: api.Span) -> int:
+    """Returns the current revision. The read needs the same permission as a watch of the span."""
+    request = api.RangeRequest(span=span, limit=1, keysOnly=True, skipCount=True)
+    return number(await caller(api.RANGE, request), "revision")
+
+
 async def watch(caller: Caller, span: api.Span, start: int, stop: Signal) -> Stream[Event]:
     position = _Position(span, start)
     feed = Feed(caller.core, api.WATCH, position.request, idle=3 * _PROGRESS_EVERY)

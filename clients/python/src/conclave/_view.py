@@ -1,10 +1,12 @@
 """A live view of a prefix."""
 
 import inspect
+import math
 import os
-from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
+from contextvars import ContextVar
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, Generic, NamedTuple, Self, TypeVar, cast
 
@@ -15,57 +17,34 @@ from ._signal import Signal, interrupted_by, raise_if_fired
 from ._state import State
 from ._steps import block, until
 from ._values import to_span
-from ._view_feed import Update, ViewFeed
+from ._view_feed import MAX_AGE, Update, ViewFeed
 from .errors import Error, Unavailable
 
 T = TypeVar("T")
 
-_MAX_BEHIND = 1000
 _MAX_INLINE = 100
 """More changes than this are applied on another thread, so that they delay no other background work."""
 
+_parsing: ContextVar[object] = ContextVar("conclave.parsing", default=None)
+"""The view whose parser is running. A parser that reads its own view must not wait for itself."""
 
-class _Version(NamedTuple):
-    number: int
+
+@dataclass(slots=True)
+class _Version:
     state: State
+    confirmed: float = -math.inf
+    """When the stream last showed that this is the cluster's state."""
+
+
+class _Accepted(NamedTuple):
+    version: _Version
     value: Any
-
-
-class Cursor:
-    """The position of one iterator."""
-
-    def __init__(self, view: "View[Any]") -> None:
-        self.arrived = Signal()
-        self.unread = deque[_Version](maxlen=_MAX_BEHIND)
-        self._view = view
-        self._number = -1
-        view._cursors.add(self)  # first, so that no version is missed
-        self._first: _Version | None = view._latest
-
-    async def next(self) -> _Version | None:
-        """Returns None once the view is closed."""
-        view, signals = self._view._here(), self._view._core.signals()
-        while not view._closed.fired:
-            self.arrived = Signal()
-            version, self._first = self._first or (self.unread.popleft() if self.unread else None), None
-            if version is None:
-                await until((self.arrived, view._closed, *signals))
-                if not view._closed.fired:
-                    raise_if_fired(signals)
-            elif version.number > self._number:
-                self._number = version.number
-                return version
-        return None
-
-    def close(self) -> None:
-        self._view._cursors.discard(self)
 
 
 class View(Generic[T]):
     """The keys of a prefix, which the client follows in the background until `close`.
 
-    Iteration yields the present `value`, and then one for each revision that has changed the prefix. An
-    iterator that is more than 1,000 values behind skips the oldest.
+    Iteration yields the present `value`, and then the newest one whenever it has changed.
     """
 
     def __init__(self, caller: Caller, prefix: str, parse: Callable[[State], T] | None) -> None:
@@ -77,106 +56,159 @@ class View(Generic[T]):
         self._caller = caller
         self._span = to_span(prefix, True)
         self._feed = ViewFeed(caller, self._span)
-        self._newest = State()  # also if it was rejected
-        self._latest = _Version(0, self._newest, None)
-        self._rejection: Exception | None = None
+        self._newest = _Version(State())
+        self._accepted = _Accepted(self._newest, None)
+        self._rejection: BaseException | None = None
         self._failure: Error | None = None
-        self._cursors: set[Cursor] = set()
+        self._received = Signal()  # fires at the next `_newest`
+        self._published = Signal()  # fires at the next `_accepted`
         self._closed = Signal()
-        self._followers = {os.getpid(): object()}
+        self._loaded = {os.getpid(): Signal()}  # by process ID; fires when reads no longer wait
 
     @property
     def state(self) -> State:
         """The last state that the parser has accepted."""
-        return self._here()._latest.state
+        return self._here()._accepted.version.state
 
     @property
     def value(self) -> T:
         """The parser's result for `state`, or without a parser `state` itself."""
-        return cast(T, self._here()._latest.value)
-
-    def _here(self) -> Self:
-        """In the child of a fork, the first use starts to follow again."""
-        if (pid := os.getpid()) not in self._followers and self._followers.setdefault(
-            pid, own := object()
-        ) is own:
-            self._feed = ViewFeed(self._caller, self._span)
-            self._core.tasks.spawn(self._follow())
-        return self
+        return cast(T, self._here()._accepted.value)
 
     @property
-    def error(self) -> Exception | None:
+    def error(self) -> BaseException | None:
         """Why the view cannot be read, or why the parser has rejected the newest state."""
-        return self._failure or self._rejection
+        return self._here()._failure or self._rejection
 
     @property
     def current(self) -> bool:
-        """False during an outage, while the newest state is rejected, and after `close`."""
-        followed = now() < self._here()._feed.fresh_until and not self._closed.fired
-        return followed and self._rejection is None
+        """Whether the view is connected, and `state` was the cluster's within the last 6 s.
+
+        It is False while the newest state is rejected, and after `close`.
+        """
+        return self._here()._current
+
+    @property
+    def _current(self) -> bool:
+        fresh = now() - min(self._feed.heard, self._accepted.version.confirmed) < MAX_AGE
+        return fresh and not self._closed.fired and self._rejection is None
+
+    def _here(self) -> Self:
+        loaded = self._loaded.get(os.getpid())
+        if not (loaded and loaded.fired) and _parsing.get() is not self:
+            block(self._await_load())
+        return self
+
+    async def _await_load(self) -> None:
+        """In the child of a fork, the first use loads the keys again, and waits up to the timeout."""
+        if (loaded := self._loaded.setdefault(os.getpid(), own := Signal())) is own:
+            self._feed = ViewFeed(self._caller, self._span)
+            self._core.tasks.spawn(self._parse_after(self._newest))
+            self._core.tasks.spawn(self._follow())
+        if not loaded.fired:
+            await until((loaded, self._closed), self._caller.timeout)
+            loaded.fire()
 
     async def _open(self, deadline: float, stop: Signal) -> Self:
+        for signal in (stop, self._core.closing):
+            self._closed.subscribe(signal.subscribe(self._closed.fire))
+        first = None
         try:
             with interrupted_by(stop):
-                await self._apply(await self._feed.read(deadline))
+                await self._receive(deadline)
+                first = self._newest
+                self._core.tasks.spawn(self._follow())
+                await self._run(partial(self._publish, first), slow=self._parse is not None)
             if self._rejection is not None:
                 raise self._rejection
-            self._feed.applied()
-            for signal in (stop, self._core.closing):
-                self._closed.subscribe(signal.subscribe(self._closed.fire))
-            self._core.tasks.spawn(self._follow())
+            self._core.tasks.spawn(self._parse_after(first))
         except BaseException:
             self._closed.fire()
-            self._feed.close()
+            if first is None:  # otherwise `_follow` owns it
+                self._feed.close()
             raise
         return self
 
     async def _follow(self) -> None:
+        """Applies the changes. It never waits for the parser."""
         backoff = Backoff()
         with closing(self._feed), closing(self), interrupted_by(self._closed):
             while not self._closed.fired:
                 try:
-                    await self._apply(await self._feed.read())
-                    self._feed.applied()
+                    await self._receive()
                     self._failure, backoff.failures = None, 0
                 except Error as error:
                     if not (self._closed.fired or isinstance(error, Unavailable)):
                         if self._failure is None or self._failure.reason != error.reason:
                             log.error("the view of %r is stale; retrying: %s", self._prefix, error)
                         self._failure = error
+                        self._loaded[os.getpid()].fire()
                     await until((self._closed,), backoff.next())
 
-    async def _apply(self, updates: list[Update]) -> None:
-        """The parser is the application's code, so it runs on a thread that may block."""
-        if updates and (self._parse or sum(len(each.changes) for each in updates) > _MAX_INLINE):
+    async def _receive(self, deadline: float = math.inf) -> None:
+        if update := await self._feed.read(deadline):
+            await self._run(partial(self._apply, update), slow=len(update.changes) > _MAX_INLINE)
+            self._received.fire()
+        else:
+            self._newest.confirmed = self._feed.heard
+
+    def _apply(self, update: Update) -> None:
+        before = State() if update.replaces else self._newest.state
+        self._newest = _Version(before._after(update.changes, update.revision), self._feed.heard)
+
+    async def _parse_after(self, parsed: _Version) -> None:
+        """Passes the newest state to the parser whenever that is free."""
+        with suppress(Error), interrupted_by(self._closed):
+            while not self._closed.fired:
+                self._received = Signal()
+                if self._newest is parsed:
+                    await until((self._received, self._closed))
+                else:
+                    parsed = self._newest
+                    await self._run(partial(self._publish, parsed), slow=self._parse is not None)
+
+    async def _run(self, work: Callable[[], None], slow: bool) -> None:
+        """Slow work, such as the application's code, runs on a thread that may block."""
+        if slow:
             with suppress(RuntimeError):  # no thread can start
-                done = self._core.threads.spawn(partial(self._publish, updates))
-                await until((done, *(signals := self._core.signals())))
+                await until((self._core.threads.spawn(work), *(signals := self._core.signals())))
                 raise_if_fired(signals)
                 return
-        self._publish(updates)
+        work()
 
-    def _publish(self, updates: list[Update]) -> None:
-        for revision, changes, replaces in updates:
-            state = self._newest = (State() if replaces else self._newest)._after(changes, revision)
-            try:
-                value = self._parse(state) if self._parse else state
-            except Exception as error:
-                self._rejection = error
-                if self._latest.number:
-                    message = "the view of %r keeps its last state, because revision %d is rejected: %r"
-                    log.error(message, self._prefix, revision, error)
-                continue
-            version = self._latest = _Version(self._latest.number + 1, state, value)
-            self._rejection = None
-            for cursor in self._cursors.copy():
-                cursor.unread.append(version)
-                cursor.arrived.fire()
+    def _publish(self, version: _Version) -> None:
+        _parsing.set(self)
+        loaded = self._loaded[os.getpid()]
+        try:
+            value = self._parse(version.state) if self._parse else version.state
+        except BaseException as error:  # also that of sys.exit
+            self._rejection = error
+            if self._accepted.version.state.revision:
+                message = "the view of %r keeps its last state, because revision %d is rejected: %r"
+                log.error(message, self._prefix, version.state.revision, error)
+        else:
+            self._accepted, self._rejection = _Accepted(version, value), None
+            published, self._published = self._published, Signal()
+            published.fire()
+        loaded.fire()
+
+    async def _next(self, last: _Accepted | None) -> _Accepted | None:
+        """Waits until the value is another than `last`. Returns None once the view is closed."""
+        await self._await_load()
+        signals = self._core.signals()
+        while not self._closed.fired:
+            published = self._published  # first, so that no value is missed
+            if self._accepted is not last:
+                return self._accepted
+            await until((published, self._closed, *signals))
+            if not self._closed.fired:
+                raise_if_fired(signals)
+        return None
 
     def __iter__(self) -> Iterator[T]:
-        with closing(Cursor(self)) as cursor:
-            while version := block(cursor.next()):
-                yield version.value
+        accepted = None
+        while accepted := block(self._next(accepted)):
+            yield accepted.value
 
     def close(self) -> None:
         """Stops following, and ends the iterators. Any thread may call it."""
@@ -189,4 +221,5 @@ class View(Generic[T]):
         self.close()
 
     def __repr__(self) -> str:
-        return f"<View of {self._prefix!r} at revision {self.state.revision}, current={self.current}>"
+        revision = self._accepted.version.state.revision
+        return f"<View of {self._prefix!r} at revision {revision}, current={self._current}>"

@@ -5,7 +5,7 @@ import { type ConclaveError, createError, hasReason } from "../errors.js";
 import { NamespaceService } from "../gen/conclave/v1/namespace_pb.js";
 import { Log } from "../log.js";
 import { Telemetry } from "../telemetry.js";
-import { pause, Scope, type Signal } from "../util/abort.js";
+import { pause, Scope, type Signal, settles } from "../util/abort.js";
 import { checkMs, checkSignal } from "../util/arguments.js";
 import { Watchdog } from "../watchdog.js";
 import { Attempts, type Effect } from "./attempts.js";
@@ -37,8 +37,10 @@ export interface Limits {
 export interface SendOptions extends Limits {
   /** The node may not respond for a long time, so attempts have no timeout. */
   blocks?: boolean;
-  /** The call continues while the client is closing. */
+  /** The call continues while the client is closing. It also overtakes watches. */
   cleanup?: boolean;
+  /** The call does not wait for the start of earlier watches. */
+  overtakes?: boolean;
   /** Receives the history of the call. */
   attempts?: Attempts;
   headers?: Headers;
@@ -82,6 +84,8 @@ export class Rpc {
   readonly #namespaceName: string;
   #namespace: string | undefined;
   #warnedAt = -Infinity;
+  /** Resolves when all watches have their first revision. It is undefined once they have. */
+  #watchesStarted: Promise<void> | undefined;
 
   constructor(config: Config) {
     const { certificates } = config;
@@ -103,6 +107,14 @@ export class Rpc {
     return this.#namespace ?? this.#namespaceName;
   }
 
+  /** Makes later calls wait until a watch has its first revision, or has failed. It would otherwise miss their changes. */
+  delayCallsUntil(started: Promise<unknown>): void {
+    const all = Promise.allSettled([this.#watchesStarted, started]).then(() => {
+      if (this.#watchesStarted === all) this.#watchesStarted = undefined;
+    });
+    this.#watchesStarted = all;
+  }
+
   async call<I extends DescMessage, O extends DescMessage>(
     method: DescMethodUnary<I, O>,
     request: MessageInitShape<I>,
@@ -119,6 +131,11 @@ export class Rpc {
   ): Promise<Reply<O>> {
     const began = performance.now();
     const timeoutMs = checkMs("timeoutMs", options.timeoutMs ?? this.timeoutMs, 1);
+    const earlier = options.cleanup || options.overtakes ? undefined : this.#watchesStarted;
+    if (earlier && !(await settles(earlier, timeoutMs, { signal: checkSignal(options.signal) }))) {
+      options.signal?.throwIfAborted();
+      throw createError("UNAVAILABLE", "no node has responded in time; check that the cluster is reachable");
+    }
     using prepared = await this.prepare<I>(method, request, options);
     return await this.send(method, prepared, { ...options, timeoutMs: began + timeoutMs - performance.now() });
   }
@@ -249,7 +266,8 @@ export class Rpc {
   /** Resolves the namespace to `name@id`, so that no later request reaches a recreated one. */
   async #resolveNamespace({ signal, timeoutMs }: Limits): Promise<string> {
     const name = this.#namespaceName;
-    const { namespaces } = await this.call(NamespaceService.method.listNamespaces, { name }, { signal, timeoutMs });
+    const options = { signal, timeoutMs, overtakes: true };
+    const { namespaces } = await this.call(NamespaceService.method.listNamespaces, { name }, options);
     const found = namespaces.find((namespace) => namespace.name === name);
     if (!found) {
       const message = `namespace "${name}" does not exist, or the user has no permission in it; check CONCLAVE_NAMESPACE and the user's roles, or run: conclave namespace create ${name}`;

@@ -162,24 +162,12 @@ async def _close(stream: _stream.Stream[Any]) -> None:
 class Stream(Generic[T]):
     """An asynchronous iterator over changes. `async with` and `await stream.ready` wait until it is open."""
 
-    def __init__(
-        self, core: Core, start: Callable[[], Steps[_stream.Stream[T]]], eager: bool = False
-    ) -> None:
-        """Unless it is `eager`, it opens at its first use."""
+    def __init__(self, core: Core, start: Callable[[], Steps[_stream.Stream[T]]]) -> None:
+        """It opens at its first use."""
         self._core = core
         self._start = start
         self._sync: _stream.Stream[T] | None = None
         self._closed = False
-        self._failure: Exception | None = None
-        self._opening = core.tasks.spawn(self._open_now()) if eager else None
-
-    async def _open_now(self) -> None:
-        try:
-            self._sync = await self._start()
-            if self._closed:
-                self._sync.close()
-        except Exception as error:
-            self._failure = error
 
     @property
     def ready(self) -> Awaitable[object]:
@@ -187,10 +175,6 @@ class Stream(Generic[T]):
         return self._opened()
 
     async def _opened(self) -> _stream.Stream[T]:
-        if self._opening is not None and self._sync is None:
-            await fired(self._opening)
-        if self._failure is not None:
-            raise self._failure
         if self._sync is None:
             self._sync = await run(self._core, self._start(), _close)
         if self._closed:

@@ -4,7 +4,6 @@ import copy
 import ssl
 import threading
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping
-from functools import partial
 from typing import Any, Self, overload
 
 from .. import _client, _registration, _session
@@ -13,7 +12,7 @@ from .._config import FilePath
 from .._discovery import Instance, Status
 from .._enqueue import JobHeaders
 from .._health import Check
-from .._kv import NO_PREFIX, Event, KeyValue, watch, watch_span
+from .._kv import NO_PREFIX, Event, KeyValue, watch_span
 from .._lifetime import DEFAULT_TTL
 from .._method import ClientStream, Req, Res, ServerStream, Unary
 from .._observer import Observer
@@ -26,6 +25,7 @@ from ._groups import Barrier, Partitions
 from ._holds import Election, Lock, Locks, Registration, Session
 from ._recipes import Balancer, Counter, Queue, RateLimit, Schedule
 from ._view import View, close_view
+from ._watch import WatchStart
 
 
 class Client(Bridge[_client.Client]):
@@ -119,10 +119,11 @@ class Client(Bridge[_client.Client]):
     def watch(self, key: str, *, prefix: bool = NO_PREFIX, start_revision: int = 0) -> Stream[Event]:
         """Yields each change from `start_revision`, or else from now: once, in order, across failures.
 
-        The watch opens in the background. After `async with` or `await watch.ready`, it misses no change.
+        It has every write that this client makes after the call. After `async with` or `await watch.ready`,
+        it also has every later write of other clients.
         """
-        start = partial(watch, self._sync._caller, watch_span(key, prefix), start_revision, Signal())
-        return Stream(self._core, start, eager=not start_revision)
+        start = WatchStart(self._sync._caller, watch_span(key, prefix), start_revision)
+        return Stream(self._core, start.open)
 
     @overload
     def view(self, prefix: str, parse: None = None) -> Opening[View[State]]: ...

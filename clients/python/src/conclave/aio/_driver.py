@@ -9,7 +9,7 @@ from contextvars import Context, copy_context
 from typing import Any, Generic
 
 from .._clock import MAX_SLEEP, now
-from .._core import Core
+from .._core import Core, earlier_watches
 from .._forks import notice_fork
 from .._log import log
 from .._scheduler import Timers
@@ -39,6 +39,8 @@ class Flight(Generic[T]):
         self._context.run(suspends.set, driver.defer)
         if cancels:
             self._context.run(scope.set, (*scope.get(), self._canceled))
+            if starting := driver.core.starting_watches:
+                self._context.run(earlier_watches.set, tuple(starting.copy()))
 
     def __call__(self) -> None:
         self._driver.wake(self)

@@ -1,7 +1,6 @@
 """A live view of a prefix."""
 
 from collections.abc import AsyncIterator
-from contextlib import closing
 from typing import Any, Generic, Self
 
 from .. import _view
@@ -23,19 +22,19 @@ class View(Bridge[_view.View[T]], Generic[T]):
         return self._sync.value
 
     @property
-    def error(self) -> Exception | None:
+    def error(self) -> BaseException | None:
         """Why the view cannot be read, or why the parser has rejected the newest state."""
         return self._sync.error
 
     @property
     def current(self) -> bool:
-        """False during an outage, while the newest state is rejected, and after `aclose`."""
+        """Whether `state` is fresh. See conclave.View.current."""
         return self._sync.current
 
     async def __aiter__(self) -> AsyncIterator[T]:
-        with closing(_view.Cursor(self._sync)) as cursor:
-            while version := await run(self._core, cursor.next()):
-                yield version.value
+        accepted = None
+        while accepted := await run(self._core, self._sync._next(accepted)):
+            yield accepted.value
 
     async def aclose(self) -> None:
         """Stops following, and ends the iterators."""

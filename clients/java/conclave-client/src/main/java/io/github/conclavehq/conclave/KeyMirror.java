@@ -9,7 +9,6 @@ import io.github.conclavehq.conclave.internal.util.Time;
 import io.github.conclavehq.conclave.internal.wire.Request;
 import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Duration;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Loads the keys with a prefix, and follows them in one history until an error. One thread at a time uses it. */
@@ -21,7 +20,7 @@ final class KeyMirror implements AutoCloseable {
     private final Span span;
     private final Follower<Wire.WatchResponse> stream;
     private long history;
-    private KeyState state = new KeyState(null, 0);
+    private Version newest = new Version(new KeyState(null, 0));
     /** All changes up to this revision are in the state. Before the load, the stream begins now. */
     private long complete = -1;
     /** The state with the part of a revision that has arrived. */
@@ -29,13 +28,25 @@ final class KeyMirror implements AutoCloseable {
     /** The revision that the stream must reach to be current. */
     private long head;
 
-    private volatile @Nullable Time heard;
+    /** Whether the stream is open and has caught up. */
+    private volatile boolean following;
+
+    /** A complete state. */
+    static final class Version {
+        final KeyState state;
+        /** When the stream last showed that this is the cluster's state. */
+        private volatile @Nullable Time confirmed;
+
+        private Version(KeyState state) {
+            this.state = state;
+        }
+    }
 
     KeyMirror(Caller caller, Span span, Signal signal) {
         this.caller = caller;
         this.span = span;
         stream = new Follower<>(caller.rpc(), this::request, signal, SILENCE_MS);
-        stream.onBreak(() -> heard = null);
+        stream.onBreak(() -> following = false);
     }
 
     private Request<Wire.WatchResponse> request() {
@@ -45,14 +56,14 @@ final class KeyMirror implements AutoCloseable {
                 .progressEvery(PROGRESS);
     }
 
-    /** Reads the clock, and reports whether the stream stands and has caught up. Any thread may call it. */
-    boolean isCurrent() {
-        Time last = heard;
-        return last != null && last.ageMs() < SILENCE_MS;
+    /** Reads the clock, and reports whether a version counts as the cluster's. Any thread may call it. */
+    boolean isFresh(Version version) {
+        Time last = version.confirmed;
+        return following && last != null && last.ageMs() < SILENCE_MS;
     }
 
     /** The stream names the history before any key is read, so that it detects every later replacement. */
-    KeyState load() {
+    Version load() {
         history = stream.next().historyId;
         Listing listing = Listing.read(caller, span);
         KeyTree tree = null;
@@ -60,17 +71,12 @@ final class KeyMirror implements AutoCloseable {
             tree = KeyTree.put(tree, entry);
         }
         complete = listing.revision();
-        state = new KeyState(tree, complete);
-        return state;
+        newest = new Version(new KeyState(tree, complete));
+        return confirm(Time.now());
     }
 
-    /** Records that the loaded state has been published. */
-    void markCurrent() {
-        heard = Time.now();
-    }
-
-    /** Waits for a message, and passes on the state after each revision that it completes. */
-    void advance(Consumer<KeyState> publish) {
+    /** Waits for a message, and returns the newest complete state. */
+    Version advance() {
         Wire.WatchResponse message = stream.next();
         Time received = Time.now();
         if (message.historyId != 0 && message.historyId != history) {
@@ -88,23 +94,30 @@ final class KeyMirror implements AutoCloseable {
         for (Wire.KVEvent event : message.events) {
             long revision = event.kv.modRevision;
             if (revision > complete) {
-                completeUpTo(revision - 1, publish);
-                KeyTree tree = (draft != null ? draft : state).tree;
+                completeUpTo(revision - 1);
+                KeyTree tree = (draft != null ? draft : newest.state).tree;
                 KeyValue entry = new KeyValue(event.kv);
                 boolean deleted = event.type == Wire.KVEventType.DELETE;
                 draft = new KeyState(deleted ? KeyTree.remove(tree, entry.key()) : KeyTree.put(tree, entry), revision);
             }
         }
-        completeUpTo(message.revision, publish);
-        heard = message.revision >= head ? received : null;
+        completeUpTo(message.revision);
+        return confirm(received);
     }
 
-    private void completeUpTo(long revision, Consumer<KeyState> publish) {
+    private Version confirm(Time received) {
+        if (complete >= head) {
+            newest.confirmed = received;
+            following = true;
+        }
+        return newest;
+    }
+
+    private void completeUpTo(long revision) {
         complete = Math.max(complete, revision);
         if (draft != null && draft.revision() <= revision) {
-            state = draft;
+            newest = new Version(draft);
             draft = null;
-            publish.accept(state);
         }
     }
 

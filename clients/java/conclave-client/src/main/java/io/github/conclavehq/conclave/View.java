@@ -1,21 +1,18 @@
 package io.github.conclavehq.conclave;
 
+import io.github.conclavehq.conclave.KeyMirror.Version;
 import io.github.conclavehq.conclave.internal.call.Caller;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
 import io.github.conclavehq.conclave.internal.util.Backoff;
 import io.github.conclavehq.conclave.internal.util.Threads;
 import io.github.conclavehq.conclave.internal.util.Time;
-import java.util.ArrayDeque;
-import java.util.Collections;
-import java.util.Deque;
 import java.util.Iterator;
 import java.util.NoSuchElementException;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
-import java.util.WeakHashMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -24,16 +21,18 @@ import org.jspecify.annotations.Nullable;
  * and is safe for concurrent use.
  */
 public final class View<T> implements Iterable<T>, AutoCloseable {
-    /** How many values an iterator may be behind before it skips to the newest. */
-    private static final int MAX_BEHIND = 1000;
-
     private final Caller caller;
     private final Span span;
     private final String name;
     private final Parser<T> parser;
     private final Signal signal;
-    private final Set<Reader> readers = Collections.newSetFromMap(new WeakHashMap<>());
+    /** Set while a thread runs the parser, at first the one that opens the view. */
+    private final AtomicBoolean parsing = new AtomicBoolean(true);
+
     private volatile KeyMirror mirror;
+    /** The newest state, and the last one that the parser has got. */
+    private volatile Version newest, parsed;
+
     private volatile Accepted<T> accepted;
     /** Why the parser has rejected the newest state, and why the keys cannot be read. */
     private volatile @Nullable Throwable rejection, failure;
@@ -41,11 +40,12 @@ public final class View<T> implements Iterable<T>, AutoCloseable {
     /** Converts a state to the application's value, and rejects it by throwing. */
     @FunctionalInterface
     public interface Parser<T> {
-        /** Converts a state. Except for the first one, that happens on a thread of the view. */
+        /** Converts the newest state. Except for the first one, that happens on a thread of the client. */
         T parse(KeyState state) throws Exception;
     }
 
-    private record Accepted<T>(KeyState state, T value) {}
+    /** {@code replaced} completes when there is a newer value. */
+    private record Accepted<T>(Version version, T value, CompletableFuture<@Nullable Void> replaced) {}
 
     View(Caller caller, String prefix, Parser<T> parser) {
         this.caller = caller;
@@ -55,8 +55,11 @@ public final class View<T> implements Iterable<T>, AutoCloseable {
         signal = new Signal(caller.rpc().closing);
         mirror = new KeyMirror(caller, span, signal);
         try {
-            KeyState first = loadFirst();
-            accepted = new Accepted<>(first, parser.parse(first));
+            Version first = loadFirst();
+            newest = first;
+            parsed = first;
+            caller.rpc().threads.run(this::follow);
+            accepted = new Accepted<>(first, parser.parse(first.state), new CompletableFuture<>());
         } catch (RuntimeException | Error e) {
             close();
             throw e;
@@ -64,11 +67,11 @@ public final class View<T> implements Iterable<T>, AutoCloseable {
             close();
             throw Errors.of(Reason.INVALID_ARGUMENT, "the parser of " + name + " has rejected the keys: " + e, e);
         }
-        mirror.markCurrent();
-        caller.rpc().threads.run(this::follow);
+        parsing.set(false);
+        startParser();
     }
 
-    private KeyState loadFirst() {
+    private Version loadFirst() {
         Threads threads = caller.rpc().threads;
         signal.abortAfter(
                 threads,
@@ -76,7 +79,7 @@ public final class View<T> implements Iterable<T>, AutoCloseable {
                 () -> Errors.of(Reason.UNAVAILABLE, "no node has opened " + name + " in time"));
         while (true) {
             try {
-                KeyState first = mirror.load();
+                Version first = mirror.load();
                 signal.abortAfter(threads, Time.FOREVER, Errors::timedOut);
                 signal.check();
                 return first;
@@ -99,22 +102,22 @@ public final class View<T> implements Iterable<T>, AutoCloseable {
         mirror = new KeyMirror(caller, span, signal);
     }
 
+    /** Applies the changes. It never waits for the parser. */
     private void follow() {
         Backoff backoff = new Backoff();
         for (boolean loaded = true; !signal.aborted(); loaded = false) {
             try {
                 if (!loaded) {
-                    KeyState state = mirror.load();
+                    newest = mirror.load();
                     failure = null;
-                    publish(state);
-                    mirror.markCurrent();
+                    startParser();
                 }
                 while (true) {
-                    mirror.advance(this::publish);
+                    newest = mirror.advance();
+                    startParser();
                     backoff.reset();
                 }
             } catch (ConclaveException e) {
-                Thread.interrupted(); // the parser may have left the flag set
                 startOver();
                 if (!signal.aborted() && !isGap(e)) {
                     caller.rpc().log.retry(failure == null, name + " is not current, retrying: " + e.getMessage());
@@ -125,7 +128,28 @@ public final class View<T> implements Iterable<T>, AutoCloseable {
         }
     }
 
-    private void publish(KeyState state) {
+    private void startParser() {
+        if (takeParser()) {
+            caller.rpc().threads.run(() -> {
+                do {
+                    if (newest != parsed) {
+                        parsed = newest;
+                        publish(parsed);
+                    }
+                    Thread.interrupted(); // the parser may have left the flag set
+                    parsing.set(false);
+                } while (takeParser());
+            });
+        }
+    }
+
+    /** Reports whether the caller must run the parser. */
+    private boolean takeParser() {
+        return newest != parsed && !signal.aborted() && parsing.compareAndSet(false, true);
+    }
+
+    private void publish(Version version) {
+        KeyState state = version.state;
         T value;
         try {
             value = parser.parse(state);
@@ -139,22 +163,15 @@ public final class View<T> implements Iterable<T>, AutoCloseable {
                             e);
             return;
         }
-        synchronized (readers) {
-            accepted = new Accepted<>(state, value);
-            rejection = null;
-            for (Reader reader : readers) {
-                if (reader.unread.size() >= MAX_BEHIND) {
-                    reader.unread.clear();
-                }
-                reader.unread.add(accepted);
-                reader.changed.complete(null);
-            }
-        }
+        Accepted<T> before = accepted;
+        accepted = new Accepted<>(version, value, new CompletableFuture<>());
+        rejection = null;
+        before.replaced().complete(null);
     }
 
     /** Returns the last state that the parser has accepted. */
     public KeyState state() {
-        return accepted.state();
+        return accepted.version().state;
     }
 
     /** Returns the parser's result for that state. */
@@ -168,55 +185,44 @@ public final class View<T> implements Iterable<T>, AutoCloseable {
     }
 
     /**
-     * Reports whether the value is up to date. It is not after an error or the close, or from a broken connection, or
-     * 6 s of silence, until the view has caught up.
+     * Reports whether the view is connected, and its state was the cluster's within the last 6 s. It is false while the
+     * newest state is rejected, and after the close.
      */
     public boolean isCurrent() {
-        return !signal.aborted() && rejection == null && mirror.isCurrent();
+        return !signal.aborted() && rejection == null && mirror.isFresh(accepted.version());
     }
 
     /**
-     * Returns an iterator over the present value, and then one for each revision that changes the keys, until the view
-     * is closed. One that is 1,000 values behind skips ahead. An interrupt causes {@link Reason#INTERRUPTED}.
+     * Returns an iterator over the present value, and then the newest one whenever it has changed, until the view is
+     * closed. An interrupt causes {@link Reason#INTERRUPTED}.
      */
     @Override
     public Iterator<T> iterator() {
-        Reader reader = new Reader();
-        synchronized (readers) {
-            reader.unread.add(accepted);
-            readers.add(reader);
-        }
-        return reader;
+        return new Reader();
     }
 
     private final class Reader implements Iterator<T> {
-        final Deque<Accepted<T>> unread = new ArrayDeque<>();
-        CompletableFuture<@Nullable Void> changed = new CompletableFuture<>();
+        private @Nullable Accepted<T> last;
+        /** Whether {@code hasNext} has promised a value, which a later close does not take back. */
+        private boolean promised;
 
         @Override
         public boolean hasNext() {
-            while (!signal.aborted()) {
-                CompletableFuture<@Nullable Void> next = new CompletableFuture<>();
-                synchronized (readers) {
-                    if (!unread.isEmpty()) {
-                        return true;
-                    }
-                    changed = next;
-                }
-                signal.await(next, Time.FOREVER);
+            if (!promised && last != null && !signal.aborted()) {
+                signal.await(last.replaced(), Time.FOREVER);
             }
-            return false;
+            promised |= !signal.aborted();
+            return promised;
         }
 
         @Override
         public T next() {
-            boolean open = hasNext();
-            synchronized (readers) {
-                if (!open && unread.isEmpty()) {
-                    throw new NoSuchElementException(name + " is closed");
-                }
-                return unread.remove().value();
+            if (!hasNext()) {
+                throw new NoSuchElementException(name + " is closed");
             }
+            promised = false;
+            last = accepted;
+            return last.value();
         }
     }
 

@@ -12,6 +12,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.TreeMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 
@@ -44,14 +46,14 @@ final class ViewTest extends ClientTestBase {
         rival.put("c/a", "1");
         View<KeyState> view = client.view("c/");
         Iterator<KeyState> states = view.iterator();
+        assertEquals("c/a=1", text(states.next()));
         long revision = rival.txn()
                 .then(Op.put("c/a", "2"), Op.put("c/b", "2"))
                 .commit()
                 .revision();
         rival.put("other", "x");
-        rival.delete("c/a");
-        assertEquals("c/a=1", text(states.next()));
         KeyState both = states.next();
+        rival.delete("c/a");
         assertEquals("c/b=2", text(states.next()));
         assertEquals("c/a=2,c/b=2", text(both));
         assertEquals(revision, both.revision());
@@ -69,13 +71,32 @@ final class ViewTest extends ClientTestBase {
         rival.put("c/rate", "1");
         View<Integer> view = client.view("c/", parser);
         Iterator<Integer> values = view.iterator();
+        assertEquals(1, values.next());
         rival.put("c/rate", "many");
         TestNode.until("the rejection", () -> view.error().isPresent());
         assertEquals(1, view.value());
         assertFalse(view.isCurrent());
         rival.put("c/rate", "2");
-        assertEquals(List.of(1, 2), List.of(values.next(), values.next()));
+        assertEquals(2, values.next());
         assertTrue(view.error().isEmpty());
+    }
+
+    @Test
+    void busyParserGetsOnlyTheNewestState() {
+        AtomicInteger parsed = new AtomicInteger();
+        CountDownLatch free = new CountDownLatch(1);
+        View<Integer> view = client.view("c/", state -> {
+            if (parsed.incrementAndGet() > 1) {
+                free.await();
+            }
+            return state.size();
+        });
+        for (int i = 0; i < 50; i++) {
+            rival.put("c/" + i, "");
+        }
+        free.countDown();
+        TestNode.until("the last change", () -> view.value() == 50);
+        assertTrue(parsed.get() <= 25 && view.isCurrent(), "states: " + parsed);
     }
 
     @Test
@@ -83,7 +104,7 @@ final class ViewTest extends ClientTestBase {
         View<KeyState> view = client.view("c/");
         Iterator<KeyState> states = view.iterator();
         long last = 0;
-        for (int i = 0; i < 1000; i++) {
+        for (int i = 0; i < 5; i++) {
             last = rival.put("c/a", "" + i);
         }
         long newest = last;
