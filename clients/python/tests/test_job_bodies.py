@@ -13,7 +13,7 @@ from conclave._outbox import job_row
 from conclave.txn import Ack, Delete, Enqueue, Key, Put
 
 
-@pytest.mark.parametrize("body", [{"to": "é"}, [1, 2], 1.5, 7, True, "album-7", "NaN", ""])
+@pytest.mark.parametrize("body", [{"to": "é"}, [1, 2], 1.5, 7, True, "album-7", "NaN", "", "4312e97", "null"])
 def test_body_survives_the_queue(client: conclave.Client, body: Any) -> None:
     queue, jobs = client.queue("q"), list[conclave.Job]()
     assert queue.get(queue.enqueue(body)).json() == body
@@ -25,18 +25,20 @@ def test_body_survives_the_queue(client: conclave.Client, body: Any) -> None:
 
 
 @pytest.mark.parametrize("body", ["123", "true", '{"a": 1}', '"x"'])
-def test_string_from_typescript_stays_a_string(client: conclave.Client, body: str) -> None:
+@pytest.mark.parametrize("mark", ["string", "text"])
+def test_marked_body_stays_a_string(client: conclave.Client, body: str, mark: str) -> None:
     queue, seen = client.queue("q"), []
-    assert queue.get(queue.enqueue(body, headers={"conclave-format": "string"})).json() == body
+    assert queue.get(queue.enqueue(body, headers={"conclave-format": mark})).json() == body
     queue.work(lambda job: seen.append(job.json()), until_idle=True)
     assert seen == [body]
 
 
 def test_text_header_and_malformed_json(client: conclave.Client) -> None:
     queue, seen = client.queue("q"), []
-    queue.enqueue_many(["[urgent] x", "7", b"{broken", b"\xff\xfe\xfd"])
+    queue.enqueue_many(["[urgent] x", "7", b"7", b"{broken", b"\xff\xfe\xfd"])
     queue.work(lambda job: seen.append((job.json(), job.headers)), until_idle=True)
-    assert seen == [("[urgent] x", {}), (7, {})] and [job.attempt for job in queue.jobs("dead")] == [1, 1]
+    assert seen == [("[urgent] x", {}), ("7", {}), (7, {})]
+    assert [job.attempt for job in queue.jobs("dead")] == [1, 1]
     with pytest.raises(TypeError, match="a body must be"):
         queue.enqueue(None)
 

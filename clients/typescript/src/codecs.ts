@@ -7,7 +7,7 @@ import { bytesOf, type Data, textOf } from "./values.js";
 /** How a queue encodes the data of its jobs. */
 export type QueueFormat = "json" | "text" | "bytes";
 
-/** It marks a string that a reader would otherwise take for JSON: `string` from this client, and `text` from others. */
+/** It marks a string that a reader would otherwise take for JSON. Stored jobs have `string` or `text` in it. */
 export const formatHeader = "conclave-format";
 
 interface Body {

@@ -22,7 +22,7 @@ Seconds = float | timedelta
 
 
 FORMAT_HEADER = "conclave-format"
-"""Marks a string that a reader would otherwise take for JSON: "text" if it may be, and "string" if not."""
+"""Marks a string that a reader would otherwise take for JSON. Stored jobs have "string" or "text" in it."""
 
 _EMPTY_OR_SCALAR = re.compile(
     r"|[ \t\n\r]*(-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?|true|false|null)[ \t\n\r]*", re.ASCII
@@ -80,25 +80,25 @@ def format_headers(body: Body) -> dict[str, str]:
     if not isinstance(body, str):
         return {}
     if not body.startswith(("{", "[")):
-        return {FORMAT_HEADER: "text"} if _EMPTY_OR_SCALAR.fullmatch(body) else {}
+        return {FORMAT_HEADER: "string"} if _EMPTY_OR_SCALAR.fullmatch(body) else {}
     try:
         _validator.decode(body)
     except (ValueError, RecursionError):
-        return {FORMAT_HEADER: "text"}
+        return {FORMAT_HEADER: "string"}
     return {}
 
 
 def parse_body(body: bytes, mark: str) -> Any:
-    """Returns JSON parsed, and other text as it is.
+    """Returns JSON parsed, and other text as it is. A malformed object or array is an error.
 
-    `mark` is the value of the format header, without which a malformed object or array is an error.
+    `mark` is the value of the format header. With one, the body is always text.
     """
-    if mark == "string" or body.strip() in (b"NaN", b"Infinity", b"-Infinity"):
+    if mark or body.strip() in (b"NaN", b"Infinity", b"-Infinity"):
         return body.decode()
     try:
         return json.loads(body)
     except json.JSONDecodeError:
-        if not mark and body.startswith((b"{", b"[")):
+        if body.startswith((b"{", b"[")):
             raise
         return body.decode()
 

@@ -25,7 +25,7 @@ class JsonTest {
     @Test
     void ambiguousTextIsMarked() {
         for (String body : List.of("", "7", " -1.10e3\n", "true", "null", "[urgent] x", "{", "[1] 2", "[NaN]")) {
-            assertEquals(Map.of("conclave-format", "text"), NewJob.of(body).toWire("q", Map.of()).headers, body);
+            assertEquals(Map.of("conclave-format", "string"), NewJob.of(body).toWire("q", Map.of()).headers, body);
         }
         for (String body : List.of("x", "007", "1.", " ", " [x", "\"x", "\"7\"", "{\"a\": 1}", "[1]")) {
             assertEquals(Map.of(), NewJob.of(body).toWire("q", Map.of()).headers, body);

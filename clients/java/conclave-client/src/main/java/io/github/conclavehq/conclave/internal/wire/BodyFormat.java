@@ -19,7 +19,7 @@ public final class BodyFormat {
         boolean marked = body.startsWith("{") || body.startsWith("[")
                 ? !isJson(body)
                 : EMPTY_OR_SCALAR.matcher(body).matches();
-        return marked ? Map.of(HEADER, "text") : Map.of();
+        return marked ? Map.of(HEADER, "string") : Map.of();
     }
 
     private static boolean isJson(String text) {
