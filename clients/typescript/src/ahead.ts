@@ -51,6 +51,8 @@ export class Ahead {
   /** Returns how many jobs a request with some acks asks for. `extra` counts the other claims without a slot. */
   toAsk(acks: number, extra: number): number {
     const [tookMs, tripMs] = [this.#tookMs ?? Infinity, this.#tripMs ?? 0];
+    // A single handler may block the event loop, and with it the timer that returns the waiting jobs.
+    if (this.#concurrency === 1) return 0;
     if (!this.#allowed || tookMs >= tripMs || this.#bytes > maxBytes) return 0;
     const wanted = Math.min(maxJobs, Math.floor((1.5 * this.#concurrency * tripMs) / tookMs));
     return Math.max(0, Math.min(wanted - extra, 2 * acks));

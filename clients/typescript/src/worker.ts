@@ -109,7 +109,7 @@ export class Worker<T> {
     this.#ahead = new Ahead(concurrency, (claims, reason) => void this.#return(claims, reason));
     this.#acks = new Acks(this.#turns, {
       send: (done) => this.#sendAcks(done),
-      mayGather: (count) => concurrency === 1 || (this.#slots.free === 0 && count < this.#extra / 4),
+      mayGather: (count) => this.#slots.free === 0 && count < this.#extra / 4,
       onSent: () => this.#advance(),
     });
     this.#stop = new Scope(checkSignal(options.signal), leases.rpc.closing);
@@ -152,11 +152,6 @@ export class Worker<T> {
     return this.#ahead.requested + this.#ahead.size + this.#acks.unsent;
   }
 
-  /** Whether a single handler might start the jobs of a new claim before earlier ones. */
-  get #outOfOrder(): boolean {
-    return this.#options.concurrency === 1 && this.#ahead.requested + this.#slots.reserved + this.#returning > 0;
-  }
-
   /** Gives free slots to waiting jobs. It follows each change that can free one. */
   #advance(): void {
     while (this.#slots.free > 0 && this.#ahead.size > this.#taking) {
@@ -180,7 +175,7 @@ export class Worker<T> {
   /** Waits for a free slot, or claims jobs for the free slots. */
   async #step(): Promise<void> {
     // Otherwise, jobs could arrive ahead while this request has all slots.
-    const mayWait = (): boolean => this.#slots.free > 0 && this.#extra === 0 && !this.#outOfOrder;
+    const mayWait = (): boolean => this.#slots.free > 0 && this.#extra === 0;
     if (!mayWait()) return this.#until(mayWait, Infinity, this.#stop);
     const max = Math.min(this.#slots.free, maxJobsPerCall);
     this.#slots.reserved += max;
@@ -229,20 +224,19 @@ export class Worker<T> {
 
   /** Acks jobs, and claims others for the free slots and ahead. It never rejects. */
   async #sendAcks(done: Claim[]): Promise<void> {
-    const most = this.#outOfOrder ? 0 : maxJobsPerCall;
-    const free = Math.max(0, Math.min(this.#slots.free, most));
+    const free = Math.max(0, Math.min(this.#slots.free, maxJobsPerCall));
     this.#slots.reserved += free;
-    const acked = !this.#stop.aborted && (await this.#ackAndClaim(done, free, most));
+    const acked = !this.#stop.aborted && (await this.#ackAndClaim(done, free));
     if (acked) for (const claim of done) claim.acked();
     else await Promise.all(done.map((claim) => claim.ackAlone()));
     this.#slots.reserved -= free;
   }
 
   /** It resolves to false if the jobs still need their acks. If one ack is rejected, none takes effect. */
-  async #ackAndClaim(done: Claim[], free: number, most: number): Promise<boolean> {
+  async #ackAndClaim(done: Claim[], free: number): Promise<boolean> {
     const { lease } = done[0] as Claim;
     const { denials } = this.#ahead;
-    const ahead = Math.min(this.#ahead.toAsk(done.length, this.#extra), most - free);
+    const ahead = Math.min(this.#ahead.toAsk(done.length, this.#extra), maxJobsPerCall - free);
     const claim = { op: { case: "claimJobs" as const, value: { ...this.#request(lease, free + ahead), ahead } } };
     const success = done.map(({ ack }) => ({ op: { case: "ackJob" as const, value: ack } }));
     let acked = false;

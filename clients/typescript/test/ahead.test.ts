@@ -6,7 +6,7 @@ import { Stamp } from "../src/lease/deadline.js";
 
 test("a handler that blocks the event loop ends the claims ahead, also with a request in flight", () => {
   const returned: Claim[] = [];
-  const ahead = new Ahead(1, (claims) => returned.push(...claims));
+  const ahead = new Ahead(2, (claims) => returned.push(...claims));
   const waiting = { job: { priority: 0 }, received: new Stamp() } as Claim;
   ahead.responded(5, true, [waiting]);
   ahead.requested = 1;
