@@ -225,6 +225,8 @@ class Operation(Request):
     def do_watch(self):
         start = self.fields.get("revision", 0)
         watch = client.watch(self.key, prefix=True, start_revision=start, stop=self.stop)
+        if self.value:
+            client.put(self.key + self.value, self.value)
         if "delay_ms" in self.fields:
             emit(self.id, {"event": "standing"})
             time.sleep(self.fields["delay_ms"] / 1000)

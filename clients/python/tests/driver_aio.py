@@ -7,6 +7,7 @@ import asyncio
 import contextvars
 import signal
 import sys
+import threading
 from contextlib import asynccontextmanager, suppress
 from functools import cache
 from pathlib import Path
@@ -147,6 +148,8 @@ class Operation(Request):
                 return None
             outcome = self.handlers[job.id] = asyncio.Future()
             self.emit_job(job)
+            if job.body == b"blocks":
+                threading.Event().wait()
             try:
                 value = await outcome
             except asyncio.CancelledError:
@@ -195,6 +198,8 @@ class Operation(Request):
 
     async def do_watch(self):
         watch = client.watch(self.key, prefix=True, start_revision=self.fields.get("revision", 0))
+        if self.value:
+            await client.put(self.key + self.value, self.value)
         if "delay_ms" in self.fields:
             await watch.ready
             emit(self.id, {"event": "standing"})

@@ -31,7 +31,7 @@ func claimOf(c *proxy.Call) *conclavev1.ClaimJobsRequest {
 	return ops[len(ops)-1].GetClaimJobs()
 }
 
-// workAhead starts a worker with one handler. change gets each response to a transaction's claim, and its jobs that were claimed ahead.
+// workAhead starts a worker with one free handler. change gets each response to a transaction's claim, and its jobs that were claimed ahead.
 func (r *rig) workAhead(change func(res *conclavev1.ClaimJobsResponse, ahead []*conclavev1.ClaimedJob)) *operation {
 	var one sync.Mutex
 	r.Handle("Txn", func(c *proxy.Call) {
@@ -45,7 +45,18 @@ func (r *rig) workAhead(change func(res *conclavev1.ClaimJobsResponse, ahead []*
 		r.elapse(ackTime)
 		c.Reply(res)
 	})
-	return r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": longTTL, "grace_ms": patience, "ttl_ms": longTTL})
+	if !r.client.aheadNeedsTwo {
+		return r.workWith(1)
+	}
+	_, err := r.root.Queue("q").Enqueue(r.brief(), []byte("spare"), conclave.WithPriority(2))
+	r.must(err)
+	worker := r.workWith(2)
+	r.spare = worker.event("job").Job
+	return worker
+}
+
+func (r *rig) workWith(handlers int) *operation {
+	return r.start("work", fields{"name": "q", "concurrency": handlers, "claim_ms": longTTL, "grace_ms": patience, "ttl_ms": longTTL})
 }
 
 // stalled starts a worker, and returns when its handler runs a job that waits for finish. At least one job per body
@@ -145,7 +156,7 @@ var aheadCases = map[string]func(*rig){
 			}
 			c.Reply(res)
 		})
-		r.start("work", fields{"name": "q", "concurrency": 1, "claim_ms": longTTL, "grace_ms": patience, "ttl_ms": longTTL})
+		r.workWith(1)
 		r.drained(500)
 		r.require(r.askedAhead() && overlaps.Load() == 0, "%d claims were sent while another was in flight", overlaps.Load())
 	},
@@ -241,6 +252,21 @@ var aheadCases = map[string]func(*rig){
 		r.returnedUnstarted(waiting[0])
 	},
 
+	"Ahead/BlockedHandlerKeepsNoJob": func(r *rig) {
+		r.backlog(20, "fast")
+		r.backlog(1, "blocks")
+		r.backlog(50, "fast")
+		r.Handle("Txn", func(c *proxy.Call) {
+			r.elapse(ackTime)
+			c.Pass()
+		})
+		r.workWith(1).event("job")
+		r.until("the other jobs to be ready", func() bool {
+			stats, err := r.root.Queue("q").Stats(r.brief())
+			return err == nil && stats.Ready == 50
+		})
+	},
+
 	"Ahead/Canceled": func(r *rig) {
 		var finished atomic.Bool // without a claim in flight, the worker would return the waiting jobs anyway
 		worker, running, waiting := r.stalled(func(int) bool { return !finished.Load() }, "waits")
@@ -300,6 +326,9 @@ var aheadCases = map[string]func(*rig){
 		worker.cancel()
 		r.elapse(50 * time.Millisecond)
 		r.do("finish", fields{"of": worker, "job": running})
+		if r.spare != 0 {
+			r.do("finish", fields{"of": worker, "job": r.spare})
+		}
 		worker.response()
 		r.require(r.jobIn(waiting[0], conclave.JobReady).Attempt == 0, "the job has used an attempt")
 		r.jobIn(conclave.JobID(running), conclave.JobDone)
@@ -313,6 +342,29 @@ var aheadCases = map[string]func(*rig){
 		r.stalled(func(ahead int) bool { more.Add(int64(ahead)); return false }, "next", strings.Repeat("x", 1100<<10))
 		r.elapse(300 * time.Millisecond)
 		r.require(more.Load() == 0, "the worker asks for more while over 1 MiB is waiting")
+	},
+
+	// This replaces Ahead/Bytes for two handlers, which may have a claim in flight when the large body arrives.
+	"Ahead/LargeBodyStopsClaims": func(r *rig) {
+		var before sync.Map
+		r.backlog(500, "fast")
+		worker := r.workAhead(func(_ *conclavev1.ClaimJobsResponse, ahead []*conclavev1.ClaimedJob) {
+			if len(ahead) > 2 {
+				ahead[1].Body = &conclavev1.Value{Kind: &conclavev1.Value_Text{Text: "stalls"}}
+				ahead[2].Body = &conclavev1.Value{Kind: &conclavev1.Value_Text{Text: strings.Repeat("x", 1100<<10)}}
+				before.Store(int64(ahead[1].GetJobId()), ahead[0].GetReceipt())
+			}
+		})
+		receipt, _ := before.Load(worker.event("job").Job)
+		r.until("the ack of the previous job", func() bool {
+			return slices.ContainsFunc(r.Calls("Txn"), func(c *proxy.Call) bool {
+				acks := slices.ContainsFunc(c.Request.(*conclavev1.TxnRequest).GetSuccess(), func(op *conclavev1.TxnOp) bool {
+					return op.GetAckJob().GetReceipt() == receipt
+				})
+				r.require(!acks || claimOf(c).GetAhead() == 0, "the worker asks for more while over 1 MiB is waiting")
+				return acks
+			})
+		})
 	},
 
 	"Ahead/Priority": func(r *rig) {

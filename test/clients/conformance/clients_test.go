@@ -40,6 +40,8 @@ type client struct {
 	cancels bool
 	// shares is set if it has pipelines that the proxy carries, and shared sessions.
 	shares bool
+	// aheadNeedsTwo is set if a single handler claims nothing ahead, because it can block the return of those jobs.
+	aheadNeedsTwo bool
 
 	built sync.Once
 	err   error
@@ -54,7 +56,8 @@ var clients = []*client{
 	{name: "python", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver.py"}, extra: slices.Concat([]string{"Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives"}, ownSessions, loopCases), unreachable: true, shares: true},
 	{name: "asyncio", dir: "../../../clients/python", run: []string{"python3", "-B", "tests/driver_aio.py"}, extra: slices.Concat(ownSessions, loopCases), unreachable: true, cancels: true, shares: true},
 	{
-		name: "typescript", dir: "../../../clients/typescript", extra: slices.Concat([]string{"Presence/Killed/partitions"}, ownSessions, loopCases), shares: true,
+		name: "typescript", dir: "../../../clients/typescript", extra: slices.Concat([]string{"Ahead/LargeBodyStopsClaims", "Presence/Killed/partitions"}, ownSessions, loopCases), shares: true,
+		aheadNeedsTwo: true, missing: []string{"Ahead/OneHandler", "Ahead/LateJobsPassNoReturnedOne", "Ahead/Bytes"},
 		build: []string{"npm", "run", "--silent", "build:test"}, run: []string{"node", "build/test/driver.js"},
 	},
 	javaClient,

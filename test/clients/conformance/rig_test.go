@@ -40,6 +40,8 @@ type rig struct {
 	client  *client
 	// job is the one that a block runs.
 	job conclave.JobID
+	// spare is the job that occupies the second handler of workAhead, if there is one.
+	spare int64
 	// round returns that of a block's barrier, for its other party.
 	round func() (*conclave.Round, error)
 	// failure is why the case has failed.

@@ -23,14 +23,14 @@ func TestMain(m *testing.M) {
 var cases = func() map[string]func(*rig) {
 	all := make(map[string]func(*rig))
 	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, registryCases, userCases, codeCases, exitCases, wrapperCases,
-		attachCases, breakCases, takeoverCases, identityCases, followCases, runtimeCases, enclosedCases, sharingCases, aheadCases, viewCases, observerCases} {
+		attachCases, breakCases, takeoverCases, identityCases, followCases, runtimeCases, enclosedCases, sharingCases, aheadCases, viewCases, bodyCases, observerCases} {
 		maps.Copy(all, group)
 	}
 	return all
 }()
 
 // optionalCases need a feature that only some clients have.
-var optionalCases = slices.Concat([]string{"Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives", "Presence/Killed/partitions", "UnknownDowngrade"}, ownSessions, loopCases)
+var optionalCases = slices.Concat([]string{"Ahead/LargeBodyStopsClaims", "Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives", "Presence/Killed/partitions", "UnknownDowngrade"}, ownSessions, loopCases)
 
 // securedCases need TLS or users.
 var securedCases = slices.AppendSeq([]string{"OneLogin", "ReplacedCertificates", "Presence/ExpiringToken", "Shared/FallbackWithSlowHandshakes"}, maps.Keys(identityCases))

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -27,9 +28,12 @@ func (r *rig) write(changes ...string) conclave.Revision {
 }
 
 // view starts a view of "k/", and returns once it has yielded the keys that this writes.
-func (r *rig) view() *operation {
+func (r *rig) view() *operation { return r.slowView(0) }
+
+// slowView is view with a parser that takes some time if a value is "slow".
+func (r *rig) slowView(parsing time.Duration) *operation {
 	r.write("k/a=1", "k/b=1", "other=1")
-	view := r.start("view", fields{"key": "k/", "parse": true})
+	view := r.start("view", fields{"key": "k/", "parse": true, "linger_ms": parsing})
 	view.yields("k/a=1,k/b=1")
 	view.becomesCurrent(true)
 	return view
@@ -51,15 +55,18 @@ var viewCases = map[string]func(*rig){
 		view := r.view()
 		revision := r.write("k/b=2", "k/0=2", "k/a")
 		r.write("other=2")
-		r.write("k/0", "k/b")
-		r.write("k/c=3")
 		got := view.yields("k/0=2,k/b=2").Revision
 		r.require(got == int64(revision), "the state has the revision %d, want %d", got, revision)
+		r.write("k/0", "k/b")
 		view.yields("")
+		r.write("k/c=3")
 		view.yields("k/c=3")
 	},
 
 	"View/LargeRevision": func(r *rig) {
+		r.Handle("Watch", func(c *proxy.Call) { // the parser has time to get a part
+			c.PassChanged(func(proto.Message) { r.elapse(100 * time.Millisecond) })
+		})
 		view := r.view()
 		large := strings.Repeat("x", 900<<10)
 		changes := []string{"k/a=" + large, "k/b=" + large, "k/c=" + large}
@@ -124,11 +131,77 @@ var viewCases = map[string]func(*rig){
 		view.becomesCurrent(true)
 	},
 
+	"View/SlowParser": func(r *rig) {
+		view := r.slowView(300 * time.Millisecond)
+		r.write("k/a=slow")
+		var last conclave.Revision
+		for i := range 20 {
+			last = r.write(fmt.Sprint("k/b=", i))
+		}
+		written, late := time.Now(), 0
+		for m := (message{}); m.Revision != int64(last); {
+			if m = view.event("state"); m.arrived.After(written) {
+				late++
+			}
+		}
+		r.require(late < 10, "the parser got %d states after the last write", late)
+		view.becomesCurrent(true)
+	},
+
+	"View/BlockedParser": func(r *rig) {
+		view := r.slowView(time.Hour)
+		r.write("k/a=slow")
+		view.becomesCurrent(false)
+	},
+
+	"View/CatchingUp": func(r *rig) {
+		view := r.view()
+		r.Handle("Watch", func(c *proxy.Call) { c.Abort() })
+		r.Reset()
+		view.becomesCurrent(false)
+		var last conclave.Revision
+		for range 5 { // more than one response has room for
+			last = r.write("k/a=" + strings.Repeat("x", 900<<10))
+		}
+		r.Handle("Watch", func(c *proxy.Call) { c.HangAfter(2) })
+		got := view.event("state").Revision
+		r.require(got < int64(last) && !view.held(), "the view is current at revision %d of %d", got, last)
+	},
+
 	"View/FirstStateIsRejected": func(r *rig) {
 		r.write("k/a=bad")
 		view := r.start("view", fields{"key": "k/", "parse": true})
 		view.fails()
 		view.never("state")
+	},
+
+	"WatchSeesOwnWrite": func(r *rig) {
+		for _, method := range []string{"Range", "Watch"} {
+			r.Handle(method, func(c *proxy.Call) {
+				r.elapse(300 * time.Millisecond)
+				c.Pass()
+			})
+		}
+		r.start("watch", fields{"key": "k/", "value": "own"}).sees("k/own")
+	},
+
+	"WatchDelaysNoRelease": func(r *rig) {
+		hold := r.lock(longTTL)
+		released := make(chan struct{})
+		for _, method := range []string{"Range", "Watch"} {
+			r.Handle(method, func(c *proxy.Call) {
+				select {
+				case <-released:
+				case <-r.ctx.Done():
+				}
+				c.Pass()
+			})
+		}
+		watch := r.start("watch", fields{"key": "k/", "value": "own"})
+		r.until("the watch's first request", func() bool { return len(r.Calls("Range"))+len(r.Calls("Watch")) > 0 })
+		r.do("release", fields{"of": hold})
+		close(released)
+		watch.sees("k/own") // so the release has not waited until the watch timed out
 	},
 
 	"WatchStands": func(r *rig) {

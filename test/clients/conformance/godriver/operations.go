@@ -264,6 +264,11 @@ func (o *operation) watch() error {
 		opts = append(opts, conclave.FromRevision(o.Revision))
 	}
 	events := client.Watch(o.ctx, o.Key, opts...)
+	if o.Value != "" {
+		if _, err := client.Put(o.ctx, o.Key+o.Value, o.Value); err != nil {
+			return err
+		}
+	}
 	if o.Delay > 0 {
 		o.emit(fields{"event": "standing"}, nil)
 		time.Sleep(millis(o.Delay))
@@ -293,6 +298,9 @@ func (o *operation) followView() (err error) {
 		for key, kv := range state.All() {
 			if pairs = append(pairs, key+"="+kv.String()); o.Parse && kv.String() == "bad" {
 				return "", errApplication
+			}
+			if kv.String() == "slow" {
+				time.Sleep(millis(o.Linger))
 			}
 		}
 		return fmt.Sprint(state.Revision, " ", strings.Join(pairs, ",")), nil
