@@ -61,7 +61,7 @@ func (t *table) who(ctx context.Context) (*user, *logv1.Refusal) {
 	c := callerOf(ctx)
 	switch {
 	case c == nil:
-		return nil, notLoggedIn()
+		return nil, t.notLoggedIn()
 	case c.node:
 		return theNode, nil
 	case c.expired():
@@ -71,22 +71,22 @@ func (t *table) who(ctx context.Context) (*user, *logv1.Refusal) {
 			return u, nil
 		}
 		if c.basic {
-			return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_INVALID_TOKEN, Detail: "wrong user name or password"}
+			return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_INVALID_TOKEN, Detail: "wrong user name or password" + t.firstLogin()}
 		}
 		return nil, invalidToken()
 	case c.cert != nil:
 		return t.holder(c.cert, t.GetEtcdCertificates())
 	}
-	return nil, notLoggedIn()
+	return nil, t.notLoggedIn()
 }
 
 // theNode acts on its own behalf.
 var theNode = &user{root: true}
 
-func notLoggedIn() *logv1.Refusal {
+func (t *table) notLoggedIn() *logv1.Refusal {
 	return &logv1.Refusal{
 		Reason: logv1.Reason_REASON_NOT_LOGGED_IN,
-		Detail: "authentication is enabled, and the request has no credentials",
+		Detail: "authentication is enabled, and the request has no credentials" + t.firstLogin(),
 	}
 }
 

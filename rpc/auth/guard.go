@@ -174,7 +174,7 @@ func (g *Guard) evaluate(ctx context.Context, decision func(*table) *logv1.Refus
 // allow decides whether the caller has some rights in a namespace.
 func (t *table) allow(ctx context.Context, namespace uint32, needs func(found func(entry.Need))) (*user, *logv1.Refusal) {
 	if t.closed() {
-		return allowClosed(ctx)
+		return t.allowClosed(ctx)
 	}
 	if !t.GetEnabled() {
 		return theNode, nil

@@ -30,7 +30,7 @@ func (g *Guard) Login(ctx context.Context, name, password string) (text string, 
 	u := g.passwordUser(t, name)
 	right, err := g.logins.try(ctx, t, name, u, password)
 	if err == nil && !right {
-		err = refused(logv1.Reason_REASON_LOGIN_FAILED, "wrong user name or password")
+		err = refused(logv1.Reason_REASON_LOGIN_FAILED, "wrong user name or password"+t.firstLogin())
 	}
 	g.audit.did(ctx, t, "log in as "+name, err)
 	if err != nil {

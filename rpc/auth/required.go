@@ -15,18 +15,26 @@ const enableRetry = 500 * time.Millisecond
 // not enabled yet.
 func (t *table) closed() bool { return t.required && !t.GetEnabled() }
 
+// firstLogin returns the end of a rejection that says how to get a password, if the only user is a root without one.
+func (t *table) firstLogin() string {
+	if u := t.named(root); u == nil || len(u.GetPasswordHash()) > 0 || t.users.Len() > 1 {
+		return ""
+	}
+	return "; root has no password yet, so set one on a node's host with `conclave auth reset-root --data-dir DIR`"
+}
+
 // notEnabledYet is a rejection that clients retry.
 func notEnabledYet() *logv1.Refusal {
 	return &logv1.Refusal{Reason: logv1.Reason_REASON_STALE_RIGHTS, Detail: "this node serves no data until it has enabled authentication (--auth-required)"}
 }
 
 // allowClosed is allow for a closed table.
-func allowClosed(ctx context.Context) (*user, *logv1.Refusal) {
+func (t *table) allowClosed(ctx context.Context) (*user, *logv1.Refusal) {
 	switch c := callerOf(ctx); {
 	case c != nil && c.node:
 		return theNode, nil
 	case c == nil || c.login == nil && c.cert == nil:
-		return nil, notLoggedIn()
+		return nil, t.notLoggedIn()
 	}
 	return nil, notEnabledYet()
 }

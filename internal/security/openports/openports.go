@@ -60,7 +60,8 @@ func Check(ports *peerv1.OpenPorts, authenticated bool) error {
 	}
 	var problems []string
 	if urls := ports.GetClientUrls(); len(urls) > 0 && !authenticated {
-		remedy := "set --auth-required, or require certificates with https and --trusted-ca-file"
+		remedy := "set --auth-required, and once the node runs, set root's password with `conclave auth reset-root --data-dir DIR`; " +
+			"or require certificates, with --trusted-ca-file and https in each such URL"
 		if ports.GetCertificates() {
 			remedy = "DNS has no certificates, so set --auth-required and --dns-user"
 		}
