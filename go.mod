@@ -2,6 +2,8 @@ module github.com/conclavehq/conclave
 
 go 1.26.0
 
+toolchain go1.26.12
+
 // Pinned by hand, exactly: never `-u`, never `@latest`, one bump per change.
 // docs/contributing/dependencies.md says why each one is here.
 require (
