@@ -48,6 +48,8 @@ type Command struct {
 
 	// yielded reports that Yield has been obeyed.
 	yielded bool
+	// signaled reports that a stop signal for this program has reached the command.
+	signaled bool
 	// stopped reports, after Run, whether this program got a signal to stop.
 	stopped bool
 	// fate says, after Run, how a command that was started has ended. It completes the sentence "the command ...".
@@ -67,7 +69,7 @@ var errAbandoned = errors.New("a process of the command is still running, and ca
 // done already. As in a shell, the exit code is 128 + n if signal n killed the command.
 //
 // Stop signals are forwarded, and the command decides how to handle them. If it is terminated, its
-// whole process tree is terminated before Run returns.
+// whole process tree is terminated before Run returns. Only a command that exits by itself may leave daemons.
 //
 // If a process cannot be killed, Run waits for it until ctx is done. It then detaches the session, so that
 // nothing is handed over before it expires, and fails with errAbandoned.
@@ -103,6 +105,9 @@ func (c *Command) Run(ctx context.Context, a *cli.App) (code int, err error) {
 	}
 	code, err, status := end.code(), end.err, end.status
 	c.fate = fmt.Sprintf("%s exited with code %d", cmp.Or(c.fate, "had already"), code)
+	if !c.signaled && !c.yielded && !status.Signaled() && ctx.Err() == nil {
+		all.leaveDaemons()
+	}
 	remain := all.hasRemaining()
 	if !c.stopped && (status.Signaled() || remain && ctx.Err() == nil) {
 		c.stopped = c.stopFollows(a)
@@ -165,7 +170,7 @@ func (c *Command) supervise(ctx, overdue context.Context, a *cli.App, all *proce
 		case <-slow:
 			go a.Logf("the command has received SIGTERM; keeping %s until it ends", c.Grant)
 		case s := <-a.Signals():
-			c.stopped = true
+			c.stopped, c.signaled = true, true
 			if !all.sentByTerminal(s) {
 				all.pass(s.(syscall.Signal))
 			}
@@ -194,7 +199,9 @@ func (c *Command) awaitRemaining(ctx context.Context, a *cli.App, all *processTr
 		case <-over:
 			return 0
 		case <-slow:
-			go a.Logf("the command has exited; keeping %s until its other processes end", c.Grant)
+			go func() {
+				a.Logf("the command has exited; keeping %s until its other processes end%s", c.Grant, listed(all.remaining()))
+			}()
 		case <-c.Yield:
 			c.yield(all)
 		case s := <-a.Signals():
@@ -206,6 +213,18 @@ func (c *Command) awaitRemaining(ctx context.Context, a *cli.App, all *processTr
 			suspend(ctx, a, all)
 		}
 	}
+}
+
+// listed returns the first names, as the end of a sentence.
+func listed(names []string) string {
+	const most = 5
+	switch {
+	case len(names) == 0:
+		return ""
+	case len(names) > most:
+		names = append(names[:most], fmt.Sprintf("and %d more", len(names)-most))
+	}
+	return ": " + strings.Join(names, ", ")
 }
 
 func (c *Command) yield(all *processTree) {

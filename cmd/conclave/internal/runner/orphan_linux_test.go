@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ func TestKilledWithItsCommand(t *testing.T) {
 		"command":           "echo $$ $PPID; exec sleep 60",
 		"grandchild":        worker + "; exit",
 		"daemon":            "(env -i setsid " + worker + " &); exec sleep 60",
-		"after the command": "setsid " + worker + " &",
+		"after the command": worker + " &",
 	} {
 		for _, target := range []string{"program", "group", "keeper"} {
 			if target == "keeper" && name == "after the command" {
@@ -60,13 +61,46 @@ func TestKilledWithItsCommand(t *testing.T) {
 }
 
 func TestRunWaitsForAllProcesses(t *testing.T) {
-	for _, launcher := range []string{"", "setsid"} {
+	for _, launcher := range []string{"", "timeout 60"} { // that has a process group of its own
 		file := filepath.Join(t.TempDir(), "done")
 		c := Command{Args: []string{"sh", "-c", launcher + ` sh -c 'sleep 0.3; touch "$0"' "$0" >/dev/null 2>&1 & exit 3`, file}}
 		code, err := c.Run(t.Context(), cli.New(nil, io.Discard, io.Discard, nil))
 		if _, missing := os.Stat(file); code != 3 || err != nil || missing != nil || c.Truncated() {
 			t.Errorf("with %q: got %d, %v; the process's file: %v", launcher, code, err, missing)
 		}
+	}
+}
+
+// A daemon is neither awaited nor killed, also by a later command that is terminated. Other processes are named.
+func TestDaemonsOutliveTheirCommand(t *testing.T) {
+	const daemon = `setsid sh -c 'echo $$ >"$0"; exec sleep 100' "$0" >/dev/null 2>&1 & until [ -s "$0" ]; do sleep 0.01; done`
+	stopping := make(chan struct{})
+	for name, c := range map[string]Command{
+		"alone":                {Args: []string{"sh", "-c", daemon}},
+		"beside a process":     {Args: []string{"sh", "-c", daemon + `; sh -c 'until [ -e "$0.named" ]; do sleep 0.01; done' "$0" &`}},
+		"in a stopping worker": {Args: []string{"sh", "-c", "echo started; " + daemon}, Stopping: stopping},
+	} {
+		file := filepath.Join(t.TempDir(), "pid")
+		c.Args = append(c.Args, file)
+		var log bytes.Buffer
+		logged := onOutput(func() { _ = os.WriteFile(file+".named", nil, 0o600) })
+		code, err := c.Run(t.Context(), cli.New(nil, onOutput(func() { close(stopping) }), io.MultiWriter(&log, logged), nil))
+		var id int
+		testkit.Value(fmt.Sscan(string(testkit.Value(os.ReadFile(file))(t)), &id))(t)
+		if code != 0 || err != nil || c.Truncated() {
+			t.Errorf("%s: got %d, %v, truncated %t", name, code, err, c.Truncated())
+		}
+		if text := log.String(); name == "beside a process" && (!strings.Contains(text, `"sh" (PID `) || strings.Contains(text, fmt.Sprintf("PID %d)", id))) {
+			t.Errorf("%s: the message is %q", name, text)
+		}
+
+		hold, lose := context.WithCancel(t.Context())
+		_, err = (&Command{Args: []string{"sh", "-c", "echo running; exec sleep 100"}}).Run(hold, cli.New(nil, onOutput(lose), io.Discard, nil))
+		if lose(); err != nil || gone(id) {
+			t.Errorf("%s: the daemon has ended: %t; %v", name, gone(id), err)
+		}
+		_ = syscall.Kill(id, syscall.SIGKILL)
+		_, _ = syscall.Wait4(id, nil, 0, nil) // the reaper may be first
 	}
 }
 
@@ -78,7 +112,7 @@ func TestWaitForProcessesEnds(t *testing.T) {
 		if signaled {
 			end, want = func() { signals <- syscall.SIGINT }, 130
 		}
-		c := Command{Args: []string{"sh", "-c", "setsid sleep 100 &"}}
+		c := Command{Args: []string{"sh", "-c", "sleep 100 &"}}
 		if code, err := c.Run(hold, cli.New(nil, io.Discard, onOutput(end), signals)); code != want || err != nil || !c.Truncated() {
 			t.Errorf("signaled %t: got %d, %v, and the process was terminated: %t", signaled, code, err, c.Truncated())
 		}

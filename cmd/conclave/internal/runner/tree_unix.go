@@ -5,6 +5,7 @@ package runner
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -200,6 +201,30 @@ func (t *processTree) killGroup() {
 func signalTo(id int, s syscall.Signal) {
 	_ = syscall.Kill(id, s)
 	_ = syscall.Kill(id, syscall.SIGCONT)
+}
+
+// leaveDaemons exempts the processes that have left the session of a command that has exited, such as gpg-agent.
+// Without a keeper, init has adopted them.
+func (t *processTree) leaveDaemons() {
+	if t.keeper == nil {
+		return
+	}
+	_, _ = t.keeper.socket.WriteString("\n") // the keeper may have ended
+	select {
+	case <-t.keeper.ended:
+	case <-time.After(signalLag): // other processes remain
+	}
+}
+
+// remaining names the processes that are still in the command's session.
+func (t *processTree) remaining() (names []string) {
+	own, _ := unix.Getsid(0)
+	for _, p := range t.descendants() {
+		if session, _ := unix.Getsid(p.ID); session == own || session == t.id {
+			names = append(names, fmt.Sprintf("%q (PID %d)", p.Name, p.ID))
+		}
+	}
+	return names
 }
 
 // poll is the interval between checks for the processes that outlive a command.

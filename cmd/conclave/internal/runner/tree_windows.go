@@ -33,6 +33,10 @@ func (t *processTree) end(_, _ context.Context, _ func()) bool { return true }
 
 func (t *processTree) await(context.Context) bool { return true }
 
+func (*processTree) leaveDaemons() {}
+
+func (*processTree) remaining() []string { return nil }
+
 func (t *processTree) hasRemaining() bool { return false }
 
 func (t *processTree) suspend(func() bool) bool { return false }

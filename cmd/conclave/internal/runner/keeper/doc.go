@@ -12,4 +12,5 @@
 //	wrapper: OWN-GROUP "PATH" "ARG"...   whether the command gets its own process group, and the command
 //	keeper:  ERRNO ID "ENTRY"            the result of the start, and the keeper's name in /proc
 //	keeper:  STATUS OTHERS               the command's wait status, and whether processes remain
+//	wrapper: an empty line               the keeper may leave daemons, which are in another session than the command
 package keeper

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -18,6 +19,9 @@ const Name = "process-keeper"
 
 // prSetChildSubreaper is PR_SET_CHILD_SUBREAPER, which package syscall lacks on some architectures.
 const prSetChildSubreaper = 36
+
+// sessionPoll is the interval between checks for processes that have become daemons.
+const sessionPoll = 20 * time.Millisecond
 
 func init() {
 	if len(os.Args) != 2 || os.Args[0] != Name {
@@ -32,8 +36,8 @@ func init() {
 	syscall.Exit(0) // os.Exit would wait for the race detector
 }
 
-// keep starts the command, and returns when all its processes have ended. It must run on the main
-// thread, because the kernel kills the command when the thread that started it ends.
+// keep starts the command, and returns when all its processes have ended, or only permitted daemons
+// remain. It must run on the main thread, because the kernel kills the command when the thread that started it ends.
 func keep(wrapper io.ReadWriter) {
 	relaySignals(os.Getppid())
 	_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, prSetChildSubreaper, 1, 0) // since Linux 3.4
@@ -47,25 +51,65 @@ func keep(wrapper io.ReadWriter) {
 		Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: ownGroup, Pdeathsig: syscall.SIGKILL},
 	})
 	// The command stays in the wrapper's session. A signal to the wrapper's group must not reach the keeper.
+	session := sessionOf(0)
 	_, _ = syscall.Setsid()
 	errno, _ := err.(syscall.Errno)
 	entry, _ := os.Readlink("/proc/self")
 	fmt.Fprintf(wrapper, "%d %d %q\n", errno, id, entry)
+	permitted := make(chan struct{})
 	go func() {
-		_, _ = in.ReadByte() // returns when the wrapper has gone
+		if _, err := in.ReadByte(); err == nil {
+			close(permitted)
+			_, _ = in.ReadByte() // returns when the wrapper has gone
+		}
 		killAll()
 	}()
-	for {
-		var status syscall.WaitStatus
-		ended, err := syscall.Wait4(-1, &status, 0, nil)
-		if err == syscall.ECHILD {
+	var status syscall.WaitStatus
+	for ended := -1; ended != id; {
+		if ended, err = syscall.Wait4(-1, &status, 0, nil); err == syscall.ECHILD {
 			return
 		}
-		if err == nil && ended == id {
-			fmt.Fprintln(wrapper, uint32(status), hasChildren())
-			id = 0 // another process may get the ID
+	}
+	remain := hasChildren()
+	fmt.Fprintln(wrapper, uint32(status), remain)
+	if remain {
+		awaitRemaining(permitted, session, id)
+	}
+}
+
+// awaitRemaining returns when the keeper has no children or, once permitted is closed, none in the sessions.
+func awaitRemaining(permitted <-chan struct{}, sessions ...int) {
+	exited := make(chan os.Signal, 1)
+	signal.Notify(exited, syscall.SIGCHLD)
+	var poll <-chan time.Time // no event reports that a process has left its session
+	for hasChildren() && (poll == nil || hasChildIn(sessions)) {
+		select {
+		case <-permitted:
+			permitted, poll = nil, time.Tick(sessionPoll)
+		case <-exited:
+		case <-poll:
 		}
 	}
+}
+
+// hasChildIn reports whether a child may be in one of the sessions. It cannot miss a process that keeps
+// replacing itself, because the keeper reaps nothing meanwhile, and a zombie has a session too.
+func hasChildIn(sessions []int) bool {
+	children := process.Children("self")
+	if children == nil { // the kernel does not list them
+		for _, p := range process.List() {
+			if p.Parent == os.Getpid() {
+				children = append(children, p.ID)
+			}
+		}
+	}
+	return children == nil || slices.ContainsFunc(children, func(id int) bool { return slices.Contains(sessions, sessionOf(id)) })
+}
+
+// sessionOf returns the session of a child, or with 0 that of the keeper.
+func sessionOf(id int) int {
+	session, _, _ := syscall.RawSyscall(syscall.SYS_GETSID, uintptr(id), 0, 0)
+	return int(session)
 }
 
 func readCommand(in *bufio.Reader) (ownGroup bool, words []string, err error) {

@@ -29,13 +29,15 @@ func List() []Info {
 			continue // it has exited
 		}
 		// ID (NAME) STATE PARENT ...: the name may contain anything.
-		rest := strings.Fields(string(line[strings.LastIndexByte(string(line), ')')+1:]))
+		end := strings.LastIndexByte(string(line), ')')
+		rest := strings.Fields(string(line[end+1:]))
 		if len(rest) <= threadsField {
 			continue
 		}
 		// The state is that of the main thread, which may exit before the others.
 		threads, _ := strconv.Atoi(rest[threadsField])
 		p := Info{ID: id, Ended: (rest[0] == "Z" || rest[0] == "X") && threads <= 1, Stopped: rest[0] == "T"}
+		_, p.Name, _ = strings.Cut(string(line[:end]), "(")
 		p.Parent, _ = strconv.Atoi(rest[1])
 		all = append(all, p)
 	}

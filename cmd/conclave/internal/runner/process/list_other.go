@@ -15,7 +15,7 @@ func Children(string) []int { return nil }
 
 // List returns all processes, as ps lists them.
 func List() []Info {
-	ps := exec.Command("ps", "-A", "-o", "pid=,ppid=,stat=")
+	ps := exec.Command("ps", "-A", "-o", "pid=,ppid=,stat=,ucomm=")
 	out, err := ps.Output()
 	if err != nil {
 		return nil
@@ -24,7 +24,7 @@ func List() []Info {
 	for lines := bufio.NewScanner(bytes.NewReader(out)); lines.Scan(); {
 		var p Info
 		var state string
-		if _, err := fmt.Sscan(lines.Text(), &p.ID, &p.Parent, &state); err == nil && p.ID != ps.Process.Pid {
+		if _, err := fmt.Sscan(lines.Text(), &p.ID, &p.Parent, &state, &p.Name); err == nil && p.ID != ps.Process.Pid {
 			p.Ended, p.Stopped = strings.HasPrefix(state, "Z"), strings.HasPrefix(state, "T")
 			all = append(all, p)
 		}

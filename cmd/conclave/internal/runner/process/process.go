@@ -4,6 +4,7 @@ package process
 // Info is a row of the system's list of processes.
 type Info struct {
 	ID, Parent int
+	Name       string
 	Ended      bool // and is a zombie
 	Stopped    bool
 }
