@@ -45,8 +45,17 @@ func (r *registrant) register(ctx context.Context, status conclave.InstanceStatu
 		r.session = s
 	}
 	instance := r.instance
-	instance.Status = status
+	if instance.Status = status; instance.Weight == 0 {
+		instance.Status = conclave.InstanceStarting // a registration turns the weight 0 into 1
+	}
 	registration, err := registerWhenFree(ctx, r.app, r.session, instance, wait)
+	if err == nil && instance.Weight == 0 {
+		restore := []conclave.UpdateOption{conclave.SetWeight(0)}
+		if registration.Instance().Status != conclave.InstanceDraining { // an administrator's drain stays
+			restore = append(restore, conclave.SetStatus(status))
+		}
+		err = registration.Update(ctx, restore...)
+	}
 	if err != nil {
 		return err
 	}
@@ -103,10 +112,12 @@ func (r *registrant) sessionExists(ctx context.Context) bool {
 	return false
 }
 
-// reregister replaces a lost registration.
+// reregister replaces a lost registration with the last known state of its instance.
 func (r *registrant) reregister(ctx context.Context) {
+	last := r.registration.Instance()
+	r.instance.Weight, r.instance.Metadata = last.Weight, last.Metadata
 	// The last status avoids a gap until the next check. The SDK restores an administrator's drain.
-	status := r.registration.Instance().Status
+	status := last.Status
 	if status == conclave.InstanceDraining {
 		status = r.instance.Status
 	}
