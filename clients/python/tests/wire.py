@@ -242,7 +242,9 @@ class Request:
 
     def check(self) -> dict[str, bool]:
         of = self.earlier()
-        return {"held": of.view.current if of.op == "view" else of.hold.held}
+        if of.op == "view":
+            return {"held": of.view.current, "rejected": of.view.error is not None}
+        return {"held": of.hold.held}
 
     def emit_leader(self, leader):
         emit(self.id, {"event": "leader", "token": leader.token if leader else 0})

@@ -195,7 +195,8 @@ const operations: Record<string, Operation> = {
     return {};
   },
   async check({ of }) {
-    return { held: states.get(of)?.hold?.held ?? states.get(of)?.view?.current };
+    const { hold, view } = states.get(of) ?? {};
+    return { held: hold?.held ?? view?.current, rejected: view?.error !== undefined };
   },
   async stall({ of, job = 0 }) {
     const state = states.get(of);

@@ -32,6 +32,7 @@ type message struct {
 	Token, Revision, Job  int64
 	Attempt               int
 	Held, Ran, Completed  bool
+	Rejected              bool
 	IDs, Attributes       []string
 	Headers               map[string]string
 

@@ -124,7 +124,8 @@ var viewCases = map[string]func(*rig){
 	"View/Parser": func(r *rig) {
 		view := r.view()
 		r.write("k/a=bad")
-		view.becomesCurrent(false)
+		r.until("the rejection", func() bool { return r.do("check", fields{"of": view}).Rejected })
+		r.require(!view.held(), "the view is current, although its newest state is rejected")
 		r.write("k/b=2")
 		r.write("k/a=3")
 		view.yields("k/a=3,k/b=2")

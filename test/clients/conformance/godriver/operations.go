@@ -66,7 +66,7 @@ func (o *operation) run() (fields, error) {
 		fallthrough
 	case "check":
 		if view := earlier(o.Of).view; view != nil {
-			return fields{"held": view.Current()}, nil
+			return fields{"held": view.Current(), "rejected": view.Err() != nil}, nil
 		}
 		return fields{"held": earlier(o.Of).hold.Held()}, nil
 	case "skip":

@@ -158,12 +158,14 @@ public final class Driver {
                 op.subject.complete(hold);
                 op.respond("token", hold.token());
             }
-            case "check" ->
-                op.respond(
-                        "held",
-                        earlier(op, "of").subject.join() instanceof View<?> view
-                                ? view.isCurrent()
-                                : passes(hold(op, "of")));
+            case "check" -> {
+                if (earlier(op, "of").subject.join() instanceof View<?> view) {
+                    op.respond(
+                            "held", view.isCurrent(), "rejected", view.error().isPresent());
+                } else {
+                    op.respond("held", passes(hold(op, "of")));
+                }
+            }
             case "stall" -> stall(op);
             case "skip" -> op.respond("held", hold(op, "of").remaining().compareTo(op.time("skip_ms")) > 0);
             case "commit" ->
