@@ -11,6 +11,7 @@ from sqlalchemy import event, inspect, orm, util
 from sqlalchemy.engine import Connection
 
 from ._signal import Signal
+from ._sql_alchemy_bypass import forbid_others
 from ._sql_orm import Link, Orm, private
 from ._sql_statements import ENDED, numbered
 from ._sql_token import Token, raise_if_lost
@@ -127,6 +128,7 @@ class _Guard:
         self.blocks = 0
         self.tokens: list[Token] = []
         self.confirms: list[Callable[[], None]] = []
+        self._allow_others: list[Callable[[], None]] = []
         self._kept: dict[Tenure, Token] = {}
         self._unsubscribe: list[Callable[[], bool]] = []
         self._is_fencing = False
@@ -138,6 +140,7 @@ class _Guard:
             event.listen(owner, "before_attach", self._before_attach)
 
     def watch(self, connection: Connection) -> None:
+        vars(connection)["_conclave_watcher"] = self
         if not event.contains(connection, "commit", self._commit):
             event.listen(connection, "commit", self._commit)
             event.listen(connection, "rollback", self._clear)
@@ -158,6 +161,11 @@ class _Guard:
         self.tokens += tokens
         self._kept |= {token.holder: token for token in tokens}
         self.watch(link.raw)
+        self._allow_others.append(forbid_others(link.raw, tokens))
+
+    def has_fence(self) -> bool:
+        """Whether a write in the current transaction is fenced."""
+        return bool(self.tokens or self._due())
 
     def _due(self) -> list[Token]:
         """Returns the tokens of earlier transactions that the current one has yet to check."""
@@ -176,9 +184,11 @@ class _Guard:
 
     def _clear(self, *_: object) -> None:
         self.tokens, self.confirms = [], []
+        while self._allow_others:
+            self._allow_others.pop()()
 
     def _before_attach(self, session: orm.Session, instance: Any) -> None:
-        if (self.tokens or self._due()) and inspect(instance).detached:
+        if self.has_fence() and inspect(instance).detached:
             raise InvalidArgument(
                 f"another session has loaded this {type(instance).__name__}, so it may be stale; "
                 "add it to the session before the fence, or load it with `session.get`"
@@ -212,7 +222,7 @@ class _Guard:
     def _require_one_transaction(self, session: orm.Session) -> None:
         if self.blocks and not self.tokens:
             raise Error(ENDED)
-        if (self.tokens or self._due()) and len(_connections(session)) > 1:
+        if self.has_fence() and len(_connections(session)) > 1:
             raise InvalidArgument(_SECOND)
 
     def _before_commit(self, session: orm.Session) -> None:

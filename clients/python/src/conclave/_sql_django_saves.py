@@ -62,7 +62,7 @@ def _require_fresh(alias: str, instances: Iterable[Any], names: Collection[str] 
             raise InvalidArgument(
                 f"this {type(instance).__name__} was loaded before the fence, so writing {', '.join(stale)} "
                 "could undo another holder's update; inside the fenced block, call refresh_from_db() and "
-                "then make your changes, or use QuerySet.update()"
+                "then make your changes, or use QuerySet.update() with F()"
             )
 
 

@@ -1,11 +1,12 @@
 """SQLAlchemy's transactions keep their meaning, and a use without a fence fails."""
 
 import asyncio
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext, suppress
 
 import pytest
 from models import Account, asyncio_engine, blocking_engine
-from sqlalchemy import __version__, text, update
+from sqlalchemy import Engine, __version__, text, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, registry, scoped_session, sessionmaker
 from sqlalchemy.orm.exc import StaleDataError
@@ -332,6 +333,67 @@ def test_session_with_only_binds(hold: Hold) -> None:
     with Session(binds={Account: engine}) as session, Fence(session, DIALECT).transaction(hold):
         pay(session)
     assert booked() == (10, 1)
+
+
+# Promise R8.
+@pytest.mark.parametrize(
+    "write",
+    [
+        "UPDATE account SET balance = 1",
+        "/* tag */ delete FROM account",
+        "WITH changed AS (UPDATE account SET balance = 1 RETURNING id) SELECT * FROM changed",
+    ],
+)
+def test_second_connection_only_reads(hold: Hold, write: str) -> None:
+    with Session(other) as session, other.connect() as earlier, Fence(session, DIALECT).transaction(hold):
+        earlier.execute(text("WITH a AS (SELECT '(update it)' AS b) SELECT * FROM a"))
+        with pytest.raises(InvalidArgument, match="not fenced"):
+            earlier.execute(text(write))
+        with pytest.raises(InvalidArgument, match="not fenced"), Session(other.execution_options()) as helper:
+            pay(helper)
+    assert booked() == (0, 0)
+
+
+def test_second_connection_beside_the_fence(hold: Hold, conclave_sandbox: Sandbox) -> None:
+    def pay_with(bind: Engine) -> None:
+        with Session(bind) as session, session.begin():
+            pay(session)
+
+    with Session(other) as session:
+        with Fence(session, DIALECT).transaction(hold), ThreadPoolExecutor(1) as thread:
+            pay_with(engine)
+            thread.submit(pay_with, other).result()
+            pay_as_successor("another lock", conclave_sandbox)
+        pay_with(other)
+        Fence(session, DIALECT).check(hold)
+        session.rollback()
+        pay_with(other)
+    assert booked() == (50, 5)
+
+
+# Promise R8.
+@pytest.mark.skipif(DIALECT != "postgres", reason="the asyncio driver is asyncpg")
+def test_second_connection_with_asyncio(hold: Hold) -> None:
+    async def main() -> None:
+        engine, begun = asyncio_engine(), asyncio.Event()
+
+        async def add() -> None:
+            await begun.wait()
+            async with engine.begin() as connection:
+                await connection.execute(update(Account).values(balance=Account.balance + 10))
+
+        beside = asyncio.create_task(add())
+        async with AsyncSession(engine) as session, Fence(session, DIALECT).transaction(hold):
+            begun.set()
+            await beside
+            for helper in (add(), asyncio.create_task(add())):
+                with pytest.raises(InvalidArgument, match="not fenced"):
+                    await helper
+        await add()
+        await engine.dispose()
+
+    asyncio.run(main())
+    assert booked() == (20, 0)
 
 
 def test_version_without_a_private_attribute(hold: Hold, monkeypatch: pytest.MonkeyPatch) -> None:
