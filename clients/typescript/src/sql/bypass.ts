@@ -28,10 +28,10 @@ export function rejectBypass(entrance: object, name: string): void {
 
 const guarded = new WeakSet<object>();
 
-/** Wraps the methods with which the pools of pg, mysql2 and mariadb take a connection. */
-export function guardPool(pool: object): object {
+/** Wraps the methods with which a pool takes a connection. By default, those of pg, mysql2 and mariadb. */
+export function guardPool(pool: object, names = ["query", "execute", "batch", "connect", "getConnection"]): object {
   if (guarded.has(pool)) return pool;
-  for (const name of ["query", "execute", "batch", "connect", "getConnection"]) {
+  for (const name of names) {
     const method = Reflect.get(pool, name);
     if (typeof method !== "function") continue;
     const isOwn = Object.hasOwn(pool, name);
@@ -43,4 +43,37 @@ export function guardPool(pool: object): object {
   }
   guarded.add(pool);
   return pool;
+}
+
+/** A query of postgres.js. It is lazy: `handle` passes it to the `handler` of the `sql` that has created it. */
+interface LazyQuery {
+  handler: object;
+  executed: boolean;
+  handle(): unknown;
+  reject(error: unknown): void;
+}
+
+/** Guards an instance of postgres.js, and returns its entrances. Its tag function cannot be wrapped. */
+export function guardPostgresJs(sql: { unsafe(text: string): LazyQuery }): object[] {
+  const probe = sql.unsafe("");
+  const prototype: LazyQuery = Object.getPrototypeOf(probe);
+  const { handle } = prototype;
+  if (typeof handle !== "function" || !probe.handler) throw unsupported("handle");
+  if (!guarded.has(prototype)) {
+    prototype.handle = function (this: LazyQuery) {
+      try {
+        if (!this.executed) rejectBypass(this.handler, "sql");
+      } catch (error) {
+        this.executed = true;
+        this.reject(error);
+      }
+      return handle.call(this);
+    };
+    guarded.add(prototype);
+  }
+  return [probe.handler, guardPool(sql, ["begin", "reserve", "file"])];
+}
+
+export function unsupported(name: string): Error {
+  return invalid(`the fence does not support this version of the ORM: it lacks "${name}"`);
 }

@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { Log } from "../log.js";
 import { onAbort } from "../util/abort.js";
 import { invalid } from "../util/arguments.js";
-import { guardPool, rejectBypass } from "./bypass.js";
+import { guardPool, guardPostgresJs, rejectBypass, unsupported } from "./bypass.js";
 import { checkDatabase, isKnown, isPool, type SqlDatabase, type SqlOrm } from "./connection.js";
 import type { Dialect, Query } from "./dialect.js";
 import { Gate, transactionEnded } from "./gate.js";
@@ -85,15 +85,21 @@ export function requireCheckable(tx: SqlDatabase | SqlOrm): void {
 export function entrancesOf(database: SqlDatabase | SqlOrm): object[] {
   const orm = asOrm(database);
   const driver = orm ? orm.session?.client : (database as SqlDatabase);
-  const pool = driver && isPool(driver) ? guardPool(driver) : undefined;
-  return [pool, orm?.$queryRawUnsafe ? orm._requestHandler : orm?.session].filter((each) => each !== undefined);
+  const own = orm?.$queryRawUnsafe ? orm._requestHandler : orm?.session;
+  return [...(own ? [own] : []), ...(driver ? guardDriver(driver) : [])];
+}
+
+function guardDriver(driver: SqlDatabase): object[] {
+  if (typeof driver === "function" && "unsafe" in driver) return guardPostgresJs(driver);
+  if (!isPool(driver)) return [];
+  // mysql2 wraps a pool with callbacks, which is Drizzle's `$client`. That calls its own `getConnection` at any time.
+  const inner = Reflect.get(driver, "pool");
+  return [guardPool(driver), ...(inner?.promise ? [guardPool(inner, ["query", "execute"])] : [])];
 }
 
 /** The fenced transaction. `isOwn` marks the fence's queries. */
 const running = new AsyncLocalStorage<{ gate: Gate; isOwn?: boolean }>();
 const guarded = new WeakSet<object>();
-
-const unsupported = (name: string) => invalid(`the fence does not support this version of the ORM: it lacks "${name}"`);
 
 /** Wraps a private method, because neither ORM has a hook that sees all statements. */
 function wrap<A>(target: object | undefined, name: string, around: (call: (a?: A) => object, a: A) => unknown): void {

@@ -188,11 +188,50 @@ if (style === "drizzle") {
     );
   });
 
+  scenario("$client instead of tx", 0, (hold) =>
+    assert.rejects(
+      fenced(hold, () => orm.db.$client.query("UPDATE account SET balance = 1")),
+      /is not fenced/,
+    ),
+  );
+
   scenario("read only", 10, async (hold) => {
     const options = { accessMode: "read only", isolationLevel: "repeatable read" };
     assert.equal(await fence.transaction(hold, orm.read, options), 0);
     await assert.rejects(fence.transaction(hold, pay, options), (error) => /read.only/i.test((error.cause ?? error).message));
     await fenced(hold, pay);
+  });
+}
+
+if (style === "postgresjs") {
+  const { drizzle } = await import("drizzle-orm/postgres-js");
+  const { default: postgres } = await import("postgres");
+  const sql = postgres(process.env.DATABASE_URL);
+  after(() => sql.end());
+
+  // Promise R8.
+  scenario("sql instead of tx", 30, async (hold) => {
+    const db = drizzle(sql);
+    const fenced = (callback) => new SqlFence(db, dialect).transaction(hold, callback);
+    const add = (sql) => sql`UPDATE account SET balance = balance + ${10}`;
+    const early = db.update((await import("./drizzle.js")).account).set({ balance: 1 }).prepare("early");
+    for (const bypass of [
+      () => add(sql),
+      () => db.$client.unsafe("UPDATE account SET balance = 1").execute(),
+      () => sql.begin(add),
+      () => sql.reserve(),
+      () => early.execute(),
+    ]) {
+      await assert.rejects(fenced(bypass), (error) => /is not fenced/.test((error.cause ?? error).message));
+    }
+    const events = new EventEmitter();
+    const beside = once(events, "begun").then(() => add(sql));
+    await fenced(async () => {
+      events.emit("begun");
+      await beside;
+      await add(orm.db.$client); // another instance
+      await fenced(pay);
+    });
   });
 }
 
