@@ -5,6 +5,7 @@ import random
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -22,17 +23,12 @@ def workers(system: str, slots: int) -> Iterator[TextIO]:
     commands = [["db_worker", "--interval", str(POLL), "--no-startup-delay", "--no-reload"]] * slots
     if system == "conclave":
         commands = [["conclave_worker", "--concurrency", str(slots)]]
-    read, write = os.pipe()
-    env = os.environ | {"STARTS": str(write)}
     running = [
-        subprocess.Popen(
-            [sys.executable, "-m", "django", *command, "-v0"], env=env, pass_fds=[write], stdout=sys.stderr
-        )
+        subprocess.Popen([sys.executable, "-m", "django", *command, "-v0"], stdout=sys.stderr)
         for command in commands
     ]
-    os.close(write)
     try:
-        with open(read) as starts:
+        with open(os.environ["STARTS"]) as starts:
             yield starts
     finally:
         for process in running:
@@ -65,4 +61,7 @@ def main(measure: str, system: str, endpoint: str, database: str) -> float:
     return statistics.median(waits[1:]) * 1000
 
 
-print(main(*sys.argv[1:]))
+with tempfile.TemporaryDirectory() as directory:
+    os.environ["STARTS"] = f"{directory}/starts"
+    os.mkfifo(os.environ["STARTS"])
+    print(main(*sys.argv[1:]))

@@ -3,8 +3,10 @@ import time
 
 from django_tasks import task
 
+_starts = os.open(os.environ["STARTS"], os.O_RDWR)
+
 
 @task  # type: ignore[untyped-decorator]
 def report() -> None:
     """Writes when it has started, by a clock that all processes share."""
-    os.write(int(os.environ["STARTS"]), f"{time.monotonic()}\n".encode())
+    os.write(_starts, f"{time.monotonic()}\n".encode())

@@ -5,6 +5,7 @@ import json
 from functools import partial
 from typing import Any, Unpack
 
+from . import api
 from ._enqueue import JobHeaders, JobOptions, check_hook, job_request, with_headers
 from ._job_limits import check_job
 from ._sql_adapters import adapt_orm
@@ -43,10 +44,15 @@ class Outbox:
 def job_row(
     queue: str, body: Body, options: JobOptions, hook: JobHeaders | None = None
 ) -> tuple[object, ...]:
-    request = with_headers(job_request(check_name("queue", queue), body, **options), hook)
+    return row_of(with_headers(job_request(check_name("queue", queue), body, **options), hook))
+
+
+def row_of(request: api.EnqueueRequest) -> tuple[object, ...]:
+    """Returns a job's queue, body and options. It rejects what the server would."""
     check_job(request)
-    del request["queue"]
-    return queue, _check_size(from_value(request.pop("body"))), json.dumps(request, separators=(",", ":"))
+    options = {name: value for name, value in request.items() if name not in ("queue", "body")}
+    body = _check_size(from_value(request["body"]))
+    return request["queue"], body, json.dumps(options, separators=(",", ":"))
 
 
 async def _insert(cursor: Any, row: tuple[object, ...], asynchronous: bool) -> None:

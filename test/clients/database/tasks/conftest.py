@@ -25,11 +25,23 @@ def _tables():
     call_command("migrate", verbosity=0)
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _bytecode(tmp_path_factory):
+    """Lets the many processes share their compiled modules, outside the checkout."""
+    os.environ.update(
+        PYTHONDONTWRITEBYTECODE="", PYTHONPYCACHEPREFIX=str(tmp_path_factory.mktemp("bytecode"))
+    )
+
+
 @pytest.fixture(autouse=True)
 def _empty_outbox():
+    connection.close()  # it may have read the ID of an earlier migration
     with connection.cursor() as cursor:
-        for table in ("outbox", "outbox_relay", "outbox_relayed", "task"):
+        for table in ("outbox", "outbox_relay", "outbox_relayed"):
             cursor.execute(f"DELETE FROM conclave_{table}")
+        cursor.execute(
+            "DELETE FROM conclave_task WHERE seen_at < '3000-01-01'"
+        )  # the other row is the project's ID
 
 
 @pytest.fixture
@@ -64,7 +76,7 @@ def _environment(variables):
 @pytest.fixture
 def manage(conclave_sandbox):
     def run(*arguments, code=0, **variables):
-        command = [sys.executable, "-B", "-m", "django", *arguments]
+        command = [sys.executable, "-m", "django", *arguments]
         streams = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
         done = subprocess.run(command, env=_environment(variables), timeout=120, check=False, **streams)
         assert done.returncode == code, done.stdout
@@ -78,7 +90,7 @@ def start_worker(conclave_sandbox):
     workers = []
 
     def start(*arguments, **variables):
-        command = [sys.executable, "-B", "-m", "django", "conclave_worker", *arguments]
+        command = [sys.executable, "-m", "django", "conclave_worker", *arguments]
         workers.append(subprocess.Popen(command, env=_environment(variables)))
         return workers[-1]
 

@@ -24,10 +24,12 @@ DATABASES = {
     | json.loads(os.environ.get("DATABASE", "{}"))
 }
 DATABASES["other"] = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
+if "OTHER" in os.environ:
+    DATABASES["other"] = DATABASES["default"] | json.loads(os.environ["OTHER"])
 INSTALLED_APPS = ["shop"] if find_spec("django.tasks") else ["shop", "django_tasks"]
 if "NO_APP" not in os.environ:
     INSTALLED_APPS += ["conclave.django"]
-ROOT_URLCONF = os.environ.get("URLCONF", "shop.urls")
+ROOT_URLCONF = "shop.urls"
 TIME_ZONE = "Europe/Berlin"
 USE_TZ = "NAIVE" not in os.environ
 LOGGING = {

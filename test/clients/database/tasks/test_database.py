@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from queue import SimpleQueue
 from unittest import mock
 
 import pytest
@@ -146,6 +147,25 @@ def test_the_outbox_needs_no_cluster_to_enqueue(outbox, monkeypatch):
     call_command("conclave_worker", "--batch")
     result.refresh()
     assert result.return_value == "\\ é"
+
+
+def test_an_observer_sees_the_insert_and_adds_its_headers(conclave_sandbox, options):
+    ended, received = SimpleQueue(), []
+
+    class Observer(conclave.Observer):
+        def start(self, operation):
+            operation.headers["traceparent"] = "view"
+            if operation.job:
+                received.append(operation.job.headers["traceparent"])
+
+        def end(self, operation):
+            ended.put((operation.type, operation.name, operation.outcome))
+
+    options(CLIENT={"observer": Observer()})
+    tasks.echo.enqueue()
+    assert ended.get(timeout=60) == ("conclave.job.send", "default", "ok")
+    batch()
+    assert received == ["view"]
 
 
 def test_a_result_exists_while_the_relay_moves_it(outbox):
@@ -300,7 +320,7 @@ def test_a_replay_repeats_no_task(conclave_sandbox, manage, options, tmp_path):
         options(OUTBOX_KEEP=keep)
         tasks.echo.enqueue()
         batch()
-        assert rows("conclave_task") == left
+        assert rows("conclave_task") == left + 1  # the project's ID stays
 
 
 @pytest.mark.parametrize("max_age", [0, 600])

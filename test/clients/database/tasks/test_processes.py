@@ -38,6 +38,42 @@ def test_a_task_runs_in_the_main_thread_of_its_process(conclave_sandbox, manage)
     assert result.return_value == [[1], 4950, -signal.SIGTERM]
 
 
+@pytest.mark.parametrize("mode", [["--batch"], []])
+def test_a_process_runs_its_exit_functions(conclave_sandbox, start_worker, end, tmp_path, mode):
+    result = tasks.touch_at_exit.enqueue(str(path := tmp_path / "exited"))
+    worker = start_worker("--queue-name", "default", *mode)
+    end(result)
+    if not mode:
+        worker.terminate()
+    assert worker.wait(60) == 0 and path.exists()
+
+
+def test_a_worker_in_a_thread_passes_on_its_settings_and_no_locks(manage):
+    program = """if True:
+        import threading, time
+        from django.conf import settings
+        from django.core.management import call_command
+        from shop import tasks
+        settings.TITLE, settings.DATABASES["default"]["hook"] = "changed", lambda: None
+        tasks.lock.acquire()
+        command = ["conclave_worker", "--queue-name=default"]
+        threading.Thread(target=call_command, args=command, daemon=True).start()
+        result = tasks.read_locked.enqueue("TITLE")
+        while not result.is_finished:
+            time.sleep(0.02)
+            result.refresh()
+        print("the title is", result.return_value)"""
+    assert "the title is changed" in manage("shell", "-c", program)
+
+
+def test_a_process_that_cannot_start_ends_the_worker(manage, tmp_path):
+    (tmp_path / "once.py").write_text("open(__file__ + '.imported', 'x').close()")
+    variables = {"OPTIONS": {"IMPORTS": ["once"]}, "PYTHONPATH": os.pathsep.join([str(tmp_path), *sys.path])}
+    assert "cannot start" in manage(
+        "conclave_worker", "--batch", "--queue-name", "default", code=1, **variables
+    )
+
+
 def test_a_task_ends_at_its_time_limit(conclave_sandbox, start_worker, end, eventually, tmp_path):
     path, finished = tmp_path / "lock", tmp_path / "finished"
     start_worker("--queue-name", "default", "--concurrency", "2", FINISHED=str(finished))

@@ -9,7 +9,6 @@ from datetime import timedelta
 
 import pytest
 from django.core.management import call_command
-from django.test import override_settings
 from django.utils import timezone
 from shop import listed, tasks, unlisted, urls
 from shop.framework import exceptions, task, task_backends
@@ -161,36 +160,6 @@ def test_a_task_that_no_worker_knows_is_buried(conclave_sandbox):
     assert queue.get(id).state == "dead" and "no worker could run it" in queue.get(id).error
 
 
-@pytest.mark.parametrize("outbox", [True, False])
-def test_a_worker_leaves_the_task_of_another_project(conclave_sandbox, options, outbox):
-    options(OUTBOX=outbox)
-    result, queue = tasks.echo.enqueue(1), conclave_sandbox.client.queue("default")
-    with override_settings(ROOT_URLCONF="django.conf.urls.i18n"):  # it has the same applications
-        for _ in range(17 if os.environ.get("SLOW") else 1):  # longer than an unknown task waits
-            batch()
-            conclave_sandbox.skip(301)
-        job = queue.get(dedup_id=result.id)
-        assert job.state in ("delayed", "ready") and job.attempt == 0
-        assert "set the option PROJECT to ['django', 'shop']" in job.history[-1].reason
-        options(PROJECT=["django", "shop"])  # as after a rename
-        batch()
-        renamed = tasks.echo.enqueue(1)
-        options(PROJECT="django")
-        batch()
-    for each in (result, renamed):
-        each.refresh()
-        assert (each.return_value, each.attempts) == (1, 1)
-
-
-def test_a_worker_without_a_urlconf_is_of_its_package(conclave_sandbox, monkeypatch):
-    result = tasks.echo.enqueue(1)
-    monkeypatch.setenv("DJANGO_SETTINGS_MODULE", "shop.settings.worker")
-    with override_settings(ROOT_URLCONF=None):
-        batch()
-    result.refresh()
-    assert result.status == "SUCCESSFUL"
-
-
 def test_a_lost_return_value_raises(conclave_sandbox):
     result = tasks.echo.enqueue(1)
     conclave_sandbox.drain_outbox(os.environ["DATABASE_URL"])
@@ -316,27 +285,6 @@ def test_schedules(conclave_sandbox, manage):
     manage("conclave_worker", "--batch", NAIVE="1")
     result = tasks.send.get_result(f"mail-j{id}")
     assert (result.status, result.args, result.attempts) == ("SUCCESSFUL", ["ada"], 1)
-
-
-def test_a_project_changes_only_its_own_schedules(conclave_sandbox, manage):
-    client, nightly = conclave_sandbox.client, {"task": "shop.tasks.echo", "cron": "@daily"}
-    for name, path, headers in (
-        ("own-unmarked", "shop.tasks.removed", None),
-        ("other-unmarked", "blog.tasks.publish", None),
-        ("other-equal-name", "blog.tasks.publish", {"django-project": "shop"}),
-    ):
-        body = json.dumps({"task": path})
-        client.schedule(f"django/default/{name}").create("@daily", queue="q", body=body, headers=headers)
-    manage("conclave_schedules", OPTIONS={"SCHEDULES": {"own": nightly}})
-
-    other = {"URLCONF": "django.conf.urls.i18n"}  # it has the same applications
-    assert "django/default/own: kept" in manage("conclave_schedules", **other)
-    replacing = {"SCHEDULES": {"own": nightly | {"cron": "@hourly"}}}
-    assert "another project" in manage("conclave_schedules", code=1, OPTIONS=replacing, **other)
-    found = {
-        each["name"].split("/")[2]: each["cron"] for each in client.call(api.LIST_SCHEDULES, {})["schedules"]
-    }
-    assert found == dict.fromkeys(["own", "other-unmarked", "other-equal-name"], "@daily")
 
 
 def test_a_sandbox_overrides_the_configured_cluster(conclave_sandbox, manage):

@@ -16,14 +16,19 @@ from django.urls import get_resolver
 from django.utils import timezone
 from django.utils.module_loading import autodiscover_modules
 
+from .. import api
 from .._client import Client
-from .._enqueue import JobOptions
+from .._enqueue import JobOptions, job_request, observed_send, with_headers
 from .._follow import JobInfo
-from .._outbox import job_row
+from .._forks import in_child, notice_fork
+from .._observer import Telemetry, check_observer
+from .._outbox import job_row, row_of
+from .._threads import Threads
 from .._values import check_seconds
 from ._calls import Call, find_task
 from ._checks import QUEUE_NAME, problems
 from ._framework import BaseTaskBackend, InvalidTask, TaskResultDoesNotExist, signals
+from ._project import PROJECT_HEADER, name_of
 from ._results import add_state, new_result
 from ._statements import VENDORS
 from ._table import Table
@@ -31,8 +36,6 @@ from ._transactions import open_elsewhere
 
 SANDBOX_HEADER = "django-sandbox"
 """Names the sandbox of a task in the outbox, which outlasts a test."""
-PROJECT_HEADER = "django-project"
-"""Names the project of a task or a schedule. The projects of a namespace share their queues."""
 DEFAULT_KEEP = 72 * 3600
 
 _JOB_DEFAULTS: JobOptions = {"max_attempts": 1, "retain": 24 * 3600}
@@ -41,6 +44,9 @@ _VARIABLES = ("ENDPOINTS", "NAMESPACE", "USER", "PASSWORD", "ID_TOKEN_FILE", "CA
 
 _clients: dict[str, tuple[str, Client]] = {}
 """The settings and the client of each alias. Django creates a backend for each thread and context."""
+_telemetries: dict[str, Telemetry] = {}
+"""The observer of each alias, for the outbox, which needs no client."""
+in_child.append(_telemetries.clear)
 
 
 class Backend(BaseTaskBackend):
@@ -73,18 +79,6 @@ class Backend(BaseTaskBackend):
         return shared[1]
 
     @property
-    def projects(self) -> list[str]:
-        """The names whose tasks and schedules are this project's. New ones get the first."""
-        if names := self.options.get("PROJECT"):
-            return [names] if isinstance(names, str) else list(names)
-        module = getattr(settings, "ROOT_URLCONF", None) or os.environ.get("DJANGO_SETTINGS_MODULE")
-        return [str(module).partition(".")[0]]
-
-    def owns(self, headers: Mapping[str, str]) -> bool:
-        """Reports whether a task or a schedule names no other project."""
-        return PROJECT_HEADER not in headers or headers[PROJECT_HEADER] in self.projects
-
-    @property
     def database(self) -> str:
         return str(self.options.get("DATABASE", DEFAULT_DB_ALIAS))
 
@@ -109,7 +103,7 @@ class Backend(BaseTaskBackend):
         """Returns the settings of a task's jobs."""
         own = self.options.get("PER_TASK", {}).get(task.module_path, {})
         options: JobOptions = _JOB_DEFAULTS | self.options.get("JOB", {}) | own
-        return options | JobOptions(priority=int(task.priority), headers={PROJECT_HEADER: self.projects[0]})
+        return options | JobOptions(priority=int(task.priority))
 
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
         """Adds the job to the outbox. Without one, it sends the job when the open transaction commits."""
@@ -124,35 +118,45 @@ class Backend(BaseTaskBackend):
         call.check_arguments(task)
         body, result = call.body(), new_result(self.alias, task, call, queue, int(task.priority))
 
+        headers = {PROJECT_HEADER: name_of(self)}
+        if self.sandbox and uses_outbox:
+            headers[SANDBOX_HEADER] = self.sandbox
+
         def options() -> JobOptions:
-            return self.job_options(task) | JobOptions(dedup_id=call.id, delay=call.delay())
+            return self.job_options(task) | JobOptions(dedup_id=call.id, delay=call.delay(), headers=headers)
 
         def send() -> None:
             if not uses_outbox:
                 self.client.queue(queue).enqueue(body, **options())
             signals.task_enqueued.send(type(self), task_result=result)
 
-        marked = options()
-        if self.sandbox:
-            marked["headers"] = {**(marked["headers"] or {}), SANDBOX_HEADER: self.sandbox}
-        hook = self.options.get("CLIENT", {}).get("job_headers") if uses_outbox else None
-        row = job_row(
-            queue, body, marked, hook
-        )  # rejects what the server would, while a rollback is possible
         if other := open_elsewhere(own):
             raise InvalidTask(
                 f"{path} would not wait for {other!r}; enqueue it outside that transaction, "
                 "or use a backend with that DATABASE"
             )
         if uses_outbox:
-            Table(own).insert(uuid.UUID(digits), row)
+            self._insert(uuid.UUID(digits), job_request(queue, body, **options()))
         elif own.connection is not None and not own.autocommit and not own.in_atomic_block:
             raise InvalidTask(f"{path} would not wait for the commit, because autocommit is off; use atomic")
+        else:
+            job_row(queue, body, options())  # rejects what the server would, while a rollback is possible
         if own.in_atomic_block:
             transaction.on_commit(send, using=self.database)
         else:
             send()
         return result
+
+    def _insert(self, id: uuid.UUID, request: api.EnqueueRequest) -> None:
+        """Adds a job to the outbox. The client's hooks see that as its enqueue."""
+        hooks = self.options.get("CLIENT", {})
+        request, observer = with_headers(request, hooks.get("job_headers")), hooks.get("observer")
+        notice_fork()
+        telemetry = _telemetries.get(self.alias)
+        if telemetry is None or telemetry.observer is not observer:
+            telemetry = _telemetries[self.alias] = Telemetry(check_observer(observer), Threads())
+        with observed_send(telemetry, [[request]]):
+            Table(connections[self.database]).insert(id, row_of(request))
 
     def get_result(self, result_id: str) -> Any:
         """Returns the state of a task, for as long as its job exists."""

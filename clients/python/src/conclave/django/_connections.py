@@ -8,7 +8,6 @@ from typing import Any
 from weakref import WeakSet
 
 from asgiref.sync import SyncToAsync
-from django.core.cache import close_caches
 from django.db import close_old_connections, connections, reset_queries
 from django.db.backends.signals import connection_created
 
@@ -18,9 +17,9 @@ _of_all_threads: WeakSet[Any] = WeakSet()
 _inherited: list[object] = []
 
 
-def close_before_fork() -> None:
+def close_all() -> None:
+    """Closes what the start of the project has opened, with the settings of that time."""
     connections.close_all()
-    close_caches()
     for each in connections.all(initialized_only=True):
         if each.alias in getattr(each, "_connection_pools", ()):
             each.close_pool()
@@ -28,6 +27,7 @@ def close_before_fork() -> None:
 
 def configure_for_relay(alias: str) -> None:
     """A relay keeps one connection, whose statements commit by themselves and see only committed rows."""
+    close_all()
     connection = connections[alias]
     connection.settings_dict["AUTOCOMMIT"] = True
     options = connection.settings_dict["OPTIONS"]
@@ -37,6 +37,7 @@ def configure_for_relay(alias: str) -> None:
 
 
 def configure_for_tasks() -> None:
+    close_all()
     for settings in connections.settings.values():
         settings["CONN_HEALTH_CHECKS"] = True
     connection_created.connect(_track)

@@ -18,9 +18,10 @@ from .._job import Bury, Job, Later, describe
 from .._log import log
 from .._signal import Stop
 from ..errors import InvalidArgument, Unavailable
-from ._backend import PROJECT_HEADER, Backend
+from ._backend import Backend
 from ._calls import Call, encode, find_task
 from ._framework import InvalidTask, TaskResultDoesNotExist, base, normalize_json, signals
+from ._project import PROJECT_HEADER, name_of, runs
 from ._records import Record, Records
 from ._results import add_state, new_result, update
 
@@ -56,10 +57,12 @@ class Runner:
     def __init__(self, backend: Backend, client: Client, records: Records, host: Host) -> None:
         self._backend, self._client, self._records, self._host = backend, client, records, host
         self._id = client._core.config.identity
+        self._own_names: set[str] = set()
 
     def __call__(self, job: Job) -> None:
-        result, name = self._prepare(job), self._name(job)
         try:
+            self._require_own(job)
+            result, name = self._prepare(job), self._name(job)
             earlier = self._records.start(job, name)
         except db.Error as failure:
             self._host.pause(failure)
@@ -115,8 +118,6 @@ class Runner:
 
     def _prepare(self, job: Job) -> Any:
         """Returns the result of the attempt that is about to start."""
-        if not self._backend.owns(job.headers):
-            self._leave(job, job.headers[PROJECT_HEADER])
         try:
             call = Call.parse(job.body)
         except ValueError as error:
@@ -152,12 +153,17 @@ class Runner:
             raise Bury(f"no worker could run it: {problem}")
         raise Later(min(2**count, _MAX_DELAY), f"{_UNFIT}: {problem}")
 
-    def _leave(self, job: Job, project: str) -> NoReturn:
-        """Leaves the job to its project's workers, for however long those are down."""
-        own = self._backend.projects
+    def _require_own(self, job: Job) -> None:
+        """Leaves another project's job to its workers, for however long those are down."""
+        if (project := job.headers.get(PROJECT_HEADER)) is None or project in self._own_names:
+            return
+        if self._records.query(lambda: runs(self._backend, project)):
+            self._own_names.add(project)
+            return
+        own = self._records.query(lambda: name_of(self._backend))
         problem = (
-            f"{_FOREIGN} {project!r}, and this worker to {own[0]!r}; give each project its own "
-            f"CONCLAVE_NAMESPACE, or if they are the same, set the option PROJECT to {[*own, project]}"
+            f"{_FOREIGN} {project!r}, and this worker to {own!r}; give each project its own "
+            f"CONCLAVE_NAMESPACE, or if this one was renamed, add {project!r} to the option PROJECT"
         )
         log.error("job %d of queue %r is postponed: %s", job.id, job.queue, problem)
         raise Later(min(2 ** self._count(job, _FOREIGN), _MAX_DELAY), problem)

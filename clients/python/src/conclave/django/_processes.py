@@ -1,18 +1,19 @@
 """Runs programs in child processes, which it replaces, kills at their deadlines, and never leaves behind."""
 
 import ctypes
-import logging
 import math
 import mmap
 import os
+import pickle
 import select
 import signal
+import subprocess
 import sys
+import tempfile
 import threading
-import traceback
 from collections.abc import Callable, Sequence
-from contextlib import suppress
-from typing import NoReturn
+from contextlib import ExitStack, suppress
+from typing import IO
 
 from django.core.management import CommandError
 
@@ -21,12 +22,15 @@ from .._log import log
 from .._os_signals import STOP_SIGNALS
 from .._signal import Stop
 from ..errors import Error
+from ._launch import Launch
 
 _POLL = 0.025
 _MIN_LIFETIME = 1.0
 """A child that crashes without a job is started at most this often."""
-
-_logger = logging.getLogger("conclave")  # unlike `log`, it starts no thread that a fork could interrupt
+_EXIT_LIMIT = 60.0
+"""How long a child may take for its exit functions, and for the threads that tasks have left."""
+_VARIABLE = "CONCLAVE_WORKER_FILES"
+"""Gives a child the descriptors of its shared memory and its two pipes."""
 
 
 class State(ctypes.Structure):
@@ -38,123 +42,137 @@ class State(ctypes.Structure):
         ("lease", ctypes.c_int64),
         ("job", ctypes.c_int64),  # the running one, or 0
         ("attempt", ctypes.c_int64),
+        ("started", ctypes.c_bool),  # the program has loaded the project
         ("done", ctypes.c_bool),  # the program has returned by itself
         ("error", ctypes.c_char * 2048),  # why no successor can work either
     )
 
 
 Program = Callable[[State, Stop], None]
+"""A child gets it as a pickle, which follows the state in their memory."""
 
 
-def supervise(programs: Sequence[tuple[str, Program]], stop: Stop) -> int:
+def supervise(programs: Sequence[tuple[str, Program]], stop: Stop, launch: Launch) -> int:
     """Runs the named programs until each has returned, and returns the number of their jobs."""
-    if not hasattr(os, "fork"):
-        raise CommandError("the worker needs fork; on Windows, run it in WSL or in a container")
-    children = [_Child(name, program) for name, program in programs]
-    try:
+    if os.name != "posix":
+        raise CommandError("the worker needs process groups; on Windows, run it in WSL or in a container")
+    with ExitStack() as stack:
+        children = []
+        for name, program in programs:
+            children.append(_Child(name, program, launch, stack.enter_context(_memory_file())))
+            stack.callback(children[-1].kill)
         while not all(child.ended for child in children):
             for child in children:
                 if child.state.error:
                     stop.set()
-                child.tend(stop.is_set(), children)
+                child.tend(stop.is_set())
             select.select([], [], [], _POLL)
-    finally:
-        for child in children:
-            child.kill()
     for child in children:
         if child.state.error:
             raise CommandError(child.state.error.decode(errors="replace"))
     return sum(child.state.jobs for child in children)
 
 
+def _memory_file() -> IO[bytes]:
+    if hasattr(os, "memfd_create"):  # a container may have no writable directory
+        return open(os.memfd_create("conclave"), "r+b")
+    return tempfile.TemporaryFile()
+
+
 class _Child:
     """One process after another for a program. Each leads a process group, which ends with it."""
 
-    def __init__(self, name: str, program: Program) -> None:
-        self._name, self._program = name, program
-        self.state = State.from_buffer(mmap.mmap(-1, ctypes.sizeof(State)))
+    def __init__(self, name: str, program: Program, launch: Launch, memory: IO[bytes]) -> None:
+        self._name, self._launch, self._memory = name, launch, memory.fileno()
+        memory.write(bytes(State()) + pickle.dumps(program))
+        memory.flush()
+        self.state = State.from_buffer(mmap.mmap(self._memory, 0))
         self.ended = False
-        self._pid, self._start_at = 0, 0.0
+        self._process: subprocess.Popen[bytes] | None = None
+        self._start_at = 0.0
         self._pipes: list[int] = []  # closing the last one stops the child, and closing the first kills it
 
-    def tend(self, stopping: bool, all: list["_Child"]) -> None:
+    def tend(self, stopping: bool) -> None:
         state = self.state
-        if self._pid:
-            self._check()
-        if not self._pid and not self.ended:
+        if self._process:
+            self._check(self._process)
+        if not self._process and not self.ended:
             # Also during a stop, a successor reports the end of its predecessor's job.
-            if state.job or (not stopping and not state.done and not state.error):
+            if not state.error and (state.job or not (stopping or state.done)):
                 if state.job or now() >= self._start_at:
-                    self._start(all)
+                    self._start()
             else:
                 self.ended = True
         if stopping and len(self._pipes) == 2:
             os.close(self._pipes.pop())
 
-    def _check(self) -> None:
-        state, (pid, status) = self.state, os.waitpid(self._pid, os.WNOHANG)
+    def _check(self, process: subprocess.Popen[bytes]) -> None:
+        state, code = self.state, process.poll()
         what = f"the process for {self._name}" + (f", which ran job {state.job}," if state.job else "")
-        if pid:
-            if (code := os.waitstatus_to_exitcode(status)) or state.job:
-                _logger.error("%s has ended with %s %d", what, "signal" if code < 0 else "code", abs(code))
-            self._clean_up()
+        if code is not None:
+            if code >= 0 and not state.started:
+                state.error = f"{what} cannot start; it has ended with code {code}".encode()
+            elif code or state.job:
+                log.error("%s has ended with %s %d", what, "signal" if code < 0 else "code", abs(code))
+            self.kill()
         elif now() >= state.deadline:  # the clock first: see Slot._limited
             self.kill()
-            _logger.error("%s has outlasted its claim or its time limit, and is killed", what)
+            log.error("%s has outlasted its claim or its time limit, and is killed", what)
 
     def kill(self) -> None:
-        if self._pid:
-            os.kill(self._pid, signal.SIGKILL)
-            os.waitpid(self._pid, 0)
-            self._clean_up()
-
-    def _clean_up(self) -> None:
-        with suppress(ProcessLookupError, PermissionError):
-            os.killpg(self._pid, signal.SIGKILL)
-            with suppress(ChildProcessError):
-                while True:  # as the first process of a container, this one has adopted them
-                    os.waitpid(-self._pid, 0)
-        self._pid = 0
-        self._close_pipes()
-
-    def _close_pipes(self) -> None:
+        if process := self._process:
+            process.kill()
+            process.wait()
+            with suppress(ProcessLookupError, PermissionError):
+                os.killpg(process.pid, signal.SIGKILL)
+                with suppress(ChildProcessError):
+                    while True:  # as the first process of a container, this one has adopted them
+                        os.waitpid(-process.pid, 0)
+        self._process = None
         while self._pipes:
             os.close(self._pipes.pop())
 
-    def _start(self, all: list["_Child"]) -> None:
-        self.state.deadline, self._start_at = math.inf, now() + _MIN_LIFETIME
+    def _start(self) -> None:
+        self.state.started, self.state.deadline, self._start_at = False, math.inf, now() + _MIN_LIFETIME
         life, stop = os.pipe(), os.pipe()
-        self._pipes = [life[1], stop[1]]
-        _flush()
-        if (pid := os.fork()) == 0:
-            for child in all:
-                child._close_pipes()
-            self._run(life[0], stop[0])
-        self._pid = pid
-        os.close(life[0])
-        os.close(stop[0])
-
-    def _run(self, life_pipe: int, stop_pipe: int) -> NoReturn:
-        code = 1
+        self._pipes, files = [life[1], stop[1]], (self._memory, life[0], stop[0])
         try:
-            os.setsid()  # which also keeps the terminal's Ctrl-C from a task's subprocesses
-            for number in STOP_SIGNALS:
-                signal.signal(number, signal.SIG_DFL)  # for the processes that a task forks
-            stop = Stop.on_signals()  # systemd signals every process of a service
-            _follow_parent(life_pipe, stop_pipe, stop)
-            self._program(self.state, stop)
-            self.state.done, code = not stop.is_set(), 0
-        except (Error, CommandError) as error:
-            self.state.error, code = (str(error) or repr(error)).encode(errors="replace")[:2000], 0
-        except BaseException:
-            traceback.print_exc()
+            self._process = subprocess.Popen(
+                self._launch.command,
+                stdin=subprocess.PIPE if self._launch.input else None,
+                env=os.environ | {_VARIABLE: " ".join(map(str, files))},
+                pass_fds=files,
+                start_new_session=True,  # which also keeps the terminal's Ctrl-C from a task's subprocesses
+            )
         finally:
-            try:
-                log.flush()
-                logging.shutdown()
-                _flush()
-            finally:
-                os._exit(code)
+            os.close(life[0])
+            os.close(stop[0])
+        if self._process.stdin:
+            with suppress(BrokenPipeError), self._process.stdin as stdin:
+                stdin.write(self._launch.input)
+
+
+def serve_if_child() -> None:
+    """In a process that `supervise` has started, runs its program and exits."""
+    if not (files := [int(each) for each in os.environ.pop(_VARIABLE, "").split()]):
+        return
+    for each in files:
+        os.set_inheritable(each, False)
+    memory = mmap.mmap(files[0], 0)
+    state = State.from_buffer(memory)
+    for number in STOP_SIGNALS:
+        signal.signal(number, signal.SIG_DFL)  # for the processes that a task forks
+    stop = Stop.on_signals()  # systemd signals every process of a service
+    _follow_parent(files[1], files[2], stop)
+    try:
+        program: Program = pickle.loads(memory[ctypes.sizeof(State) :])
+        program(state, stop)
+        state.done = not stop.is_set()
+    except (Error, CommandError) as error:
+        state.error = (str(error) or repr(error)).encode(errors="replace")[:2000]
+    finally:
+        state.deadline = now() + _EXIT_LIMIT
+    sys.exit(0)
 
 
 def _follow_parent(life_pipe: int, stop_pipe: int, stop: Stop) -> None:
@@ -173,9 +191,3 @@ def _follow_parent(life_pipe: int, stop_pipe: int, stop: Stop) -> None:
         os.killpg(0, signal.SIGKILL)
 
     threading.Thread(target=follow, name="conclave-parent", daemon=True).start()
-
-
-def _flush() -> None:
-    for stream in (sys.stdout, sys.stderr):
-        with suppress(AttributeError, OSError, ValueError):
-            stream.flush()

@@ -56,6 +56,10 @@ class Records(Statements):
         elif self._checks:
             self._run(lambda: self._query("SELECT 1"))
 
+    def query(self, read: Callable[[], T]) -> T:
+        """Calls a function that may read the database."""
+        return self._run(read) if self._keep or self._checks else read()
+
     def guards(self, job: Job) -> bool:
         """Reports whether the job's record lasts until another process gets the job after a crash."""
         return self._keep >= _LONG_KEPT and not self._db.in_atomic_block and bool(self._id(job))

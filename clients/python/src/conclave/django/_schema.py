@@ -23,9 +23,10 @@ class CreateTables(migrations.RunSQL):
             return
         existing = () if schema_editor.collect_sql else schema_editor.connection.introspection.table_names()
         for statement in file.read_text().split(";\n\n"):
-            if not (table := re.match(r"CREATE TABLE IF NOT EXISTS (\w+)", statement)):
+            table = re.match(r"CREATE TABLE IF NOT EXISTS (\w+)", statement)
+            if statement.startswith("CREATE OR REPLACE"):
                 run_if_owner(statement, app_label, schema_editor)
-            elif table[1] not in existing:  # IF NOT EXISTS would need the right to create it
+            elif not table or table[1] not in existing:  # IF NOT EXISTS would need the right to create it
                 migrations.RunSQL([statement]).database_forwards(app_label, schema_editor, *states)
 
 

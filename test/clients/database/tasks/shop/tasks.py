@@ -1,4 +1,5 @@
 import asyncio
+import atexit
 import ctypes
 import fcntl
 import multiprocessing
@@ -11,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from asgiref.sync import sync_to_async
+from django.conf import settings
 from django.db import connection
 from django.dispatch import receiver
 from django.utils.functional import SimpleLazyObject
@@ -21,6 +23,7 @@ from .framework import signals, task
 
 lazy = SimpleLazyObject(lambda: Path(os.environ["EVIDENCE"]).touch())
 _threads = ThreadPoolExecutor(1)
+lock = threading.Lock()
 
 
 class Declined(Exception):
@@ -118,6 +121,17 @@ def kill_the_worker(path):
 @task
 def touch(path):
     Path(path).touch()
+
+
+@task
+def touch_at_exit(path):
+    atexit.register(Path(path).touch)
+
+
+@task
+def read_locked(setting):
+    with lock:
+        return getattr(settings, setting)
 
 
 @task

@@ -5,6 +5,7 @@ from argparse import ArgumentParser
 from typing import Any
 
 from django.core.management import BaseCommand, CommandError
+from django.db import DatabaseError
 
 from ...errors import Error
 from .._backend import Backend
@@ -25,7 +26,7 @@ class BackendCommand(BaseCommand):
             raise CommandError("\n".join(problems))
         try:
             self.run(backend, options)
-        except Error as error:
+        except (Error, DatabaseError) as error:
             raise CommandError(str(error)) from error
 
     @abstractmethod

@@ -4,15 +4,18 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
+from django import db
 from django.apps import apps
 from django.conf import settings
 from django.core.management import CommandError
 
 from .... import api
 from ...._client import Client
+from ...._enqueue import JobOptions
 from ...._values import from_value
 from ..._backend import Backend
 from ..._calls import Call, find_task
+from ..._project import PROJECT_HEADER, name_of, names_of
 from .._command import BackendCommand
 
 
@@ -22,11 +25,13 @@ class Command(BackendCommand):
     def run(self, backend: Backend, options: dict[str, Any]) -> None:
         client, prefix = backend.client, f"django/{backend.alias}/"
         wanted = {prefix + name: each for name, each in backend.options.get("SCHEDULES", {}).items()}
-        owned = {found["name"]: _is_own(found, backend) for found in _schedules(client, prefix)}
-        if taken := [name for name in wanted if not owned.get(name, True)]:
+        jobs = {found["name"]: found["job"] for found in _schedules(client, prefix)}
+        marks, owned = _marks(backend), {name for name, job in jobs.items() if _is_own(job, backend)}
+        if taken := [name for name in wanted if name in jobs and name not in owned]:
+            project = jobs[taken[0]].get("headers", {}).get(PROJECT_HEADER, "")
             raise CommandError(
-                f"the schedule {taken[0]} belongs to another project; rename yours, give each project "
-                "its own namespace, add your former name to the option PROJECT, "
+                f"the schedule {taken[0]} belongs to another project, {project!r}; rename yours, give each "
+                "project its own namespace, add your former name to the option PROJECT, "
                 f"or run `conclave schedule delete {taken[0]}`"
             )
         for name, schedule in wanted.items():
@@ -38,14 +43,25 @@ class Command(BackendCommand):
                 body=Call.of_schedule(schedule).body(),
                 time_zone=settings.TIME_ZONE or "",
                 replace=True,
-                **backend.job_options(task),
+                **backend.job_options(task) | JobOptions(headers=marks),
             )
-        for name in sorted(owned.keys() - wanted.keys()):
-            if owned[name]:
+        for name in sorted(jobs.keys() - wanted.keys()):
+            if name not in owned:
+                self.stdout.write(f"{name}: kept; it belongs to another project")
+            elif marks.items() <= jobs[name].get("headers", {}).items():
                 client.schedule(name).delete()
-            self.stdout.write(
-                f"{name}: {'deleted' if owned[name] else 'kept; it belongs to another project'}"
-            )
+                self.stdout.write(f"{name}: deleted")
+            else:
+                self.stderr.write(
+                    f"{name}: kept, because another database may have created it; "
+                    f"if it is obsolete, run `conclave schedule delete {name}`"
+                )
+
+
+def _marks(backend: Backend) -> dict[str, str]:
+    """Returns the headers that a deletion requires. A copy on another server can have the project's name."""
+    database = db.connections[backend.database].settings_dict
+    return {PROJECT_HEADER: name_of(backend), "django-server": f"{database['HOST']}:{database['PORT']}"}
 
 
 def _schedules(client: Client, prefix: str) -> Iterator[api.Schedule]:
@@ -58,12 +74,12 @@ def _schedules(client: Client, prefix: str) -> Iterator[api.Schedule]:
         more = page.get("more", False)
 
 
-def _is_own(schedule: api.Schedule, backend: Backend) -> bool:
-    """Many projects are named `config`, and 0.6.0 recorded no name, so the task's module counts too."""
-    job = schedule["job"]
+def _is_own(job: Any, backend: Backend) -> bool:
+    """Projects can share a database, and old schedules name none, so the task's module counts too."""
     try:
         module = Call.parse(from_value(job.get("body"))).task.rpartition(".")[0]
     except ValueError:
         return False
     known = module in sys.modules or apps.get_containing_app_config(module) is not None
-    return known and backend.owns(job.get("headers", {}))
+    project = job.get("headers", {}).get(PROJECT_HEADER)
+    return known and (project is None or project in names_of(backend))

@@ -2,8 +2,9 @@
 
 import os
 import socket
+import sys
 from argparse import ArgumentParser
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -15,25 +16,21 @@ from django.apps import apps
 from django.core.management import CommandError
 from django.utils import autoreload
 
-from ...._client import Client
-from ...._clock import now
 from ...._os_signals import STOP_SIGNALS, Handlers
 from ...._signal import Stop
 from ...._values import check_count
 from ... import _connections
 from ..._backend import Backend
 from ..._checks import QUEUE_NAME
-from ..._processes import Program, State, supervise
-from ..._relaying import drain, relay_until
-from ..._slot import Slot
+from ..._launch import same_command, same_settings
+from ..._processes import Program, State, serve_if_child, supervise
+from ..._worker import Worker
 from .._command import BackendCommand
-
-_ROUND_LIMIT = 60.0
-"""A relay is replaced after this time without progress, because its connection may be silently dead."""
 
 
 class Command(BackendCommand):
     help = "Runs tasks. After SIGTERM or SIGINT, it finishes the running ones; a second signal kills it."
+    _is_whole_program = False
 
     def add_arguments(self, parser: ArgumentParser) -> None:
         super().add_arguments(parser)
@@ -45,6 +42,11 @@ class Command(BackendCommand):
         mode = parser.add_mutually_exclusive_group()
         mode.add_argument("--batch", action="store_true", help="exit when no task is ready")
         mode.add_argument("--reload", action="store_true", help="restart when the code changes")
+
+    def run_from_argv(self, argv: list[str]) -> None:
+        serve_if_child()
+        self._is_whole_program = argv[1:] == sys.argv[1:]
+        super().run_from_argv(argv)
 
     def execute(self, *args: str, **options: Any) -> None:
         self._stop, running = Stop(), Lock()
@@ -68,37 +70,24 @@ class Command(BackendCommand):
     def run(self, backend: Backend, options: dict[str, Any]) -> None:
         queues, batch = _queues(backend, options["queue_name"]), options["batch"]
         concurrency = check_count("concurrency", options["concurrency"])
-        arguments = {"identity": f"{socket.gethostname()[:50]}:{os.getpid()}", **backend.client_arguments()}
-        forks = self._called_from_command_line or not batch  # a test's tasks need its mocks and its database
-
-        def slot(queue: str, state: State, stop: Stop) -> None:
-            if forks:
-                _connections.configure_for_tasks()
-            with Client(**arguments) as client:
-                Slot(backend, client, queue, state, stop, forks).run(options["ttl"], batch)
-
-        def relay(state: State, stop: Stop) -> None:
-            if forks:
-                _connections.configure_for_relay(backend.database)
-            with Client(**arguments) as client:
-                if batch:
-                    drain(backend, client, stop)
-                else:
-                    relay_until(
-                        backend, client, stop, lambda: setattr(state, "deadline", now() + _ROUND_LIMIT)
-                    )
-
-        relays = [("the outbox", relay)] if backend.uses_outbox else []
-        slots = [(f"queue {queue!r}", partial(slot, queue)) for queue in queues]
-        if forks:
-            _connections.close_before_fork()
+        identity = f"{socket.gethostname()[:50]}:{os.getpid()}"
+        supervised = self._called_from_command_line or not batch  # a test's tasks need its mocks and its rows
+        worker = Worker(backend.alias, identity, options["ttl"], batch, supervised)
+        slots: list[tuple[str, Program]] = [
+            (f"queue {name!r}", partial(worker.serve, name)) for name in queues
+        ]
+        run: Callable[[Sequence[tuple[str, Program]], Stop], int] = _run_here
+        if self._is_whole_program:
+            _connections.close_all()  # this process needs none
+        if supervised:
+            run = partial(supervise, launch=same_command() if self._is_whole_program else same_settings())
             slots *= concurrency
-        run = partial(supervise if forks else _run_here, stop=self._stop)
         if not batch:
-            run([*relays, *slots])
+            run([("the outbox", worker.relay), *slots] if backend.uses_outbox else slots, self._stop)
         while batch and not self._stop.is_set():  # a task may have added one to an idle queue
-            run(relays)
-            batch = run(slots) > 0
+            if backend.uses_outbox:
+                worker.relay(State(), self._stop)
+            batch = run(slots, self._stop) > 0
 
 
 def _run_here(programs: Sequence[tuple[str, Program]], stop: Stop) -> int:

@@ -1,0 +1,2 @@
+INSERT IGNORE INTO conclave_task (id, job, seen_at)
+VALUES ('00000000-0000-0000-0000-000000000000', uuid(), '9000-01-01');
