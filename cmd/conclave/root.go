@@ -50,6 +50,8 @@ Exit codes:
        limit or size quota
   4    a lock, leadership, registration, job or lease was lost while it was held
   5    server: the node was removed from its cluster (0 in etcd mode)
+  7    the answer is no: a condition is false, a key is missing, a lock is taken, a rate limit
+       or a bound is reached, or --wait has timed out
   127  the child command cannot be started
 
 A command that runs a child command exits with the child's exit code. Errors are

@@ -19,6 +19,7 @@ const (
 	usage    = 2 // the exit code of wrong usage
 	noReach  = 3 // the exit code when nobody answers
 	failed   = 1 // the exit code of a refusal
+	no       = 7 // the exit code when the answer is no
 	anyBytes = "\xff\xfe\xfd"
 )
 
@@ -84,7 +85,7 @@ func TestWrongCommands(t *testing.T) {
 		{args: "queue ack jobs 77 1", code: failed, want: "job"},
 		{args: "queue stats missing", code: failed, want: "queue"},
 		{args: "election resign missing --reason x", code: failed, want: "lead"},
-		{args: "lock --wait 0 held", code: failed, want: "held by the stage"},
+		{args: "lock --wait 0 held", code: no, want: "held by the stage"},
 
 		{args: "get kept --rev 1000000", code: failed, want: "in the future"},
 		{args: "get kept --rev 1", code: failed, want: "compacted"},

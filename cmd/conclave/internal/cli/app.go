@@ -34,8 +34,8 @@ type App struct {
 	login       login
 	// inspects is set by Inspect.
 	inspects bool
-	// incomplete is set by Incomplete.
-	incomplete bool
+	// code is the exit code that Incomplete or No has set.
+	code int
 	// AsEtcdctl is set if the program runs under the name etcdctl, and so must have its exit codes.
 	AsEtcdctl bool
 

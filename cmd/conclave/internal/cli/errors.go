@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ const (
 	ExitLost          = 4 // a hold or session was lost
 	ExitRemoved       = 5 // this node was removed from its cluster
 	ExitCommandFailed = 6 // a snapshot is saved, but the command for it has failed
+	ExitNo            = 7 // nothing went wrong, but a condition is false, or a resource is taken or missing
 
 	ExitCannotStart = 127 // the command to run cannot be started, as in a shell
 )
@@ -41,17 +43,18 @@ func (e *exitError) Error() string { return e.message }
 // Incomplete reports a part of the request that the command has not done. The command continues, but
 // cannot exit with 0.
 func (a *App) Incomplete(format string, args ...any) {
-	a.incomplete = true
+	a.code = ExitFailed
+	a.Logf(format, args...)
+}
+
+// No reports that the answer to the request is no. The command continues, and exits with ExitNo unless it fails.
+func (a *App) No(format string, args ...any) {
+	a.code = cmp.Or(a.code, ExitNo)
 	a.Logf(format, args...)
 }
 
 // SuccessCode returns the exit code of a command that has returned no error.
-func (a *App) SuccessCode() int {
-	if a.incomplete {
-		return ExitFailed
-	}
-	return ExitOK
-}
+func (a *App) SuccessCode() int { return a.code }
 
 // StreamInterrupted returns the result of a command that was interrupted while it printed a stream. That
 // is its normal end, unless it had to print count items.
@@ -116,8 +119,13 @@ func (a *App) explainService(e *conclave.Error) (string, int) {
 		return withOp(e, e.Message), ExitUnavailable
 	case errors.Is(e, conclave.ErrNoSpace), errors.Is(e, conclave.ErrQuotaExceeded):
 		return withOp(e, e.Message), ExitUnavailable
+	case errors.Is(e, conclave.ErrDeadlock): // it also matches ErrWaitTimeout
+		return Message(e), ExitFailed
 	case errors.Is(e, conclave.ErrWaitTimeout) && e.Holder == nil:
-		return withOp(e, "timed out; set a longer --wait"), ExitFailed
+		return withOp(e, "timed out; set a longer --wait"), ExitNo
+	case errors.Is(e, conclave.ErrWaitTimeout), errors.Is(e, conclave.ErrHeld), errors.Is(e, conclave.ErrNoLeader),
+		errors.Is(e, conclave.ErrLimited), errors.Is(e, conclave.ErrOutOfBounds), errors.Is(e, conclave.ErrValueChanged):
+		return Message(e), ExitNo
 	case errors.Is(e, conclave.ErrStaleReceipt):
 		return withNumber(Message(e), "the current receipt is", int64(e.Token)), ExitFailed
 	case errors.Is(e, conclave.ErrStaleToken), errors.Is(e, conclave.ErrGuardFailed):

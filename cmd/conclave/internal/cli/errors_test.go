@@ -26,7 +26,7 @@ func TestExplain(t *testing.T) {
 		{"usage with the SDK's words", nil, UsageErrorf("--endpoints: %w", &conclave.Error{Reason: "INVALID_ARGUMENT", Op: "dial", Message: "no URL"}),
 			"--endpoints: no URL", ExitUsage},
 		{"held", nil, &conclave.Error{Op: `lock mutex "m"`, Reason: "HELD", Message: "somebody else holds the mutex", Holder: holder},
-			`lock mutex "m": somebody else holds the mutex; held by worker-7 on h7`, ExitFailed},
+			`lock mutex "m": somebody else holds the mutex; held by worker-7 on h7`, ExitNo},
 		{"stale token with the current one", nil, &conclave.Error{Reason: "STALE_TOKEN", Message: "the mutex is held with another token", Token: 9},
 			"the mutex is held with another token (the current token is 9)", ExitFailed},
 		{"stale receipt with the current one", nil, &conclave.Error{Reason: "STALE_RECEIPT", Message: "the job has been claimed again", Token: 9},

@@ -20,7 +20,7 @@ const counterHelp = `Update atomic counters, allocate unique IDs, or wait for a 
 Counters start at 0 and do not need to be created.`
 
 const counterExample = `  conclave counter add orders 1                  # print the new value
-  conclave counter add seats --min 0 -- -1       # exit code 1 if no seat is left
+  conclave counter add seats --min 0 -- -1       # exit code 7 if no seat is left
   conclave counter take invoice 100              # print the first and last of 100 IDs
   conclave counter wait done 5 --wait 10m        # wait until the counter reaches 5`
 
@@ -169,7 +169,7 @@ func WaitCommand(a *cli.App, late func(name string, n int64, bound time.Duration
 			if err != nil && ctx.Err() != nil && cmd.Context().Err() == nil {
 				// A short --wait, such as 0, can end before the first response.
 				if value, err = counterValue(cmd.Context(), a, args[0]); err == nil && value < n {
-					return cli.Exit(cli.ExitFailed, late(args[0], n, wait))
+					return cli.Exit(cli.ExitNo, late(args[0], n, wait))
 				}
 			}
 			if err != nil {

@@ -82,7 +82,7 @@ func TestTablesAsPeopleSaveThem(t *testing.T) {
 		"only in rows":        {"a.csv", "a,b\n1,x,\n2,y, \n", two},
 		"empty columns":       {"a.csv", ",a,,b\n,1,,x\n,2,,y\n", two},
 		"pandas":              {"a.csv", ",a,b\n0,1,x\n7,2,y\n", `{"":"0","a":"1","b":"x"} {"":"7","a":"2","b":"y"}`},
-		"R":                   {"a.csv", "\"\",\"a\",\"b\"\n\"1\",1,\"x\"\n\"2\",2,\"y\"\n", two},
+		"R":                   {"a.csv", "\"\",\"a\",\"b\"\n\"1\",1,\"x\"\n\"2\",2,\"y\"\n", `{"":"1","a":"1","b":"x"} {"":"2","a":"2","b":"y"}`},
 		"pandas with tabs":    {"a.tsv", "\ta\tb\n0\t1\tx\n1\t2\ty\n", `{"":"0","a":"1","b":"x"} {"":"1","a":"2","b":"y"}`},
 		"numbered columns":    {"a.csv", "0,1\na,b\n", `{"0":"a","1":"b"}`},
 		"number sign":         {"a.csv", "#,name\n1,Ada\n2,Bo\n", `{"#":"1","name":"Ada"} {"#":"2","name":"Bo"}`},

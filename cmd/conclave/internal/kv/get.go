@@ -17,7 +17,7 @@ const getHelp = `Read a key, all keys with a prefix, or the range [KEY, RANGE-EN
 
 Each key and each value is printed on its own line. With --print-value-only, the value
 of a single KEY is written to a file or pipe without a trailing newline. If the key does
-not exist, nothing is printed, and the exit code is 1 with --print-value-only and 0 without.`
+not exist, nothing is printed, and the exit code is 7 with --print-value-only and 0 without.`
 
 const getExample = `  conclave get greeting
   conclave get --prefix config/ --keys-only
@@ -135,7 +135,7 @@ func newGetCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				if flags.valueOnly && !flags.countOnly && len(span) == 0 && len(res.KVs) == 0 && !a.AsEtcdctl {
-					a.Incomplete("key %q does not exist", key)
+					a.No("key %q does not exist", key)
 				}
 				return printRange(a, res, flags, len(span) == 0)
 			})

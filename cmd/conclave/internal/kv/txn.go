@@ -33,7 +33,7 @@ cannot have its own --guard or --consistency s.
 Quote arguments that contain spaces. "Double quotes" allow Go's escape sequences and
 'single quotes' do not. A quoted argument can span several lines.
 
-The output is SUCCESS if the conditions hold. Otherwise it is FAILURE, with exit code 1.`
+The output is SUCCESS if the conditions hold. Otherwise it is FAILURE, with exit code 7.`
 
 const txnExample = `  conclave txn <<'END'
   version("config") = "0"
@@ -86,7 +86,7 @@ func newTxnCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				if !res.Succeeded && !a.AsEtcdctl {
-					a.Incomplete("the conditions do not hold")
+					a.No("the conditions do not hold")
 				}
 				return printTxn(a, res)
 			})

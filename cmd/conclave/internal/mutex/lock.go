@@ -17,8 +17,8 @@ import (
 
 const lockHelp = `Acquire a mutex. If it is held, wait in a FIFO queue.
 
-With a command, the mutex is held until the command and all its processes have ended, and
-the exit code is the command's. The command receives
+With a command, the mutex is held until the command and all its processes have ended, apart
+from daemons such as gpg-agent. The exit code is the command's. The command receives
   CONCLAVE_LOCK    the name of the mutex; one per line if there are several
   CONCLAVE_TOKEN   the fencing token, which is higher for later grants
   CONCLAVE_SLOT    with --shared or --slots, a number unique among the first name's holders
@@ -55,7 +55,7 @@ both run a short job with --wait 0. To run a job once a day, store the date of t
 run in a key, as in the last example.`
 
 const lockExample = `  conclave lock invoice/42 -- ./send-invoice 42
-  conclave lock nightly --wait 0 -- ./report    # one at a time; exit code 1 if it is running
+  conclave lock nightly --wait 0 -- ./report    # one at a time; exit code 7 if it is running
   conclave lock report --shared -- ./read       # read lock; omit --shared for a write lock
   conclave lock gpu --slots 3 -- ./train        # at most three; CONCLAVE_SLOT is 0, 1 or 2
   conclave lock accounts/1 accounts/2 -- ./transfer
@@ -154,7 +154,7 @@ func acquire(ctx context.Context, a *cli.App, s *conclave.Session, names []strin
 	holds, err := lockAll(ctx, s, mutexes, try)
 	switch {
 	case errors.Is(err, conclave.ErrDeadlock):
-		return nil, cli.Exit(flags.wait.BusyExitCode(), output.OneLine(cli.Message(err)))
+		return nil, err
 	case errors.Is(err, conclave.ErrHeld) || errors.Is(err, conclave.ErrWaitTimeout):
 		return nil, flags.wait.TimeoutError(describeMutexes(names, "or"), holderOf(context.WithoutCancel(ctx), a, names[0], err))
 	}

@@ -56,7 +56,7 @@ exits. A file or pipe gets the body without a trailing newline, unless --count i
 The job stays claimed for --claim-for (the visibility timeout), which only "conclave queue
 progress" extends, and at most for its --job-timeout. Before the claim expires, run
 "conclave queue ack QUEUE JOB RECEIPT" or "conclave queue nack QUEUE JOB RECEIPT".
-The exit code is 1 if no job can be claimed within --wait.`
+The exit code is 7 if no job can be claimed within --wait.`
 
 const queueTakeExample = `  conclave queue take emails -- ./send-email
   conclave queue take emails --wait 0 -- ./send-email     # until no job can be claimed
@@ -106,7 +106,7 @@ func newQueueTakeCommand(a *cli.App) *cobra.Command {
 	flags.session.Define(cmd)
 	flags.wait.Define(cmd)
 	busy := cmd.Flags().Lookup("busy-exit-code")
-	busy.Usage, busy.DefValue = "exit code if --wait times out before the first job (default: 0 with a command, otherwise 1)", "0"
+	busy.Usage, busy.DefValue = "exit code if --wait times out before the first job (default: 0 with a command, otherwise 7)", "0"
 	cmd.Flags().DurationVar(&flags.claimFor, "claim-for", 30*time.Second, "visibility timeout: how long a job stays claimed unless extended")
 	cmd.Flags().IntVar(&flags.count, "count", 0, "exit after this many jobs (default: no limit; 1 without a command)")
 	cmd.Flags().BoolVar(&flags.once, "once", false, "exit after one job")

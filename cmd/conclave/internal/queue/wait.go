@@ -39,9 +39,9 @@ func newQueueWaitCommand(a *cli.App) *cobra.Command {
 		Use:   "wait QUEUE [JOB]",
 		Short: "Wait for a job to end, and print its result",
 		Long: `Wait until a job has ended, also across failovers. If it is done, print its result. If it is
-dead, canceled or unknown, or still pending after --wait, report that with the last error and
-exit with code 1. With -w json, the field "outcome" tells these apart. The exit code is also 1 if
-the result has expired, which the field "result_loss" shows.`,
+dead, canceled or unknown, report that with the last error and exit with code 1. With -w json, the
+field "outcome" tells these apart. The exit code is also 1 if the result has expired, which the
+field "result_loss" shows, and 7 if the job is still pending after --wait.`,
 		Example: `  conclave queue wait emails 17
   conclave queue wait reports --dedup report-17 --wait 5m`,
 		Args:              cli.Args("QUEUE", "[JOB]"),
@@ -155,7 +155,7 @@ func printEnd(a *cli.App, queue, dedup string, end *conclave.JobEnd, checkResult
 	case end.Outcome == conclave.OutcomeUnknown:
 		message += ": it was never enqueued, or the queue no longer has its outcome"
 	case end.Outcome == outcomePending:
-		message += ": no end was seen within --wait"
+		return cli.Exit(cli.ExitNo, message+": no end was seen within --wait")
 	case end.Error != "":
 		message += ": " + output.OneLine(end.Error)
 	}

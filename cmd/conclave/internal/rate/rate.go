@@ -44,7 +44,7 @@ func newLimitTakeCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "take NAME --rate N/TIME [--burst N] [--wait TIME]",
 		Short: "Take a token, or fail with the time to retry",
-		Long: `Take a token. If none is available, the exit code is 1 and the message says when to retry.
+		Long: `Take a token. If none is available, the exit code is 7 and the message says when to retry.
 With --wait, the command waits for the token, but fails immediately if that would take
 longer than --wait.
 

@@ -39,7 +39,7 @@ type BusyFlag int
 
 // Define adds the flag to cmd.
 func (b *BusyFlag) Define(cmd *cobra.Command) {
-	cmd.Flags().IntVar((*int)(b), "busy-exit-code", cli.ExitFailed, "exit code when --wait times out")
+	cmd.Flags().IntVar((*int)(b), "busy-exit-code", cli.ExitNo, "exit code when --wait times out")
 }
 
 // Check returns a usage error if the value is not a valid exit code.
