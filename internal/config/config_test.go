@@ -44,7 +44,7 @@ func TestPrecedence(t *testing.T) {
 	}
 
 	file := filepath.Join(t.TempDir(), "c.yaml")
-	if err := os.WriteFile(file, []byte("name: n9\ninitial-cluster: n9=http://127.0.0.1:7401\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("name: n9\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s, err = loadEtcd(t, environ, "--log-level", "error", "--config-file", file)
@@ -52,7 +52,7 @@ func TestPrecedence(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.Name != "n9" || s.DataShards != 2 || s.LogLevel != "info" {
-		t.Errorf("with a file, flags and variables must not count: %+v", s)
+		t.Errorf("with a file in etcd mode, flags and variables must not count: %+v", s)
 	}
 }
 

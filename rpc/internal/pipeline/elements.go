@@ -5,6 +5,9 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
+// fewElements is the size of the calls that always pass, such as renewals and releases.
+const fewElements = shape.MaxElements / maxCalls
+
 // elementCount limits the elements of a message's calls together, because those are in memory at the same time.
 type elementCount struct {
 	// needed is false if the message is too small to reach the limit.
@@ -25,10 +28,10 @@ func (c *elementCount) admit(request []byte, procedure *Procedure) bool {
 	if !c.needed || procedure == unknown {
 		return true
 	}
-	if c.used >= shape.MaxElements {
+	n, _ := shape.Elements(request, procedure.Request) // decoding reports the error
+	if c.used >= shape.MaxElements && n > fewElements {
 		return false
 	}
-	n, _ := shape.Elements(request, procedure.Request) // decoding reports the error
 	c.used += n
 	return true
 }

@@ -122,7 +122,7 @@ func TestCostOfDecoding(t *testing.T) {
 	call := func(procedure conclavev1.Procedure, request []byte) []byte {
 		return testkit.Value((&conclavev1.PipelineRequest{Calls: []*conclavev1.Call{{CallId: 1, Procedure: procedure, Request: request}}}).MarshalVT())(t)
 	}
-	smallTxn := call(conclavev1.Procedure_PROCEDURE_KV_TXN, bytes.Repeat(within(5, within(1, within(4, []byte("k")))), 128))
+	smallTxn := call(conclavev1.Procedure_PROCEDURE_KV_TXN, bytes.Repeat(within(5, within(1, within(3, []byte("k")))), 128))
 	for name, c := range map[string]struct {
 		message []byte
 		want    string
@@ -130,7 +130,7 @@ func TestCostOfDecoding(t *testing.T) {
 		"deep call":           {call(conclavev1.Procedure_PROCEDURE_KV_TXN, nest(400_000, 5, 4)), "too complex"},
 		"wide call":           {call(conclavev1.Procedure_PROCEDURE_KV_TXN, many(1_900_000, "\x2a\x00")), "too complex"},
 		"empty calls":         {many(1_900_000, "\x0a\x00"), "too complex"},
-		"many dense calls":    {bytes.Repeat(smallTxn, 4000), "overloaded"},
+		"many dense calls":    {bytes.Repeat(smallTxn, 4000), "too many requests are waiting"},
 		"wide call in JSON":   {jsonList(`{"calls":[{"callId":1,"procedure":"`+nativeTxn+`","request":{"success":`, "{}", 1_300_000, "}}]}"), "too complex"},
 		"empty calls in JSON": {jsonList(`{"calls":`, "{}", 1_300_000, "}"), "too complex"},
 	} {
