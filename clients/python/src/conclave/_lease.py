@@ -177,7 +177,7 @@ class Lease(Expiring):
         grants = [self.grants.add(key) for key in keys]
         try:
             if grants and self._presence is None:
-                self._open_loss_stream()
+                self.listen()
             slow = now() - sent > slack(self.ttl)
             if resent or slow:
                 await self.confirm([g for g in grants if resent or self.keeper.may_follow(g.key.token)])
@@ -218,7 +218,7 @@ class Lease(Expiring):
                     )  # the stream has the reason for a recent break
                 grant.lose(loss_of(lost))
 
-    def _open_loss_stream(self) -> None:
+    def listen(self) -> None:
         """Opens the loss stream of a session without presence streams, once."""
         if next(self._listeners) == 0:
             self.core.tasks.spawn(self._listen())

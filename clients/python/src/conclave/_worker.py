@@ -242,7 +242,7 @@ class Worker:
         ops: list[api.TxnOp] = [{"ackJob": ack} for ack in acks]
         if free or ahead:
             ops.append({"claimJobs": (claim := self._request(lease, free + ahead))})
-            if ahead:  # an older node rejects the field
+            if ahead:
                 claim["ahead"] = ahead
         try:
             return Claimed(
