@@ -28,7 +28,7 @@ func findOpenPorts(s *config.Server, clients, peers []socket) openPorts {
 		Policy:       s.OpenPorts,
 		ClientUrls:   slices.Concat(open, dns),
 		PeerUrls:     unauthenticated(peers, !s.TLS.PeerAutoTLS || secretToken(s.InitialClusterToken)),
-		Certificates: certificates && open == nil,
+		Certificates: certificates,
 	}
 	return openPorts{ports, s.Auth.AuthRequired, open != nil}
 }

@@ -124,6 +124,8 @@ func TestVariablesBesideAFile(t *testing.T) {
 	}
 	for variable, want := range map[string]string{
 		"CONCLAVE_AUTH_REQUIRED=true": "CONCLAVE_AUTH_REQUIRED would have no effect",
+		"CONCLAVE_AUTH_REQUIRED=":     "CONCLAVE_AUTH_REQUIRED would have no effect",
+		"CONCLAVE_AUTH_REQUIRE=true":  "unknown flag",
 		"ETCD_ROOT_PASSWORD=x":        "ETCD_ROOT_PASSWORD is not supported",
 	} {
 		_, native := load(t, []string{variable}, "--config-file", file)
@@ -140,23 +142,23 @@ func TestVariablesBesideAFile(t *testing.T) {
 	}
 }
 
-// Promise A4: in etcd mode, a port that bypasses the certificates counts as open.
+// Promise A4: no port on the network bypasses the certificates that a flag asks for.
 func TestPlainURLBesideCertificates(t *testing.T) {
-	const files = " --cert-file=c --key-file=k --trusted-ca-file=a"
-	for args, want := range map[string]openports.Policy{
-		"--listen-client-urls=https://10.0.0.1:2379,http://10.0.0.1:4001 --client-cert-auth" + files:  openports.Forbidden,
-		"--listen-client-urls=https://10.0.0.1:2379,http://0.0.0.0:4001" + files:                      openports.Forbidden,
-		"--listen-client-urls=http://0.0.0.0:2379 --client-cert-auth" + files:                         openports.Forbidden,
-		"--listen-peer-urls=http://10.0.0.1:2380 --peer-client-cert-auth":                             openports.Forbidden,
-		"--listen-client-urls=https://10.0.0.1:2379,http://127.0.0.1:4001 --client-cert-auth" + files: openports.WithoutAuthentication,
-		"--listen-client-urls=http://0.0.0.0:2379":                                                    openports.WithoutAuthentication,
+	const clients = " --client-cert-auth --cert-file=c --key-file=k --trusted-ca-file=a"
+	for args, rejected := range map[string]bool{
+		"--listen-client-urls=https://10.0.0.1:2379,http://10.0.0.1:4001 --auth-required" + clients:          true,
+		"--listen-client-urls=https://10.0.0.1:2379 --listen-client-http-urls=http://0.0.0.0:4001" + clients: true,
+		"--listen-client-urls=http://0.0.0.0:2379" + clients:                                                 true,
+		"--listen-peer-urls=http://10.0.0.1:2380 --peer-client-cert-auth":                                    true,
+		"--listen-client-urls=https://10.0.0.1:2379,http://127.0.0.1:4001" + clients:                         false,
+		"--listen-client-urls=http://0.0.0.0:2379":                                                           false,
 	} {
 		flags := append(strings.Fields(args), "--advertise-client-urls=http://10.0.0.1:2379")
-		if s, err := loadEtcd(t, nil, flags...); err != nil || s.OpenPorts != want {
-			t.Errorf("%s: %v, %v", args, s.OpenPorts, err)
+		if _, err := loadEtcd(t, nil, flags...); strings.Contains(fmt.Sprint(err), "cert-auth cannot apply") != rejected || !rejected && err != nil {
+			t.Errorf("%s: %v", args, err)
 		}
-		if s, _ := loadEtcd(t, []string{openports.Variable + "=yes"}, flags...); s.OpenPorts != openports.Allowed {
-			t.Errorf("%s: %v despite the variable", args, s.OpenPorts)
+		if _, err := loadEtcd(t, []string{openports.Variable + "=yes"}, flags...); err != nil {
+			t.Errorf("%s: %v despite the variable", args, err)
 		}
 	}
 }

@@ -80,12 +80,12 @@ func (g *given) checkBesideFile(flags *pflag.FlagSet, environ []string, file str
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
 		for _, prefix := range []string{EnvPrefix, etcdPrefix} {
-			if flag := flagOf(name, prefix); flag != "" && value != "" && !clientVariables.MatchString(name) {
+			if flag := flagOf(name, prefix); flag != "" && flag != "version" && (value != "" || flag == "auth-required") && !clientVariables.MatchString(name) {
 				beside(name, flags.Lookup(flag), value)
 			}
 		}
 	}
-	if err := refuseImage(environ); err != nil {
+	if err := (&given{values: map[string]any{}}).readVariables(flags, environ); err != nil { // only for its errors
 		return err
 	}
 	if forced != "" {
@@ -104,6 +104,9 @@ func (g *given) checkBesideFile(flags *pflag.FlagSet, environ []string, file str
 
 // agrees reports whether the file gives a flag the value that it has beside the file, or leaves it at that default.
 func (g *given) agrees(f *pflag.Flag, value string) bool {
+	if on, err := strconv.ParseBool(value); err == nil && f.Value.Type() == "bool" {
+		value = strconv.FormatBool(on)
+	}
 	if inFile, set := g.values[f.Name]; set {
 		return fmt.Sprint(inFile) == value
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclavehq/conclave/internal/security/openports"
 	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
@@ -48,19 +47,6 @@ func (g *given) tolerate(s *Server) {
 		return invalid
 	}), ",")
 	g.useBitnamiVolume(s, bitnamiVolume)
-}
-
-// requireCertificates applies the rule for open ports in etcd mode, if the settings ask for certificates on a
-// kind of port that also has an http URL on the network. etcd would serve everyone there.
-func (s *Server) requireCertificates() {
-	t, clients := &s.TLS, s.ListenClientURLs+","+s.ListenEtcdURLs
-	bypassed := func(urls string, auth bool, ca string) bool {
-		return (auth || ca != "" && withTLS(urls)) && slices.ContainsFunc(URLs(urls), func(url string) bool { return Remote(url) && !withTLS(url) })
-	}
-	if s.OpenPorts == openports.WithoutAuthentication &&
-		(bypassed(clients, t.ClientCertAuth, t.TrustedCAFile) || bypassed(s.ListenPeerURLs, t.PeerClientCertAuth, t.PeerTrustedCAFile)) {
-		s.OpenPorts = openports.Forbidden
-	}
 }
 
 func (g *given) tolerateClientTLS(s *Server) {

@@ -138,8 +138,10 @@ func Load(flags *pflag.FlagSet, environ []string, defaults Server) (Server, erro
 		settings.ListenEtcdURLs = ""
 	}
 	g.secureDefaults(&settings)
+	if err := settings.checkPlainURLs(); err != nil {
+		return settings, err
+	}
 	if settings.AsEtcd {
-		settings.requireCertificates()
 		g.tolerate(&settings)
 	}
 	if err := settings.Validate(); err != nil {

@@ -62,7 +62,7 @@ func Check(ports *peerv1.OpenPorts, authenticated bool) error {
 	if urls := ports.GetClientUrls(); len(urls) > 0 && !authenticated {
 		remedy := "set --auth-required, and once the node runs, set root's password with `conclave auth reset-root --data-dir DIR`; " +
 			"or require certificates, with --trusted-ca-file and https in each such URL"
-		if ports.GetCertificates() {
+		if ports.GetCertificates() && !strings.HasPrefix(urls[0], "http") { // those of DNS come last
 			remedy = "DNS has no certificates, so set --auth-required and --dns-user"
 		}
 		problems = append(problems, fmt.Sprintf("%s would serve every client without authentication: %s", strings.Join(urls, ", "), remedy))

@@ -30,8 +30,8 @@ Without flags, this starts a single-node cluster that stores its data in
 ./default.conclave and serves clients on http://127.0.0.1:7400.
 
 Every flag can also be set with an environment variable (CONCLAVE_DATA_DIR for
---data-dir) or in a YAML file (--config-file). If a file is used, flags and environment
-variables are ignored with a warning. --dev is only a flag, and ignores the environment.`
+--data-dir) or in a YAML file (--config-file). A file cannot be combined with other
+flags or their variables. --dev is only a flag, and ignores the environment.`
 
 const serverExample = `  # A single node
   conclave server

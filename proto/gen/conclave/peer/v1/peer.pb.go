@@ -2297,7 +2297,7 @@ type OpenPorts struct {
 	// These are open only while authentication is disabled.
 	ClientUrls []string `protobuf:"bytes,2,rep,name=client_urls,json=clientUrls,proto3" json:"client_urls,omitempty"`
 	PeerUrls   []string `protobuf:"bytes,3,rep,name=peer_urls,json=peerUrls,proto3" json:"peer_urls,omitempty"`
-	// Clients on other machines need a certificate, except for DNS.
+	// The https ports admit only clients with a certificate.
 	Certificates  bool `protobuf:"varint,4,opt,name=certificates,proto3" json:"certificates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
