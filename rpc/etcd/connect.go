@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/conclavehq/conclave/internal/net/shape"
 	"github.com/conclavehq/conclave/internal/net/wire"
 	"github.com/conclavehq/conclave/rpc/internal/jsoncodec"
 )
@@ -23,7 +24,7 @@ import (
 // Connect under the paths of etcd's services, JSON under /v3/, and /health.
 // Versions has the fields of /version for etcd's clients.
 func (s *Server) Mount(mux *http.ServeMux) {
-	limit := s.config.Tuning.elements()
+	limit := s.config.Tuning.elements(shape.MaxElements)
 	options := []connect.HandlerOption{
 		connect.WithReadMaxBytes(s.config.Tuning.maxMessageBytes()),
 		connect.WithSendMaxBytes(math.MaxInt32),

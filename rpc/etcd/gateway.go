@@ -28,6 +28,9 @@ import (
 // gatewayBuffer is the size of the buffer of the in-process connection.
 const gatewayBuffer = 256 << 10
 
+// gatewayElements is a low limit, because the gateway keeps a decoded request while the server decodes it again.
+const gatewayElements = 8 << 10
+
 // gateway serves etcd's JSON API. It makes a gRPC call of each request, over an
 // in-process connection.
 type gateway struct {
@@ -46,7 +49,7 @@ func newGateway(native *grpc.Server, mark func(context.Context, *http.Request) m
 		maxBytes: maxBytes,
 		// JSON as etcd writes it: names as in the protos, without default values.
 		mux: runtime.NewServeMux(runtime.WithMetadata(mark), runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.HTTPBodyMarshaler{
-			Marshaler: boundedJSON{maxBytes: maxBytes, limit: tuning.elements(), JSONPb: &runtime.JSONPb{
+			Marshaler: boundedJSON{maxBytes: maxBytes, limit: tuning.elements(gatewayElements), JSONPb: &runtime.JSONPb{
 				MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
 				UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
 			}},

@@ -18,6 +18,8 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/reflection"
+
+	"github.com/conclavehq/conclave/internal/net/shape"
 )
 
 const (
@@ -46,7 +48,7 @@ func (s *Server) newNative() *grpc.Server {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: t.KeepaliveInterval, Timeout: t.KeepaliveTimeout}),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: t.KeepaliveMinTime}),
-		grpc.ForceServerCodecV2(newCodec(s.metrics, t.elements())),
+		grpc.ForceServerCodecV2(newCodec(s.metrics, t.elements(shape.MaxElements))),
 		grpc.WaitForHandlers(true),
 		grpc.UnaryInterceptor(s.unary),
 		grpc.StreamInterceptor(s.stream),

@@ -209,8 +209,8 @@ func (t *Tuning) fill() {
 	t.KeepaliveTimeout = cmp.Or(t.KeepaliveTimeout, 20*time.Second)
 }
 
-// elements bounds the elements of a request. It admits three full lists in a transaction, also in JSON.
-func (t *Tuning) elements() shape.Limit { return shape.Limit(16 * t.MaxTxnOps) }
+// elements returns a limit of at least so many elements that admits three full lists in a transaction, also in JSON.
+func (t *Tuning) elements(least int) shape.Limit { return shape.Limit(max(least, 16*t.MaxTxnOps)) }
 
 // maxMessageBytes bounds a message, with its framing.
 func (t *Tuning) maxMessageBytes() int { return t.MaxRequestBytes + maxOverheadBytes }

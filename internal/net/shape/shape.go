@@ -4,13 +4,14 @@
 package shape
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
 )
 
 const (
-	// MaxElements is the number of elements that any request may have. 1 MiB of typical JSON records has fewer.
+	// MaxElements is the number of elements that any request may have. It is 1 MiB of JSON with 8 bytes for each value.
 	MaxElements = 128 << 10
 	// bytesPerElement admits more elements in a large request, such as an import.
 	bytesPerElement = 32
@@ -31,12 +32,12 @@ var errTooDeep = fmt.Errorf("%w: it is nested more than %d deep", ErrTooComplex,
 // finishes, so the memory of concurrent ones would add up.
 var dense sync.Mutex
 
-// Limit is the number of elements that a decoder accepts, if that is more than MaxElements.
+// Limit is the number of elements that a decoder accepts. The default, 0, is MaxElements or more in a large request.
 type Limit int
 
 // decode calls decode unless a request of size bytes has too many elements.
 func (l Limit) decode(elements, size int, decode func() error) error {
-	if most := max(int(l), MaxElements, size/bytesPerElement); elements > most {
+	if most := cmp.Or(int(l), max(MaxElements, size/bytesPerElement)); elements > most {
 		return fmt.Errorf("%w: it has %d elements, and the limit is %d; split it, or send JSON values as text", ErrTooComplex, elements, most)
 	}
 	if elements > denseElements {

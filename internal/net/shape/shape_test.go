@@ -68,10 +68,13 @@ func TestUnparsableMessage(t *testing.T) {
 	}
 }
 
-func TestHigherLimits(t *testing.T) {
+func TestOtherLimits(t *testing.T) {
 	many := "[" + strings.Repeat("0,", shape.MaxElements) + "0]"
 	testkit.Must(t, shape.Limit(2*shape.MaxElements).JSON([]byte(many), decodes))
 	testkit.Must(t, shape.Limit(0).JSON([]byte(many+strings.Repeat(" ", 4<<20)), decodes))
+	if err := shape.Limit(100).JSON([]byte(many[:2000]), decodes); !errors.Is(err, shape.ErrTooComplex) {
+		t.Errorf("a lower limit: %v", err)
+	}
 	testkit.Must(t, shape.Limit(0).Envelope([]byte(`{"calls":[`+many+`]}`), 2, decodes))
 	if err := shape.Limit(0).Envelope([]byte(`{"calls":`+many+`}`), 2, decodes); !errors.Is(err, shape.ErrTooComplex) {
 		t.Errorf("an envelope with too many elements: %v", err)
