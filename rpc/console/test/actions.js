@@ -305,7 +305,7 @@ export function testActions(enter, user) {
     await page.button("Save…").click();
     const command = await copyCommand(page);
     assert.match(await shell(command), /SUCCESS/);
-    assert.match(await shell(`${command} || echo code $?`), /FAILURE.*code 1/s);
+    assert.match(await shell(`${command} || echo code $?`), /FAILURE.*code 7/s);
     assert.deepEqual(await get().then((kv) => [kv.value.text, kv.leaseId]), ["-it's \"$HOME\" \\ `x`", leaseId]);
     await dismiss(page);
     await page.button("Discard").click();

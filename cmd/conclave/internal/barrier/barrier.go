@@ -160,6 +160,13 @@ func waitForParties(ctx context.Context, a *cli.App, name, done string, flags ba
 	err := wait(limited)
 	switch {
 	case err != nil && ctx.Err() == nil && limited.Err() != nil:
+		// The wait also times out if the cluster is unreachable.
+		if err := a.Call(ctx, func(ctx context.Context, c *conclave.Client) error {
+			_, err := c.Barrier(name).Info(ctx)
+			return err
+		}); err != nil && !errors.Is(err, conclave.ErrPermissionDenied) {
+			return err
+		}
 		return cli.Exit(int(flags.busy), fmt.Sprintf("not all parties %s barrier %q within %s; see conclave barrier show, or set a longer --wait", done, name, output.FormatDuration(flags.wait)))
 	case errors.Is(err, conclave.ErrWaitCanceled), errors.Is(err, conclave.ErrLost):
 		return cli.Exit(cli.ExitLost, output.OneLine(cli.Message(err)))
