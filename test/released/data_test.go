@@ -49,8 +49,8 @@ func TestBackupsRestore(t *testing.T) {
 			restore(save(), "keys", keyLooks)
 			return
 		}
-		restore(save("--format", "keys"), "keys", keyLooks)
-		restore(save(), "complete", namespaceLooks)
+		restore(save("--format", "keys", "-n", "default"), "keys", keyLooks)
+		restore(save("-n", "default"), "complete", namespaceLooks)
 		restore(save("--all"), "extracted", namespaceLooks, "--from-namespace", "default")
 
 		if release == launch.LastRelease() { // this binary's CLI works with its server

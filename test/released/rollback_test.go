@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -209,6 +211,9 @@ func TestFinalize(t *testing.T) {
 		c.wantOutput(c.must(now, "upgrade", "finalize"), fmt.Sprintf("finalized, format %d is active; a rollback is not possible", entry.Format))
 	}
 	c.must(now, "put", "k", "v")
+	testkit.Until(c, launch.Patience, "n1 to record the finalization", func() bool {
+		return strings.Contains(string(testkit.Value(os.ReadFile(filepath.Join(c.nodes[0].Dir, "identity")))(t)), `"final"`)
+	})
 	c.nodes[0].Kill()
 	c.spawn(0, old)
 	if code, err := c.nodes[0].Wait(); err != nil || code == 0 {
