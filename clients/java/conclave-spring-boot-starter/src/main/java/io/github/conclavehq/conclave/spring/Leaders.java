@@ -24,6 +24,8 @@ import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.context.ApplicationContext;
+import org.springframework.context.event.EventListener;
+import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.util.ClassUtils;
 
 /** Implements {@link LeaderOnly}. It campaigns in an election from the first call, which a schedule will repeat. */
@@ -126,6 +128,9 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
             found.require(
                     !Types.isAny(found.type(), REPOSITORY),
                     "belongs to a Spring Data repository; move it to a service");
+            found.require(
+                    !AnnotatedElementUtils.hasAnnotation(found.method(), EventListener.class),
+                    "is an event listener, so a process that does not lead would drop its events; use @Locked");
             String name = nameOf(found.annotation(), found.type(), found.method());
             found.require(
                     !name.isBlank() && !name.contains("${"),

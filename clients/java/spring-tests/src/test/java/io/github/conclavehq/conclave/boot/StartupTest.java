@@ -56,6 +56,7 @@ import org.springframework.scheduling.config.FixedRateTask;
 import org.springframework.scheduling.config.ScheduledTaskRegistrar;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.event.TransactionalEventListener;
 import org.springframework.util.ClassUtils;
 import org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody;
 import reactor.core.publisher.Mono;
@@ -259,10 +260,26 @@ final class StartupTest {
         return Applications.on(sandbox, Applications.Plain.class, UnscheduledLeader.class);
     }
 
-    static class Events {
+    static class LeadingListener {
         @EventListener
-        @LeaderOnly("shared")
+        @LeaderOnly
         public void on(Duration event) {}
+    }
+
+    static class LeadingTransactionalListener {
+        @TransactionalEventListener
+        @LeaderOnly
+        public void on(Duration event) {}
+    }
+
+    static class Events {
+        @Autowired
+        UnscheduledLeader leader;
+
+        @EventListener
+        public void on(Duration event) {
+            leader.run();
+        }
 
         @Scheduled(initialDelay = 1, fixedDelay = 1, timeUnit = TimeUnit.HOURS)
         @LeaderOnly("shared")
@@ -330,6 +347,7 @@ final class StartupTest {
             registrar.setScheduler(threadPerTask);
             for (Consumer<Runnable> schedule : List.<Consumer<Runnable>>of(
                     task -> executor.scheduleWithFixedDelay(task, 0, 1, TimeUnit.HOURS),
+                    task -> threadPerTask.scheduleWithFixedDelay(task, hour),
                     task -> timer.schedule(timerTask(task), 0, hour.toMillis()),
                     task -> registrar.scheduleFixedRateTask(new FixedRateTask(task, hour, Duration.ZERO)))) {
                 try (var worker = untriggered(sandbox).run();
@@ -498,6 +516,8 @@ final class StartupTest {
                 Arguments.of(DailyLeader.class, "would skip a time"),
                 Arguments.of(OneTimeLeader.class, "would skip a time"),
                 Arguments.of(LeadingRepository.class, "Spring Data repository"),
+                Arguments.of(LeadingListener.class, "drop its events; use @Locked"),
+                Arguments.of(LeadingTransactionalListener.class, "drop its events; use @Locked"),
                 Arguments.of(LazyComponent.class, "must finish its work"),
                 Arguments.of(Supplying.class, "must finish its work"),
                 Arguments.of(AnnotatedClass.class, "annotation of the class"),
