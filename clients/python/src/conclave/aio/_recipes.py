@@ -48,7 +48,11 @@ class Job(Fenced[_job.Job], Payload):
         return self._sync.ready
 
     def json(self) -> Any:
-        """Returns the body parsed as JSON, or other text as a string. See conclave.Job.json."""
+        """Returns the body parsed as JSON. A string that was enqueued, such as "41", stays a string.
+
+        A malformed object or array that is not marked as a string raises a ValueError, which dead-letters the
+        job unless it is caught.
+        """
         return self._sync.json()
 
     async def progress(self, note: str) -> None:
