@@ -78,6 +78,7 @@ func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 			return err
 		},
 	}
+	defer s.lease.Keeper.RenewEarly()() // the round may wait for a renewal (guarantee W8)
 	granted, err := enter.AcquireOne(ctx, (*conclavev1.EnterBarrierResponse).GetRound)
 	if err != nil {
 		return nil, withOp(err, "enter barrier %q", b.name)

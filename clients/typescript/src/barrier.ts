@@ -121,6 +121,7 @@ export class Barrier {
     return await inSharedSession(this.#leases, options, { name: line }, wait, async (seat) => {
       const { lease } = seat;
       const party = { name, leaseId: lease.id };
+      using _renewals = lease.keeper.renewEarly(); // the round may wait for a renewal (guarantee W8)
       const { grants } = await acquire(lease, {
         method: method.enterBarrier,
         request: { ...party, parties: this.#parties, onLoss: this.#onLoss, card: lease.card, ...wait.begin() },

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
@@ -55,6 +56,18 @@ func (k *Keeper) Check() {
 	case k.hurry <- struct{}{}:
 	default:
 	}
+}
+
+// RenewEarly triggers renewals, with growing pauses, until stop is called.
+func (k *Keeper) RenewEarly() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	began := time.Now()
+	go func() {
+		for pause.For(ctx, max(250*time.Millisecond, time.Since(began)/20)) {
+			k.Check()
+		}
+	}()
+	return cancel
 }
 
 // run renews the lease a third of the TTL after it sent the last successful renewal. It ends with ctx,

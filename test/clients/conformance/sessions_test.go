@@ -38,6 +38,22 @@ var sessionCases = map[string]func(*rig){
 		r.require(err != nil, "a write of the former holder was accepted")
 	},
 
+	// A round may wait for a party's renewal (guarantee W8).
+	"BarrierRenewsEarly": func(r *rig) {
+		r.Handle("EnterBarrier", func(c *proxy.Call) {
+			for len(r.Calls("RenewLease")) < 2 && r.ctx.Err() == nil {
+				r.elapse(20 * time.Millisecond)
+			}
+			c.Pass()
+		})
+		block := r.start("block", fields{"grant": "barrier", "name": resource, "form": "plain", "ttl_ms": 5 * time.Minute})
+		block.event("enter")
+		r.elapse(300 * time.Millisecond) // a renewal may be in transit
+		renewals := len(r.Calls("RenewLease"))
+		r.elapse(600 * time.Millisecond)
+		r.require(len(r.Calls("RenewLease")) == renewals, "the early renewals continue after the wait")
+	},
+
 	// The deadline counts from the request, however late the response is. The delay is too short for
 	// the client to abandon the attempt.
 	"SlowRenewal": func(r *rig) {

@@ -18,7 +18,7 @@ import (
 const cliDriver launch.Program = "github.com/conclavehq/conclave/test/clients/conformance/clidriver"
 
 // wrapper is the CLI, whose application is a child process.
-var wrapper = &client{name: "cli", dir: "../../../cmd/conclave", missing: []string{"Ahead/", "View/", "WatchStands", "WatchSeesOwnWrite", "WatchDelaysNoRelease", "StringStaysAString", "Observer/", "Block/locks/", "Block/barrier/"}}
+var wrapper = &client{name: "cli", dir: "../../../cmd/conclave", missing: []string{"Ahead/", "View/", "WatchStands", "WatchSeesOwnWrite", "WatchDelaysNoRelease", "StringStaysAString", "Observer/", "Block/locks/", "Block/barrier/", "BarrierRenewsEarly"}}
 
 // wrapperDriver returns the driver for a conclave binary. Its process group ends with the test.
 func wrapperDriver(t *testing.T, binary string) command {

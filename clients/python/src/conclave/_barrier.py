@@ -5,12 +5,12 @@ from functools import partial
 from typing import Any, Literal, cast
 
 from . import api
-from ._grants import Key
+from ._grants import Grant, Key
 from ._lease import Lease
 from ._lock import Reusable
 from ._method import Req, Res, Unary
 from ._running import enclosed
-from ._signal import Stop, signal_of
+from ._signal import Signal, Stop, signal_of
 from ._steps import blocking, interruptible
 from ._tenure import Ask, Source, Tenure
 from ._values import Seconds, check_count, check_name, check_seconds, number
@@ -43,6 +43,17 @@ class _Enter(
 
     def request(self, wait: dict[str, Any]) -> api.EnterBarrierRequest:
         return cast(api.EnterBarrierRequest, self.party | self.barrier._rules | wait)
+
+    async def run(
+        self, request: api.EnterBarrierRequest, wait: float, deadline: float
+    ) -> tuple[api.EnterBarrierResponse, list[Grant]]:
+        """The round may wait for a renewal of this session (guarantee W8)."""
+        done = Signal()
+        try:
+            self.lease.core.keepers.spawn(self.lease.keeper.renew_early(done))
+            return await super().run(request, wait, deadline)
+        finally:
+            done.fire()
 
     def keys(self, response: api.EnterBarrierResponse) -> list[Key]:
         return [Key("KIND_BARRIER", self.barrier.name, number(response, "round"))]

@@ -88,6 +88,14 @@ class Keeper:
                 lease.core.leases.discard(lease)
                 log.warning("session %d is lost: %s", lease.id, error)
 
+    async def renew_early(self, done: Signal) -> None:
+        """Triggers renewals, with growing pauses, until `done` fires. It must run on the thread of `run`."""
+        began = now()
+        while not await until((done, self._lease.ended), max(0.25, (now() - began) / 20)):
+            if not self._renewing:
+                self._due = now()
+                self._arrived.fire()
+
     def _interval(self) -> float:
         return self._lease.ttl / 3 * jitter.uniform(0.9, 1)
 

@@ -56,6 +56,21 @@ export class Keeper {
     return this.#round;
   }
 
+  /** Triggers renewals, with growing pauses, until the result is disposed. */
+  renewEarly(): Disposable {
+    const began = performance.now();
+    const next = (): NodeJS.Timeout =>
+      setTimeout(
+        () => {
+          void this.renew();
+          timer = next();
+        },
+        Math.max(250, (performance.now() - began) / 20),
+      ).unref();
+    let timer = next();
+    return { [Symbol.dispose]: () => clearTimeout(timer) };
+  }
+
   #schedule(sent: Stamp): void {
     // The jitter spreads the renewals of sessions that began together.
     const interval = (this.#lease.ttlMs / 3) * (1 - Math.random() / 10);

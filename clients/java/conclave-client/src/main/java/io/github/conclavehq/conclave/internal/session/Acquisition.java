@@ -57,7 +57,7 @@ public final class Acquisition<O> {
         O response = null;
         try (Signal scope = new Signal(signal, lease.lifetime)) {
             lease.check();
-            response = call.until(scope).send();
+            response = send(scope);
             Time received = Time.now();
             List<Holding> holdings = admit(plan.keys().apply(response), scope, check);
             call.close();
@@ -80,6 +80,18 @@ public final class Acquisition<O> {
                 seat.close();
             }
             throw failure;
+        }
+    }
+
+    private O send(Signal scope) {
+        CompletableFuture<@Nullable Object> done = new CompletableFuture<>();
+        if (plan.request() instanceof Wire.EnterBarrierRequest) {
+            lease.keeper.renewEarly(Time.ms(), done); // the round may wait for a renewal (guarantee W8)
+        }
+        try {
+            return call.until(scope).send();
+        } finally {
+            done.complete(null);
         }
     }
 

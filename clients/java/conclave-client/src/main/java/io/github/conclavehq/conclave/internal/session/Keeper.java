@@ -71,6 +71,15 @@ final class Keeper {
         return begun.ended();
     }
 
+    /** Triggers renewals, with growing pauses, until {@code done} completes. */
+    void renewEarly(double beganMs, CompletableFuture<?> done) {
+        Future<?> next = rpc.threads.after(Math.max(250, (Time.ms() - beganMs) / 20), () -> {
+            renew();
+            renewEarly(beganMs, done);
+        });
+        done.thenRun(() -> Threads.cancel(next));
+    }
+
     /** Starts an attempt, and another if it fails or is slow. A slow one stays open, because all nodes may be slow. */
     private void start(Round current) {
         if (!lease.alive() || current.signal().aborted()) {
