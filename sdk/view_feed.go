@@ -14,10 +14,13 @@ import (
 // viewProgress is how often the idle stream of a view shows that it is alive.
 const viewProgress = 2 * time.Second
 
+// viewRecheck is how often a view reads the head while events arrive, because they may have waited in a backlog.
+const viewRecheck = time.Second
+
 // viewVersion is a complete state of a view.
 type viewVersion struct {
 	state State
-	// confirmed is when the stream last showed that this is the cluster's state. The feed's mu protects it.
+	// confirmed is a time at which the cluster had no newer state. The feed's mu protects it.
 	confirmed time.Time
 }
 
@@ -34,8 +37,13 @@ type viewFeed struct {
 	changed  bool
 	revision Revision
 	newest   *viewVersion
-	// head is the revision with which the stream has caught up, or 0 until that is read.
-	head Revision
+	// head is the cluster's revision at the time asked, or 0 until that is read.
+	head  Revision
+	asked time.Time
+	// busy is set if events have arrived since then.
+	busy bool
+	// confirmed is the time of the last head that the stream has reached.
+	confirmed time.Time
 	// streams counts the streams since the last load, and messages those of the last one.
 	streams, messages int
 	retries           call.Backoff
@@ -99,6 +107,8 @@ func (f *viewFeed) run(ctx context.Context) error {
 func (f *viewFeed) apply(event Event) {
 	if event.Type == EventProgress { // the end of a load
 		f.revision, f.head, f.streams = event.Revision, event.Revision, 0
+		f.busy, f.confirmed = false, time.Now()
+		f.asked = f.confirmed
 		f.offer(true)
 		return
 	}
@@ -110,7 +120,7 @@ func (f *viewFeed) apply(event Event) {
 	} else {
 		f.keys.Set(event.KV.Key, event.KV)
 	}
-	f.changed, f.revision = true, event.Revision
+	f.changed, f.busy, f.revision = true, true, event.Revision
 }
 
 func (f *viewFeed) opening() {
@@ -125,11 +135,26 @@ func (f *viewFeed) reached(ctx context.Context, revision Revision) {
 		f.retries.Reset()
 	}
 	if f.head == 0 {
-		f.head, _ = f.source.head(ctx) // after an error, the next message tries again
+		f.readHead(ctx)
+	}
+	atHead := f.head != 0 && revision >= f.head
+	if atHead {
+		if !f.busy { // an idle stream has no backlog
+			f.asked = time.Now()
+		}
+		f.confirmed = f.asked
 	}
 	if !f.changed || revision >= f.revision {
-		f.offer(f.head != 0 && revision >= f.head)
+		f.offer(atHead || f.following)
 	}
+	if atHead && time.Since(f.asked) >= viewRecheck {
+		f.readHead(ctx)
+	}
+}
+
+func (f *viewFeed) readHead(ctx context.Context) {
+	f.asked, f.busy = time.Now(), false
+	f.head, _ = f.source.head(ctx) // after an error, the next message tries again
 }
 
 // offer replaces the unparsed version if the keys have changed. They must have no part of a revision.
@@ -145,7 +170,7 @@ func (f *viewFeed) offer(caughtUp bool) {
 		f.unparsed <- f.newest
 	}
 	if f.following, f.failed = caughtUp, nil; caughtUp {
-		f.newest.confirmed = time.Now()
+		f.newest.confirmed = f.confirmed
 	}
 }
 

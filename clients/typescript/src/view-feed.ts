@@ -11,10 +11,12 @@ import { headRevision } from "./watch.js";
 
 const progressMs = 2000;
 const silentMs = 3 * progressMs;
+/** How often the head is read while events arrive, because they may have waited in a backlog. */
+const recheckMs = 1000;
 
 export interface Version {
   readonly state: ViewState;
-  /** When the stream last showed that this is the cluster's state. */
+  /** A time at which the cluster had no newer state. */
   confirmed?: Stamp | undefined;
 }
 
@@ -45,7 +47,14 @@ export class Feed {
     let complete: bigint | undefined;
     let partial: bigint | undefined;
     let newest: Version | undefined;
-    let [history, head] = [0n, 0n];
+    let history = 0n;
+    // `head` is the cluster's revision at the time `asked`, and `busy` says whether events have arrived since then.
+    let [head, asked, busy] = [0n, new Stamp(), false];
+    let confirmed: Stamp | undefined;
+    const readHead = async (): Promise<void> => {
+      [asked, busy] = [new Stamp(), false];
+      head = await headRevision(this.#rpc, span, this.#signal);
+    };
     const request = (): MessageInitShape<typeof WatchRequestSchema> => {
       [next, partial] = [tree, undefined];
       const startRevision = complete === undefined ? 0n : complete + 1n;
@@ -55,9 +64,13 @@ export class Feed {
       [tree, complete, partial] = [next, revision, undefined];
       return { state: new ViewState(tree, revision) };
     };
-    const confirm = (version: Version, caughtUp: boolean): Version => {
-      this.#following = caughtUp;
-      if (caughtUp) version.confirmed = new Stamp();
+    const confirm = (version: Version, atHead: boolean): Version => {
+      if (atHead) {
+        if (!busy) asked = new Stamp(); // an idle stream has no backlog
+        confirmed = asked;
+        this.#following = true;
+      }
+      version.confirmed = confirmed;
       return version;
     };
     const onBreak = (): void => {
@@ -80,7 +93,8 @@ export class Feed {
           yield confirm(newest, true);
           continue;
         }
-        if (first) head = await headRevision(this.#rpc, span, this.#signal);
+        if (first) await readHead();
+        busy ||= message.events.length > 0;
         for (const { type, kv } of message.events) {
           if (!kv || kv.modRevision <= complete) continue;
           if (partial !== undefined && partial !== kv.modRevision) newest = commit(partial);
@@ -91,6 +105,7 @@ export class Feed {
         if (partial !== undefined && partial <= message.revision) newest = commit(partial);
         if (message.revision > complete) complete = message.revision;
         yield confirm(newest, complete >= head);
+        if (busy && complete >= head && asked.ageMs >= recheckMs) await readHead();
       }
     } finally {
       onBreak();

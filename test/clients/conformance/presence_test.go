@@ -35,7 +35,7 @@ func isPresence(name string) bool { return strings.HasPrefix(name, "Presence/") 
 
 func isSlow(name string) bool {
 	return isPresence(name) && !slices.Contains(quickPresence, name) || slices.Contains(slowRuntime, name) || slices.Contains(slowSharing, name) || name == "JobWaitLeavesASilentNode" || name == "View/Silent" ||
-		name == "View/BlockedParser" || name == "DeniedReleaseAfterALoss" || name == "DeniedResendOfAGrant"
+		name == "View/BlockedParser" || name == "View/Backlog" || name == "View/StaysCurrent" || name == "DeniedReleaseAfterALoss" || name == "DeniedResendOfAGrant"
 }
 
 // withGrace continues with a driver that has release_on_disconnect.

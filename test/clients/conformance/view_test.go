@@ -169,6 +169,33 @@ var viewCases = map[string]func(*rig){
 		r.require(got < int64(last) && !view.held(), "the view is current at revision %d of %d", got, last)
 	},
 
+	"View/Backlog": func(r *rig) {
+		r.Handle("Watch", func(c *proxy.Call) {
+			c.PassChanged(func(proto.Message) { r.elapse(500 * time.Millisecond) })
+		})
+		view := r.view()
+		r.until("the view to notice its backlog", func() bool {
+			r.write("k/a=2")
+			r.elapse(20 * time.Millisecond)
+			return !view.held()
+		})
+	},
+
+	"View/StaysCurrent": func(r *rig) {
+		views := map[string]*operation{"busy": r.view()}
+		for _, name := range []string{"quiet", "idle"} {
+			views[name] = r.start("view", fields{"key": name + "/"})
+			views[name].yields("")
+		}
+		r.write("quiet/a=1")
+		for start := time.Now(); time.Since(start) < 7*time.Second; r.elapse(250 * time.Millisecond) {
+			r.write("k/a=2")
+			for name, view := range views {
+				r.require(view.held(), "the %s view is not current after %v", name, time.Since(start))
+			}
+		}
+	},
+
 	"View/FirstStateIsRejected": func(r *rig) {
 		r.write("k/a=bad")
 		view := r.start("view", fields{"key": "k/", "parse": true})

@@ -33,7 +33,7 @@ _parsing: ContextVar[object] = ContextVar("conclave.parsing", default=None)
 class _Version:
     state: State
     confirmed: float = -math.inf
-    """When the stream last showed that this is the cluster's state."""
+    """A time at which the cluster had no newer state."""
 
 
 class _Accepted(NamedTuple):
@@ -90,7 +90,7 @@ class View(Generic[T]):
 
     @property
     def _current(self) -> bool:
-        fresh = now() - min(self._feed.heard, self._accepted.version.confirmed) < MAX_AGE
+        fresh = now() - min(self._feed.confirmed, self._accepted.version.confirmed) < MAX_AGE
         return fresh and not self._closed.fired and self._rejection is None
 
     def _here(self) -> Self:
@@ -150,11 +150,11 @@ class View(Generic[T]):
             await self._run(partial(self._apply, update), slow=len(update.changes) > _MAX_INLINE)
             self._received.fire()
         else:
-            self._newest.confirmed = self._feed.heard
+            self._newest.confirmed = self._feed.confirmed
 
     def _apply(self, update: Update) -> None:
         before = State() if update.replaces else self._newest.state
-        self._newest = _Version(before._after(update.changes, update.revision), self._feed.heard)
+        self._newest = _Version(before._after(update.changes, update.revision), self._feed.confirmed)
 
     async def _parse_after(self, parsed: _Version) -> None:
         """Passes the newest state to the parser whenever that is free."""

@@ -13,6 +13,7 @@ from .errors import Error
 
 _PROGRESS_EVERY = 2.0
 MAX_AGE = 3 * _PROGRESS_EVERY
+_RECHECK_EVERY = 1.0  # of the head, while events arrive: they may have waited in a backlog
 _PAGE_SIZE = 1000
 
 
@@ -26,14 +27,16 @@ class Update(NamedTuple):
 
 class ViewFeed:
     def __init__(self, caller: Caller, span: api.Span) -> None:
-        self.heard = -math.inf
-        """When the last response arrived, if the stream is open and has caught up."""
+        self.confirmed = -math.inf
+        """The time of the last head that the stream has reached, if it is open."""
         self._caller = caller
         self._span = span
         self._feed = Feed(caller.core, api.WATCH, self._request, idle=MAX_AGE, on_break=self._broken)
         self._history = 0
         self._revision = 0  # all changes up to it were returned; 0 while the keys must be loaded
-        self._head = 0  # the revision with which a resumed stream has caught up
+        self._head = 0  # the cluster's revision at the time `_asked`
+        self._asked = -math.inf
+        self._busy = False  # whether events have arrived since then
         self._pending: list[api.KVEvent] = []  # a large revision spans several responses
 
     def _request(self) -> api.WatchRequest:
@@ -42,7 +45,7 @@ class ViewFeed:
         return {"span": self._span, "startRevision": start, "progressEvery": to_duration(_PROGRESS_EVERY)}
 
     def _broken(self) -> None:
-        self.heard = -math.inf
+        self.confirmed = -math.inf
 
     def close(self) -> None:
         self._broken()
@@ -53,7 +56,10 @@ class ViewFeed:
         while True:
             try:
                 update = await self._follow() if self._revision else await self._load(deadline)
-                self.heard = now() if self._revision >= self._head else -math.inf
+                if self._revision >= self._head:
+                    if not self._busy:  # an idle stream has no backlog
+                        self._asked = now()
+                    self.confirmed = self._asked
                 return update
             except Error as error:
                 self.close()
@@ -69,15 +75,24 @@ class ViewFeed:
             entries += page.entries
             revision = page.revision
         self._revision = self._head = revision
+        self._busy = False
         return Update(revision, entries, replaces=True)
 
+    async def _read_head(self) -> None:
+        asked = now()
+        self._head = await head_revision(self._caller, self._span)
+        self._asked, self._busy = asked, False
+
     async def _follow(self) -> Update | None:
+        if self._busy and self._revision >= self._head and now() - self._asked >= _RECHECK_EVERY:
+            await self._read_head()
         response = await self._feed.read() or {}
         if number(response, "historyId") not in (0, self._history):
             raise Error("the cluster was recreated or restored", "CLUSTER_REPLACED")
         events, complete = response.get("events", []), number(response, "revision")
         if self._feed.is_first:
-            self._head = await head_revision(self._caller, self._span)
+            await self._read_head()
+        self._busy |= bool(events)
         self._pending += [event for event in events if _revision(event) > self._revision]
         if complete <= self._revision:
             return None

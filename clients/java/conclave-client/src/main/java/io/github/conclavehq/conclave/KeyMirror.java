@@ -15,6 +15,8 @@ import org.jspecify.annotations.Nullable;
 final class KeyMirror implements AutoCloseable {
     private static final Duration PROGRESS = Duration.ofSeconds(2);
     private static final double SILENCE_MS = 3.0 * PROGRESS.toMillis();
+    /** How often the head is read while events arrive, because they may have waited in a backlog. */
+    private static final double RECHECK_MS = 1000;
 
     private final Caller caller;
     private final Span span;
@@ -25,8 +27,14 @@ final class KeyMirror implements AutoCloseable {
     private long complete = -1;
     /** The state with the part of a revision that has arrived. */
     private @Nullable KeyState draft;
-    /** The revision that the stream must reach to be current. */
+    /** The cluster's revision at the time {@code asked}. */
     private long head;
+
+    private Time asked = Time.now();
+    /** Whether events have arrived since then. */
+    private boolean busy;
+    /** The time of the last head that the stream has reached. */
+    private @Nullable Time confirmed;
 
     /** Whether the stream is open and has caught up. */
     private volatile boolean following;
@@ -34,7 +42,7 @@ final class KeyMirror implements AutoCloseable {
     /** A complete state. */
     static final class Version {
         final KeyState state;
-        /** When the stream last showed that this is the cluster's state. */
+        /** A time at which the cluster had no newer state. */
         private volatile @Nullable Time confirmed;
 
         private Version(KeyState state) {
@@ -72,26 +80,24 @@ final class KeyMirror implements AutoCloseable {
         }
         complete = listing.revision();
         newest = new Version(new KeyState(tree, complete));
-        return confirm(Time.now());
+        return confirm();
     }
 
     /** Waits for a message, and returns the newest complete state. */
     Version advance() {
+        if (busy && complete >= head && asked.ageMs() >= RECHECK_MS) {
+            readHead();
+        }
         Wire.WatchResponse message = stream.next();
-        Time received = Time.now();
         if (message.historyId != 0 && message.historyId != history) {
             throw Errors.of(Reason.CLUSTER_REPLACED, "the cluster was recreated or restored");
         }
         if (stream.wasFirst()) {
             draft = null; // the new stream repeats that revision
-            head = caller.call(new Wire.RangeRequest()
-                            .span(span.wire)
-                            .limit(1)
-                            .keysOnly(true)
-                            .skipCount(true))
-                    .revision;
+            readHead();
         }
         for (Wire.KVEvent event : message.events) {
+            busy = true;
             long revision = event.kv.modRevision;
             if (revision > complete) {
                 completeUpTo(revision - 1);
@@ -102,14 +108,29 @@ final class KeyMirror implements AutoCloseable {
             }
         }
         completeUpTo(message.revision);
-        return confirm(received);
+        return confirm();
     }
 
-    private Version confirm(Time received) {
+    private void readHead() {
+        asked = Time.now();
+        busy = false;
+        head = caller.call(new Wire.RangeRequest()
+                        .span(span.wire)
+                        .limit(1)
+                        .keysOnly(true)
+                        .skipCount(true))
+                .revision;
+    }
+
+    private Version confirm() {
         if (complete >= head) {
-            newest.confirmed = received;
+            if (!busy) { // an idle stream has no backlog
+                asked = Time.now();
+            }
+            confirmed = asked;
             following = true;
         }
+        newest.confirmed = confirmed;
         return newest;
     }
 
