@@ -156,10 +156,15 @@ export class View<T> implements AsyncIterable<T>, Disposable, AsyncDisposable {
   async #parseNewest(): Promise<void> {
     this.#parsing = true;
     while (this.#newest && this.#newest !== this.#parsed) {
-      await nextTurn(); // so that all messages that have arrived are applied, also after a parser that blocks
+      await nextTurn(); // so that the messages that have been read are applied
       if (this.#closed.aborted) return;
       this.#parsed = this.#newest;
-      await this.#publish(this.#parsed);
+      const started = performance.now();
+      const published = this.#publish(this.#parsed);
+      const blockedMs = performance.now() - started;
+      await published;
+      // One turn reads only a part of a backlog, so the reader gets as much time as the parser has taken from it.
+      if (blockedMs >= 1) await pause(blockedMs, { signal: this.#closed });
     }
     this.#parsing = false;
   }
