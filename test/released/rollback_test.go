@@ -212,14 +212,14 @@ func TestFinalize(t *testing.T) {
 	}
 	c.must(now, "put", "k", "v")
 	testkit.Until(c, launch.Patience, "n1 to record the finalization", func() bool {
-		return strings.Contains(string(testkit.Value(os.ReadFile(filepath.Join(c.nodes[0].Dir, "identity")))(t)), `"final"`)
+		return strings.Contains(string(testkit.Value(os.ReadFile(filepath.Join(c.nodes[0].Dir, "identity")))(t)), `"final_format"`)
 	})
 	c.nodes[0].Kill()
 	c.spawn(0, old)
 	if code, err := c.nodes[0].Wait(); err != nil || code == 0 {
 		t.Fatalf("an old node exited with %d, %v", code, err)
 	}
-	c.wantOutput(c.nodes[0].Output(), "identity has format 4")
+	c.wantOutput(c.nodes[0].Output(), "identity has format 5")
 	c.start(0, now)
 	c.restartAll(now)
 	c.wantOutput(c.upgradeStatus(), "a rollback is not possible")

@@ -2,11 +2,13 @@ package datadir
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"math/rand/v2"
 	"slices"
 
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // identityFile is in the data directory. Its first line is
@@ -14,10 +16,10 @@ import (
 const identityFile = "identity"
 
 // An identity is written with the lowest version that has its fields, because a binary that does not
-// know them must not open it: 2 for Learner or Seeded, 3 for Placed, and 4 for Final.
-const identityVersion = 4
+// know them must not open it: 2 for Learner or Seeded, 3 for Placed, 4 for Final, and 5 for FinalFormat.
+const identityVersion = 5
 
-// Identity identifies a data directory. It never changes, except for Complete, Forced, Placed, Replicas and Final.
+// Identity identifies a data directory. It never changes, except for Complete, Forced, Placed, Replicas and FinalFormat.
 type Identity struct {
 	ClusterID uint64 `json:"cluster_id"`
 	// Members are the nodes that the cluster began with. Token is the
@@ -48,7 +50,9 @@ type Identity struct {
 	// and DataShards only says which shards the cluster began with.
 	Placed   bool      `json:"placed,omitempty"`
 	Replicas []Replica `json:"replicas,omitempty"`
-	// Final keeps older binaries out, which would apply their own rules to newer records.
+	// FinalFormat keeps out the binaries with an older command format, which would apply their own rules to newer records.
+	FinalFormat uint32 `json:"final_format,omitempty"`
+	// Final is the mark that 0.7.0 has stored. It keeps out only the releases before that.
 	Final bool `json:"final,omitempty"`
 }
 
@@ -81,6 +85,10 @@ func (d Dir) Identity() (*Identity, error) {
 	if err != nil {
 		return nil, err
 	}
+	if id.FinalFormat > entry.Format {
+		return nil, fmt.Errorf("%s is of a cluster whose upgrade to command format %d is finalized, but this version supports formats up to %d: start the newer version",
+			d.File(identityFile), id.FinalFormat, entry.Format)
+	}
 	return id, nil
 }
 
@@ -88,8 +96,10 @@ func (d Dir) Identity() (*Identity, error) {
 func (d Dir) SaveIdentity(id Identity) error {
 	version := 1
 	switch {
-	case id.Final:
+	case id.FinalFormat != 0:
 		version = identityVersion
+	case id.Final:
+		version = 4
 	case id.Placed:
 		version = 3
 	case id.Learner || id.Seeded:

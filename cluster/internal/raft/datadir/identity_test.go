@@ -2,11 +2,13 @@ package datadir
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // The identity file of every released version can be read, and IDs computed from it
@@ -99,5 +101,27 @@ func TestIdentityOfTheFuture(t *testing.T) {
 	}
 	if id, err := dir.Identity(); err == nil {
 		t.Errorf("read %+v from a file of a later format", id)
+	}
+}
+
+// Promise S4: each finalization keeps out the binaries before it, and the mark of 0.7.0 does not keep out 0.7.0.
+func TestFinalizedIdentity(t *testing.T) {
+	dir := Dir(t.TempDir())
+	for _, c := range []struct {
+		id    Identity
+		head  string
+		opens bool
+	}{
+		{Identity{Final: true}, "conclave-identity 4 ", true},
+		{Identity{Final: true, FinalFormat: entry.Format}, "conclave-identity 5 ", true},
+		{Identity{FinalFormat: entry.Format + 1}, "conclave-identity 5 ", false},
+	} {
+		if err := dir.SaveIdentity(c.id); err != nil {
+			t.Fatal(err)
+		}
+		text, _ := os.ReadFile(dir.File(identityFile))
+		if _, err := dir.Identity(); (err == nil) != c.opens || !strings.HasPrefix(string(text), c.head) {
+			t.Errorf("%s: %v", text, err)
+		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/raft/datadir"
 	"github.com/conclavehq/conclave/internal/fileutil"
 	"github.com/conclavehq/conclave/internal/pause"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // With placement, replicas start and stop while the node runs. Each step is recorded in the identity
@@ -192,11 +193,11 @@ func (h *Host) withoutLocked(shard uint64) datadir.Identity {
 func (h *Host) ForbidRollback() error {
 	h.changing.Lock()
 	defer h.changing.Unlock()
-	if h.saved.Final {
+	if h.saved.FinalFormat == entry.Format {
 		return nil
 	}
 	next := h.saved
-	next.Final = true
+	next.FinalFormat = entry.Format
 	return h.saveLocked(next)
 }
 
