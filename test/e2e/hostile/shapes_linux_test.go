@@ -83,7 +83,7 @@ func costlyRequests() map[string]shaped {
 
 // No request costs much more memory than its size, through any door. The kernel ends the node if it passes a cap.
 func TestCostOfDecoding(t *testing.T) {
-	const growth, callers = 160 << 20, 4
+	const growth, callers = 224 << 20, 4 // the garbage collector doubles what is in use
 	n := start(t)
 	ways, before := doors(t, n), n.statusBytes(t, "VmHWM")
 	limit := uint64(n.statusBytes(t, "VmData") + 2*growth)

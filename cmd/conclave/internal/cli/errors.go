@@ -123,7 +123,7 @@ func (a *App) explainService(e *conclave.Error) (string, int) {
 		return Message(e), ExitFailed
 	case errors.Is(e, conclave.ErrWaitTimeout) && e.Holder == nil:
 		return withOp(e, "timed out; set a longer --wait"), ExitNo
-	case errors.Is(e, conclave.ErrWaitTimeout), errors.Is(e, conclave.ErrHeld), errors.Is(e, conclave.ErrNoLeader),
+	case errors.Is(e, conclave.ErrWaitTimeout), errors.Is(e, conclave.ErrHeld),
 		errors.Is(e, conclave.ErrLimited), errors.Is(e, conclave.ErrOutOfBounds), errors.Is(e, conclave.ErrValueChanged):
 		return Message(e), ExitNo
 	case errors.Is(e, conclave.ErrStaleReceipt):
