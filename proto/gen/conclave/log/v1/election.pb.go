@@ -641,7 +641,7 @@ var File_conclave_log_v1_election_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_election_proto_rawDesc = "" +
 	"\n" +
-	"\x1econclave/log/v1/election.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xaf\x01\n" +
+	"\x1econclave/log/v1/election.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/types.proto\"\xaf\x01\n" +
 	"\bCampaign\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x14\n" +
@@ -727,7 +727,6 @@ func file_conclave_log_v1_election_proto_init() {
 	if File_conclave_log_v1_election_proto != nil {
 		return
 	}
-	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_types_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -672,7 +672,7 @@ var File_conclave_log_v1_lease_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_lease_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/lease.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"i\n" +
+	"\x1bconclave/log/v1/lease.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/types.proto\"i\n" +
 	"\n" +
 	"GrantLease\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x15\n" +
@@ -761,7 +761,6 @@ func file_conclave_log_v1_lease_proto_init() {
 	if File_conclave_log_v1_lease_proto != nil {
 		return
 	}
-	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_types_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

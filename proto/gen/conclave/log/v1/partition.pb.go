@@ -510,7 +510,7 @@ var File_conclave_log_v1_partition_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_partition_proto_rawDesc = "" +
 	"\n" +
-	"\x1fconclave/log/v1/partition.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"P\n" +
+	"\x1fconclave/log/v1/partition.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/types.proto\"P\n" +
 	"\x0ePartitionRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x14\n" +
@@ -586,7 +586,6 @@ func file_conclave_log_v1_partition_proto_init() {
 	if File_conclave_log_v1_partition_proto != nil {
 		return
 	}
-	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_types_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

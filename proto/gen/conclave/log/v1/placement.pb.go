@@ -892,7 +892,7 @@ var File_conclave_log_v1_placement_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_placement_proto_rawDesc = "" +
 	"\n" +
-	"\x1fconclave/log/v1/placement.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1cconclave/log/v1/system.proto\"n\n" +
+	"\x1fconclave/log/v1/placement.proto\x12\x0fconclave.log.v1\x1a\x1cconclave/log/v1/system.proto\"n\n" +
 	"\tPlacement\x12\x1a\n" +
 	"\breplicas\x18\x01 \x01(\rR\breplicas\x12&\n" +
 	"\x0frepair_after_ms\x18\x02 \x01(\x03R\rrepairAfterMs\x12\x1d\n" +
@@ -1017,7 +1017,6 @@ func file_conclave_log_v1_placement_proto_init() {
 	if File_conclave_log_v1_placement_proto != nil {
 		return
 	}
-	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_system_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -2045,7 +2045,7 @@ var File_conclave_log_v1_system_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_system_proto_rawDesc = "" +
 	"\n" +
-	"\x1cconclave/log/v1/system.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\"6\n" +
+	"\x1cconclave/log/v1/system.proto\x12\x0fconclave.log.v1\"6\n" +
 	"\n" +
 	"ClaimEpoch\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -2273,7 +2273,6 @@ func file_conclave_log_v1_system_proto_init() {
 	if File_conclave_log_v1_system_proto != nil {
 		return
 	}
-	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_system_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
