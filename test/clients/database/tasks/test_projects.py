@@ -36,6 +36,8 @@ def copy():
     name, own = f"copy_{uuid.uuid4().hex}", connection.settings_dict["NAME"]
     connection.close()
     with connection._nodb_cursor() as cursor:
+        others = "pg_stat_activity WHERE datname = %s AND pid <> pg_backend_pid()"  # they prevent a copy
+        cursor.execute(f"SELECT pg_terminate_backend(pid) FROM {others}", [own])
         cursor.execute(f"CREATE DATABASE {name} TEMPLATE {own}")
     yield {"NAME": name}
     with connection._nodb_cursor() as cursor:
@@ -78,6 +80,9 @@ def test_a_copy_is_another_project(conclave_sandbox, manage, options, copy):
     )  # the name is equal
     replacing = {"SCHEDULES": {"nightly": NIGHTLY | {"cron": "@hourly"}}}
     assert "another project" in manage("conclave_schedules", code=1, OPTIONS=replacing, DATABASE=copy)
+    assert "belongs to a database on" in manage(
+        "conclave_schedules", code=1, OPTIONS=replacing, DATABASE={"HOST": "localhost"}
+    )
     assert schedules(conclave_sandbox.client) == {"nightly": "@daily"}
 
     conclave_sandbox.skip(301)  # a worker runs the tasks of all its project's backends
@@ -87,7 +92,7 @@ def test_a_copy_is_another_project(conclave_sandbox, manage, options, copy):
     assert result.return_value == 1
 
 
-def test_sqlite_is_identified_by_its_path(conclave_sandbox, manage, tmp_path):
+def test_sqlite_is_identified_by_its_path(conclave_sandbox, manage, tmp_path, monkeypatch):
     (tmp_path / "link").symlink_to(tmp_path / "shop")
     shop, blog, link = ({"DATABASE_URL": f"sqlite:///{tmp_path}/{name}"} for name in ("shop", "blog", "link"))
     manage("shell", "-c", "from shop.tasks import echo; echo.enqueue()", **shop)
@@ -96,7 +101,11 @@ def test_sqlite_is_identified_by_its_path(conclave_sandbox, manage, tmp_path):
     assert "finished SUCCESSFUL" in manage("conclave_worker", "--batch", "--queue-name=default", **link)
 
     manage("shell", "-c", "from shop.tasks import echo; echo.enqueue()", **shop)
-    batch()  # the project has moved to a database server
+    batch()  # another project on a database server
+    assert conclave_sandbox.client.queue("default").stats().done == 1
+    conclave_sandbox.skip(301)
+    monkeypatch.syspath_prepend(tmp_path)
+    batch()  # the project whose directory has the file has moved to a database server
     assert conclave_sandbox.client.queue("default").stats().done == 2
 
 
@@ -122,7 +131,7 @@ def test_a_task_with_the_name_of_a_package(conclave_sandbox, monkeypatch):
     assert [queue.get(id).state == "done" for id in ids] == [True, False]
 
 
-def test_a_schedule_without_a_database_is_adopted_but_never_deleted(conclave_sandbox, options):
+def test_a_schedule_without_a_database_is_updated_but_never_deleted(conclave_sandbox, options):
     client = conclave_sandbox.client
     for name, path, headers in (
         ("wanted", "shop.tasks.echo", {"django-project": "shop"}),
@@ -138,4 +147,4 @@ def test_a_schedule_without_a_database_is_adopted_but_never_deleted(conclave_san
     assert schedules(client) == kept | {"wanted": "@hourly"}
     options(SCHEDULES={})
     call_command("conclave_schedules")
-    assert schedules(client) == kept
+    assert schedules(client) == kept | {"wanted": "@hourly"}

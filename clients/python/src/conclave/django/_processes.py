@@ -90,6 +90,7 @@ class _Child:
         self.ended = False
         self._process: subprocess.Popen[bytes] | None = None
         self._start_at = 0.0
+        self._has_started = False  # from then on, a failure to start may pass, as a database's outage does
         self._pipes: list[int] = []  # closing the last one stops the child, and closing the first kills it
 
     def tend(self, stopping: bool) -> None:
@@ -110,7 +111,7 @@ class _Child:
         state, code = self.state, process.poll()
         what = f"the process for {self._name}" + (f", which ran job {state.job}," if state.job else "")
         if code is not None:
-            if code >= 0 and not state.started:
+            if code >= 0 and not (state.started or self._has_started):
                 state.error = f"{what} cannot start; it has ended with code {code}".encode()
             elif code or state.job:
                 log.error("%s has ended with %s %d", what, "signal" if code < 0 else "code", abs(code))
@@ -133,6 +134,7 @@ class _Child:
             os.close(self._pipes.pop())
 
     def _start(self) -> None:
+        self._has_started |= bool(self.state.started)
         self.state.started, self.state.deadline, self._start_at = False, math.inf, now() + _MIN_LIFETIME
         life, stop = os.pipe(), os.pipe()
         self._pipes, files = [life[1], stop[1]], (self._memory, life[0], stop[0])

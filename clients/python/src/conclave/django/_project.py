@@ -1,6 +1,7 @@
 """Names a project after its database, because the projects of a namespace share their queues."""
 
 import os
+import sys
 from collections.abc import Iterator
 from typing import Any
 
@@ -25,8 +26,10 @@ def name_of(backend: Any) -> str:
 
 def runs(backend: Any, project: str) -> bool:
     """Reports whether a task is this project's. One that has left SQLite keeps its waiting tasks."""
-    may_have_left = connections[backend.database].vendor in VENDORS and not backend.options.get("PROJECT")
-    return (may_have_left and project.startswith(f"{_package()}:/")) or project in names_of(backend)
+    package, _, file = project.partition(":")
+    beside_manage_py = file.startswith(os.path.join(os.path.realpath(sys.path[0]), ""))
+    has_left = connections[backend.database].vendor in VENDORS and beside_manage_py
+    return (has_left and package == _package()) or project in names_of(backend)
 
 
 def names_of(backend: Any) -> Iterator[str]:

@@ -18,6 +18,8 @@ from ..._calls import Call, find_task
 from ..._project import PROJECT_HEADER, name_of, names_of
 from .._command import BackendCommand
 
+_SERVER_HEADER = "django-server"
+
 
 class Command(BackendCommand):
     help = "Makes the schedules match the option SCHEDULES. Run it when you deploy."
@@ -34,6 +36,7 @@ class Command(BackendCommand):
                 "project its own namespace, add your former name to the option PROJECT, "
                 f"or run `conclave schedule delete {taken[0]}`"
             )
+        headers = {name: _headers(name, jobs.get(name), marks) for name in wanted}
         for name, schedule in wanted.items():
             task: Any = find_task(schedule["task"])  # the checks have found it
             self.stdout.write(f"{name}: {schedule['cron']}")  # first, so that an error follows its name
@@ -43,7 +46,7 @@ class Command(BackendCommand):
                 body=Call.of_schedule(schedule).body(),
                 time_zone=settings.TIME_ZONE or "",
                 replace=True,
-                **backend.job_options(task) | JobOptions(headers=marks),
+                **backend.job_options(task) | JobOptions(headers=headers[name]),
             )
         for name in sorted(jobs.keys() - wanted.keys()):
             if name not in owned:
@@ -61,7 +64,22 @@ class Command(BackendCommand):
 def _marks(backend: Backend) -> dict[str, str]:
     """Returns the headers that a deletion requires. A copy on another server can have the project's name."""
     database = db.connections[backend.database].settings_dict
-    return {PROJECT_HEADER: name_of(backend), "django-server": f"{database['HOST']}:{database['PORT']}"}
+    return {PROJECT_HEADER: name_of(backend), _SERVER_HEADER: f"{database['HOST']}:{database['PORT']}"}
+
+
+def _headers(name: str, job: Any, marks: dict[str, str]) -> dict[str, str]:
+    """Returns the marks for a schedule. It never passes to another database, which could then delete it."""
+    if job is None:
+        return marks
+    found = {key: value for key, value in job.get("headers", {}).items() if key in marks}
+    if _SERVER_HEADER not in found:  # 0.7.0 has created it, for any database of the package
+        return found
+    if found[_SERVER_HEADER] != marks[_SERVER_HEADER]:
+        raise CommandError(
+            f"the schedule {name} belongs to a database on {found[_SERVER_HEADER]}; give each environment "
+            f"its own namespace or, if the database has moved, run `conclave schedule delete {name}`"
+        )
+    return marks
 
 
 def _schedules(client: Client, prefix: str) -> Iterator[api.Schedule]:
