@@ -5,7 +5,7 @@ import os
 import uuid
 
 import pytest
-from django.core.management import call_command
+from django.core.management import CommandError, call_command
 from django.db import connection
 from django.test import override_settings
 from shop import tasks
@@ -80,7 +80,7 @@ def test_a_copy_is_another_project(conclave_sandbox, manage, options, copy):
     )  # the name is equal
     replacing = {"SCHEDULES": {"nightly": NIGHTLY | {"cron": "@hourly"}}}
     assert "another project" in manage("conclave_schedules", code=1, OPTIONS=replacing, DATABASE=copy)
-    assert "belongs to a database on" in manage(
+    assert "another database may have created" in manage(
         "conclave_schedules", code=1, OPTIONS=replacing, DATABASE={"HOST": "localhost"}
     )
     assert schedules(conclave_sandbox.client) == {"nightly": "@daily"}
@@ -131,7 +131,7 @@ def test_a_task_with_the_name_of_a_package(conclave_sandbox, monkeypatch):
     assert [queue.get(id).state == "done" for id in ids] == [True, False]
 
 
-def test_a_schedule_without_a_database_is_updated_but_never_deleted(conclave_sandbox, options):
+def test_a_schedule_without_a_database_is_never_changed_or_deleted(conclave_sandbox, options):
     client = conclave_sandbox.client
     for name, path, headers in (
         ("wanted", "shop.tasks.echo", {"django-project": "shop"}),
@@ -141,10 +141,14 @@ def test_a_schedule_without_a_database_is_updated_but_never_deleted(conclave_san
     ):
         body = json.dumps({"task": path})
         client.schedule(f"django/default/{name}").create("@daily", queue="q", body=body, headers=headers)
-    kept = dict.fromkeys(["unwanted", "unmarked", "other-code"], "@daily")
     options(SCHEDULES={"wanted": NIGHTLY | {"cron": "@hourly"}})
+    with pytest.raises(CommandError, match=r"created \S+/unmarked, \S+/unwanted, \S+/wanted, which"):
+        call_command("conclave_schedules")
+    for name in ("unmarked", "unwanted"):
+        client.schedule(f"django/default/{name}").delete()
+    options(SCHEDULES={"wanted": {"task": "shop.tasks.echo", "cron": "@daily"}})
     call_command("conclave_schedules")
-    assert schedules(client) == kept | {"wanted": "@hourly"}
     options(SCHEDULES={})
-    call_command("conclave_schedules")
-    assert schedules(client) == kept | {"wanted": "@hourly"}
+    with pytest.raises(CommandError, match="another database may have created"):
+        call_command("conclave_schedules")
+    assert schedules(client) == {"wanted": "@daily", "other-code": "@daily"}

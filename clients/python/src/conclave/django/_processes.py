@@ -96,22 +96,22 @@ class _Child:
     def tend(self, stopping: bool) -> None:
         state = self.state
         if self._process:
-            self._check(self._process)
+            self._check(self._process, stopping)
         if not self._process and not self.ended:
             # Also during a stop, a successor reports the end of its predecessor's job.
             if not state.error and (state.job or not (stopping or state.done)):
-                if state.job or now() >= self._start_at:
+                if (state.job and state.started) or now() >= self._start_at:
                     self._start()
             else:
                 self.ended = True
         if stopping and len(self._pipes) == 2:
             os.close(self._pipes.pop())
 
-    def _check(self, process: subprocess.Popen[bytes]) -> None:
+    def _check(self, process: subprocess.Popen[bytes], stopping: bool) -> None:
         state, code = self.state, process.poll()
         what = f"the process for {self._name}" + (f", which ran job {state.job}," if state.job else "")
         if code is not None:
-            if code >= 0 and not (state.started or self._has_started):
+            if code >= 0 and not state.started and (stopping or not self._has_started):
                 state.error = f"{what} cannot start; it has ended with code {code}".encode()
             elif code or state.job:
                 log.error("%s has ended with %s %d", what, "signal" if code < 0 else "code", abs(code))

@@ -29,7 +29,9 @@ def runs(backend: Any, project: str) -> bool:
     package, _, file = project.partition(":")
     beside_manage_py = file.startswith(os.path.join(os.path.realpath(sys.path[0]), ""))
     has_left = connections[backend.database].vendor in VENDORS and beside_manage_py
-    return (has_left and package == _package()) or project in names_of(backend)
+    return (has_left and package == _package() and not backend.options.get("PROJECT")) or project in names_of(
+        backend
+    )
 
 
 def names_of(backend: Any) -> Iterator[str]:

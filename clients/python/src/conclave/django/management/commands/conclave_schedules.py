@@ -27,7 +27,8 @@ class Command(BackendCommand):
     def run(self, backend: Backend, options: dict[str, Any]) -> None:
         client, prefix = backend.client, f"django/{backend.alias}/"
         wanted = {prefix + name: each for name, each in backend.options.get("SCHEDULES", {}).items()}
-        jobs = {found["name"]: found["job"] for found in _schedules(client, prefix)}
+        existing = {found["name"]: found for found in _schedules(client, prefix)}
+        jobs = {name: found["job"] for name, found in existing.items()}
         marks, owned = _marks(backend), {name for name, job in jobs.items() if _is_own(job, backend)}
         if taken := [name for name in wanted if name in jobs and name not in owned]:
             project = jobs[taken[0]].get("headers", {}).get(PROJECT_HEADER, "")
@@ -36,7 +37,19 @@ class Command(BackendCommand):
                 "project its own namespace, add your former name to the option PROJECT, "
                 f"or run `conclave schedule delete {taken[0]}`"
             )
-        headers = {name: _headers(name, jobs.get(name), marks) for name in wanted}
+        # The marks of schedules that 0.7.0 or another server has written. Those stay as they are.
+        others = {
+            name: {key: value for key, value in headers.items() if key in marks}
+            for name in owned
+            if (headers := jobs[name].get("headers", {})).get(_SERVER_HEADER) != marks[_SERVER_HEADER]
+        }
+        needed = [name for name in sorted(others) if name in wanted or _SERVER_HEADER not in others[name]]
+        if changed := [name for name in needed if _differs(existing[name], wanted.get(name))]:
+            raise CommandError(
+                f"another database may have created {', '.join(changed)}, which the settings change or drop; "
+                "give each environment its own namespace or, if they are this one's, "
+                "run `conclave schedule delete` for each, and then this command again"
+            )
         for name, schedule in wanted.items():
             task: Any = find_task(schedule["task"])  # the checks have found it
             self.stdout.write(f"{name}: {schedule['cron']}")  # first, so that an error follows its name
@@ -46,7 +59,7 @@ class Command(BackendCommand):
                 body=Call.of_schedule(schedule).body(),
                 time_zone=settings.TIME_ZONE or "",
                 replace=True,
-                **backend.job_options(task) | JobOptions(headers=headers[name]),
+                **backend.job_options(task) | JobOptions(headers=others.get(name, marks)),
             )
         for name in sorted(jobs.keys() - wanted.keys()):
             if name not in owned:
@@ -67,19 +80,11 @@ def _marks(backend: Backend) -> dict[str, str]:
     return {PROJECT_HEADER: name_of(backend), _SERVER_HEADER: f"{database['HOST']}:{database['PORT']}"}
 
 
-def _headers(name: str, job: Any, marks: dict[str, str]) -> dict[str, str]:
-    """Returns the marks for a schedule. It never passes to another database, which could then delete it."""
-    if job is None:
-        return marks
-    found = {key: value for key, value in job.get("headers", {}).items() if key in marks}
-    if _SERVER_HEADER not in found:  # 0.7.0 has created it, for any database of the package
-        return found
-    if found[_SERVER_HEADER] != marks[_SERVER_HEADER]:
-        raise CommandError(
-            f"the schedule {name} belongs to a database on {found[_SERVER_HEADER]}; give each environment "
-            f"its own namespace or, if the database has moved, run `conclave schedule delete {name}`"
-        )
-    return marks
+def _differs(found: api.Schedule, wanted: Any) -> bool:
+    """Reports whether the settings drop a schedule, or change its times or its call."""
+    if wanted is None or found["cron"] != wanted["cron"]:
+        return True
+    return Call.parse(from_value(found["job"].get("body"))).body() != Call.of_schedule(wanted).body()
 
 
 def _schedules(client: Client, prefix: str) -> Iterator[api.Schedule]:
