@@ -22,7 +22,6 @@ from .._log import log
 from .._os_signals import STOP_SIGNALS
 from .._signal import Stop
 from ..errors import Error
-from ._launch import Launch
 
 _POLL = 0.025
 _MIN_LIFETIME = 1.0
@@ -50,6 +49,9 @@ class State(ctypes.Structure):
 
 Program = Callable[[State, Stop], None]
 """A child gets it as a pickle, which follows the state in their memory."""
+
+Launch = tuple[list[str], bytes]
+"""The command line of a child, and its standard input."""
 
 
 def supervise(programs: Sequence[tuple[str, Program]], stop: Stop, launch: Launch) -> int:
@@ -83,7 +85,8 @@ class _Child:
     """One process after another for a program. Each leads a process group, which ends with it."""
 
     def __init__(self, name: str, program: Program, launch: Launch, memory: IO[bytes]) -> None:
-        self._name, self._launch, self._memory = name, launch, memory.fileno()
+        self._name, self._memory = name, memory.fileno()
+        self._command, self._input = launch
         memory.write(bytes(State()) + pickle.dumps(program))
         memory.flush()
         self.state = State.from_buffer(mmap.mmap(self._memory, 0))
@@ -140,8 +143,8 @@ class _Child:
         self._pipes, files = [life[1], stop[1]], (self._memory, life[0], stop[0])
         try:
             self._process = subprocess.Popen(
-                self._launch.command,
-                stdin=subprocess.PIPE if self._launch.input else None,
+                self._command,
+                stdin=subprocess.PIPE if self._input else None,
                 env=os.environ | {_VARIABLE: " ".join(map(str, files))},
                 pass_fds=files,
                 start_new_session=True,  # which also keeps the terminal's Ctrl-C from a task's subprocesses
@@ -151,7 +154,7 @@ class _Child:
             os.close(stop[0])
         if self._process.stdin:
             with suppress(BrokenPipeError), self._process.stdin as stdin:
-                stdin.write(self._launch.input)
+                stdin.write(self._input)
 
 
 def serve_if_child() -> None:
