@@ -34,6 +34,13 @@ def until(condition):
     return result
 
 
+def silent_loop():
+    """Returns an event loop to close with pending tasks, whose collection logs nothing in a later test."""
+    loop = asyncio.new_event_loop()
+    loop.set_exception_handler(lambda *_: None)
+    return loop
+
+
 def mutex(client, name="m"):
     return client.call(api.GET_MUTEX, {"name": name}).get("mutex", {})
 

@@ -11,7 +11,7 @@ import pytest
 
 import conclave
 from conclave import aio, api
-from conftest import PATIENCE, mutex, run_program, until
+from conftest import PATIENCE, mutex, run_program, silent_loop, until
 
 
 class Blocking:
@@ -148,7 +148,7 @@ def test_thread_that_has_raised_has_ended(run, caplog):
 
 def abandon_loop(coroutines, ready):
     """Closes an event loop with pending tasks. Returns a function that disposes of them."""
-    loop = asyncio.new_event_loop()
+    loop = silent_loop()
     tasks = [loop.create_task(each) for each in coroutines]
     loop.run_until_complete(loop.run_in_executor(None, until, ready))
     loop.close()

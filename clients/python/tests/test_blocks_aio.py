@@ -12,7 +12,7 @@ import pytest
 import conclave
 from conclave import aio, api
 from conclave.txn import Put, Release
-from conftest import PATIENCE, mutex, until
+from conftest import PATIENCE, mutex, silent_loop, until
 
 BREAK = (api.BREAK_MUTEX, {"name": "m", "reason": "test"})
 
@@ -195,7 +195,7 @@ def test_closed_event_loop_gives_up_its_grants(settings, client):
             await entered.get()
         return tasks
 
-    other, loop, entered = aio.Client(**settings), asyncio.new_event_loop(), asyncio.Queue()
+    other, loop, entered = aio.Client(**settings), silent_loop(), asyncio.Queue()
     queue = client.queue("q")
     queue.enqueue("running", max_attempts=1)
     tasks = loop.run_until_complete(main())
