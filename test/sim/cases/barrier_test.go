@@ -51,12 +51,13 @@ func TestRoundWaitsForTheThirdParty(t *testing.T) {
 		}
 		nodes := c.Nodes()
 		enter(nodes[0])
-		c.must(c.Network().Set(nodes[0].Name(), link.Clients, link.Rule{Delay: time.Hour}))
+		c.must(c.Network().Set(link.Clients, nodes[0].Name(), link.Rule{Cut: true}))
 		enter(nodes[1])
 		enter(nodes[2])
 		if pause.For(c.ctx, 20*time.Second); len(started) > 0 {
 			t.Fatalf("%d parties have started without the third", len(started))
 		}
+		c.must(c.Network().Set(link.Clients, nodes[0].Name(), link.Rule{}))
 		enter(nodes[1])
 		if pause.For(c.ctx, 4*time.Second); len(started) != 3 {
 			t.Errorf("%d parties have started a third of the TTL after the last one entered", len(started))
