@@ -66,8 +66,10 @@ def test_a_worker_in_a_thread_passes_on_its_settings_and_no_locks(manage):
     assert "the title is changed" in manage("shell", "-c", program)
 
 
-def test_a_process_that_cannot_start_ends_the_worker(manage, tmp_path):
-    (tmp_path / "once.py").write_text("open(__file__ + '.imported', 'x').close()")
+@pytest.mark.parametrize("end", ["raise", "os.kill(os.getpid(), 9)"])
+def test_a_process_that_cannot_start_ends_the_worker(manage, tmp_path, end):
+    once = f"import os\ntry: open(__file__ + '.imported', 'x').close()\nexcept OSError: {end}"
+    (tmp_path / "once.py").write_text(once)
     variables = {"OPTIONS": {"IMPORTS": ["once"]}, "PYTHONPATH": os.pathsep.join([str(tmp_path), *sys.path])}
     assert "cannot start" in manage(
         "conclave_worker", "--batch", "--queue-name", "default", code=1, **variables

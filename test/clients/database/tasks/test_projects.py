@@ -75,13 +75,12 @@ def test_a_copy_is_another_project(conclave_sandbox, manage, options, copy):
         "conclave_worker", "--batch", "--queue-name=default", DATABASE=copy
     )
     assert "nightly: kept" in manage("conclave_schedules", DATABASE=copy)
-    assert "nightly: kept" in manage(
-        "conclave_schedules", DATABASE={"HOST": "localhost"}
-    )  # the name is equal
+    elsewhere = {"HOST": "localhost"}  # the name is equal
+    assert "another database may have created" in manage("conclave_schedules", code=1, DATABASE=elsewhere)
     replacing = {"SCHEDULES": {"nightly": NIGHTLY | {"cron": "@hourly"}}}
     assert "another project" in manage("conclave_schedules", code=1, OPTIONS=replacing, DATABASE=copy)
     assert "another database may have created" in manage(
-        "conclave_schedules", code=1, OPTIONS=replacing, DATABASE={"HOST": "localhost"}
+        "conclave_schedules", code=1, OPTIONS=replacing, DATABASE=elsewhere
     )
     assert schedules(conclave_sandbox.client) == {"nightly": "@daily"}
 
@@ -141,14 +140,14 @@ def test_a_schedule_without_a_database_is_never_changed_or_deleted(conclave_sand
     ):
         body = json.dumps({"task": path})
         client.schedule(f"django/default/{name}").create("@daily", queue="q", body=body, headers=headers)
-    options(SCHEDULES={"wanted": NIGHTLY | {"cron": "@hourly"}})
-    with pytest.raises(CommandError, match=r"created \S+/unmarked, \S+/unwanted, \S+/wanted, which"):
+    options(SCHEDULES={"wanted": NIGHTLY})
+    with pytest.raises(CommandError, match=r"created \S+/unmarked, \S+/unwanted, \S+/wanted; give"):
         call_command("conclave_schedules")
-    for name in ("unmarked", "unwanted"):
+    assert len(schedules(client)) == 4
+    for name in ("unmarked", "unwanted", "wanted"):
         client.schedule(f"django/default/{name}").delete()
-    options(SCHEDULES={"wanted": {"task": "shop.tasks.echo", "cron": "@daily"}})
     call_command("conclave_schedules")
-    options(SCHEDULES={})
-    with pytest.raises(CommandError, match="another database may have created"):
-        call_command("conclave_schedules")
     assert schedules(client) == {"wanted": "@daily", "other-code": "@daily"}
+    options(SCHEDULES={})
+    call_command("conclave_schedules")
+    assert schedules(client) == {"other-code": "@daily"}

@@ -114,7 +114,7 @@ class _Child:
         state, code = self.state, process.poll()
         what = f"the process for {self._name}" + (f", which ran job {state.job}," if state.job else "")
         if code is not None:
-            if code >= 0 and not state.started and (stopping or not self._has_started):
+            if -code not in STOP_SIGNALS and not state.started and (stopping or not self._has_started):
                 state.error = f"{what} cannot start; it has ended with code {code}".encode()
             elif code or state.job:
                 log.error("%s has ended with %s %d", what, "signal" if code < 0 else "code", abs(code))

@@ -29,12 +29,12 @@ def runs(backend: Any, project: str) -> bool:
     package, _, file = project.partition(":")
     beside_manage_py = file.startswith(os.path.join(os.path.realpath(sys.path[0]), ""))
     has_left = connections[backend.database].vendor in VENDORS and beside_manage_py
-    return (has_left and package == _package() and not backend.options.get("PROJECT")) or project in names_of(
-        backend
-    )
+    return (
+        has_left and package == _package() and not backend.options.get("PROJECT")
+    ) or project in _names_of(backend)
 
 
-def names_of(backend: Any) -> Iterator[str]:
+def _names_of(backend: Any) -> Iterator[str]:
     """Yields the names that are this project's. It queries a database only when it gets there."""
     others = [each for each in task_backends.all() if each is not backend and hasattr(each, "uses_outbox")]
     for each in (backend, *others):

@@ -15,10 +15,11 @@ from ...._enqueue import JobOptions
 from ...._values import from_value
 from ..._backend import Backend
 from ..._calls import Call, find_task
-from ..._project import PROJECT_HEADER, name_of, names_of
+from ..._project import PROJECT_HEADER, name_of, runs
 from .._command import BackendCommand
 
 _SERVER_HEADER = "django-server"
+"""Distinguishes a copy of the database on another server, which has the project's name."""
 
 
 class Command(BackendCommand):
@@ -27,9 +28,8 @@ class Command(BackendCommand):
     def run(self, backend: Backend, options: dict[str, Any]) -> None:
         client, prefix = backend.client, f"django/{backend.alias}/"
         wanted = {prefix + name: each for name, each in backend.options.get("SCHEDULES", {}).items()}
-        existing = {found["name"]: found for found in _schedules(client, prefix)}
-        jobs = {name: found["job"] for name, found in existing.items()}
-        marks, owned = _marks(backend), {name for name, job in jobs.items() if _is_own(job, backend)}
+        jobs = {found["name"]: found["job"] for found in _schedules(client, prefix)}
+        owned = {name for name, job in jobs.items() if _is_own(job, backend)}
         if taken := [name for name in wanted if name in jobs and name not in owned]:
             project = jobs[taken[0]].get("headers", {}).get(PROJECT_HEADER, "")
             raise CommandError(
@@ -37,19 +37,15 @@ class Command(BackendCommand):
                 "project its own namespace, add your former name to the option PROJECT, "
                 f"or run `conclave schedule delete {taken[0]}`"
             )
-        # The marks of schedules that 0.7.0 or another server has written. Those stay as they are.
-        others = {
-            name: {key: value for key, value in headers.items() if key in marks}
-            for name in owned
-            if (headers := jobs[name].get("headers", {})).get(_SERVER_HEADER) != marks[_SERVER_HEADER]
-        }
-        needed = [name for name in sorted(others) if name in wanted or _SERVER_HEADER not in others[name]]
-        if changed := [name for name in needed if _differs(existing[name], wanted.get(name))]:
+        database = db.connections[backend.database].settings_dict
+        server = f"{database['HOST']}:{database['PORT']}"
+        if unsure := sorted(n for n in owned if jobs[n].get("headers", {}).get(_SERVER_HEADER) != server):
             raise CommandError(
-                f"another database may have created {', '.join(changed)}, which the settings change or drop; "
+                f"another database may have created {', '.join(unsure)}; "
                 "give each environment its own namespace or, if they are this one's, "
                 "run `conclave schedule delete` for each, and then this command again"
             )
+        headers = {PROJECT_HEADER: name_of(backend), _SERVER_HEADER: server}
         for name, schedule in wanted.items():
             task: Any = find_task(schedule["task"])  # the checks have found it
             self.stdout.write(f"{name}: {schedule['cron']}")  # first, so that an error follows its name
@@ -59,32 +55,14 @@ class Command(BackendCommand):
                 body=Call.of_schedule(schedule).body(),
                 time_zone=settings.TIME_ZONE or "",
                 replace=True,
-                **backend.job_options(task) | JobOptions(headers=others.get(name, marks)),
+                **backend.job_options(task) | JobOptions(headers=headers),
             )
         for name in sorted(jobs.keys() - wanted.keys()):
-            if name not in owned:
-                self.stdout.write(f"{name}: kept; it belongs to another project")
-            elif marks.items() <= jobs[name].get("headers", {}).items():
+            if name in owned:
                 client.schedule(name).delete()
                 self.stdout.write(f"{name}: deleted")
             else:
-                self.stderr.write(
-                    f"{name}: kept, because another database may have created it; "
-                    f"if it is obsolete, run `conclave schedule delete {name}`"
-                )
-
-
-def _marks(backend: Backend) -> dict[str, str]:
-    """Returns the headers that a deletion requires. A copy on another server can have the project's name."""
-    database = db.connections[backend.database].settings_dict
-    return {PROJECT_HEADER: name_of(backend), _SERVER_HEADER: f"{database['HOST']}:{database['PORT']}"}
-
-
-def _differs(found: api.Schedule, wanted: Any) -> bool:
-    """Reports whether the settings drop a schedule, or change its times or its call."""
-    if wanted is None or found["cron"] != wanted["cron"]:
-        return True
-    return Call.parse(from_value(found["job"].get("body"))).body() != Call.of_schedule(wanted).body()
+                self.stdout.write(f"{name}: kept; it belongs to another project")
 
 
 def _schedules(client: Client, prefix: str) -> Iterator[api.Schedule]:
@@ -105,4 +83,4 @@ def _is_own(job: Any, backend: Backend) -> bool:
         return False
     known = module in sys.modules or apps.get_containing_app_config(module) is not None
     project = job.get("headers", {}).get(PROJECT_HEADER)
-    return known and (project is None or project in names_of(backend))
+    return known and (project is None or runs(backend, project))
