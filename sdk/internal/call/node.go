@@ -12,11 +12,10 @@ import (
 
 // Node is one endpoint.
 //
-// Unary calls share two streams on separate connections: one for calls that are
-// answered at once, one for waits and renewals, so that these never queue behind
-// the former. Watches of keys share a third stream. It and all other streams use
-// the connection of the second: thousands of them need few sockets, and pings
-// find a dead peer.
+// Unary calls share three pipelines on separate connections, so that no kind queues
+// behind another: calls that are answered at once, waits, and the renewals of sessions
+// and claims. Watches of keys share a stream. It and all other streams use one HTTP/2
+// connection: thousands of them need few sockets, and pings find a dead peer.
 //
 // Where shared streams do not work, calls that are answered at once use a pool of
 // HTTP/1.1 connections, which costs a quarter less than HTTP/2 in Go's HTTP
@@ -30,8 +29,9 @@ type Node struct {
 	// avoidUntil is when the node may be followed again after a failure, in Unix nanoseconds.
 	avoidUntil atomic.Int64
 
-	Quick *connection.Services
-	Long  *Streams
+	Quick    *connection.Services
+	Long     *Streams
+	Renewals *connection.Services
 	// silent is when a call first ended unanswered since the last answer, in Unix
 	// nanoseconds; 0 if none did.
 	silent atomic.Int64
@@ -58,7 +58,7 @@ func (c *Client) node(url string) *Node {
 		}
 	}
 	n.Long = &Streams{c.Connections.Long(address), c.newWatches(c.Connections, address, led)}
-	n.Quick = c.Connections.Quick(address, led)
+	n.Quick, n.Renewals = c.Connections.Quick(address, led), c.Connections.Long(address)
 	return n
 }
 

@@ -226,7 +226,11 @@ func (a *Attempts) failed(ctx context.Context, at *Node, err error) error {
 func retry[Req, Res procedures.Message](ctx context.Context, a *Attempts, m procedures.Procedure[Req, Res], req Req) (none Res, _ error) {
 	var res Res
 	err := a.Run(ctx, func(at *Node, timeout time.Duration) (err error) {
-		res, err = CallNode(ctx, a.Client, at, at.Quick, timeout, m, a.Effect == Repeats, req)
+		services := at.Quick
+		if m.Number == procedures.ExtendClaim.Number {
+			services = at.Renewals
+		}
+		res, err = CallNode(ctx, a.Client, at, services, timeout, m, a.Effect == Repeats, req)
 		return err
 	})
 	if err != nil {

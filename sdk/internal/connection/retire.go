@@ -31,13 +31,28 @@ func (s *Services) current() *pipeline {
 	if id == nil || id.token != nil && !id.rejected && !p.owner.cfg.StrictTokens || id.token == p.owner.token.Load() {
 		return p
 	}
+	s.replace(p)
+	return s.pipeline.Load()
+}
+
+// Reconnector returns a function that sends later calls over a new connection, unless the current one
+// has been replaced by then. One endpoint can stand for several nodes, of which only one is silent.
+func (s *Services) Reconnector() func() {
+	if s.pipeline.Load() == nil {
+		return func() {}
+	}
+	p := s.current()
+	return func() { s.replace(p) }
+}
+
+// replace retires a pipeline, if it is the current one.
+func (s *Services) replace(p *pipeline) {
 	next := newPipeline(p.client, p.owner)
 	next.upgrade, next.led = p.upgrade, p.led
 	if s.pipeline.CompareAndSwap(p, next) {
 		p.retired.Store(true)
 		p.closeIfDrained()
 	}
-	return s.pipeline.Load()
 }
 
 // reject records that the node does not accept the token of the pipeline's stream.

@@ -188,11 +188,14 @@ type sessionRenewal struct {
 	at       *call.Node
 	asked    []OpenGrant
 	response *conclavev1.RenewLeaseResponse
+	// reconnect replaces the connection that the attempt uses.
+	reconnect func()
 }
 
 func (s *Session) newRenewal() renewal {
 	s.renewals.begin()
-	return &sessionRenewal{session: s, at: s.client.Endpoints.Pick(), asked: s.Grants.Snapshot()}
+	at := s.client.Endpoints.Pick()
+	return &sessionRenewal{session: s, at: at, asked: s.Grants.Snapshot(), reconnect: at.Renewals.Reconnector()}
 }
 
 // send has hold-until as its deadline. A node without a leader would otherwise keep the request, and
@@ -212,7 +215,10 @@ func (r *sessionRenewal) send(ctx context.Context) (err error) {
 	return err
 }
 
-func (r *sessionRenewal) overdue() { r.session.client.Endpoints.FailOver(r.at) }
+func (r *sessionRenewal) overdue() {
+	r.reconnect()
+	r.session.client.Endpoints.FailOver(r.at)
+}
 
 // finish ends the session if another cluster has responded. That one may have its lease, and yet have
 // given what it holds to others: it was made from an older state.
