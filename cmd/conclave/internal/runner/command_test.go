@@ -16,6 +16,12 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
+// The tests have bounds in real time, because they are about signals and processes.
+func TestMain(m *testing.M) {
+	testtier.EachTimed(m)
+	m.Run()
+}
+
 func TestChildExitCodes(t *testing.T) {
 	for script, want := range map[string]int{
 		"exit 0":         0,

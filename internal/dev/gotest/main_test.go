@@ -1,0 +1,35 @@
+//go:build unix
+
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/conclavehq/conclave/internal/dev/testtier"
+)
+
+func TestOnlyLateTestsAreRepeated(t *testing.T) {
+	testtier.Slow(t)
+	const subject = "github.com/conclavehq/conclave/internal/dev/gotest/testdata/subject"
+	for _, c := range []struct {
+		tests, report string
+		passes        bool
+	}{
+		{"TestLateOnce", "repeated alone, and passed: " + subject + " TestLateOnce/a_(b)\n", true},
+		{"TestAlwaysLate", "repeated alone, and failed: " + subject + " TestAlwaysLate\n", false},
+		{"TestUntimed", "", false},
+		{"TestLateOnce|TestUntimed", "", false},
+		{"TestLatePanic", "", false},
+	} {
+		t.Run(c.tests, func(t *testing.T) {
+			t.Setenv("SUBJECT_DIR", t.TempDir())
+			var out, report strings.Builder
+			err := runner{&out, &report, filepath.Join(t.TempDir(), "lock")}.run([]string{"-vet=off", "-run=" + c.tests, subject})
+			if (err == nil) != c.passes || report.String() != c.report || !strings.Contains(out.String(), "--- FAIL") {
+				t.Errorf("the result is %v, with the report %q and the output\n%s", err, report.String(), out.String())
+			}
+		})
+	}
+}

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/conclavehq/conclave/internal/dev/testtier"
+)
+
+// testID names a test, or without Test its package.
+type testID struct{ Package, Test string }
+
+func (id testID) String() string { return id.Package + " " + id.Test }
+
+// event is a line of `go test -json`.
+type event struct {
+	testID
+	Action, Output string
+	Elapsed        float64
+}
+
+// results collects the events of one run. It prints what `go test` prints without -v.
+type results struct {
+	out io.Writer
+	// running has the output so far of each test and package that has not ended.
+	running map[testID][]string
+	passed  map[testID]bool
+	// seconds has the duration of each top-level test.
+	seconds map[testID]float64
+	// failed has the tests that have failed, and late those of them that have found the machine late.
+	failed, late []testID
+	// conclusive is set by a failure that lateness does not explain.
+	conclusive bool
+}
+
+func newResults(out io.Writer) *results {
+	return &results{out: out, running: make(map[testID][]string), passed: make(map[testID]bool), seconds: make(map[testID]float64)}
+}
+
+func (r *results) onlyLate() bool { return !r.conclusive && len(r.late) > 0 }
+
+func (r *results) read(events io.Reader) error {
+	for lines := json.NewDecoder(events); lines.More(); {
+		var e event
+		if err := lines.Decode(&e); err != nil {
+			_, _ = io.Copy(r.out, io.MultiReader(lines.Buffered(), events))
+			r.conclusive = true
+			return err
+		}
+		switch e.Action {
+		case "build-output":
+			r.print(e.Output)
+		case "output":
+			if !strings.HasPrefix(e.Output, "=== ") {
+				r.running[e.testID] = append(r.running[e.testID], e.Output)
+			}
+		case "run":
+			r.running[e.testID] = nil
+		case "pass", "skip", "fail":
+			r.end(e)
+		}
+	}
+	return nil
+}
+
+func (r *results) print(lines ...string) { _, _ = io.WriteString(r.out, strings.Join(lines, "")) }
+
+func (r *results) end(e event) {
+	output := r.running[e.testID]
+	delete(r.running, e.testID)
+	r.passed[e.testID] = e.Action == "pass"
+	if e.Test != "" && !strings.Contains(e.Test, "/") {
+		r.seconds[e.testID] = e.Elapsed
+	}
+	switch {
+	case e.Action == "fail":
+		r.fail(e.testID, output)
+	case e.Test == "" && e.Action == "pass":
+		r.print(output[max(0, len(output)-1):]...)
+	}
+}
+
+func (r *results) fail(id testID, output []string) {
+	// A package or a test also fails for what has failed within it.
+	inherited := slices.ContainsFunc(r.failed, func(inner testID) bool {
+		return inner.Package == id.Package && (id.Test == "" || strings.HasPrefix(inner.Test, id.Test+"/"))
+	})
+	switch {
+	case id.Test == "":
+		for unfinished, lines := range r.running {
+			if unfinished.Package == id.Package {
+				r.print("unfinished: ", unfinished.Test, "\n", strings.Join(lines, ""))
+			}
+		}
+		complete := slices.Contains(output, "FAIL\n") // a panic or a timeout omits this line
+		r.conclusive = r.conclusive || !inherited || !complete
+	case inherited:
+	case slices.ContainsFunc(output, func(line string) bool { return strings.Contains(line, testtier.LateMark) }):
+		r.late = append(r.late, id)
+	default:
+		r.conclusive = true
+	}
+	r.failed = append(r.failed, id)
+	r.print(output...)
+}
+
+// printSlowest prints the top-level tests that have taken longest.
+func (r *results) printSlowest(out io.Writer) {
+	const count, least = 5, 10
+	tests := slices.SortedFunc(maps.Keys(r.seconds), func(a, b testID) int { return cmp.Compare(r.seconds[b], r.seconds[a]) })
+	for _, test := range tests[:min(count, len(tests))] {
+		if r.seconds[test] >= least {
+			_, _ = fmt.Fprintf(out, "%.0f s\t%s\n", r.seconds[test], test)
+		}
+	}
+}
