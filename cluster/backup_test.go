@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/format/backup"
 	"github.com/conclavehq/conclave/internal/format/snapshot"
 )
@@ -99,8 +100,7 @@ func TestConfirmedBackupSurvivesARestart(t *testing.T) {
 		if got := a.Stats().Backups.Cluster.Load(); got != want {
 			t.Errorf("the last backup was at %d, want %d", got, want)
 		}
-		if err := os.Truncate(filepath.Join(a.Config.Dir, "last-backup"), 40); err != nil {
-			t.Fatal(err)
-		}
+		file := testkit.Value(os.OpenFile(filepath.Join(a.Config.Dir, "last-backup"), os.O_WRONLY, 0))(t)
+		testkit.Must(t, errors.Join(file.Truncate(40), file.Close()))
 	}
 }

@@ -16,9 +16,12 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/test/rig/inprocess"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	simtest.Each(m, func() { goleak.VerifyTestMain(m, goleak.IgnoreCurrent()) })
+}
 
 // patience is the timeout of every step of these tests.
 const patience = 30 * time.Second

@@ -12,6 +12,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/statemachine/feed"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 // unreachable is a node without a replica, whose subscriptions fail once giveUp is closed.
@@ -30,6 +31,7 @@ func (u unreachable) Subscribe(ctx context.Context, _ uint64, _ feed.Filter) (*f
 
 // Promise R4: the caller has a place in line, so it must not be told that its request had no effect.
 func TestAwaitWithoutReachableReplica(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		l, giveUp := newLine(), make(chan struct{})
 		l.core.cluster = unreachable{l.fake, giveUp}
@@ -61,6 +63,7 @@ func (r refusing) Subscribe(context.Context, uint64, feed.Filter) (*feed.Subscri
 
 // Promise R4: after a denial that the node cannot confirm, the caller still has its position in the wait queue.
 func TestAwaitWithUnconfirmedDenial(t *testing.T) {
+	simtest.Real(t)
 	for reason, want := range map[logv1.Reason]string{
 		logv1.Reason_REASON_STALE_RIGHTS:      "OUTCOME_UNKNOWN",
 		logv1.Reason_REASON_PERMISSION_DENIED: "PERMISSION_DENIED",

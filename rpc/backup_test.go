@@ -7,11 +7,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 // A client that does not read for long loses its backup, which the cluster no longer keeps files
 // for from then on. When it reads again, it is told why. A slow one gets everything.
 func TestBackupOfAClientThatStalls(t *testing.T) {
+	simtest.Real(t)
 	for pause, want := range map[time.Duration]error{backupPatience - time.Second: nil, backupPatience + time.Hour: errStalled} {
 		synctest.Test(t, func(t *testing.T) {
 			began, sent := time.Now(), 0

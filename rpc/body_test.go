@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 // oneConn is a listener with one connection.
@@ -75,6 +77,7 @@ const bodyHead = "POST / HTTP/1.1\r\nHost: h\r\nContent-Type: application/json\r
 
 // A body that stops is given up, one that goes on is not, however long it takes.
 func TestSlowBodies(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		_, took, met := bodyOf(t, func(w io.Writer) {
 			_, _ = io.WriteString(w, bodyHead+"Content-Length: 100\r\n\r\nbegun")
@@ -98,6 +101,7 @@ func TestSlowBodies(t *testing.T) {
 // Watches and renewals over etcd's gateway are one body, whose messages are small and
 // seldom: it may be silent for as long as it likes.
 func TestStreamsOfTheGatewayAreNotCutOff(t *testing.T) {
+	simtest.Real(t)
 	for _, path := range []string{"/v3/watch", "/v3/lease/keepalive"} {
 		synctest.Test(t, func(t *testing.T) {
 			status, took, met := bodyOf(t, func(w io.Writer) {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 // heapUse is the size of the live heap in MiB. Without cgo, Pebble's memtables and block cache
@@ -94,6 +96,7 @@ func allocatedForStorage(stack []uintptr) bool {
 
 // The measurement of TestOverload sees retained requests.
 func TestWatchHeap(t *testing.T) {
+	simtest.Real(t)
 	growth := watchHeap()
 	var retained [][]byte
 	for range (128 << 20) / floodBytes {

@@ -11,6 +11,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/internal/leaders"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 func ledBy(leader string) cluster.Status {
@@ -20,6 +21,7 @@ func ledBy(leader string) cluster.Status {
 // A node that is cut off sends its waits and streams away, and takes them again
 // when it is back. An election is no reason to.
 func TestLeaderless(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := newLine()
 		l.set(ledBy("b"))

@@ -16,6 +16,7 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 // elected is an election whose leader the test changes.
@@ -55,6 +56,7 @@ func (e *elected) lead(value string) {
 // An observer hears of the current leader first, then of each change, and after
 // a gap of the current one again.
 func TestObserve(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		e := newElected()
 		e.lead("one")
@@ -83,6 +85,7 @@ func TestObserve(t *testing.T) {
 
 // What the first answer shows is not told again.
 func TestObserveDropsWhatWasShown(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		e := newElected()
 		query := e.query
@@ -103,6 +106,7 @@ func TestObserveDropsWhatWasShown(t *testing.T) {
 }
 
 func TestPollElection(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		e := newElected()
 		poll := func(after int64) (string, time.Duration) {
@@ -144,6 +148,7 @@ func TestPollElection(t *testing.T) {
 
 // A node that is behind subscribes before it gets the change that its caller already knows.
 func TestPollIgnoresKnownChanges(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		f, _, _ := newFake()
 		where, _ := f.Namespace(t.Context(), "")
@@ -166,6 +171,7 @@ func changed(id string, removed bool) *queryv1.Event {
 // Guarantee G3: a watcher gets a snapshot, then changes, together what happens together, and
 // after a gap a new snapshot.
 func TestWatchInstances(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := newFake()
 		f.publish(changed("1", false))
@@ -209,6 +215,7 @@ func TestWatchInstances(t *testing.T) {
 
 // A session hears of what it loses, and of its own end last.
 func TestWatchLease(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := newFake()
 		exists, lagging := true, false

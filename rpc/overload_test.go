@@ -13,6 +13,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/statemachine/store"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 // What the clients of the test send, each as fast as it can: 400 MiB in all.
@@ -64,8 +65,10 @@ func (f *flood) note(reply *conclavev1.Reply, took time.Duration) {
 // and afterwards all is as it was.
 func TestOverload(t *testing.T) {
 	testtier.Slow(t)
+	simtest.Real(t)
 	limits := rpc.Limits{Calls: 256, Bytes: 4 << 20, Unary: 8}
 	t.Run("latency", func(t *testing.T) {
+		testtier.Timed(t)
 		f := serveWithin(t, newSite(t).node, limits).flood()
 		slowest, middle := f.accepted[len(f.accepted)*99/100], f.refused[len(f.refused)/2]
 		t.Logf("%d accepted, 99 of 100 in %v; %d late; %d refused, half of them in %v",

@@ -399,11 +399,7 @@ func testPipelineGone(t *testing.T, open func(s *site) (stream line, leave func(
 	}
 	waiting("1")
 	leave()
-	for s.gauge("conclave_rpc_open_streams") > 0 {
-		if t.Context().Err() != nil {
-			t.Fatal("the stream is still there")
-		}
-	}
+	s.deserted()
 	waiting("1")
 }
 

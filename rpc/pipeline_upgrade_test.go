@@ -19,6 +19,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/net/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -49,7 +50,9 @@ func (c *connection) Receive() (*conclavev1.PipelineResponse, error) {
 	return nil, err
 }
 
-func (c *connection) CloseRequest() error  { return c.Conn.(*net.TCPConn).CloseWrite() }
+func (c *connection) CloseRequest() error {
+	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
+}
 func (c *connection) CloseResponse() error { return c.Conn.Close() }
 
 // connect opens a connection with some first words.
@@ -164,12 +167,7 @@ func tooLarge(t *testing.T, s *site, open func(*site) *pipe, calls []*conclavev1
 // deserted waits until no stream is open any more.
 func (s *site) deserted() {
 	s.t.Helper()
-	deadline := time.Now().Add(patience)
-	for s.gauge("conclave_rpc_open_streams") > 0 {
-		if time.Now().After(deadline) {
-			s.t.Fatal("a stream is still there")
-		}
-	}
+	testkit.Until(s.t, patience, "the end of all streams", func() bool { return s.gauge("conclave_rpc_open_streams") <= 0 })
 }
 
 // What is no message ends the connection, and so does half of one.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,7 +19,10 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/test/rig/inprocess"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
+
+func TestMain(m *testing.M) { simtest.Each(m, func() { os.Exit(m.Run()) }) }
 
 // patience is how long anything in these tests may take.
 const patience = time.Minute

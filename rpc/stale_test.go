@@ -16,10 +16,12 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/internal/leaders"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 // A node that remembers a leader ends waits and watches while it is stale or aside, and serves them again afterwards.
 func TestUnwellNodeEndsWaitsAndWatches(t *testing.T) {
+	simtest.Real(t)
 	for _, c := range []struct {
 		name            string
 		begin           func(*testkit.Fitness)
@@ -68,6 +70,7 @@ func TestUnwellNodeEndsWaitsAndWatches(t *testing.T) {
 
 // A client that is sent away may close its presence stream before the node ends it.
 func TestNodeAsideReportsNoDisconnect(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		l, fitness := newLine(), new(testkit.Fitness)
 		defer l.drain()

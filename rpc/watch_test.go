@@ -12,6 +12,7 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 var allKeys = &conclavev1.Span{Extent: &conclavev1.Span_Prefix{Prefix: true}}
@@ -29,6 +30,7 @@ func watching(ctx context.Context, c *core, req *conclavev1.WatchRequest) (<-cha
 }
 
 func TestWatchFromNow(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := newFake()
 		for range 3 {
@@ -54,6 +56,7 @@ func TestWatchFromNow(t *testing.T) {
 // A watch from now asks the cluster what now is: this node may be behind what
 // the caller has seen elsewhere.
 func TestWatchFromNowIsLinearizable(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := newFake()
 		f.publish(put("a", "1"))
@@ -72,6 +75,7 @@ func TestWatchFromNowIsLinearizable(t *testing.T) {
 }
 
 func TestWatchProgress(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := newFake()
 		f.publish(put("a", "0"))
@@ -93,6 +97,7 @@ func TestWatchProgress(t *testing.T) {
 }
 
 func TestWatchEnds(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := newFake()
 		f.publish(put("a", "1"))
@@ -111,6 +116,7 @@ func TestWatchEnds(t *testing.T) {
 }
 
 func TestWatchFromTheFuture(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		f, c, _ := newFake()
 		f.publish(put("a", "1"))
@@ -129,6 +135,7 @@ func TestWatchFromTheFuture(t *testing.T) {
 }
 
 func TestPollWatch(t *testing.T) {
+	simtest.Real(t)
 	synctest.Test(t, func(t *testing.T) {
 		f, c, drain := newFake()
 		poll := func(start int64, wait time.Duration) (*conclavev1.PollWatchResponse, error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 // serveFour registers four instances of the service "web". They respond with their IDs after the handler.
@@ -35,6 +36,7 @@ func serveFour(t *testing.T, c *conclave.Client, handler http.HandlerFunc) {
 
 // A request that fails through its own fault must not send the following ones to a single instance.
 func TestInvalidRequestBlamesNoInstance(t *testing.T) {
+	simtest.Real(t)
 	c := alone(t)
 	serveFour(t, c, func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) })
 	send := func(spoil func(*http.Request)) func(*conclave.Balancer) error {

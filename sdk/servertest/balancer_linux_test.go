@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 // unresponsive returns the address of a socket with a full accept queue, which ignores connection attempts.
@@ -29,6 +30,7 @@ func unresponsive(t *testing.T) string {
 }
 
 func TestDialContextSkipsSilentInstance(t *testing.T) {
+	simtest.Real(t)
 	c := alone(t)
 	s, b := open(t, c), c.Balancer("web")
 	b.ConnectTimeout = 100 * time.Millisecond

@@ -26,6 +26,7 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 // serveVariable makes the test binary a web server. Its value is "NAME ADDRESS".
@@ -137,6 +138,7 @@ func TestRollingRestartWithSDK(t *testing.T) {
 // Promise G9.
 func TestRollingRestartWithCLI(t *testing.T) {
 	testtier.Slow(t)
+	simtest.Real(t)
 	rollingRestart(t, func(t *testing.T, instance conclave.Instance, name string) func() error {
 		self, err := os.Executable()
 		if err != nil {

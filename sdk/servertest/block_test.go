@@ -15,6 +15,7 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 func isHeld(t *testing.T, c *conclave.Client, name string) bool {
@@ -300,6 +301,7 @@ func TestRemovalAfterARebalanceIsReported(t *testing.T) {
 
 // Promise R11: a hold from Lock counts as running code until it is released.
 func TestExitOnLossWithoutAFunction(t *testing.T) {
+	simtest.Real(t)
 	if after := os.Getenv("AFTER_THE_LOSS"); after != "" {
 		loseAHold(t, after)
 		return

@@ -13,8 +13,10 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/embed"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
+	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
 // patience bounds the wait for a condition.
@@ -29,12 +31,19 @@ var endpoints []string
 var production *profile.Cluster
 
 func TestMain(m *testing.M) {
-	code, err := run(m)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
+	main := func() {
+		code, err := run(m)
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			code = 1
+		}
+		os.Exit(code)
 	}
-	os.Exit(code)
+	if profile.Selected() { // its nodes are processes
+		testtier.EachTimed(m)
+		main()
+	}
+	simtest.Each(m, main)
 }
 
 func run(m *testing.M) (code int, err error) {

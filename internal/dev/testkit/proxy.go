@@ -168,7 +168,7 @@ func pump(ctx context.Context, to, from net.Conn, valve *Valve, received func())
 			return
 		}
 		if end != nil {
-			_ = to.(*net.TCPConn).CloseWrite()
+			_ = to.(interface{ CloseWrite() error }).CloseWrite()
 			return
 		}
 	}

@@ -1,7 +1,5 @@
 //go:build linux && amd64
 
-// Package simtest runs a Go test in a simulation. It builds the test's package once more with the overlay,
-// and repeats the test in a process of that binary.
 package simtest
 
 import (
