@@ -18,6 +18,7 @@ func TestOnlyLateTestsAreRepeated(t *testing.T) {
 		passes        bool
 	}{
 		{"TestLateOnce", "repeated alone, and passed: " + subject + " TestLateOnce/a_(b)\n", true},
+		{"TestLateParent", "repeated alone, and passed: " + subject + " TestLateParent/child\n", true},
 		{"TestAlwaysLate", "repeated alone, and failed: " + subject + " TestAlwaysLate\n", false},
 		{"TestUntimed", "", false},
 		{"TestLateOnce|TestUntimed", "", false},

@@ -17,6 +17,11 @@ type testID struct{ Package, Test string }
 
 func (id testID) String() string { return id.Package + " " + id.Test }
 
+// contains reports whether a test is this one, or within it.
+func (id testID) contains(test testID) bool {
+	return test.Package == id.Package && (id.Test == "" || strings.HasPrefix(test.Test+"/", id.Test+"/"))
+}
+
 // event is a line of `go test -json`.
 type event struct {
 	testID
@@ -32,24 +37,25 @@ type results struct {
 	passed  map[testID]bool
 	// seconds has the duration of each top-level test.
 	seconds map[testID]float64
-	// failed has the tests that have failed, and late those of them that have found the machine late.
-	failed, late []testID
-	// conclusive is set by a failure that lateness does not explain.
-	conclusive bool
+	// failed has the tests that have failed. Each of those without a failed subtest is also in late if it or a parent
+	// has found the machine late, and otherwise in unexplained.
+	failed, late, unexplained []testID
+	// broken is set if a package has not run all its tests, or has failed for another reason.
+	broken bool
 }
 
 func newResults(out io.Writer) *results {
 	return &results{out: out, running: make(map[testID][]string), passed: make(map[testID]bool), seconds: make(map[testID]float64)}
 }
 
-func (r *results) onlyLate() bool { return !r.conclusive && len(r.late) > 0 }
+func (r *results) onlyLate() bool { return !r.broken && len(r.unexplained) == 0 && len(r.late) > 0 }
 
 func (r *results) read(events io.Reader) error {
 	for lines := json.NewDecoder(events); lines.More(); {
 		var e event
 		if err := lines.Decode(&e); err != nil {
 			_, _ = io.Copy(r.out, io.MultiReader(lines.Buffered(), events))
-			r.conclusive = true
+			r.broken = true
 			return err
 		}
 		switch e.Action {
@@ -86,24 +92,25 @@ func (r *results) end(e event) {
 }
 
 func (r *results) fail(id testID, output []string) {
-	// A package or a test also fails for what has failed within it.
-	inherited := slices.ContainsFunc(r.failed, func(inner testID) bool {
-		return inner.Package == id.Package && (id.Test == "" || strings.HasPrefix(inner.Test, id.Test+"/"))
-	})
-	switch {
-	case id.Test == "":
+	inherited := slices.ContainsFunc(r.failed, id.contains)
+	if id.Test == "" {
 		for unfinished, lines := range r.running {
-			if unfinished.Package == id.Package {
+			if id.contains(unfinished) {
 				r.print("unfinished: ", unfinished.Test, "\n", strings.Join(lines, ""))
 			}
 		}
 		complete := slices.Contains(output, "FAIL\n") // a panic or a timeout omits this line
-		r.conclusive = r.conclusive || !inherited || !complete
-	case inherited:
-	case slices.ContainsFunc(output, func(line string) bool { return strings.Contains(line, testtier.LateMark) }):
-		r.late = append(r.late, id)
-	default:
-		r.conclusive = true
+		r.broken = r.broken || !inherited || !complete
+	} else if !inherited {
+		r.unexplained = append(r.unexplained, id)
+	}
+	if slices.ContainsFunc(output, func(line string) bool { return strings.Contains(line, testtier.LateMark) }) {
+		for _, test := range r.unexplained {
+			if id.contains(test) {
+				r.late = append(r.late, test)
+			}
+		}
+		r.unexplained = slices.DeleteFunc(r.unexplained, id.contains)
 	}
 	r.failed = append(r.failed, id)
 	r.print(output...)

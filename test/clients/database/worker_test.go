@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -122,6 +123,7 @@ func startWorker(t *testing.T, c *profile.Cluster, d driver) *worker {
 // startCommand starts a worker with further environment variables.
 func startCommand(t *testing.T, c *profile.Cluster, d driver, cmd *exec.Cmd, env ...string) *worker {
 	t.Helper()
+	testtier.Timed(t) // its sessions have short TTLs
 	var stderr strings.Builder
 	cmd.Env, cmd.Stderr = slices.Concat(launch.Environment(), environment(t, c), env), &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

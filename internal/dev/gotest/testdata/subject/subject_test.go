@@ -37,6 +37,16 @@ func TestLateOnce(t *testing.T) {
 	})
 }
 
+func TestLateParent(t *testing.T) {
+	testtier.Timed(t)
+	t.Run("child", func(t *testing.T) {
+		if isFirstRun(t) {
+			stall(t)
+			t.Error("too slow")
+		}
+	})
+}
+
 func TestAlwaysLate(t *testing.T) {
 	testtier.Timed(t)
 	stall(t)
