@@ -59,6 +59,8 @@ interface State {
   /** Calls a function within the block of the lock. */
   within?: <T>(run: () => T) => T;
   release?: () => Promise<unknown>;
+  /** Ends the block of a lock. */
+  leave?: () => void;
   block?: DriverBlock;
   view?: View<ViewState>;
   /** The running jobs, each with a function that ends its handler. */
@@ -83,19 +85,6 @@ function jobHeaders(headers: Record<string, string>): void {
   if (trace) headers.traceparent = trace;
 }
 
-function logError(message: string): void {
-  send({ id: 0, event: "logged", message });
-  log(message);
-}
-
-function logWarning(message: string): void {
-  if (releaseOnDisconnectMs) send({ id: 0, event: "warned", message });
-  log(message);
-}
-
-const releaseOnDisconnectMs = Number(process.env.DRIVER_RELEASE_ON_DISCONNECT_MS) || undefined;
-const exitOnLoss = Boolean(process.env.DRIVER_EXIT_ON_LOSS);
-const logger = { debug: log, warn: logWarning, error: logError };
 const reporter: Observer = {
   start: ({ type, name }) => ({
     end: (outcome) => send({ id: 0, event: "observed", message: `${type} ${name || "-"} ${outcome}` }),
@@ -106,7 +95,23 @@ if (process.env.DRIVER_SPANS) {
   const { tracing } = await import("./driver-spans.js");
   observer = tracing((message, attributes) => send({ id: 0, event: "span", message, attributes }));
 }
-const client = new Conclave({ logger, observer, jobHeaders, exitOnLoss, releaseOnDisconnectMs });
+
+/** Creates the client of a case. Only that client's log causes events. */
+function connect(variables: Record<string, string | undefined>): Conclave {
+  const releaseOnDisconnectMs = Number(variables.DRIVER_RELEASE_ON_DISCONNECT_MS) || undefined;
+  const logAs = (event: string) => (message: string) => {
+    if (current === variables) send({ id: 0, event, message });
+    log(message);
+  };
+  const logger = { debug: log, warn: releaseOnDisconnectMs ? logAs("warned") : log, error: logAs("logged") };
+  const { CONCLAVE_ENDPOINTS: endpoints, CONCLAVE_NAMESPACE: namespace } = variables;
+  const exitOnLoss = Boolean(variables.DRIVER_EXIT_ON_LOSS);
+  current = variables;
+  return new Conclave({ endpoints, namespace, logger, observer, jobHeaders, exitOnLoss, releaseOnDisconnectMs });
+}
+
+let current: object | undefined;
+let client = connect(process.env);
 const realTime = Date.now;
 const states = new Map<number | undefined, State>();
 
@@ -143,6 +148,7 @@ function lock(request: Request, state: State, emit: Emit): Promise<Fields> {
     const block = (hold: Hold): Promise<void> =>
       new Promise((leave) => {
         state.hold = hold;
+        state.leave = leave;
         state.within = AsyncResource.bind((run) => run());
         // Unlike the end of the block, an explicit release reports a failed request.
         state.release = () => Promise.all([hold.release().finally(leave), ended]);
@@ -210,6 +216,19 @@ const operations: Record<string, Operation> = {
   },
   async block_log() {
     logBlocks = true;
+    return {};
+  },
+  async reset() {
+    current = undefined;
+    for (const { controller, jobs, block, leave } of states.values()) {
+      for (const job of jobs.values()) job.finish();
+      block?.finish();
+      leave?.();
+      controller.abort();
+    }
+    states.clear();
+    process.removeAllListeners("SIGTERM");
+    await client.close();
     return {};
   },
   async release({ of }) {
@@ -344,6 +363,10 @@ const operations: Record<string, Operation> = {
 for await (const line of createInterface({ input: process.stdin })) {
   const request: Request = JSON.parse(line);
   const { id, op } = request;
+  if (op === "open") {
+    client = connect(JSON.parse(line));
+    continue;
+  }
   const state: State = { controller: new AbortController(), jobs: new Map() };
   states.set(id, state);
   const operation = operations[op] ?? (() => Promise.reject(new Error(`unknown operation ${op}`)));

@@ -2,6 +2,9 @@ package conformance
 
 import (
 	"context"
+	"hash/crc32"
+	"maps"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"syscall"
@@ -39,57 +42,69 @@ func (c cell) String() string { return c.grant.name + "/" + c.form + "/" + c.end
 
 func (c cell) endsWith(endings ...string) bool { return slices.Contains(endings, c.ending) }
 
-// cellsOf returns the cells that apply to a client.
-func cellsOf(client *client) (cells []cell) {
+// cells has the matrix, by the names of its cases.
+var cells = func() map[string]cell {
+	all := make(map[string]cell)
 	for _, grant := range grantKinds {
 		for _, form := range forms {
 			for _, ending := range endings {
 				c := cell{grant, form, ending}
-				switch {
-				case client.lacks("Block/" + grant.name + "/"):
-				case client == wrapper && whyNotForWrapper(c) != "":
-				case ending == "limit" && grant != jobGrant:
-				case form == "never" && c.endsWith("return", "exception", "denied"):
-				default:
-					cells = append(cells, c)
+				if (ending != "limit" || grant == jobGrant) && (form != "never" || !c.endsWith("return", "exception", "denied")) {
+					all["Block/"+c.String()] = c
 				}
 			}
 		}
 	}
-	return cells
-}
-
-// blockClients returns the clients of the matrix. The Python ones also run with the interpreter in
-// CONCLAVE_TEST_NEWEST_PYTHON.
-func blockClients(t *testing.T) []*client {
-	all, newest := slices.Concat(clients, []*client{wrapper}, javaVariants(t)), os.Getenv("CONCLAVE_TEST_NEWEST_PYTHON")
-	if newest == "" {
-		if os.Getenv("CI") != "" {
-			t.Fatal("CONCLAVE_TEST_NEWEST_PYTHON is not set; run make test/clients/conformance")
-		}
-		return all
-	}
-	for _, c := range clients {
-		if len(c.run) > 0 && c.run[0] == "python3" {
-			all = append(all, &client{name: "newest-" + c.name, dir: c.dir, run: append([]string{newest}, c.run[1:]...), unreachable: c.unreachable, missing: c.missing})
-		}
-	}
 	return all
+}()
+
+// pairwiseCells returns the names of a few cells in which each pair of a grant, a form and an ending occurs that the
+// client can have. Its name decides among equally useful cells, so that the clients cover different triples.
+func pairwiseCells(of *client) (chosen []string) {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(cells)), func(name string) bool { return of.whyNot(name) != "" })
+	random := rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(of.name))), 0))
+	random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	covered := make(map[[3]string]bool)
+	for wanted := 3; wanted > 0; wanted-- {
+		for _, name := range names {
+			c := cells[name]
+			pairs := [][3]string{{c.grant.name, c.form, ""}, {c.grant.name, "", c.ending}, {"", c.form, c.ending}}
+			if pairs = slices.DeleteFunc(pairs, func(pair [3]string) bool { return covered[pair] }); len(pairs) >= wanted {
+				chosen = append(chosen, name)
+				for _, pair := range pairs {
+					covered[pair] = true
+				}
+			}
+		}
+	}
+	return chosen
 }
 
-// Promises T5 and R10.
-func TestBlocks(t *testing.T) {
+// Promises T5 and R10: TestProduction has the pairwise cells, and this test has all others.
+func TestRestOfTheMatrix(t *testing.T) {
 	testtier.Full(t)
 	c, _ := productionCluster(t)
-	for _, client := range blockClients(t) {
-		t.Run(client.name, func(t *testing.T) {
-			t.Parallel()
-			start := client.driver(t)
-			for _, cell := range cellsOf(client) {
-				t.Run(cell.String(), func(t *testing.T) { runCase(t, c, client, start, cell.play) })
-			}
-		})
+	runCases(t, c, append(clients, wrapper), func(of *client) []string {
+		pairwise := pairwiseCells(of)
+		return slices.DeleteFunc(slices.Sorted(maps.Keys(cells)), func(name string) bool { return slices.Contains(pairwise, name) })
+	})
+}
+
+// TestVariants runs the pairwise cells with further settings and runtimes. The Python clients use the interpreter in
+// CONCLAVE_TEST_NEWEST_PYTHON.
+func TestVariants(t *testing.T) {
+	testtier.Full(t)
+	variants, newest := javaVariants(t), os.Getenv("CONCLAVE_TEST_NEWEST_PYTHON")
+	if newest == "" && os.Getenv("CI") != "" {
+		t.Fatal("CONCLAVE_TEST_NEWEST_PYTHON is not set; run make test/clients/conformance")
 	}
+	for _, c := range clients {
+		if newest != "" && len(c.run) > 0 && c.run[0] == "python3" {
+			variants = append(variants, &client{name: "newest-" + c.name, dir: c.dir, run: append([]string{newest}, c.run[1:]...), unreachable: c.unreachable})
+		}
+	}
+	c, _ := productionCluster(t)
+	runCases(t, c, variants, pairwiseCells)
 }
 
 // scene is a cell while it runs.

@@ -134,6 +134,7 @@ var callCases = map[string]func(*rig){
 
 	"RejectedHost": func(r *rig) {
 		r.do("add", fields{"name": "c"})
+		r.RejectPipelines() // as such a node does
 		r.Handle("AddCounter", (*proxy.Call).Misdirected)
 		m := r.start("add", fields{"name": "c", "timeout_ms": time.Second}).response()
 		r.require(m.Error != "" && strings.Contains(m.Message, "--host-whitelist"), "got %q (%s)", m.Error, m.Message)

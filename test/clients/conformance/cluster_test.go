@@ -14,6 +14,8 @@ import (
 // cluster is three nodes, and how to reach them.
 type cluster struct {
 	urls []string
+	// admin creates and deletes namespaces.
+	admin *conclave.Client
 	// options are root's, and env has the credentials of a driver.
 	options        []conclave.Option
 	env            []string
@@ -25,7 +27,8 @@ type cluster struct {
 }
 
 func openCluster(t *testing.T) *cluster {
-	return &cluster{urls: profile.ForTest(t, profile.Config{Open: true}).Endpoints(profile.ClientPort)}
+	p := profile.ForTest(t, profile.Config{Open: true})
+	return &cluster{urls: p.Endpoints(profile.ClientPort), admin: p.Root}
 }
 
 // productionCluster gives drivers the smallest role for what they do, and endpoints on both ports.
@@ -41,7 +44,7 @@ func productionClusterOf(t *testing.T, binary string) (*cluster, *profile.Cluste
 		profile.ReadElections, profile.Work, profile.Count, profile.Register, profile.ReadServices, profile.EnterBarriers, profile.JoinPartitions, profile.ReadPartitions)
 	testkit.Must(t, err)
 	testkit.Must(t, p.Root.AddUser(t.Context(), "test:"+idSubject, "", user.Name))
-	c := &cluster{nodes: p, issuer: issuer, urls: p.Endpoints(profile.ClientPort), options: p.DialOptions(profile.Root()), env: p.Env(user), client: p.TLS()}
+	c := &cluster{nodes: p, admin: p.Root, issuer: issuer, urls: p.Endpoints(profile.ClientPort), options: p.DialOptions(profile.Root()), env: p.Env(user), client: p.TLS()}
 	c.urls[0] = p.Nodes[0].URL(profile.EtcdPort)
 	c.server, err = p.ProxyTLS()
 	testkit.Must(t, err)

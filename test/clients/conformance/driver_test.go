@@ -49,8 +49,11 @@ type driver struct {
 	// output is the driver's end of its standard output, to which mark writes too.
 	output *os.File
 
-	mu       sync.Mutex // protects the fields below
-	lastID   int
+	mu     sync.Mutex // protects the fields below
+	lastID int
+	// formerID is the last request of an earlier case. spent is set by a request after which no further case may follow.
+	formerID int
+	spent    bool
 	messages map[int][]message
 	events   []message     // all so far, in the order of the pipe
 	changed  chan struct{} // closed at the next message
@@ -60,6 +63,13 @@ type driver struct {
 
 // startDriver starts a driver that ends with the test.
 func startDriver(t *testing.T, start command, env []string) *driver {
+	d := launchDriver(t, start, env)
+	t.Cleanup(d.kill)
+	return d
+}
+
+// launchDriver starts a driver that the caller must kill.
+func launchDriver(t *testing.T, start command, env []string) *driver {
 	t.Helper()
 	d := &driver{cmd: start(), exited: make(chan struct{}), messages: make(map[int][]message), changed: make(chan struct{})}
 	d.cmd.Env, d.cmd.Stderr, d.cmd.WaitDelay = env, d, time.Second
@@ -82,11 +92,12 @@ func startDriver(t *testing.T, start command, env []string) *driver {
 		}
 		d.note("end", fmt.Append(nil, errors.Join(lines.Err(), output.Close())))
 	}()
-	t.Cleanup(func() {
-		_ = syscall.Kill(-d.cmd.Process.Pid, syscall.SIGKILL) // it may have exited
-		<-d.exited
-	})
 	return d
+}
+
+func (d *driver) kill() {
+	_ = syscall.Kill(-d.cmd.Process.Pid, syscall.SIGKILL) // it may have exited
+	<-d.exited
 }
 
 // Write takes the driver's standard error.
@@ -124,6 +135,9 @@ func (d *driver) receive(line []byte) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if m.ID != 0 && m.ID <= d.formerID {
+		return
+	}
 	d.messages[m.ID] = append(d.messages[m.ID], m)
 	if m.Event != "" {
 		d.events = append(d.events, m)
@@ -158,6 +172,7 @@ func (d *driver) state() string {
 func (d *driver) send(op string, with fields) (int, error) {
 	d.mu.Lock()
 	d.lastID++
+	d.spent = d.spent || spends(op, with)
 	request := fields{"id": d.lastID, "op": op}
 	d.mu.Unlock()
 	for name, value := range with {

@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
@@ -142,17 +141,6 @@ func releasesAfterABreak(grant *grantKind) func(*rig) {
 		r.require(r.driver.position("exit", "") < r.driver.position("released", ""), "the grant was released while the code was running")
 		s.passedOn()
 	}
-}
-
-// loopCases are for clients whose election loops and workers run within the caller's blocks.
-var loopCases = []string{"Enclosed/lock/loop", "Enclosed/term/worker"}
-
-// whyNotEnclosed returns why a case about waits within blocks cannot apply to the CLI, or "" for another case.
-func whyNotEnclosed(name string) string {
-	if !strings.HasPrefix(name, "Enclosed/") {
-		return ""
-	}
-	return "a nested command is part of the child's process tree, which ends with the grant"
 }
 
 // enclosedCases are about rules 8 and 9 for application code (promise R10).

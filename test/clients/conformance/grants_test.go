@@ -1,37 +1,13 @@
 package conformance
 
 import (
-	"maps"
-	"slices"
 	"sync/atomic"
-	"testing"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
 )
-
-// TestGrants checks how each library receives a grant, and how it learns of a loss without a stream.
-func TestGrants(t *testing.T) {
-	testtier.Full(t)
-	c, _ := productionCluster(t)
-	for _, client := range clients {
-		t.Run(client.name, func(t *testing.T) {
-			t.Parallel()
-			start := client.driver(t)
-			for _, name := range slices.Sorted(maps.Keys(grantCases)) {
-				t.Run(name, func(t *testing.T) { runCase(t, c, client, start, grantCases[name]) })
-			}
-			for _, grant := range grantKinds {
-				if !client.lacks("Block/" + grant.name + "/") {
-					t.Run("BreakWithoutAStream/"+grant.name, func(t *testing.T) { runCase(t, c, client, start, grant.breakWithoutAStream) })
-				}
-			}
-		})
-	}
-}
 
 // signaledByNextRenewal ends a grant, and requires an event before a second renewal succeeds.
 func (o *operation) signaledByNextRenewal(event string, end func()) {
@@ -65,6 +41,7 @@ func emptied(c *proxy.Call) {
 	c.Reply(res)
 }
 
+// grantCases are about how a library receives a grant, and how it learns of a loss without a stream.
 var grantCases = map[string]func(*rig){
 	// Promise R7: no stream reports a release by token.
 	"ReleaseByAnotherClient": func(r *rig) {

@@ -28,8 +28,6 @@ func (r *rig) tokenFile() string {
 // withIdentity continues with a driver that has an ID token, and returns its file.
 func (r *rig) withIdentity() string {
 	file := r.tokenFile()
-	r.kill() // its start would only cost time
-	r.driver = nil
 	r.restart(identityEnv(file)...)
 	return file
 }
@@ -69,11 +67,16 @@ var identityCases = map[string]func(*rig){
 		file, rival := r.withIdentity(), r.take("w")
 		hold, waiter := r.lock(ttl), r.start("lock", fields{"name": "w", "ttl_ms": longTTL})
 		watch := r.start("watch", fields{"key": "k", "revision": 1})
+		observer := r.start("observe", fields{"name": "e"}) // unlike a watch, it has its own stream in Go
 		r.waiters("w", 1)
 		r.rotate(file, r.cluster.issuer.Token(idSubject, nil), 1)
 		r.elapse(profile.TokenTTL + moment)
 		r.do("put", fields{"key": "k", "value": ""})
 		watch.event("change")
+		_, err := r.rival().Election("e").Campaign(r.brief(), "rival")
+		r.must(err)
+		for observer.event("leader").Token == 0 {
+		}
 		r.must(rival.Unlock(r.brief()))
 		waiter.ok()
 		r.require(hold.held(), "the lock was lost")

@@ -28,18 +28,10 @@ func javaRun(java string, flags ...string) []string {
 }
 
 // javaClient needs the jar that Maven builds.
-var javaClient = &client{name: "java", dir: javaModule, run: javaRun("java"), extra: ownSessions, artifact: javaJar, quick: quickJava, shares: true}
+var javaClient = &client{name: "java", dir: javaModule, run: javaRun("java"), artifact: javaJar, reusable: true, exempt: notForJava}
 
 // interruptingJava is the same with interruptOnLoss.
-var interruptingJava = &client{name: "java-interrupts", dir: javaModule, run: javaRun("java", "-Ddriver.interrupts=true"), artifact: javaJar}
-
-// quickJava has the cases that run for every commit, because each JVM costs seconds of CPU time.
-var quickJava = []string{
-	"AckClaimsTheNextJob", "Ahead/Stopped", "BreakIsPushed", "CancelInTransit", "CommitReleases", "CutOff", "Deadlock", "Discovery", "Enclosed/late/lock",
-	"ExitOnLoss/lock/never", "Guard", "IDToken/BadFileAndUnavailableIssuer", "LossIsFoundAfterTheBlock", "LostResponse", "NextNode", "Observer/Spans",
-	"Presence/BothCut/lock", "Presence/Killed/lock", "RegistrationTakesOverItsInstance", "ReplacedCertificates",
-	"SessionHasItsOwnClientID", "ShutdownCostsNoAttempt", "View/Compacted", "WatchResumes",
-}
+var interruptingJava = &client{name: "java-interrupts", dir: javaModule, run: javaRun("java", "-Ddriver.interrupts=true"), artifact: javaJar, reusable: true}
 
 func (c *client) isJava() bool { return c.dir == javaModule }
 
@@ -54,7 +46,7 @@ func javaVariants(t *testing.T) []*client {
 		return []*client{interruptingJava}
 	}
 	virtual := func(name string, flags ...string) *client {
-		return &client{name: name, dir: javaModule, run: javaRun(newest, append(flags, "-Ddriver.virtual=true")...), artifact: javaJar}
+		return &client{name: name, dir: javaModule, run: javaRun(newest, append(flags, "-Ddriver.virtual=true")...), artifact: javaJar, reusable: true}
 	}
 	return []*client{interruptingJava, virtual("java-virtual"), virtual("java-virtual-interrupts", "-Ddriver.interrupts=true")}
 }

@@ -77,6 +77,7 @@ func newFederation(t *testing.T) *federation {
 		urls: p.Endpoints(profile.ClientPort), options: p.DialOptions(profile.Root()), client: anonymous,
 		env: append(p.Env(role), identityEnv(f.file("worker"))...),
 	}
+	f.cluster.admin = f.cluster.dial(t, "default")
 	f.cluster.server, err = p.ProxyTLS()
 	testkit.Must(t, err)
 	return f

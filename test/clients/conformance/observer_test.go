@@ -33,8 +33,6 @@ func (r *rig) observes(operation string, outcomes ...string) {
 // observing continues with a driver that has an observer, and runs a case.
 func observing(steps func(*rig)) func(*rig) {
 	return func(r *rig) {
-		r.kill()
-		r.driver = nil
 		r.restart("DRIVER_OBSERVE=1")
 		steps(r)
 	}

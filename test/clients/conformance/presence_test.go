@@ -25,23 +25,8 @@ const (
 	moment = 300 * time.Millisecond
 )
 
-// quickPresence has the cases that run for every commit.
-var quickPresence = []string{
-	"Presence/AttachesFirst", "Presence/OneEndpoint", "Presence/OneCut",
-	"Presence/BothCut/lock", "Presence/RevokesFirst", "Presence/Killed/lock",
-}
-
-func isPresence(name string) bool { return strings.HasPrefix(name, "Presence/") }
-
-func isSlow(name string) bool {
-	return isPresence(name) && !slices.Contains(quickPresence, name) || slices.Contains(slowRuntime, name) || slices.Contains(slowSharing, name) || name == "JobWaitLeavesASilentNode" || name == "View/Silent" ||
-		name == "View/BlockedParser" || name == "View/Backlog" || name == "View/StaysCurrent" || name == "DeniedReleaseAfterALoss" || name == "DeniedResendOfAGrant"
-}
-
 // withGrace continues with a driver that has release_on_disconnect.
 func (r *rig) withGrace(grace time.Duration, env ...string) {
-	r.kill() // its start would only cost time
-	r.driver = nil
 	r.restart(append(env, fmt.Sprint("DRIVER_RELEASE_ON_DISCONNECT_MS=", grace.Milliseconds()))...)
 }
 

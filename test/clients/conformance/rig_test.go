@@ -38,6 +38,9 @@ type rig struct {
 	// command starts the driver, and client is its library.
 	command command
 	client  *client
+	// spares may be nil. borrowed is set if the driver is one of them.
+	spares   *spares
+	borrowed bool
 	// job is the one that a block runs.
 	job conclave.JobID
 	// spare is the job that occupies the second handler of workAhead, if there is one.
@@ -50,30 +53,50 @@ type rig struct {
 
 func newNamespace(t *testing.T, c *cluster) string {
 	name := strings.ToLower(rand.Text())
-	_, err := c.dial(t, "default").CreateNamespace(t.Context(), name)
+	_, err := c.admin.CreateNamespace(t.Context(), name)
 	testkit.Must(t, err)
 	return name
 }
 
 func newRig(t *testing.T, c *cluster, namespace string, of *client, start command) *rig {
+	return (&player{cluster: c, client: of, start: start}).newRig(t, namespace)
+}
+
+func (p *player) newRig(t *testing.T, namespace string) *rig {
+	c := p.cluster
 	r := &rig{t: t, ctx: t.Context(), cluster: c, namespace: namespace, root: c.dial(t, namespace), Proxy: proxy.Start(c.urls, c.server, c.client)}
 	t.Cleanup(r.Close)
-	if of.run != nil { // the pipelines of the Go SDK have their own tests
-		r.AcceptPipelines()
-	}
-	r.client, r.command = of, start
+	r.client, r.command, r.spares = p.client, p.start, p.spares
+	t.Cleanup(r.dropDriver)
 	r.restart()
 	return r
 }
 
-// restart continues with a new driver, which has further environment variables. An earlier one exits.
+// restart continues with a new driver, which has further environment variables. An earlier one ends.
 func (r *rig) restart(env ...string) {
-	if r.driver != nil {
-		r.must(r.driver.input.Close())
+	r.dropDriver()
+	own := append([]string{"CONCLAVE_ENDPOINTS=" + strings.Join(r.URLs, ","), "CONCLAVE_NAMESPACE=" + r.namespace}, env...)
+	common := slices.Concat(launch.Environment(), r.cluster.env, []string{"NODE_EXTRA_CA_CERTS="}) // Node.js would parse the machine's bundle at each start
+	if r.borrowed = r.spares != nil && canBorrow(env); r.borrowed {
+		r.driver = r.spares.take(r.t, r.command, common, own)
+	} else {
+		r.driver = launchDriver(r.t, r.command, slices.Concat(common, own))
 	}
-	r.driver = startDriver(r.t, r.command, slices.Concat(launch.Environment(), r.cluster.env,
-		[]string{"NODE_EXTRA_CA_CERTS="}, // Node.js would parse the machine's bundle at each start
-		[]string{"CONCLAVE_ENDPOINTS=" + strings.Join(r.URLs, ","), "CONCLAVE_NAMESPACE=" + r.namespace}, env))
+}
+
+// dropDriver ends the driver, or returns it to the spares.
+func (r *rig) dropDriver() {
+	switch {
+	case r.driver == nil:
+	case r.borrowed && r.failure == "":
+		if r.ctx.Err() != nil {
+			r.Restore() // so that the client can close
+		}
+		r.spares.put(r.driver)
+	default:
+		r.driver.kill()
+	}
+	r.driver = nil
 }
 
 // stopped waits until the driver has stopped itself.

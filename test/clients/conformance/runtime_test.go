@@ -18,12 +18,6 @@ const (
 	stopLimit = 17*time.Second + closeLimit
 )
 
-// slowRuntime has the cases of this file that do not run for every commit.
-var slowRuntime = []string{
-	"SignalEndsNoWait/term/task/partition", "SignalEndsNoWait/lock/task/close", "SignalEndsNoWait/lock/executor/signal",
-	"BusyApplication", "BoundedClose/term", "BoundedClose/candidate", "BoundedClose/job",
-}
-
 // waitsFor is a cell whose block waits for its code in a way that a cancellation ends. Other signals end no wait.
 func waitsFor(grant *grantKind, form, ending string) func(*rig) {
 	return func(r *rig) {

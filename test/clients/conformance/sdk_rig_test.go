@@ -13,7 +13,7 @@ import (
 
 // runSDKCase runs a case that calls the Go SDK itself, because no driver can express its calls.
 func runSDKCase(t *testing.T, c *cluster, steps func(*rig)) {
-	runCase(t, c, clients[0], clients[0].driver(t), steps)
+	(&player{cluster: c, client: clients[0], start: clients[0].driver(t)}).run(t, "", steps)
 }
 
 func (r *rig) userFor(task profile.Task) profile.User {

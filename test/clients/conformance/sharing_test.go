@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -17,14 +18,6 @@ const (
 	// plainConnections is the most that a client may have for waits without a pipeline.
 	plainConnections = 600
 )
-
-// manyWaits has the cases that start hundreds of waits.
-var manyWaits = []string{"Shared/FewConnections", "Shared/Fallback", "Shared/FallbackWithSlowHandshakes"}
-
-// slowSharing has the cases of this file that do not run for every commit.
-var slowSharing = append([]string{"Shared/SlowWatch", "Shared/FallbackLeavesASilentNode", "Shared/SilentConnection", "Shared/DeniedRelease", "Shared/BrokenLockKeepsItsSession"}, manyWaits...)
-
-func isSharing(name string) bool { return strings.HasPrefix(name, "Shared/") }
 
 // startMany starts n requests.
 func (r *rig) startMany(n int, op string, with func(i int) fields) (all []*operation) {
@@ -130,7 +123,7 @@ var sharingCases = map[string]func(*rig){
 
 	// The stalled watch gets many times what a node sends ahead.
 	"Shared/SlowWatch": func(r *rig) {
-		const changes = 64
+		const changes = 128
 		hold := r.lock(ttl)
 		stalled := r.start("watch", fields{"key": "k/", "linger_ms": longTTL})
 		r.streaming("Watch")
@@ -178,8 +171,9 @@ var sharingCases = map[string]func(*rig){
 	"Shared/SilentConnection": func(r *rig) {
 		r.restart("CONCLAVE_ENDPOINTS=" + r.URLs[0])
 		hold := r.lock(ttl)
+		var silenced atomic.Pointer[proxy.Call]
 		r.Handle("RenewLease", func(c *proxy.Call) {
-			if c.Connection() == r.Calls("RenewLease")[0].Connection() {
+			if silenced.CompareAndSwap(nil, c); c.Connection() == silenced.Load().Connection() {
 				c.Hang()
 			}
 			c.Pass()
@@ -188,6 +182,7 @@ var sharingCases = map[string]func(*rig){
 		r.require(hold.held() && r.mutex("m").Hold != nil, "the hold was lost")
 		// A new login also opens a connection, which can save the hold by chance.
 		renewals := r.Calls("RenewLease")
+		renewals = renewals[slices.Index(renewals, silenced.Load()):]
 		r.require(renewals[1].Connection() != renewals[0].Connection(), "the retry used the silent connection")
 	},
 

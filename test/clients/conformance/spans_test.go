@@ -36,8 +36,6 @@ func (r *rig) hasSpan(operation, name string, n int, want string, args ...any) {
 
 // sameSpans holds each client's adapter for OpenTelemetry to the spans of docs/telemetry.md.
 func sameSpans(r *rig) {
-	r.kill()
-	r.driver = nil
 	r.restart("DRIVER_SPANS=1")
 	spansOfGrants(r)
 	spansOfJobs(r)

@@ -1,13 +1,12 @@
 package conformance
 
 import (
-	"cmp"
-	"encoding/json"
+	"context"
 	"flag"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
@@ -15,129 +14,121 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "10") // a default: the cases mostly wait
+	_ = flag.Set("test.parallel", "24") // a default: the cases mostly wait, and starts sets their pace
 	os.Exit(m.Run())
 }
 
-// cases has all cases by name.
+// cases has all cases by name, with the cells of the matrix.
 var cases = func() map[string]func(*rig) {
 	all := make(map[string]func(*rig))
 	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, registryCases, userCases, codeCases, exitCases, wrapperCases,
-		attachCases, breakCases, takeoverCases, identityCases, followCases, runtimeCases, enclosedCases, sharingCases, aheadCases, viewCases, bodyCases, observerCases} {
+		attachCases, breakCases, takeoverCases, identityCases, followCases, runtimeCases, enclosedCases, sharingCases, aheadCases, viewCases, bodyCases, observerCases, grantCases} {
 		maps.Copy(all, group)
+	}
+	for _, grant := range grantKinds {
+		all["BreakWithoutAStream/"+grant.name] = grant.breakWithoutAStream
+	}
+	for name, cell := range cells {
+		all[name] = cell.play
 	}
 	return all
 }()
 
-// optionalCases need a feature that only some clients have.
-var optionalCases = slices.Concat([]string{"Ahead/LargeBodyStopsClaims", "Fork", "ForkWithoutHooks", "GreenThreads", "Presence/Fork", "Presence/ForkedChildOutlives", "Presence/Killed/partitions", "UnknownDowngrade"}, ownSessions, loopCases)
+// crowdedCases start hundreds of waits, which fills a core.
+var crowdedCases = []string{"Shared/Fallback", "Shared/FallbackWithSlowHandshakes", "Shared/FewConnections"}
 
-// securedCases need TLS or users.
-var securedCases = slices.AppendSeq([]string{"OneLogin", "ReplacedCertificates", "Presence/ExpiringToken", "Shared/FallbackWithSlowHandshakes"}, maps.Keys(identityCases))
+// onlyOpen is the case that TestProduction lacks, because TLS handshakes would keep a client below its limit.
+const onlyOpen = "Shared/Fallback"
 
-func TestOpen(t *testing.T) {
-	testtier.Full(t)
-	runCases(t, openCluster(t), func(_ *client, name string) bool { return !slices.Contains(securedCases, name) })
-}
-
+// TestProduction runs each rule in each client.
 func TestProduction(t *testing.T) {
+	t.Parallel()
 	c, _ := productionCluster(t)
-	runCases(t, c, func(of *client, name string) bool { return !of.isSlow(name) })
+	runCases(t, c, append(clients, wrapper), func(of *client) []string {
+		return append(pairwiseCells(of), slices.DeleteFunc(slices.Sorted(maps.Keys(cases)), func(name string) bool {
+			_, isCell := cells[name]
+			return isCell || name == onlyOpen
+		})...)
+	})
 }
 
-// TestSlowInProduction runs the cases that TestProduction has no time for.
-func TestSlowInProduction(t *testing.T) {
-	testtier.Full(t)
-	c, _ := productionCluster(t)
-	runCases(t, c, func(of *client, name string) bool { return of.isSlow(name) && !slices.Contains(manyWaits, name) })
+// TestOpen runs one case for each kind of connection and its failure, without TLS and without the logins that replace connections.
+func TestOpen(t *testing.T) {
+	t.Parallel()
+	runCases(t, openCluster(t), append(clients, wrapper), func(*client) []string {
+		return []string{
+			"AckClaimsTheNextJob", "BreakIsPushed", "CutOff", "Discovery", "LostResponse", "NextNode", "Presence/Killed/lock",
+			"Presence/OneCut", "Shared/CutConnection", onlyOpen, "Shared/SilentConnection", "WatchResumes",
+		}
+	})
 }
 
-// TestManyWaits runs one case at a time, because each fills a core with TLS handshakes.
-func TestManyWaits(t *testing.T) {
-	testtier.Full(t)
-	c, _ := productionCluster(t)
+// runCases runs the cases that a function names for each client, all in parallel.
+func runCases(t *testing.T, c *cluster, clients []*client, names func(of *client) []string) {
 	for _, client := range clients {
-		if !client.shares {
-			continue
-		}
-		for _, name := range manyWaits {
-			t.Run(client.name+"/"+name, func(t *testing.T) { playCase(t, c, client, client.driver(t), cases[name]) })
-		}
-	}
-}
-
-func runCases(t *testing.T, c *cluster, selected func(of *client, name string) bool) {
-	for _, client := range append(clients, wrapper) {
 		t.Run(client.name, func(t *testing.T) {
 			t.Parallel()
-			start := client.driver(t)
-			for _, name := range slices.Sorted(maps.Keys(cases)) {
-				if client != wrapper && (wrapperCases[name] != nil || slices.Contains(optionalCases, name) && !slices.Contains(client.extra, name)) ||
-					isSharing(name) && !client.shares || client.lacks(name) || !selected(client, name) {
-					continue
-				}
+			p := &player{cluster: c, client: client, start: client.driver(t)}
+			if client.reusable {
+				p.spares = newSpares(t)
+			}
+			for _, name := range names(client) {
 				t.Run(name, func(t *testing.T) {
-					if why := cmp.Or(notForWrapper[name], whyNoPresence(name), whyNotEnclosed(name)); client == wrapper && why != "" {
+					if why := client.whyNot(name); why != "" {
 						t.Skip("does not apply: ", why)
 					}
-					runCase(t, c, client, start, cases[name])
+					p.run(t, name, cases[name])
 				})
 			}
 		})
 	}
 }
 
-func runCase(t *testing.T, c *cluster, of *client, start command, steps func(*rig)) {
+// player runs cases with one client.
+type player struct {
+	cluster *cluster
+	client  *client
+	start   command
+	// spares is nil if each case starts its own driver.
+	spares *spares
+}
+
+func (p *player) run(t *testing.T, name string, steps func(*rig)) {
 	t.Parallel()
-	playCase(t, c, of, start, steps)
-}
-
-func playCase(t *testing.T, c *cluster, of *client, start command, steps func(*rig)) {
-	r := newRig(t, c, newNamespace(t, c), of, start)
-	if failure := r.play(steps); failure != "" {
-		t.Errorf("%s\n%s", failure, r.report())
+	if failure, report := p.play(t, name, steps); failure != "" {
+		t.Errorf("%s\n%s", failure, report)
 	}
 }
 
-// caseNamed returns a case or a cell of the matrix, or nil.
-func caseNamed(name string, of *client) func(*rig) {
-	for _, cell := range cellsOf(of) {
-		if name == "Block/"+cell.String() {
-			return cell.play
-		}
-	}
-	return cases[name]
-}
+var (
+	// starts has a token for each case whose driver has not yet made a call. Starting costs most of a case's CPU
+	// time, so this limit adapts the number of concurrent cases to the machine.
+	starts = make(chan struct{}, 2)
+	// crowded is held by one of crowdedCases, which also keeps its token.
+	crowded sync.Mutex
+)
 
-func TestMutants(t *testing.T) {
-	testtier.Full(t)
-	c, _ := productionCluster(t)
-	for _, client := range append(clients, interruptingJava, wrapper) {
-		t.Run(client.name, func(t *testing.T) {
-			var mutants []mutant
-			list, err := os.ReadFile(filepath.Join("mutants", client.name+".json"))
-			testkit.Must(t, err)
-			testkit.Must(t, json.Unmarshal(list, &mutants))
-			for _, m := range mutants {
-				t.Run(m.Rule, func(t *testing.T) {
-					steps := caseNamed(m.Case, client)
-					if steps == nil {
-						t.Fatalf("there is no case %q", m.Case)
-					}
-					start := client.mutated(t, m) // before any case runs, which a compiler would slow down
-					t.Parallel()
-					r := newRig(t, c, newNamespace(t, c), client, start)
-					if failure := r.play(func(r *rig) { r.do("put", fields{"key": "alive", "value": ""}) }); failure != "" {
-						t.Fatalf("the mutant does not work at all: %s\n%s", failure, r.report())
-					}
-					r = newRig(t, c, newNamespace(t, c), client, start)
-					if failure := r.play(steps); failure == "" {
-						t.Errorf("the mutant passes %s\n%s", m.Case, r.report())
-					} else {
-						t.Log(failure)
-					}
-				})
-			}
-		})
+// play runs a case, and returns why it has failed, or "".
+func (p *player) play(t *testing.T, name string, steps func(*rig)) (failure, report string) {
+	isCrowded := slices.Contains(crowdedCases, name)
+	if isCrowded {
+		crowded.Lock()
+		defer crowded.Unlock()
 	}
+	starts <- struct{}{}
+	started := sync.OnceFunc(func() { <-starts })
+	defer started()
+	testtier.Timed(t)
+	namespace := newNamespace(t, p.cluster)
+	t.Cleanup(func() { // the nodes would check it for history to compact, every few seconds
+		_ = p.cluster.admin.DeleteNamespace(context.Background(), namespace) // the case may have deleted it
+	})
+	r := p.newRig(t, namespace)
+	if !isCrowded {
+		go func() {
+			testkit.Poll(patience/2, func() bool { return t.Context().Err() != nil || len(r.Calls("")) > 0 })
+			started()
+		}()
+	}
+	return r.play(steps), r.report()
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
-	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
 	"github.com/conclavehq/conclave/test/rig/launch"
@@ -18,7 +17,7 @@ import (
 const cliDriver launch.Program = "github.com/conclavehq/conclave/test/clients/conformance/clidriver"
 
 // wrapper is the CLI, whose application is a child process.
-var wrapper = &client{name: "cli", dir: "../../../cmd/conclave", missing: []string{"Ahead/", "View/", "WatchStands", "WatchSeesOwnWrite", "WatchDelaysNoRelease", "StringStaysAString", "Observer/", "Block/locks/", "Block/barrier/", "BarrierRenewsEarly"}}
+var wrapper = &client{name: "cli", dir: "../../../cmd/conclave", exempt: notForWrapper}
 
 // wrapperDriver returns the driver for a conclave binary. Its process group ends with the test.
 func wrapperDriver(t *testing.T, binary string) command {
@@ -30,114 +29,6 @@ func wrapperDriver(t *testing.T, binary string) command {
 		cmd := exec.Command(driver, binary, sockets)
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // also keeps wrappers away from the terminal
 		return cmd
-	}
-}
-
-const (
-	oneCall       = "each command is a client of its own, with one call"
-	oneSession    = "a wrapper has one session for one request, and ends it when that fails"
-	noBalancer    = "the CLI sends no requests to instances"
-	stopsFirst    = "a wrapper closes its client only after it has stopped its worker"
-	noLockObject  = "wrappers share no lock object"
-	killsItsChild = "a wrapper kills a child that does not stop"
-	noCommit      = "only the wrapper releases its hold, after its child has ended"
-)
-
-// whyNoPresence returns why a case about presence streams cannot apply to the CLI, or "" for another case.
-func whyNoPresence(name string) string {
-	if !isPresence(name) {
-		return ""
-	}
-	return "the CLI has no release_on_disconnect, because the descendants of a killed wrapper keep running"
-}
-
-// notForWrapper has the cases that cannot apply to the CLI, with the reasons.
-var notForWrapper = map[string]string{
-	"AbandonedHandlersFreeTheirSlots":        killsItsChild,
-	"TooManyAbandonedHandlers":               killsItsChild,
-	"ExitOnLoss/lock/never":                  killsItsChild,
-	"ExitOnLoss/term/never":                  killsItsChild,
-	"ExitOnLoss/lock/blocking":               killsItsChild,
-	"ExitOnLoss/term/blocking":               killsItsChild,
-	"ExitOnLoss/BlockedLogger":               killsItsChild,
-	"ExitOnLoss/Break":                       killsItsChild,
-	"ExitOnLoss/Close":                       killsItsChild,
-	"ExitOnLoss/SparesEndedCode":             killsItsChild,
-	"ExitOnLoss/SparesJobs":                  killsItsChild,
-	"StalledJob":                             "a child cannot check its claim, and a wrapper cannot catch SIGSTOP",
-	"ReplacedCertificates":                   oneCall,
-	"BrokenHoldCommitsNoBranch":              noCommit,
-	"AckInAResentTransaction":                "the CLI's transactions have only keys",
-	"AckInATransaction":                      "the CLI's transactions have only keys",
-	"SilentLeader":                           oneCall,
-	"StoppingLeader":                         oneCall,
-	"DoneBelow":                              oneCall,
-	"OpenRequestIsNotDone":                   oneCall,
-	"IDToken/BackgroundLogin":                oneCall,
-	"OneLogin":                               oneCall,
-	"UserAddedAgain":                         oneCall,
-	"ClosedSession":                          oneSession,
-	"DeniedBackgroundRelease":                oneSession,
-	"DeniedRelease":                          oneSession,
-	"DeniedReleaseAfterALoss":                oneSession,
-	"DeniedReleaseOfALostLock":               oneSession,
-	"DeniedResendOfAGrant":                   oneSession,
-	"DeniedSharedWait":                       oneSession,
-	"DeniedWait":                             oneSession,
-	"RejoinsAfterALostSession":               "a wrapper exits after a loss",
-	"DeniedResend":                           oneSession,
-	"LockAfterBackgroundRelease":             oneSession,
-	"LateCancel":                             oneSession,
-	"RenewalsPassWaits":                      oneSession,
-	"SlowGrantOfTheLease":                    "a wrapper shows no session without a hold",
-	"BlockReleasesItsOwnSlot":                noLockObject,
-	"LostBlockSparesItsSuccessor":            noLockObject,
-	"UnidentifiedBlocksKeepTheirSlots":       noLockObject,
-	"CommitReleases":                         noCommit,
-	"CommitWithAFalseComparisonReleases":     noCommit,
-	"RejectedCommitReleases":                 noCommit,
-	"UnknownCommitReleases":                  noCommit,
-	"BrokenHoldCommitsNothing":               noCommit,
-	"BalancerUsesTheBestInstances":           noBalancer,
-	"BalancerCountsResendsOnWarmConnections": noBalancer,
-	"BalancerSkipsAClosedPort":               noBalancer,
-	"BalancerResendsOnlyIdempotentRequests":  noBalancer,
-	"RegistrationWaitsForItsID":              "a wrapper watches the service instead of repeating its request",
-	"RegistrationTakesOverAfterRejections":   "the Go SDK forgets no lost session, and the wrapper's pauses would exceed the case's time",
-	"CloseReturnsTheJobOfAnAck":              stopsFirst,
-	"CloseReturnsTheJobOfAClaim":             stopsFirst,
-	"ClockDrift":                             "the clock of a released binary cannot be advanced; the margin is the Go SDK's",
-	"Fork":                                   "a child inherits no client",
-	"ForkWithoutHooks":                       "a child inherits no client",
-	"SignalEndsNoWait/lock/task/close":       "a child cannot close its wrapper's client",
-	"GreenThreads":                           "a child does not share the wrapper's threads",
-	"WorkerOutlastsItsClaims":                "a child cannot delay its wrapper's renewals",
-	"BoundedClose/session":                   oneSession,
-	"HugeFailure":                            "the reason of a failure is the child's exit code",
-	"ReturnedLaterAndBury":                   "a child returns only an exit code",
-	"StalledProcess":                         "a child cannot check its hold, and a wrapper cannot catch SIGSTOP",
-	"UnknownDowngrade":                       "the CLI cannot downgrade a hold",
-}
-
-// whyNotForWrapper returns why a cell of the matrix cannot apply to the CLI, or "".
-func whyNotForWrapper(c cell) string {
-	switch {
-	case c.form == "lazy":
-		return "a process returns no generator"
-	case c.ending == "close":
-		return "a child cannot close its wrapper's client"
-	case c.grant == jobGrant && c.ending == "signal" && (c.form == "swallowing" || c.form == "never"):
-		return "a forwarded signal begins the child's grace period, which only the wrapper's supervisor ends"
-	}
-	return ""
-}
-
-func TestWrapperExemptionsAreCases(t *testing.T) {
-	testtier.Full(t)
-	for name := range notForWrapper {
-		if cases[name] == nil {
-			t.Errorf("there is no case %q", name)
-		}
 	}
 }
 

@@ -128,8 +128,7 @@ func observe(ctx context.Context, op conclave.Operation) (context.Context, func(
 }
 
 func main() {
-	// The proxy needs to see each call.
-	opts := []conclave.Option{conclave.FromEnv(), conclave.WithoutPipeline(), conclave.WithJobHeaders(inject),
+	opts := []conclave.Option{conclave.FromEnv(), conclave.WithJobHeaders(inject),
 		conclave.WithLogger(slog.New(blockable{slog.NewTextHandler(os.Stderr, nil)}))}
 	if os.Getenv("DRIVER_EXIT_ON_LOSS") != "" {
 		opts = append(opts, conclave.WithExitOnLoss())

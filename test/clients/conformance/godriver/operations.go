@@ -278,6 +278,7 @@ func (o *operation) watch() error {
 			return err
 		}
 		o.emit(fields{"event": "change", "key": event.KV.Key, "value": event.KV.String(), "revision": event.Revision}, nil)
+		time.Sleep(millis(o.Linger))
 	}
 	return nil
 }

@@ -19,12 +19,14 @@ import (
 const (
 	maxFrameBytes = 4 << 20
 	silenceLimit  = 30 * time.Second
+	streamWindow  = 256 << 10
+	watchWindow   = 1 << 20
 )
 
 // errCanceled is the cause of the context of a call that the client has canceled.
 var errCanceled = errors.New("the client canceled the call")
 
-// pipeline is a connection that a client has upgraded. The proxy ends it, and treats each of its calls as
+// pipeline is a connection that a client has upgraded, or a shared stream of watches. The proxy ends it, and treats each of its calls as
 // a request of its own. A call that breaks, breaks the connection.
 type pipeline struct {
 	proxy   *Proxy
@@ -32,20 +34,19 @@ type pipeline struct {
 	target  string
 	upgrade *http.Request
 	json    bool
-	conn    *wire.Conn
-	close   context.CancelFunc
+	// window is the unprocessed cost at which a stream pauses.
+	window int64
+	write  func(*conclavev1.PipelineResponse) error
+	close  context.CancelFunc
 
 	sending sync.Mutex
 	open    sync.Map // the *replier of each call, by ID
 }
 
-// AcceptPipelines lets clients upgrade connections.
-func (p *Proxy) AcceptPipelines() { p.upgrades.Store(true) }
-
 // RejectPipelines makes clients send each call separately, as they must behind a proxy that does not upgrade
 // connections. It closes the open pipelines.
 func (p *Proxy) RejectPipelines() {
-	p.upgrades.Store(false)
+	p.rejects.Store(true)
 	p.CutPipelines()
 }
 
@@ -64,7 +65,7 @@ func (c *Call) Pipelined() bool {
 
 func (p *Proxy) servePipeline(node int, target string, w http.ResponseWriter, r *http.Request) {
 	protocol := r.Header.Get("Upgrade")
-	if !p.upgrades.Load() || protocol != wire.Protocol && protocol != wire.JSONProtocol {
+	if p.rejects.Load() || protocol != wire.Protocol && protocol != wire.JSONProtocol {
 		w.Header().Set("Connection", "close") // the body of a stream does not end
 		w.WriteHeader(http.StatusNotImplemented)
 		return
@@ -76,9 +77,11 @@ func (p *Proxy) servePipeline(node int, target string, w http.ResponseWriter, r 
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = conn.Close() }) // the client may have closed it
-	l := &pipeline{
-		proxy: p, node: node, target: target, upgrade: r, json: protocol == wire.JSONProtocol,
-		conn: wire.NewConn(conn, in.Reader, maxFrameBytes, silenceLimit), close: cancel,
+	frames := wire.NewConn(conn, in.Reader, maxFrameBytes, silenceLimit)
+	l := &pipeline{proxy: p, node: node, target: target, upgrade: r, json: protocol == wire.JSONProtocol, window: streamWindow, close: cancel}
+	l.write = func(response *conclavev1.PipelineResponse) error {
+		frame := encodeReplies(response, l.json)
+		return frames.Send(&frame)
 	}
 	p.pipelines.Store(l, nil)
 	defer p.pipelines.Delete(l)
@@ -88,7 +91,7 @@ func (p *Proxy) servePipeline(node int, target string, w http.ResponseWriter, r 
 	}
 	for {
 		var frame wire.Encoded
-		if l.conn.Receive(&frame) != nil {
+		if frames.Receive(&frame) != nil {
 			return
 		}
 		calls := decodeCalls(frame, l.json)
@@ -102,10 +105,9 @@ func (p *Proxy) servePipeline(node int, target string, w http.ResponseWriter, r 
 }
 
 func (l *pipeline) send(response *conclavev1.PipelineResponse) {
-	frame := encodeReplies(response, l.json)
 	l.sending.Lock()
 	defer l.sending.Unlock()
-	if l.conn.Send(&frame) != nil {
+	if l.write(response) != nil {
 		l.close()
 	}
 }

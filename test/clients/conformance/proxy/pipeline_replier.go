@@ -15,8 +15,8 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// A stream pauses at this unprocessed cost, and each message costs its size and messageCost.
-const windowBytes, messageCost = 256 << 10, 64
+// Each message of a stream costs its size and messageCost.
+const messageCost = 64
 
 // replier turns the HTTP response to a pipelined call into replies.
 type replier struct {
@@ -77,7 +77,7 @@ func (w *replier) processed(cost uint64) {
 }
 
 func (w *replier) sendMessage(message []byte) error {
-	for w.unprocessed.Load() >= windowBytes {
+	for w.unprocessed.Load() >= w.pipeline.window {
 		select {
 		case <-w.changed:
 		case <-w.ctx.Done():

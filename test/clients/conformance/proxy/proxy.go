@@ -1,5 +1,5 @@
 // Package proxy records the calls of a client of the native API, and injects faults into them. It
-// understands the Connect protocol, in both encodings, and upgraded pipelines.
+// understands the Connect protocol, in both encodings, upgraded pipelines, and shared streams of watches.
 package proxy
 
 import (
@@ -32,8 +32,8 @@ type Proxy struct {
 	ctx      context.Context
 	stop     context.CancelFunc
 
-	upgrades  atomic.Bool
-	pipelines sync.Map // the keys are the open ones
+	rejects   atomic.Bool // set by RejectPipelines
+	pipelines sync.Map    // the keys are the open ones
 
 	handshaking   sync.Mutex // protects handshakeTime, and is held for that long by each TLS handshake
 	handshakeTime time.Duration
@@ -103,6 +103,10 @@ func (p *Proxy) delayHandshake(*tls.ClientHelloInfo) (*tls.Config, error) {
 }
 
 func (p *Proxy) serve(node int, target string, w http.ResponseWriter, r *http.Request) {
+	if strings.HasSuffix(r.URL.Path, ".PipelineService/WatchMany") && !p.rejects.Load() {
+		p.serveWatches(node, target, w, r)
+		return
+	}
 	if strings.Contains(r.URL.Path, ".PipelineService/") {
 		p.servePipeline(node, target, w, r)
 		return
@@ -169,6 +173,14 @@ func (p *Proxy) Reset() {
 	for _, c := range p.calls {
 		c.cancel()
 	}
+}
+
+// Restore is Reset, and also removes all handlers.
+func (p *Proxy) Restore() {
+	p.mu.Lock()
+	clear(p.handlers)
+	p.mu.Unlock()
+	p.Reset()
 }
 
 // Count returns the number of a method's calls, without those that the client repeats because its token has expired.

@@ -48,12 +48,14 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -71,14 +73,19 @@ public final class Driver {
     private final DriverLog log;
     private final Conclave client;
 
-    private Driver() throws ReflectiveOperationException {
-        String grace = System.getenv("DRIVER_RELEASE_ON_DISCONNECT_MS");
+    private Driver(Function<String, @Nullable String> variables) throws ReflectiveOperationException {
+        String grace = variables.apply("DRIVER_RELEASE_ON_DISCONNECT_MS");
         log = new DriverLog(grace != null);
         ClientBuilder builder = Conclave.builder()
                 .logger(log)
                 .jobHeaders(trace::get)
                 .interruptOnLoss(interrupts)
                 .exitOnLoss(System.getenv("DRIVER_EXIT_ON_LOSS") != null);
+        String namespace = variables.apply("CONCLAVE_NAMESPACE");
+        if (!Objects.equals(namespace, System.getenv("CONCLAVE_NAMESPACE"))) { // a later case in this process
+            builder.namespace(namespace)
+                    .endpoints(variables.apply("CONCLAVE_ENDPOINTS").split(","));
+        }
         if (grace != null) {
             builder.releaseOnDisconnect(Duration.ofMillis(Long.parseLong(grace)));
         }
@@ -92,10 +99,15 @@ public final class Driver {
     }
 
     public static void main(String[] args) throws Exception {
-        Driver driver = new Driver();
+        Driver current = new Driver(System::getenv);
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = in.readLine(); line != null; line = in.readLine()) {
             Operation op = new Operation(line);
+            if (op.text("op").equals("open")) {
+                current = new Driver(name -> op.has(name) ? op.text(name) : null);
+                continue;
+            }
+            Driver driver = current;
             driver.operations.put(op.number("id"), op);
             driver.pool.execute(() -> driver.serve(op));
         }
@@ -208,8 +220,21 @@ public final class Driver {
                                 all.stream().map(Instance::id).toList()));
             case "block" -> block(op);
             case "close" -> client.close();
+            case "reset" -> reset();
             default -> throw new IllegalArgumentException("unknown request " + op.text("op"));
         }
+    }
+
+    /** Ends all requests and the client, so that the process can serve another case. */
+    private void reset() {
+        log.muted = true;
+        terminated.complete(null);
+        for (Operation op : operations.values()) {
+            op.blocks.forEach(waiting -> waiting.finished().complete(""));
+            op.jobs.values().forEach(waiting -> waiting.finished().complete(""));
+            op.canceled.complete(null);
+        }
+        client.close();
     }
 
     private Operation earlier(Operation op, String field) {

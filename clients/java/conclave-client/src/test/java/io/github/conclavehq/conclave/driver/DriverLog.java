@@ -6,6 +6,7 @@ import java.util.concurrent.locks.LockSupport;
 final class DriverLog implements System.Logger {
     private final boolean warnings;
     volatile boolean blocked;
+    volatile boolean muted;
 
     DriverLog(boolean warnings) {
         this.warnings = warnings;
@@ -25,6 +26,9 @@ final class DriverLog implements System.Logger {
     public void log(Level level, java.util.ResourceBundle bundle, String message, Throwable cause) {
         while (blocked) {
             LockSupport.park();
+        }
+        if (muted) {
+            return;
         }
         if (level == Level.ERROR || (level == Level.WARNING && warnings)) {
             Operation.write(0, level == Level.ERROR ? "logged" : "warned", "message", message);
