@@ -39,8 +39,9 @@ func TestUnwellNodeEndsWaitsAndWatches(t *testing.T) {
 			go l.core.leaders.Run(t.Context())
 
 			for range 2 {
-				done := l.acquire(t.Context())
-				ctx, stop := l.core.edge.UntilDrained(t.Context())
+				bounded := testkit.Within(t, 2*time.Minute)
+				done := l.acquire(bounded)
+				ctx, stop := l.core.edge.UntilDrained(bounded)
 				_, ended := watching(ctx, l.core, &conclavev1.WatchRequest{Span: allKeys, StartRevision: 2})
 				<-time.After(time.Minute)
 				c.begin(fitness)

@@ -7,14 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/conclavehq/conclave/internal/dev/testkit"
 )
 
 // root is the module.
 const root = "../../.."
 
-var alive = flag.Bool("alive", false, "run the tests of all plants, not only of those in recipes; takes minutes")
+var alive = flag.Bool("alive", false, "run TestPlantsAreAlive")
 
 // Each plant applies to the sources as they are, says everything, and names a test that
 // is there.
@@ -35,6 +33,7 @@ func TestPlants(t *testing.T) {
 // hasTest reports whether a package of the module has a test.
 func hasTest(t *testing.T, pkg, test string) bool {
 	t.Helper()
+	test, _, _ = strings.Cut(test, "/")
 	files, err := filepath.Glob(filepath.Join(root, pkg, "*_test.go"))
 	if err != nil {
 		t.Fatal(err)
@@ -58,40 +57,20 @@ func TestHasTest(t *testing.T) {
 	}
 }
 
-// requireCompiles builds the packages that a plant changes.
-func requireCompiles(t *testing.T, p Plant) {
-	overlay, err := p.Overlay(t.Context(), root, t.TempDir())
-	testkit.Must(t, err)
-	patched, err := p.Patched(t.Context(), root, t.TempDir())
-	testkit.Must(t, err)
-	cmd := exec.CommandContext(t.Context(), "go", "build", "-overlay", overlay)
-	for file := range patched {
-		cmd.Args = append(cmd.Args, filepath.Dir(file))
-	}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
-// The test that each plant names fails because of it. Those of rules are always run, the
-// others with -alive. Without it, they are only compiled.
+// The test that each plant names fails because of it.
 func TestPlantsAreAlive(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds a package for each plant")
+	if !*alive {
+		t.Skip("runs in make mutants")
 	}
 	for _, p := range All {
 		t.Run(p.Name, func(t *testing.T) {
-			if !*alive && p.Package != "./recipes" {
-				requireCompiles(t, p)
-				return
-			}
 			overlay, err := p.Overlay(t.Context(), root, t.TempDir())
 			if err != nil {
 				t.Fatal(err)
 			}
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-failfast", "-timeout=2m", "-vet=off",
-				"-overlay", overlay, "-run", "^"+p.Test+"$", p.Package)
-			cmd.Dir = root
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-failfast", "-timeout=10m", "-vet=off", "-run", "^"+p.Test+"$", p.Package)
+			// The programs and the simulation that the test builds must have the plant too.
+			cmd.Dir, cmd.Env = root, append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+overlay, "CONCLAVE_TEST_OVERLAY="+overlay, "CONCLAVE_TEST_BINARY=")
 			out, err := cmd.CombinedOutput()
 			if err == nil || !strings.Contains(string(out), "--- FAIL: "+p.Test) {
 				t.Errorf("%s does not fail: %v\n%s", p.Test, err, out)

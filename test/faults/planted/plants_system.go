@@ -69,7 +69,7 @@ var ofSystem = []Plant{
 	{
 		Name: "mutant_88", Bug: "a failed downgrade takes effect",
 		Fault: "F11", Workloads: "Workers", Checker: "grant: two holders",
-		Package: "./test/clients/conformance", Test: "TestProduction",
+		Package: "./test/clients/conformance", Test: "TestProduction/go/UnknownDowngrade",
 	},
 	{
 		Name: "mutant_89", Bug: "a learner applies what its sole voter has not stored",

@@ -4,6 +4,8 @@ package simtest
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -25,6 +27,8 @@ const (
 	needsReality = "this test runs outside the simulation"
 	// realTimeVariable turns the simulation off.
 	realTimeVariable = "CONCLAVE_TEST_REAL_TIME"
+	// overlayVariable repeats the file of `go test -overlay`, which a test cannot find out.
+	overlayVariable = "CONCLAVE_TEST_OVERLAY"
 )
 
 // passedVariables are all that a simulated test gets of the environment, because its size changes the run.
@@ -79,7 +83,14 @@ var simulator = sync.OnceValues(func() (*os.File, error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return nil, err
 	}
-	if err := overlay.Go(context.Background(), nil, "test", "-c", "-vet=off", "-o", filepath.Join(dir, "test")); err != nil {
+	var planted struct{ Replace map[string]string }
+	if name := os.Getenv(overlayVariable); name != "" {
+		text, err := os.ReadFile(name)
+		if err = errors.Join(err, json.Unmarshal(text, &planted)); err != nil {
+			return nil, err
+		}
+	}
+	if err := overlay.Go(context.Background(), planted.Replace, "test", "-c", "-vet=off", "-o", filepath.Join(dir, "test")); err != nil {
 		return nil, err
 	}
 	return os.Open(filepath.Join(dir, "test"))
