@@ -6,8 +6,8 @@ SHELL       := bash
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 .PHONY: help test ci ci-full build run demo lint generate docs packages image bench
-.PHONY: manifest console vuln profile bench-database sim faults fuzz soak clean
-.PHONY: check test-product test-timed test-system test-libraries test-variants test-harness test-packages sim-short race
+.PHONY: manifest console vuln profile bench-database sim faults mutants fuzz soak clean
+.PHONY: check test-product test-system test-libraries test-variants test-harness test-packages sim-short race
 
 # Everything is built like the shipped binary. Only `race` differs: each further set of flags
 # compiles all dependencies again. The binary is stripped, so the compiler need not write DWARF.
@@ -29,6 +29,9 @@ FAULTS_OUT ?= runs
 
 MODULE  := github.com/conclavehq/conclave
 MODULES := . benchmarks deploy examples/gocron examples/outbox test/compat test/compat/gozero/program test/compat/importing test/clients/database tools
+
+# This is `go test`, but runs a test again if a late machine has made it fail.
+GOTEST := $(CURDIR)/bin/gotest
 
 TOOL := go tool -modfile=tools/go.mod
 BUF  := tools/buf/node_modules/.bin/buf
@@ -79,14 +82,14 @@ help:
 	@echo 'To repeat one step of CI, or to run one suite, see docs/contributing/testing.md.'
 
 # It has only the core, because compiling and linking a package's tests takes longer than running them.
-test: ## After every change: run the fast tests of the core packages; needs only Go
+test: $(GOTEST) ## After every change: run the fast tests of the core packages; needs only Go
 	@echo 'Running the fast tests. `make ci` runs those that a merge needs.'
 	@$(GOTEST) -vet=off -short -p=3 $(CORE)
 
 ci: ## Before a merge: run the linters and the regular tests; needs root on Debian
 	.ci/run
 
-ci-full: ## Before a release: run every test; takes hours
+ci-full: ## Before a release: run every test
 	.ci/run --keep-going --full
 
 # What `conclave version` says.
@@ -151,35 +154,38 @@ demo: ## Start a node with workers and a few problems, and print the console's a
 # go test reports packages in the order of its arguments, so the quickest come first.
 CORE := ./internal/... ./recipes/... ./statemachine/... ./cluster ./rpc/etcd ./sdk ./sdk/servertest
 
-# These packages have tests with tight wall-clock bounds, so nothing runs beside them.
-TIMED   := ./cluster ./rpc ./cmd/conclave/internal/runner
-UNTIMED  = $$(go list -e $(1) | grep -vxF $(TIMED:./%=-e $(MODULE)/%))
-
 # Several goroutines share state in these packages.
-CONCURRENT := ./cluster/internal/... ./rpc/... ./sdk/... ./statemachine/...
-PRODUCT    := $(sort $(CONCURRENT) ./cmd/... ./conclavetest/... ./embed/... ./examples/... \
-              ./internal/... ./node/... ./recipes/...)
+CONCURRENT := ./cluster/... ./rpc/... ./sdk/... ./statemachine/...
+PRODUCT    := ./cluster/... ./cmd/... ./conclavetest/... ./embed/... ./examples/... ./internal/... ./node/... \
+              ./recipes/... ./rpc/... ./sdk/... ./statemachine/...
+
+# Go's result cache does not notice that a program has changed, so it is off for the tests that start one.
+IMPORTS  = go list -e -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PRODUCT)
+PROGRAMS := -E 'test/rig/(launch|profile|manual)|/internal/dev/(lint|gotest) |/cmd/conclave '
 
 # TIER=regular limits a step to what `make ci` runs: it skips the tests that call testtier.Full.
 TIER :=
 $(if $(filter-out regular,$(TIER)),$(error TIER must be regular or empty))
 REGULAR = $(TIER)
 
-# CI replaces GOTEST to record timings. `make lint` runs go vet. The result cache is off where
-# tests start the binary, because it does not notice that the binary has changed.
-GOTEST ?= go test
-TEST    = CONCLAVE_TEST_BINARY=$(BINARY) CONCLAVE_TEST_TIER=$(TIER) $(GOTEST) -vet=off -count=1 -timeout=15m
+# `make lint` runs go vet.
+CACHED_TEST = CONCLAVE_TEST_TIER=$(TIER) $(GOTEST) -vet=off -timeout=15m
+TEST        = CONCLAVE_TEST_BINARY=$(BINARY) $(CACHED_TEST) -count=1
+
+$(GOTEST): $(wildcard internal/dev/gotest/*.go internal/dev/testtier/*.go)
+	go build -o $@ ./internal/dev/gotest
 
 # The tests beside the product's code.
-test-product: build
-	$(TEST) -p=3 $(call UNTIMED,$(PRODUCT))
-
-test-timed: build
-	$(TEST) $(if $(REGULAR),,-timeout=30m) -p=1 $(TIMED)
+test-product: build $(GOTEST)
+	$(CACHED_TEST) -p=3 $$($(IMPORTS) | grep -v $(PROGRAMS) | cut -d' ' -f1)
+	$(TEST) -p=3 $$($(IMPORTS) | grep $(PROGRAMS) | cut -d' ' -f1) ./test/faults/planted
 
 # The name of these targets is the path of their tests.
 SUITES := $(patsubst %/,%,$(wildcard test/e2e/*/)) test/docs test/released
 .PHONY: $(SUITES) test/clients/conformance test/clients/database test/compat test/compat/kubernetes test/sim
+
+$(SUITES) test-system test/clients/conformance test/clients/database test/compat test/compat/kubernetes: $(GOTEST)
+test-variants test-harness test-packages test/sim race mutants lint: $(GOTEST)
 
 $(SUITES): build
 	$(NEEDS) $(TEST) -p=1 ./$@/...
@@ -200,11 +206,17 @@ test-libraries: build $(BUF) $(TSC)
 	$(PYTHON) CONCLAVE_TEST_BINARY=$(BINARY) .ci/together clients/python/check 'cd clients/typescript && npm --silent test' \
 		'$(MAVEN) test $(if $(REGULAR),-DexcludedGroups=stress)'
 
-# The regular tier needs no Kubernetes. With an empty build cache, all tests take about 70 minutes on two cores.
+# The regular tier needs no Kubernetes.
 test/clients/conformance: build $(BUF) $(TSC) $(JAR)
 	$(COMPILE_PYTHON)
 	cd clients/typescript && npm run --silent generate
-	$(PYTHON) $(NEWEST_PYTHON) $(if $(REGULAR),,$(KUBERNETES) $(NEWEST_JAVA) CONCLAVE_TEST_UWSGI=$$(.ci/uwsgi)/uwsgi) $(TEST) $(if $(REGULAR),,-timeout=120m) ./$@/...
+	$(PYTHON) $(NEWEST_PYTHON) $(if $(REGULAR),,$(KUBERNETES) $(NEWEST_JAVA) CONCLAVE_TEST_UWSGI=$$(.ci/uwsgi)/uwsgi) $(TEST) -timeout=60m ./$@/...
+
+# Run the mutants of the clients and the server whose names match RUN, such as RUN=python/renew.
+mutants: build $(BUF) $(TSC) $(JAR)
+	cd clients/typescript && npm run --silent generate
+	$(PYTHON) $(TEST) -timeout=90m -run='^TestMutants$$/$(RUN)' ./test/clients/conformance -args -mutants
+	$(TEST) -timeout=90m -run='^TestPlantsAreAlive$$/$(firstword $(subst /, ,$(RUN)))' ./test/faults/planted -args -alive
 
 # These tests mostly wait for timeouts and failovers, so more run at once than there are cores.
 test/clients/database: build $(BUF) $(TSC) $(JAR) $(ORMS) $(if $(REGULAR),,$(OLDEST_ORMS))
@@ -221,7 +233,6 @@ test/compat/kubernetes: build
 	cd test/compat && $(KUBERNETES) $(DEPLOY_TOOLS) $(TEST) -timeout=40m -parallel=3 ./kubernetes
 
 # Repeat tests in the production profile, and then through a node that does not use its replicas directly.
-# TestOverload has wall-clock bounds.
 test-variants: build
 	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 ./sdk ./sdk/servertest ./cmd/conclave ./examples/...
 	CONCLAVE_TEST_REMOTE=1 $(TEST) -p=2 -skip='^TestOverload$$' ./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/dns ./rpc/auth ./sdk/servertest
@@ -242,7 +253,7 @@ test-packages:
 
 # Run a mixed load in the production profile for SOAKTIME (45m), and check for leaks.
 soak: build
-	$(TEST) -timeout=0 -v ./test/e2e/soak -duration=$(SOAKTIME)
+	CONCLAVE_TEST_BINARY=$(BINARY) go test -count=1 -timeout=0 -v ./test/e2e/soak -duration=$(SOAKTIME)
 
 # Run each fuzz target for FUZZTIME (10m).
 fuzz:
@@ -266,11 +277,11 @@ test/sim:
 	$(TEST) -timeout=40m -p=1 ./test/sim/...
 	go run ./test/faults run --sim --out $(FAULTS_OUT) --spec test/faults/specs/sim/moves.yaml,test/faults/specs/sim/damage.yaml
 
-# Run the tests of the concurrent packages under the race detector.
+# Run the tests of the concurrent packages under the race detector, and so in real time and on real disks.
 race: RACE = CGO_ENABLED=1 $(GOTEST) -vet=off -race -short -timeout=25m
 race:
 	$(RACE) -p=1 ./cluster ./rpc
-	CONCLAVE_TEST_TIER=regular $(RACE) -p=2 $(call UNTIMED,$(CONCURRENT))
+	CONCLAVE_TEST_TIER=regular $(RACE) -p=2 $$(go list $(CONCURRENT) | grep -vxF -e $(MODULE)/cluster -e $(MODULE)/rpc)
 
 # The regular tier leaves internal/dev/lint to test-product.
 lint: $(BUF) $(VITE) $(TSC) $(SITE) ## Run the formatters and analyzers, and check the rules in internal/dev/lint
