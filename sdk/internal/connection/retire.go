@@ -42,7 +42,14 @@ func (s *Services) Reconnector() func() {
 		return func() {}
 	}
 	p := s.current()
-	return func() { s.replace(p) }
+	return func() {
+		p.mu.Lock()
+		open := p.open != nil // one that is still connecting must be left to learn whether the node has pipelines
+		p.mu.Unlock()
+		if open {
+			s.replace(p)
+		}
+	}
 }
 
 // replace retires a pipeline, if it is the current one.
