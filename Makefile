@@ -161,7 +161,7 @@ PRODUCT    := ./cluster/... ./cmd/... ./conclavetest/... ./embed/... ./examples/
 
 # Go's result cache does not notice that a program has changed, so it is off for the tests that start one.
 IMPORTS  = go list -e -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PRODUCT)
-PROGRAMS := -E 'test/rig/(launch|profile|manual)|/internal/dev/(lint|gotest) |/cmd/conclave '
+PROGRAMS := -E 'test/rig/(launch|profile|manual)|test/sim/simtest|/internal/dev/(lint|gotest) |/cmd/conclave '
 
 # TIER=regular limits a step to what `make ci` runs: it skips the tests that call testtier.Full.
 TIER :=

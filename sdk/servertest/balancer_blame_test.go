@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/sim/simtest"
@@ -36,6 +37,7 @@ func serveFour(t *testing.T, c *conclave.Client, handler http.HandlerFunc) {
 
 // A request that fails through its own fault must not send the following ones to a single instance.
 func TestInvalidRequestBlamesNoInstance(t *testing.T) {
+	testtier.Timed(t)
 	simtest.Real(t)
 	c := alone(t)
 	serveFour(t, c, func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/sim/simtest"
 )
@@ -30,6 +31,7 @@ func unresponsive(t *testing.T) string {
 }
 
 func TestDialContextSkipsSilentInstance(t *testing.T) {
+	testtier.Timed(t)
 	simtest.Real(t)
 	c := alone(t)
 	s, b := open(t, c), c.Balancer("web")

@@ -138,6 +138,7 @@ func TestRollingRestartWithSDK(t *testing.T) {
 // Promise G9.
 func TestRollingRestartWithCLI(t *testing.T) {
 	testtier.Slow(t)
+	testtier.Timed(t)
 	simtest.Real(t)
 	rollingRestart(t, func(t *testing.T, instance conclave.Instance, name string) func() error {
 		self, err := os.Executable()

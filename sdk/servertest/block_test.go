@@ -301,6 +301,7 @@ func TestRemovalAfterARebalanceIsReported(t *testing.T) {
 
 // Promise R11: a hold from Lock counts as running code until it is released.
 func TestExitOnLossWithoutAFunction(t *testing.T) {
+	testtier.Timed(t)
 	simtest.Real(t)
 	if after := os.Getenv("AFTER_THE_LOSS"); after != "" {
 		loseAHold(t, after)

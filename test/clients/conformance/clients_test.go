@@ -29,6 +29,8 @@ type client struct {
 	unreachable bool
 	// cancels is set if its signal can end a block's wait for other code.
 	cancels bool
+	// withoutPipelines makes the proxy reject them.
+	withoutPipelines bool
 	// reusable is set if its driver can serve one case after another.
 	reusable bool
 	// aheadNeedsTwo is set if a single handler claims nothing ahead, because it can block the return of those jobs.

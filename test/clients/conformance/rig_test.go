@@ -68,6 +68,9 @@ func (p *player) newRig(t *testing.T, namespace string) *rig {
 	t.Cleanup(r.Close)
 	r.client, r.command, r.spares = p.client, p.start, p.spares
 	t.Cleanup(r.dropDriver)
+	if p.client.withoutPipelines {
+		r.RejectPipelines()
+	}
 	r.restart()
 	return r
 }

@@ -170,6 +170,7 @@ var sharingCases = map[string]func(*rig){
 	// A load balancer is the only endpoint, and the node behind one connection no longer renews.
 	"Shared/SilentConnection": func(r *rig) {
 		r.restart("CONCLAVE_ENDPOINTS=" + r.URLs[0])
+		ttl := r.failoverTTL()
 		hold := r.lock(ttl)
 		var silenced atomic.Pointer[proxy.Call]
 		r.Handle("RenewLease", func(c *proxy.Call) {

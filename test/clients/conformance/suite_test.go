@@ -63,6 +63,16 @@ func TestOpen(t *testing.T) {
 	})
 }
 
+// TestGoWithoutPipelines runs the cases over separate requests, as behind a proxy that has no upgrades.
+func TestGoWithoutPipelines(t *testing.T) {
+	testtier.Full(t)
+	c, _ := productionCluster(t)
+	plain := &client{name: "go", dir: clients[0].dir, exempt: notForGo, withoutPipelines: true}
+	runCases(t, c, []*client{plain}, func(*client) []string {
+		return slices.DeleteFunc(slices.Sorted(maps.Keys(cases)), func(name string) bool { return covers("Block/", name) || covers("Shared/", name) })
+	})
+}
+
 // runCases runs the cases that a function names for each client, all in parallel.
 func runCases(t *testing.T, c *cluster, clients []*client, names func(of *client) []string) {
 	for _, client := range clients {

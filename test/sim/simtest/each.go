@@ -40,7 +40,7 @@ var passedVariables = []string{
 // TestMain calls it with the function that runs the tests, which must not return. All nodes of a test are in the
 // first process, whose temporary directory is on a simulated disk.
 //
-// The tests run in real time with -race or -cover, on other platforms, and with CONCLAVE_TEST_REAL_TIME.
+// The tests run in real time with -race, -cover or a flag of the package, on other platforms, and with CONCLAVE_TEST_REAL_TIME.
 func Each(m *testing.M, main func()) {
 	flag.Parse()
 	if world.Available() {
@@ -52,7 +52,9 @@ func Each(m *testing.M, main func()) {
 			return 1
 		})
 	}
-	if os.Getenv(realTimeVariable) != "" || testing.CoverMode() != "" {
+	realTime := os.Getenv(realTimeVariable) != "" || testing.CoverMode() != ""
+	flag.Visit(func(f *flag.Flag) { realTime = realTime || !strings.HasPrefix(f.Name, "test.") })
+	if realTime {
 		testtier.EachTimed(m)
 	} else {
 		testtier.WrapEach(m, simulateOrRun)

@@ -60,6 +60,13 @@ func TestUntimed(t *testing.T) {
 	}
 }
 
+func TestLateRace(t *testing.T) {
+	if testtier.Timed(t); isFirstRun(t) {
+		stall(t)
+		t.Error("WARNING: DATA RACE")
+	}
+}
+
 func TestLatePanic(t *testing.T) {
 	if testtier.Timed(t); isFirstRun(t) {
 		stall(t)
