@@ -15,6 +15,7 @@ from inspect import Parameter
 
 POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
 VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
+public_classes = set()
 
 
 def ours(value):
@@ -39,6 +40,7 @@ def describe(path, value, found):
         found.update({f"{path}[{option!r}]": None for option in typing.get_args(value)})
     if not inspect.isclass(value) or not ours(value):
         return
+    public_classes.add(value)
     for base in reversed(value.__mro__):
         if issubclass(value, BaseException):
             found[f"{path} as a {base.__name__}"] = None
@@ -101,9 +103,16 @@ def is_documented(path, manual):
     """Reports whether the manual has a name's last word. For a constructor, it must show a call."""
     words = re.findall(r"\w+", path)
     if words[-1] == "__init__":
-        return f"{words[-2]}(" in manual
+        return re.search(rf"\b{words[-2]}\(", manual) is not None
     word = words[-2] if words[-1].startswith("__") else words[-1]
     return re.search(rf"\b{word}\b", manual) is not None
+
+
+def is_internal(path, function):
+    """Reports whether a name is a constructor that needs an object of a private class."""
+    kinds = [p.annotation for p in inspect.signature(function).parameters.values() if p.default is p.empty]
+    private = [kind for kind in kinds if inspect.isclass(kind) and ours(kind) and kind not in public_classes]
+    return path.endswith(".__init__") and bool(private)
 
 
 manual = sys.stdin.read()
@@ -113,6 +122,6 @@ for path, function in sorted(old_names.items()):
         continue
     if path not in new_names:
         print(path, "is missing")
-    elif function:
+    elif function and not is_internal(path, function):
         for change in changes(function, new_names[path]):
             print(path, change)
