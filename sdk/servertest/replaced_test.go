@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/conclavetest"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -38,7 +39,7 @@ func TestStreamsInARecreatedCluster(t *testing.T) {
 		return c
 	}
 	create := func(value string, keys ...string) string {
-		url := startCluster(t, 1)[0].Endpoints()[0]
+		url := conclavetest.Start(t).Endpoints()[0]
 		c := connect(url)
 		s, err := c.NewSession(ctx, conclave.WithTTL(time.Minute))
 		must(s, err)

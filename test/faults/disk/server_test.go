@@ -15,7 +15,7 @@ import (
 
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/disk/damage"
-	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // A node loses its power again and again under writes. Each time it starts again,
@@ -24,20 +24,20 @@ import (
 // Promise D1.
 func TestServerKeepsWhatItAcknowledged(t *testing.T) {
 	d := makeDisk(t, 512<<20)
-	n := launch.Alone(t, filepath.Join(d.Path(), "data"))
+	n := profile.Alone(t, filepath.Join(d.Path(), "data"))
 	const losses = 4
 	acked := make(map[string]string)
 	for round := range losses {
-		n.Start()
-		w := startPuts(t, n.URL, round)
+		ok(t, n.Restart())
+		w := startPuts(t, n.ClientURL, round)
 		w.reach(100 + 60*round)
 		ok(t, d.PowerLoss(n.PID()))
 		n.Kill()
 		w.stop(acked)
 		ok(t, d.Remount())
 	}
-	n.Start()
-	lost := lostPuts(t, n.URL, acked)
+	ok(t, n.Restart())
+	lost := lostPuts(t, n.ClientURL, acked)
 	t.Logf("%d power losses, %d acknowledged puts, %d lost", losses, len(acked), lost)
 	if lost > 0 {
 		t.Error("acknowledged puts were lost")
@@ -49,11 +49,11 @@ func TestServerKeepsWhatItAcknowledged(t *testing.T) {
 func TestServerLosesWithoutSyncs(t *testing.T) {
 	needStrace(t)
 	d := makeDisk(t, 512<<20)
-	n := launch.Alone(t, filepath.Join(d.Path(), "data"))
-	n.Start()
+	n := profile.Alone(t, filepath.Join(d.Path(), "data"))
+	ok(t, n.Restart())
 	in, err := d.Inject(n.PID(), Injection{Calls: []string{"fsync", "fdatasync"}, Lie: true})
 	ok(t, err)
-	w := startPuts(t, n.URL, 0)
+	w := startPuts(t, n.ClientURL, 0)
 	w.reach(300)
 	ok(t, d.PowerLoss(n.PID()))
 	n.Kill()
@@ -61,11 +61,11 @@ func TestServerLosesWithoutSyncs(t *testing.T) {
 	w.stop(acked)
 	ok(t, in.Stop())
 	ok(t, d.Remount())
-	if err := n.TryStart(); err != nil {
+	if err := n.Restart(); err != nil {
 		t.Logf("%d acknowledged puts, and the node does not start: %v", len(acked), err)
 		return
 	}
-	lost := lostPuts(t, n.URL, acked)
+	lost := lostPuts(t, n.ClientURL, acked)
 	t.Logf("%d acknowledged puts, %d lost; %d syncs were not done", len(acked), lost, in.Hits())
 	if lost == 0 {
 		t.Error("nothing was lost although nothing was synced: the fault has no teeth")
@@ -78,9 +78,9 @@ func TestServerLosesWithoutSyncs(t *testing.T) {
 // Promise D1.
 func TestServerOnAFullDisk(t *testing.T) {
 	d := makeDisk(t, testBytes)
-	n := launch.Alone(t, filepath.Join(d.Path(), "data"))
-	n.Start()
-	w := startPuts(t, n.URL, 0)
+	n := profile.Alone(t, filepath.Join(d.Path(), "data"))
+	ok(t, n.Restart())
+	w := startPuts(t, n.ClientURL, 0)
 	w.reach(100)
 	ok(t, d.Fill())
 	select {
@@ -93,8 +93,8 @@ func TestServerOnAFullDisk(t *testing.T) {
 	n.Kill()
 	acked := make(map[string]string)
 	w.stop(acked)
-	n.Start()
-	if lost := lostPuts(t, n.URL, acked); lost > 0 {
+	ok(t, n.Restart())
+	if lost := lostPuts(t, n.ClientURL, acked); lost > 0 {
 		t.Errorf("%d of %d acknowledged puts were lost", lost, len(acked))
 	}
 }
@@ -102,11 +102,11 @@ func TestServerOnAFullDisk(t *testing.T) {
 // A real data directory has files of each kind that the damages are for.
 func TestServerHasWhatCanBeDamaged(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	n := launch.Alone(t, dir)
+	n := profile.Alone(t, dir)
 	// Tables are written when there is enough, and when a log is replayed at a start.
 	for round := range 3 {
-		n.Start()
-		w := startPuts(t, n.URL, round)
+		ok(t, n.Restart())
+		w := startPuts(t, n.ClientURL, round)
 		w.reach(500)
 		n.Kill()
 		w.stop(make(map[string]string))
@@ -127,11 +127,11 @@ func TestServerHasWhatCanBeDamaged(t *testing.T) {
 func TestServerEndsOnErrors(t *testing.T) {
 	needStrace(t)
 	d := makeDisk(t, 512<<20)
-	n := launch.Alone(t, filepath.Join(d.Path(), "data"))
+	n := profile.Alone(t, filepath.Join(d.Path(), "data"))
 	acked := make(map[string]string)
 	for round, call := range []string{"fdatasync", "write"} {
-		n.Start()
-		w := startPuts(t, n.URL, round)
+		ok(t, n.Restart())
+		w := startPuts(t, n.ClientURL, round)
 		w.reach(50)
 		in, err := d.Errors(n.PID(), call, unix.EIO, "")
 		ok(t, err)
@@ -146,8 +146,8 @@ func TestServerEndsOnErrors(t *testing.T) {
 		ok(t, in.Stop())
 		w.stop(acked)
 	}
-	n.Start()
-	if lost := lostPuts(t, n.URL, acked); lost > 0 {
+	ok(t, n.Restart())
+	if lost := lostPuts(t, n.ClientURL, acked); lost > 0 {
 		t.Errorf("%d of %d acknowledged puts were lost", lost, len(acked))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/test/rig/launch"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // The wall clock of a node jumps by hours while it serves. A lease that nobody
@@ -22,13 +22,13 @@ func TestServerLeases(t *testing.T) {
 	if err := Supported(); err != nil {
 		t.Skip(err)
 	}
-	n := launch.Alone(t, filepath.Join(t.TempDir(), "data"))
-	n.Start()
+	n := profile.Alone(t, filepath.Join(t.TempDir(), "data"))
+	ok(t, n.Restart())
 	clock, err := Attach(n.PID())
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	client, err := conclave.Dial(ctx, []string{n.URL})
+	client, err := conclave.Dial(ctx, []string{n.ClientURL})
 	ok(t, err)
 	defer func() { _ = client.Close() }()
 	session, err := client.NewSession(ctx, conclave.WithTTL(2*time.Second))
@@ -43,7 +43,7 @@ func TestServerLeases(t *testing.T) {
 		rev, err := client.Put(ctx, "leased", "x", conclave.WithLease(lease))
 		ok(t, err)
 		ok(t, clock.Jump(by))
-		if off := serverOff(t, n.URL); off != clock.Offset() {
+		if off := serverOff(t, n.ClientURL); off != clock.Offset() {
 			t.Errorf("the clock of the node is off by %v, want %v", off, clock.Offset())
 		}
 		ended := waitDeleted(ctx, t, client, rev)

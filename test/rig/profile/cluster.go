@@ -75,6 +75,14 @@ func Prepare(t testing.TB, cfg Config) *Cluster {
 	return testkit.Value(PrepareIn(t.TempDir(), cfg))(t).endWith(t)
 }
 
+// Alone is Prepare for an open cluster of one node, whose data is in dir.
+func Alone(t testing.TB, dir string) *Node {
+	t.Helper()
+	n := Prepare(t, Config{Open: true, Size: 1}).Nodes[0]
+	n.Dir = dir
+	return n
+}
+
 func (c *Cluster) endWith(t testing.TB) *Cluster {
 	t.Cleanup(func() {
 		if t.Failed() {

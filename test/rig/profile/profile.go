@@ -4,7 +4,7 @@
 // expire within seconds, auto-compaction, a memory limit, and clients on both ports.
 //
 // [Profile], [Task] and [User] are the definition, for nodes on any network. [Cluster]
-// runs nodes on loopback, in the profile or open. It is the launcher of all tests outside test/faults.
+// runs nodes on loopback, in the profile or open. It is the launcher of all tests but the fault harness's runs.
 package profile
 
 import (
