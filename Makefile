@@ -42,7 +42,8 @@ ORMS := test/clients/database/orms/node_modules/.prisma
 
 OLDEST_ORMS := test/clients/database/oldest/node_modules/.prisma
 
-MAVEN := mvn --batch-mode --quiet --file clients/java/pom.xml
+# Maven ends before the optimizing compiler and the parallel collector repay their CPU time.
+MAVEN := MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC" mvn --batch-mode --quiet --file clients/java/pom.xml
 JAR   := clients/java/conclave-client/target/conclave-client.jar
 
 CONTENDERS := benchmarks/contenders/node_modules/bullmq
