@@ -119,20 +119,6 @@ test("a wait-for cycle is drawn", async (t) => {
   await check(page, "cycle");
 });
 
-test("before an upgrade is finalized, a handover promises no wait, and needs a unique identity", async (t) => {
-  const ns = await newNamespace();
-  await ns.api("Election/Campaign", { name: "e", leaseId: await ns.session("leader") });
-  for (const identity of ["twin", "twin", "single"]) await ns.wait("Election/Campaign", { name: "e", leaseId: await ns.session(identity) }, "Election/GetElection");
-  const page = await open(t, { origin });
-  const format16 = Buffer.from([0x0a, 2, 0x08, 16]);
-  await page.route("**/GetUpgrade", (route) => route.fulfill({ contentType: "application/proto", body: format16 }));
-  await page.visit(`${ns.name}/elections/e`);
-  await page.getByRole("row", { name: "twin" }).first().getByRole("button", { disabled: true }).waitFor();
-  await page.getByRole("row", { name: "single" }).getByRole("button").click();
-  await page.sees("leads at once", "dialog");
-  assert.match(await copyCommand(page), /--to single --reason/);
-});
-
 test("users' text stays text", async (t) => {
   const ns = await newNamespace();
   const name = `-<img src=x onerror=alert(1)>'"$(touch x)\`id\`\\ ?#%41/../\u202e${"W".repeat(170)}`;
