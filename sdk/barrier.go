@@ -27,7 +27,7 @@ type OnLoss int32
 
 const (
 	// WaitOnLoss makes the other parties wait for a replacement. Any session can be the replacement before
-	// the round has begun; afterwards it must have the same identity, or have been left out (guarantee W7).
+	// the round has begun; afterwards it must have the same identity (guarantee W7).
 	WaitOnLoss = OnLoss(conclavev1.OnLoss_ON_LOSS_UNSPECIFIED)
 	// BreakOnLoss ends the round for all parties.
 	BreakOnLoss = OnLoss(conclavev1.OnLoss_ON_LOSS_BREAK)

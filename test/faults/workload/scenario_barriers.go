@@ -3,7 +3,9 @@ package workload
 import (
 	"context"
 	"fmt"
+	"time"
 
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/faults/history"
 )
@@ -11,6 +13,7 @@ import (
 var barrierScenarios = []Scenario{
 	{Name: "barrier", Workload: history.RecipeScenarios, Proves: []string{"W1", "W2", "W3", "W5", "W6", "W7"}, run: barrierRounds},
 	{Name: "barrier-loss", Workload: history.RecipeScenarios, Proves: []string{"W3", "W7"}, run: barrierLosses},
+	{Name: "barrier-restart", Workload: history.RecipeScenarios, Proves: []string{"W8"}, run: barrierRestart},
 }
 
 // rounds describes a barrier's rounds, such as "[begun 1/1]" for one party inside and one leaving.
@@ -86,4 +89,35 @@ func barrierLosses(t *trial) {
 	t.OK(b.Close(ctx))
 	must(enter(t.session("c"))())
 	t.Equal("W3", "the rounds after a loss under shrink", t.rounds("shrink"), "[begun 2/0]")
+}
+
+// enterAndCrash enters a barrier of two parties without the SDK, so that nothing renews the party's lease.
+func (t *trial) enterAndCrash(barrier, identity string) conclave.LeaseID {
+	lease := must(t.sdk.GrantLease(t.ctx, conclave.WithTTL(time.Hour), conclave.WithIdentity(identity)))
+	raw, node, ended := t.rawClient(), t.rand.IntN(len(t.load.cfg.Endpoints)), make(chan error, 1)
+	t.background.Go(func() {
+		ended <- errOf(t.post(raw, node, "BarrierService/EnterBarrier", &conclavev1.EnterBarrierRequest{
+			Namespace: t.name, Name: barrier, Parties: 2, LeaseId: int64(lease), WaitForever: true,
+			RequestId: &conclavev1.RequestId{Client: t.name, Sequence: 1}, // which keeps its place if the connection breaks
+		}))
+	})
+	t.until(func() bool { return len(ended) > 0 || t.rounds(barrier) != "[]" })
+	if t.rounds(barrier) == "[]" {
+		t.OK(errAbandoned)
+	}
+	return lease
+}
+
+func barrierRestart(t *trial) {
+	ctx, crashed := t.ctx, t.enterAndCrash("b", "job")
+	// The restart must be later on the cluster's clock, which a timeout proves.
+	must(t.session("holder").Mutex("m").Lock(ctx))
+	t.Rejected(manual, "a wait", errOf(t.session("waiter").Mutex("m", conclave.WithWait(10*time.Millisecond)).Lock(ctx)), conclave.ErrWaitTimeout)
+
+	restarted := async(t, t.session("job").Barrier("b", 2).Enter)
+	t.until(func() bool { return t.rounds("b") != "[waiting 1/0]" })
+	t.Equal("W8", "the rounds with a crashed party and its restart", t.rounds("b"), "[waiting 2/0]")
+	must(t.sdk.RevokeLease(ctx, crashed, "crashed"))
+	other := must(t.session("job").Barrier("b", 2).Enter(ctx))
+	t.Equal("W8", "the round of two living parties with one identity", must(restarted()).Number(), other.Number())
 }
