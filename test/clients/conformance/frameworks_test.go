@@ -34,6 +34,7 @@ type site struct {
 
 // runSite runs steps in a new namespace.
 func runSite(t *testing.T, c *cluster, installed installation, steps func(site)) {
+	testtier.Timed(t)
 	namespace := newNamespace(t, c)
 	r := &rig{t: t, ctx: t.Context(), cluster: c, namespace: namespace, root: c.dial(t, namespace)}
 	if failure := r.play(func(r *rig) { steps(site{r, installed}) }); failure != "" {
@@ -91,7 +92,7 @@ func (s site) load(addresses []string) (end func()) {
 			send := func() {
 				served[r.do("request", fields{"name": "web", "value": "POST", "key": fmt.Sprint("/invoices/", j), "direct": direct}).Value] = true
 			}
-			s.require(r.play(func(*rig) { send() }) == "", "%s: %s", client.name, r.failure)
+			s.require(r.play(func(*rig) { send() }) == "", "%s: %s\n%s", client.name, r.failure, d.transcript())
 			callers.Go(func() {
 				if r.play(func(r *rig) {
 					for ; ctx.Err() == nil; r.elapse(50 * time.Millisecond) {

@@ -11,9 +11,12 @@ import (
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
+// sdkCase is the name of all cases that runSDKCase runs. They may never call the proxy.
+const sdkCase = "SDK"
+
 // runSDKCase runs a case that calls the Go SDK itself, because no driver can express its calls.
 func runSDKCase(t *testing.T, c *cluster, steps func(*rig)) {
-	(&player{cluster: c, client: clients[0], start: clients[0].driver(t)}).run(t, "", steps)
+	(&player{cluster: c, client: clients[0], start: clients[0].driver(t)}).run(t, sdkCase, steps)
 }
 
 func (r *rig) userFor(task profile.Task) profile.User {

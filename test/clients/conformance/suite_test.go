@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
@@ -134,9 +135,12 @@ func (p *player) play(t *testing.T, name string, steps func(*rig)) (failure, rep
 		_ = p.cluster.admin.DeleteNamespace(context.Background(), namespace) // the case may have deleted it
 	})
 	r := p.newRig(t, namespace)
-	if !isCrowded {
+	switch {
+	case name == sdkCase:
+		started()
+	case !isCrowded:
 		go func() {
-			testkit.Poll(patience/2, func() bool { return t.Context().Err() != nil || len(r.Calls("")) > 0 })
+			testkit.Poll(time.Hour, func() bool { return t.Context().Err() != nil || len(r.Calls("")) > 0 })
 			started()
 		}()
 	}
