@@ -17,7 +17,7 @@ func TestChartTakesReleasedValues(t *testing.T) {
 			helm template conclave "$1" -f $OLD/values.yaml -f <(echo "$2") --show-only templates/statefulset.yaml |
 				awk '/^  [a-z]/ { keep = $1 ~ /^(selector|serviceName|podManagementPolicy|volumeClaimTemplates):/ } keep'
 		}
-		for values in '{}' "$OPTIONS"; do
+		for values in 'auth: {required: true}' "$OPTIONS"; do
 			immutable $OLD "$values" >~/old
 			grep volumeClaimTemplates ~/old
 			immutable deploy/helm "$values" | diff ~/old -
@@ -28,18 +28,16 @@ func TestChartTakesReleasedValues(t *testing.T) {
 			diff - <(helm template conclave deploy/helm -f <(echo "$OPTIONS"))`)
 }
 
-// Promises U1, U2: an installation of the last release's chart upgrades with its values and auth.required, and rolls back.
+// Promises U1, U2: an installation of the last release's chart upgrades with its values, rolls back, and can then require authentication.
 func TestChartOfTheReleaseUpgrades(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, "conclave", releasedImage)
-	released := strings.NewReplacer("deploy/helm", launch.Source(t, launch.LastRelease())+"/deploy/helm", ",image.tag=$VERSION", "",
-		" --set auth.required=false", "", " --set guards.allowUnready=false", "")
+	released := strings.NewReplacer("deploy/helm", launch.Source(t, launch.LastRelease())+"/deploy/helm", ",image.tag=$VERSION", "")
 	s.step(released.Replace(s.openInstallation()))
 	s.step(s.blocks("Installations without auth.required", 1)[0])
 	s.wantVersion(launch.LastVersion)
 
-	s.rejected("helm upgrade conclave deploy/helm --reset-then-reuse-values", "set auth.required")
-	s.step("helm upgrade conclave deploy/helm --reset-then-reuse-values --set auth.required=false")
+	s.step("helm upgrade conclave deploy/helm --reset-then-reuse-values")
 	s.healthy(3, "hello")
 	s.wantVersion(version.Version)
 	s.step(s.cli(0, "upgrade status"), "upgrade: not finalized")
