@@ -30,7 +30,7 @@ const (
 	// StatePointer is CURRENT, which names the state that is in use, and the mark of
 	// how far it was applied.
 	StatePointer Kind = "state pointer"
-	// Marker is the files without content, such as locks and those whose name is the information. They can only be deleted.
+	// Marker is the files whose content is never read, such as locks and those whose name is the information. They can only be deleted.
 	Marker Kind = "marker"
 	// Metadata is all other files.
 	Metadata Kind = "metadata"
@@ -49,9 +49,9 @@ var patterns = map[Kind][]string{
 	StateManifest: {"sm/*/db-*/MANIFEST-*", "sm/*/db-*/WITNESS"},
 	StatePointer:  {"sm/*/CURRENT", "sm/*.applied"},
 	Identity:      {"identity"},
-	Marker:        {"LOCK", "raft/LOCK", "raft/*/*/logdb-*/LOCK", "sm/*/db-*/LOCK", "sm/*/db-*/marker.*", "sm/*/db-*/*.log"},
+	Marker:        {"LOCK", "raft/LOCK", "raft/probe", "raft/*/*/logdb-*/LOCK", "sm/*/db-*/LOCK", "sm/*/db-*/marker.*", "sm/*/db-*/*.log"},
 	Metadata: {
-		"starts", "peers", "last-backup", "raft/dragonboat.ds", "raft/NODEHOST.ID", "raft/probe",
+		"starts", "peers", "last-backup", "raft/dragonboat.ds", "raft/NODEHOST.ID",
 		"raft/*/*/logdb-*/OPTIONS-*", "sm/*/copied", "sm/*/db-*/OPTIONS-*",
 	},
 }
