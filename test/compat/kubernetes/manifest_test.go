@@ -18,7 +18,7 @@ func TestNewClusterAndManifest(t *testing.T) {
 	s.step(s.blocks("Install the chart", 3)[0])
 	s.step(strings.Replace(steps[0], "deploy/", launch.Source(t, launch.LastRelease())+"/deploy/", 1))
 	s.step("kubectl exec conclave-0 -- conclave put greeting hello")
-	s.step(s.blocks("Installations without auth.required", 1)[0])
+	s.step("configured")
 
 	s.step(steps[0], "statefulset.apps/conclave configured")
 	s.step("configured")
