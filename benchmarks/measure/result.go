@@ -32,15 +32,15 @@ type Result struct {
 // Longest is the longest duration that is told apart.
 const longest = 5 * time.Minute
 
-// Result sums the lanes up. It is called when all workers have ended.
+// Result sums the recorders up. It is called when all workers have ended.
 func (w *Window) Result() Result {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	histogram := hdrhistogram.New(int64(time.Microsecond), int64(longest), 3)
 	var count int64
-	for _, l := range w.lanes {
-		count += l.count
-		for _, took := range l.took {
+	for _, rec := range w.recorders {
+		count += rec.count
+		for _, took := range rec.took {
 			// A value within the bounds is never refused.
 			_ = histogram.RecordValue(int64(min(max(took, time.Microsecond), longest)))
 		}
@@ -65,8 +65,8 @@ func (w *Window) Operations() int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var count int64
-	for _, l := range w.lanes {
-		count += l.count
+	for _, rec := range w.recorders {
+		count += rec.count
 	}
 	return count
 }

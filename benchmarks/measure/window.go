@@ -28,11 +28,11 @@ type Window struct {
 	phase atomic.Int32
 	done  chan struct{}
 
-	mu       sync.Mutex // protects what follows
-	lanes    []*Lane
-	failures int64
-	first    error
-	took     time.Duration
+	mu        sync.Mutex // protects what follows
+	recorders []*Recorder
+	failures  int64
+	first     error
+	took      time.Duration
 }
 
 // Start begins the warm-up. It returns at once.
@@ -80,34 +80,34 @@ func (w *Window) Fail(err error) {
 	}
 }
 
-// Lane adds a place to record in, for one goroutine.
-func (w *Window) Lane() *Lane {
-	l := &Lane{window: w}
+// Recorder adds a place to record in, for one goroutine.
+func (w *Window) Recorder() *Recorder {
+	rec := &Recorder{window: w}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.lanes = append(w.lanes, l)
-	return l
+	w.recorders = append(w.recorders, rec)
+	return rec
 }
 
-// Lane is one goroutine's record.
-type Lane struct {
+// Recorder is one goroutine's record.
+type Recorder struct {
 	window *Window
 	count  int64
 	took   []time.Duration
 }
 
 // Done records that an operation has just ended, and how long it took.
-func (l *Lane) Done(took time.Duration) {
-	if l.window.Measuring() {
-		l.count++
-		l.took = append(l.took, took)
+func (rec *Recorder) Done(took time.Duration) {
+	if rec.window.Measuring() {
+		rec.count++
+		rec.took = append(rec.took, took)
 	}
 }
 
 // Count records that n things happened whose duration is of no interest.
-func (l *Lane) Count(n int64) {
-	if l.window.Measuring() {
-		l.count += n
+func (rec *Recorder) Count(n int64) {
+	if rec.window.Measuring() {
+		rec.count += n
 	}
 }
 

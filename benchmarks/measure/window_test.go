@@ -15,13 +15,13 @@ func TestWindowCountsOnlyWhatEndsWhileItMeasures(t *testing.T) {
 		w := &Window{Warmup: time.Second, Duration: 2 * time.Second}
 		w.Opened = func() { opened = time.Since(began) }
 		w.Closed = func() { closed = time.Since(began) }
-		lane := w.Lane()
+		recorder := w.Recorder()
 		w.Start(t.Context())
 		tick := time.NewTicker(400 * time.Millisecond)
 		defer tick.Stop()
 		for !w.Over() {
 			<-tick.C
-			lane.Done(5 * time.Millisecond)
+			recorder.Done(5 * time.Millisecond)
 		}
 		<-w.Done()
 		if opened != time.Second || closed != 3*time.Second {
@@ -68,13 +68,13 @@ func TestWindowEndsWithItsContext(t *testing.T) {
 func TestQuantiles(t *testing.T) {
 	w := &Window{Duration: time.Second}
 	w.phase.Store(measuring)
-	one, two := w.Lane(), w.Lane()
+	one, two := w.Recorder(), w.Recorder()
 	for i := range 1000 {
-		lane := one
+		recorder := one
 		if i%2 == 0 {
-			lane = two
+			recorder = two
 		}
-		lane.Done(time.Duration(i+1) * time.Millisecond)
+		recorder.Done(time.Duration(i+1) * time.Millisecond)
 	}
 	two.Count(10)
 	r := w.Result()

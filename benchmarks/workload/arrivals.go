@@ -25,8 +25,8 @@ func arrivals(stop context.Context, rate float64, operation func(number int)) {
 
 // openLoop measures the latency of arrivals during the window.
 func (b *Bench) openLoop(ctx context.Context, rate float64, operation func(number int) error) {
-	var mu sync.Mutex // protects lane
-	lane := b.Lane()
+	var mu sync.Mutex // protects recorder
+	recorder := b.Recorder()
 	b.Start(ctx)
 	stop, cancel := context.WithCancel(ctx)
 	go func() {
@@ -42,7 +42,7 @@ func (b *Bench) openLoop(ctx context.Context, rate float64, operation func(numbe
 		took := time.Since(began)
 		mu.Lock()
 		defer mu.Unlock()
-		lane.Done(took)
+		recorder.Done(took)
 	})
 	<-b.Done()
 }

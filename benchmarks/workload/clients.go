@@ -69,7 +69,7 @@ func contend(ctx context.Context, b *Bench, command []string) error {
 
 // countHolds starts the window once every contender has held the lock, and reads until its end.
 func countHolds(ctx context.Context, b *Bench, lines *bufio.Scanner) error {
-	lane, seen, holder, last, handoffs := b.Lane(), make(map[int]bool), 0, 0, 0
+	recorder, seen, holder, last, handoffs := b.Recorder(), make(map[int]bool), 0, 0, 0
 	for len(seen) < contenders || !b.Over() {
 		var event string
 		var pid int
@@ -87,7 +87,7 @@ func countHolds(ctx context.Context, b *Bench, lines *bufio.Scanner) error {
 		if holder != 0 {
 			return fmt.Errorf("processes %d and %d hold the lock", holder, pid)
 		}
-		if lane.Done(waited); pid != last && b.Measuring() {
+		if recorder.Done(waited); pid != last && b.Measuring() {
 			handoffs++
 		}
 		if holder, last = pid, pid; !seen[pid] {

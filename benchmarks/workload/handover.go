@@ -32,7 +32,7 @@ func (b *Bench) handOver(ctx context.Context, callers int, take grab) error {
 	)
 	b.Start(ctx)
 	for _, s := range sessions {
-		lane := b.Lane()
+		recorder := b.Recorder()
 		all.Go(func() {
 			for !b.Over() {
 				release, err := take(ctx, s)
@@ -44,7 +44,7 @@ func (b *Bench) handOver(ctx context.Context, callers int, take grab) error {
 					b.Fail(errTwoHolders)
 				}
 				now := time.Since(since)
-				lane.Done(now - time.Duration(given.Load()))
+				recorder.Done(now - time.Duration(given.Load()))
 				given.Store(int64(time.Since(since)))
 				holders.Add(-1)
 				b.Fail(release(ctx))

@@ -176,7 +176,7 @@ func drain(ctx context.Context, b *Bench, q system.JobQueue, jobs, handlers int,
 // wake measures one job at a time. Between two, the worker gets from rest to twice that to become idle.
 func wake(rest time.Duration) queueRun {
 	return func(ctx context.Context, b *Bench, q system.JobQueue) error {
-		started, lane := make(chan time.Time, 1), b.Lane()
+		started, recorder := make(chan time.Time, 1), b.Recorder()
 		return working(ctx, q, 1, func(string) { started <- time.Now() }, func(ctx context.Context) error {
 			b.Start(ctx)
 			for !b.Over() && pause.For(ctx, rest+rand.N(rest)) {
@@ -186,7 +186,7 @@ func wake(rest time.Duration) queueRun {
 				}
 				select {
 				case at := <-started:
-					lane.Done(at.Sub(began))
+					recorder.Done(at.Sub(began))
 				case <-ctx.Done():
 				}
 			}

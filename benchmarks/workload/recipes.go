@@ -68,7 +68,7 @@ func barrier(ctx context.Context, b *Bench) error {
 	last.Store(-1)
 	b.Start(ctx)
 	for caller, s := range sessions {
-		lane := b.Lane()
+		recorder := b.Recorder()
 		all.Go(func() {
 			for round := int64(0); ; round++ {
 				if caller == 0 && b.Over() {
@@ -79,7 +79,7 @@ func barrier(ctx context.Context, b *Bench) error {
 					b.Fail(err)
 					return
 				}
-				lane.Done(time.Since(began))
+				recorder.Done(time.Since(began))
 				if last.Load() == round {
 					return
 				}

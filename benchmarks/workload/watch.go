@@ -53,7 +53,7 @@ func fanOut(ctx context.Context, b *Bench, n int, write func(context.Context, *B
 		watch, stop  = context.WithCancel(ctx)
 	)
 	for i := range n {
-		lane := b.Lane()
+		recorder := b.Recorder()
 		watching.Go(func() {
 			first := true
 			b.Fail(b.Client(i).Watch(watch, watchPrefix, from, func(value string) {
@@ -64,7 +64,7 @@ func fanOut(ctx context.Context, b *Bench, n int, write func(context.Context, *B
 				}
 				switch at, isPut := stampOf(value); {
 				case isPut:
-					seen(b.Window, lane, time.Since(since)-at)
+					seen(b.Window, recorder, time.Since(since)-at)
 				default:
 					ended.Add(1)
 				}
@@ -88,9 +88,9 @@ func fanOut(ctx context.Context, b *Bench, n int, write func(context.Context, *B
 	return nil
 }
 
-func seen(w *measure.Window, lane *measure.Lane, delay time.Duration) {
+func seen(w *measure.Window, recorder *measure.Recorder, delay time.Duration) {
 	if w.Measuring() {
-		lane.Done(delay)
+		recorder.Done(delay)
 	}
 }
 

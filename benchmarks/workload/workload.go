@@ -112,7 +112,7 @@ func (b *Bench) loop(ctx context.Context, callers int, prepare func(caller int) 
 	var all sync.WaitGroup
 	b.Start(ctx)
 	for _, do := range operations {
-		lane := b.Lane()
+		recorder := b.Recorder()
 		all.Go(func() {
 			for !b.Over() {
 				began := time.Now()
@@ -120,7 +120,7 @@ func (b *Bench) loop(ctx context.Context, callers int, prepare func(caller int) 
 					b.Fail(err)
 					continue
 				}
-				lane.Done(time.Since(began))
+				recorder.Done(time.Since(began))
 			}
 		})
 	}

@@ -15,14 +15,14 @@ import (
 // the error.
 type Batch struct {
 	db *DB
-	// lanes has the changes of cold records, by the index of their table in coldTables.
-	lanes [len(coldTables)]lane
+	// cold has the changes of cold records, by the index of their table in coldTables.
+	cold [len(coldTables)]coldChanges
 	// dirty has the changed hot records, each once, and changed has them by key. A
 	// deleted one has no value.
 	dirty   []*hotRecord
 	changed map[string]*hotRecord
 	// ranges are deleted before anything else when the batch is committed.
-	// A record in a lane or in the hot map is newer than all of them.
+	// A record in cold or in changed is newer than all of them.
 	ranges []keyRange
 	// copies are newer than all ranges that overlap their targets. expansions has those that
 	// were expanded, in that order. See copy.go.
@@ -72,7 +72,7 @@ func (b *Batch) Get(key []byte) []byte {
 	if len(b.copies) > 0 {
 		b.expand(keyRange{from: view(key), to: view(key) + "\x00"})
 	}
-	if value, ok := b.lane(table).get(view(key)); ok {
+	if value, ok := b.changesOf(table).get(view(key)); ok {
 		return value
 	}
 	if b.rangeDeleted(view(key)) {
@@ -152,8 +152,8 @@ func (b *Batch) DeleteRange(from, to []byte) {
 		b.setHot(record, nil, false) // the range deletes it on disk
 	}
 	b.db.hotUse.dropIfEmpty(from)
-	for i := range b.lanes {
-		for _, key := range b.lanes[i].keysIn(r) {
+	for i := range b.cold {
+		for _, key := range b.cold[i].keysIn(r) {
 			b.setCold(coldTables[i], key, nil)
 		}
 	}
@@ -178,15 +178,15 @@ func (b *Batch) Full() bool { return b.coldBytes >= fullBytes || len(b.copies) >
 // CopyRecords or CopyRange.
 func (b *Batch) Overfull() bool { return b.coldBytes >= 4*fullBytes }
 
-// lane returns the changes of a cold table.
-func (b *Batch) lane(table keys.Table) *lane { return &b.lanes[laneOf(table)] }
+// changesOf returns the changes of a cold table.
+func (b *Batch) changesOf(table keys.Table) *coldChanges { return &b.cold[coldIndex(table)] }
 
 // setCold changes a cold record; a nil value deletes it.
 func (b *Batch) setCold(table keys.Table, key string, value []byte) {
-	i := laneOf(table)
-	b.lanes[i].add(key, value)
+	i := coldIndex(table)
+	b.cold[i].add(key, value)
 	b.coldBytes += len(key) + len(value)
-	b.pushUndo(undo{kind: undoCold, lane: uint8(i)})
+	b.pushUndo(undo{kind: undoCold, table: uint8(i)})
 }
 
 // fail handles the error of a read. If it can, it does not return, because the caller would take the

@@ -51,8 +51,8 @@ func (b *Batch) Discard() {
 
 // empty reports whether there is nothing to write.
 func (b *Batch) empty() bool {
-	for i := range b.lanes {
-		if len(b.lanes[i].writes) > 0 {
+	for i := range b.cold {
+		if len(b.cold[i].writes) > 0 {
 			return false
 		}
 	}
@@ -75,8 +75,8 @@ func (b *Batch) merge() error {
 	for _, record := range b.dirty {
 		add(mergedRecord{key: record.key, value: record.value, created: record.created})
 	}
-	for i := range b.lanes {
-		b.lanes[i].each(func(w *write) { add(mergedRecord{key: w.key, value: w.value}) })
+	for i := range b.cold {
+		b.cold[i].each(func(w *write) { add(mergedRecord{key: w.key, value: w.value}) })
 	}
 	d.gaps.endCommit()
 	if len(b.ranges) == 0 && m.bytes.Load() < m.limit {
@@ -87,8 +87,8 @@ func (b *Batch) merge() error {
 
 // reset empties the batch and keeps its memory.
 func (b *Batch) reset() {
-	for i := range b.lanes {
-		b.lanes[i].reset()
+	for i := range b.cold {
+		b.cold[i].reset()
 	}
 	b.jobs.reset()
 	b.bodies.reset()

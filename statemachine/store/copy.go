@@ -21,10 +21,10 @@ type rangeCopy struct {
 	// pending has the changes of the source, in key order, and deleted the ranges of the batch.
 	pending []coldRecord
 	deleted []keyRange
-	// lane is that of the target, and since its length at the time of the call.
-	lane  *lane
-	since int
-	// expanded is set while the records are in the lane instead.
+	// written has the changes of the target's table, and since is their number at the time of the call.
+	written *coldChanges
+	since   int
+	// expanded is set while the records are in written instead.
 	expanded bool
 }
 
@@ -54,20 +54,20 @@ func (b *Batch) addCopy(c *rangeCopy) {
 	if keptInRecent(c.target.from) {
 		panic(fmt.Sprintf("store: the target %x of a copy is cached", c.target.from))
 	}
-	c.lane, c.deleted = b.lane(keys.TableOf(bytesOf(c.target.from))), slices.Clone(b.ranges)
+	c.written, c.deleted = b.changesOf(keys.TableOf(bytesOf(c.target.from))), slices.Clone(b.ranges)
 	b.expand(c.source)
 	b.expand(c.target) // so that the targets of pending copies are disjoint
-	source := b.lane(keys.TableOf(bytesOf(c.source.from)))
+	source := b.changesOf(keys.TableOf(bytesOf(c.source.from)))
 	for _, key := range source.keysIn(c.source) {
 		value, _ := source.get(key)
 		c.pending = append(c.pending, coldRecord{key: key, value: value})
 	}
-	c.since = len(c.lane.writes)
+	c.since = len(c.written.writes)
 	b.copies = append(b.copies, c)
 	b.pushUndo(undo{kind: undoCopy})
 }
 
-// expand moves the records of the copies that overlap a range into their lanes, where reads find them.
+// expand moves the records of the copies that overlap a range into the batch's changes, where reads find them.
 func (b *Batch) expand(r keyRange) {
 	for _, c := range b.copies {
 		if c.expanded || r.to <= c.target.from || c.target.to <= r.from {
@@ -91,7 +91,7 @@ func (c *rangeCopy) each(db *pebble.DB, visit func(key, value []byte) error) (er
 	}
 	defer func() { err = errors.Join(err, iter.Close()) }()
 
-	index, changed, only := 0, len(c.lane.writes) > c.since, c.only
+	index, changed, only := 0, len(c.written.writes) > c.since, c.only
 	// skips reports whether a key of the source is left out. The keys must ascend.
 	skips := func(key []byte) bool {
 		for len(only) > 0 && bytes.Compare(only[0], key) < 0 {
@@ -102,7 +102,7 @@ func (c *rangeCopy) each(db *pebble.DB, visit func(key, value []byte) error) (er
 	emit := func(key, value []byte) error {
 		key, value = c.convert(index, key, value)
 		index++
-		if changed && c.lane.changedSince(view(key), c.since) {
+		if changed && c.written.changedSince(view(key), c.since) {
 			return nil
 		}
 		return visit(key, value)

@@ -110,9 +110,9 @@ func (b *Batch) sortedRecords() []coldRecord {
 	for _, record := range b.dirty {
 		records = append(records, coldRecord{key: record.key, value: record.value})
 	}
-	for i := range b.lanes {
-		b.lanes[i].makeIndex() // marks the superseded changes
-		for _, w := range b.lanes[i].writes {
+	for i := range b.cold {
+		b.cold[i].makeIndex() // marks the superseded changes
+		for _, w := range b.cold[i].writes {
 			if !w.superseded {
 				records = append(records, coldRecord{key: w.key, value: w.value})
 			}

@@ -154,7 +154,7 @@ func (d *DB) insert(number uint64, ranges []keyRange, records []mergedRecord) er
 	for _, r := range records {
 		d.runs = countRecord(d.runs, r.key, r.value)
 		if table := keys.TableOf(bytesOf(r.key)); keys.Where(table) == keys.Cold {
-			written[laneOf(table)] += int64(len(r.key) + len(r.value))
+			written[coldIndex(table)] += int64(len(r.key) + len(r.value))
 		}
 	}
 	d.log.memory.add(out.Len())

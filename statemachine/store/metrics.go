@@ -99,5 +99,5 @@ func (d *DB) StateBytes() int64 {
 // MemoryBytes estimates how much was written to a cold table, in all namespaces, and is not in
 // the files yet.
 func (v *View) MemoryBytes(table keys.Table) int64 {
-	return min(v.db.unflushed[laneOf(table)].Load(), v.db.log.memory.bytes())
+	return min(v.db.unflushed[coldIndex(table)].Load(), v.db.log.memory.bytes())
 }

@@ -67,7 +67,7 @@ func (b *Batch) walkCold(from, to []byte, old, fresh func(key, value []byte) boo
 		return
 	}
 	defer func() { b.fail(c.close()) }()
-	pending := b.lane(keys.TableOf(from))
+	pending := b.changesOf(keys.TableOf(from))
 	next := pending.first(view(from), to)
 	for valid := c.first(); valid || next.found; {
 		if next.found && (!valid || next.key <= view(c.iter.Key())) {

@@ -28,7 +28,7 @@ func (v *View) SpanBytes(from, to []byte) int64 {
 	}
 	d := v.db
 	// Read this first: what is flushed meanwhile then counts twice, not never.
-	inMemory := min(d.unflushed[laneOf(keys.TableOf(from))].Load(), d.PendingBytes())
+	inMemory := min(d.unflushed[coldIndex(keys.TableOf(from))].Load(), d.PendingBytes())
 	onDisk, err := d.pebble.EstimateDiskUsage(from, to)
 	if err != nil { // only for a span out of order, which is excluded above
 		return d.DiskBytes()

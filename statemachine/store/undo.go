@@ -6,7 +6,7 @@ type undoKind uint8
 const (
 	undoHot    undoKind = iota // of a hot record, the first of the batch
 	undoMemory                 // of a record in memory that dirty does not gain
-	undoCold                   // of a cold record: an addition to a lane
+	undoCold                   // of a cold record: an addition to the changes of its table
 	undoRange                  // an addition to ranges
 	undoCopy                   // an addition to copies
 	undoExpand                 // an addition to expansions
@@ -17,7 +17,7 @@ type undo struct {
 	record *hotRecord
 	old    []byte
 	kind   undoKind
-	lane   uint8
+	table  uint8 // an index of coldTables
 }
 
 // Mark returns a mark for Rollback.
@@ -49,7 +49,7 @@ func (b *Batch) revert(u undo) {
 		last := len(b.expansions) - 1
 		b.expansions[last].expanded, b.expansions = false, b.expansions[:last]
 	case undoCold:
-		b.lanes[u.lane].removeLast()
+		b.cold[u.table].removeLast()
 	case undoHot, undoMemory:
 		b.replaceHot(u.record, u.old)
 		if u.kind == undoHot {

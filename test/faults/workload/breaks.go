@@ -82,7 +82,7 @@ func (t *contest) breakHold(in situation) error {
 
 // victim opens a session of a new client, which reaches the nodes through a relay.
 func (t *contest) victim(in situation) (*relay, *conclave.Session, error) {
-	pool, where := t.load.pool, t.laneAs(t.recipe.user)
+	pool, where := t.load.pool, t.routeAs(t.recipe.user)
 	link, err := newRelay(t.load.life, pool.endpoints(where), t.load.cfg.Dial)
 	if err != nil {
 		return nil, nil, err

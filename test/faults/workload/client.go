@@ -43,7 +43,7 @@ func (l *Load) dial(w history.Workload, via history.Via, node int, namespace str
 	}
 	c := &client{load: l, workload: w, via: via, namespace: namespace, rand: rng, number: l.numbers.Add(1)}
 	c.etcdPort = l.pool.nextPort(clientGroup{w, via})
-	where := c.laneAs(userOf(w, via))
+	where := c.routeAs(userOf(w, via))
 	if where.node = node; node != everyNode {
 		c.node = l.pool.endpoints(where)[0]
 	}
@@ -59,15 +59,15 @@ func (l *Load) dial(w history.Workload, via history.Via, node int, namespace str
 	return c, err
 }
 
-// laneAs returns the lane of a user to all nodes, with the client's port and namespace.
-func (c *client) laneAs(u profile.User) lane {
+// routeAs returns the route of a user to all nodes, with the client's port and namespace.
+func (c *client) routeAs(u profile.User) route {
 	name, _, _ := strings.Cut(c.namespace, "#")
-	return lane{workload: c.workload, node: everyNode, namespace: name, etcdPort: c.etcdPort, user: u.Name}
+	return route{workload: c.workload, node: everyNode, namespace: name, etcdPort: c.etcdPort, user: u.Name}
 }
 
 // as returns a shared SDK client of another user, for a task outside of the client's role.
 func (c *client) as(u profile.User) (*conclave.Client, error) {
-	return c.load.pool.sdkClient(c.laneAs(u))
+	return c.load.pool.sdkClient(c.routeAs(u))
 }
 
 // mix is what clients a workload has.

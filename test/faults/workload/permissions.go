@@ -28,7 +28,7 @@ func (c *client) revokeAndWrite() error {
 	}
 	var reads []func()
 	for node, endpoint := range c.load.cfg.Endpoints {
-		where := c.laneAs(secretReader)
+		where := c.routeAs(secretReader)
 		where.node = node
 		reader, err := c.load.pool.sdkClient(where)
 		if err != nil {

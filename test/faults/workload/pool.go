@@ -21,8 +21,8 @@ import (
 // everyNode stands for all endpoints instead of one.
 const everyNode = -1
 
-// lane is what clients have in common that share connections.
-type lane struct {
+// route is what clients have in common that share connections.
+type route struct {
 	workload  history.Workload
 	node      int // or everyNode
 	namespace string
@@ -36,7 +36,7 @@ type clientGroup struct {
 	via      history.Via
 }
 
-// pool dials each lane once.
+// pool dials each route once.
 type pool struct {
 	cfg   Config
 	life  context.Context // of etcd's clients, some of whose calls end with it alone
@@ -47,8 +47,8 @@ type pool struct {
 	raw map[history.Workload]*http.Transport
 
 	mu     sync.Mutex // protects what follows, and orders dialing
-	sdk    map[lane]*conclave.Client
-	etcd   map[lane]*clientv3.Client
+	sdk    map[route]*conclave.Client
+	etcd   map[route]*clientv3.Client
 	dialed map[clientGroup]int
 }
 
@@ -58,8 +58,8 @@ func newPool(life context.Context, cfg Config) *pool {
 		life:   life,
 		users:  usersByName(),
 		raw:    make(map[history.Workload]*http.Transport),
-		sdk:    make(map[lane]*conclave.Client),
-		etcd:   make(map[lane]*clientv3.Client),
+		sdk:    make(map[route]*conclave.Client),
+		etcd:   make(map[route]*clientv3.Client),
 		dialed: make(map[clientGroup]int),
 	}
 	p.transport = p.newTransport()
@@ -104,7 +104,7 @@ func (p *pool) open() (err error) {
 			return err
 		}
 	}
-	where := lane{node: everyNode, namespace: "default", user: keyUser.Name}
+	where := route{node: everyNode, namespace: "default", user: keyUser.Name}
 	if _, err := p.sdkClient(where); err != nil || len(p.cfg.EtcdEndpoints) == 0 {
 		return err
 	}
@@ -121,8 +121,8 @@ func (p *pool) nextPort(g clientGroup) (etcdPort bool) {
 	return len(p.cfg.EtcdEndpoints) > 0 && p.dialed[g]%2 == 0
 }
 
-// endpoints returns the URLs that the clients of a lane use.
-func (p *pool) endpoints(where lane) []string {
+// endpoints returns the URLs that the clients of a route use.
+func (p *pool) endpoints(where route) []string {
 	all := p.cfg.Endpoints
 	if where.etcdPort {
 		all = p.cfg.EtcdEndpoints
@@ -133,8 +133,8 @@ func (p *pool) endpoints(where lane) []string {
 	return all[where.node : where.node+1]
 }
 
-// sdkClient is the SDK client of a lane. Nothing is connected before it is used.
-func (p *pool) sdkClient(where lane) (*conclave.Client, error) {
+// sdkClient is the SDK client of a route. Nothing is connected before it is used.
+func (p *pool) sdkClient(where route) (*conclave.Client, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if c := p.sdk[where]; c != nil {
@@ -149,7 +149,7 @@ func (p *pool) sdkClient(where lane) (*conclave.Client, error) {
 
 // ownSDK dials a client that is shared with nobody: for one that vanishes together
 // with its connections. Who asks for it closes it.
-func (p *pool) ownSDK(where lane, endpoints []string, more ...conclave.Option) (*conclave.Client, error) {
+func (p *pool) ownSDK(where route, endpoints []string, more ...conclave.Option) (*conclave.Client, error) {
 	opts := []conclave.Option{conclave.WithNamespace(where.namespace), conclave.WithLogger(slog.New(slog.DiscardHandler)),
 		conclave.WithDialTimeout(500 * time.Millisecond), conclave.WithRequestTimeout(time.Second)}
 	if p.cfg.Profile != nil {
@@ -165,8 +165,8 @@ func (p *pool) ownSDK(where lane, endpoints []string, more ...conclave.Option) (
 	return conclave.Dial(context.Background(), endpoints, append(opts, more...)...)
 }
 
-// etcdClient is etcd's client of a lane, which knows no namespaces.
-func (p *pool) etcdClient(where lane) (*clientv3.Client, error) {
+// etcdClient is etcd's client of a route, which knows no namespaces.
+func (p *pool) etcdClient(where route) (*clientv3.Client, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if c := p.etcd[where]; c != nil {

@@ -54,7 +54,7 @@ func (w *queueWorker) turn() {
 
 // redial gives the worker a client of its own.
 func (w *queueWorker) redial() bool {
-	where := w.laneAs(userOf(history.Queues, history.SDK))
+	where := w.routeAs(userOf(history.Queues, history.SDK))
 	sdk, err := w.load.pool.ownSDK(where, w.load.pool.endpoints(where))
 	if err != nil {
 		return false // pool.open has dialed the same endpoints

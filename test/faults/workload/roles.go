@@ -25,8 +25,8 @@ var (
 )
 
 // revocableWorker returns the user whose role one crew revokes.
-func revocableWorker(lane int) profile.User {
-	return profile.NamedUser(fmt.Sprint("worker-", lane), workerTasks...)
+func revocableWorker(index int) profile.User {
+	return profile.NamedUser(fmt.Sprint("worker-", index), workerTasks...)
 }
 
 // users has the smallest role for the SDK clients of each workload. The holders and waiters
@@ -67,8 +67,8 @@ func userOf(w history.Workload, via history.Via) profile.User {
 
 func usersByName() map[string]profile.User {
 	all := map[string]profile.User{secretReader.Name: secretReader, steadyWorker.Name: steadyWorker, observer.Name: observer}
-	for lane := range crews {
-		all[revocableWorker(lane).Name] = revocableWorker(lane)
+	for index := range crews {
+		all[revocableWorker(index).Name] = revocableWorker(index)
 	}
 	for _, u := range users {
 		all[u.Name] = u

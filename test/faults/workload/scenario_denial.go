@@ -140,7 +140,7 @@ func deniedWrites(t *trial) {
 // deniedEtcdWrites tries writes through etcd's API as a user who can only read. If one of them took effect
 // despite its error, the log of "default" would have a write that the history does not explain.
 func deniedEtcdWrites(t *trial) {
-	c, err := t.load.pool.etcdClient(lane{workload: history.Permissions, node: t.rand.IntN(len(t.load.cfg.Endpoints)),
+	c, err := t.load.pool.etcdClient(route{workload: history.Permissions, node: t.rand.IntN(len(t.load.cfg.Endpoints)),
 		namespace: "default", etcdPort: t.chance(2), user: users[history.Watches].Name})
 	if err != nil {
 		t.OK(errors.Join(errAbandoned, err))

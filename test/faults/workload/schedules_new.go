@@ -14,7 +14,7 @@ import (
 func newSchedules(l *Load) {
 	for _, c := range l.hire(history.Schedules, mix{clients: 2, rate: 1}) {
 		l.clients.Go(func() {
-			where := c.laneAs(userOf(history.Schedules, history.SDK))
+			where := c.routeAs(userOf(history.Schedules, history.SDK))
 			for where.node = 0; c.next(); where.node = (where.node + 1) % len(l.cfg.Endpoints) {
 				if sdk, err := l.pool.sdkClient(where); err == nil {
 					c.sdk, c.node = sdk, l.pool.endpoints(where)[0]

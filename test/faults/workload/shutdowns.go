@@ -31,7 +31,7 @@ func (t *contest) shutDown() error {
 	} else if _, err := t.rival(); err != nil {
 		return err
 	}
-	where := t.laneAs(t.recipe.user)
+	where := t.routeAs(t.recipe.user)
 	sdk, err := t.load.pool.ownSDK(where, t.load.pool.endpoints(where), conclave.WithRequestTimeout(handshakeTimeout))
 	if err != nil {
 		return err

@@ -58,6 +58,6 @@ func (b *confirmingBody) Read(p []byte) (int, error) {
 
 // confirmingClient returns a client like c.sdk with a confirmingTransport. The caller closes it.
 func (c *client) confirmingClient() (*conclave.Client, error) {
-	p, where := c.load.pool, c.laneAs(userOf(c.workload, c.via))
+	p, where := c.load.pool, c.routeAs(userOf(c.workload, c.via))
 	return p.ownSDK(where, c.sdk.Endpoints(), conclave.WithHTTPClient(&http.Client{Transport: confirmingTransport{p.transport}}))
 }

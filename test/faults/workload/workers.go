@@ -57,13 +57,13 @@ type Machine interface {
 // served, and so must a new process, although the others keep their sessions.
 func workers(l *Load) finish {
 	origin := l.cfg.Machines.Now() - l.history.Now()
-	for lane := range crews {
-		c, err := l.dial(history.Workers, history.SDK, everyNode, "default", l.rng(history.Workers, lane))
+	for index := range crews {
+		c, err := l.dial(history.Workers, history.SDK, everyNode, "default", l.rng(history.Workers, index))
 		if err != nil {
 			continue // dial has recorded it
 		}
 		l.clients.Go(func() {
-			for c.next() && newCrew(c, lane, origin).run() {
+			for c.next() && newCrew(c, index, origin).run() {
 			}
 		})
 	}
@@ -73,7 +73,7 @@ func workers(l *Load) finish {
 // crew is one round. Its client is the administrator.
 type crew struct {
 	*client
-	lane   int
+	index  int
 	origin time.Duration // the true time at which the history began
 	recipe recipe
 	// space is the name of the namespace, and name that of the hold.
@@ -98,10 +98,10 @@ type crew struct {
 
 type period struct{ from, to time.Duration }
 
-func newCrew(c *client, lane int, origin time.Duration) *crew {
+func newCrew(c *client, index int, origin time.Duration) *crew {
 	all := slices.Concat(slices.DeleteFunc(slices.Clone(recipes), func(r recipe) bool { return r.rival == nil }), workerRecipes)
 	k := &crew{
-		client: c, lane: lane, origin: origin, recipe: all[c.rand.IntN(len(all))], space: fmt.Sprint("workers-", lane),
+		client: c, index: index, origin: origin, recipe: all[c.rand.IntN(len(all))], space: fmt.Sprint("workers-", index),
 		ttl: time.Duration(1+c.rand.IntN(4)) * time.Second, longest: c.between(50*time.Millisecond, 4*time.Second),
 		ending: make(chan struct{}),
 	}

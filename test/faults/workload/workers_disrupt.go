@@ -149,7 +149,7 @@ func (k *crew) limit(_ *worker, d time.Duration) {
 
 // revoke takes the role from the user of half of the workers.
 func (k *crew) revoke(_ *worker, d time.Duration) {
-	name, p := revocableWorker(k.lane).Name, &period{k.now(), math.MaxInt64}
+	name, p := revocableWorker(k.index).Name, &period{k.now(), math.MaxInt64}
 	k.revocations = append(k.revocations, p)
 	time.AfterFunc(k.between(k.roleChange/2, 2*k.roleChange+time.Millisecond), k.handOff) // before the waits are canceled
 	revoked := k.administer(func(ctx context.Context) error { return k.sdk.RevokeRole(ctx, name, name) })
@@ -163,7 +163,7 @@ func (k *crew) grantRole(ctx context.Context) error {
 	if k.load.cfg.Profile == nil {
 		return nil
 	}
-	name := revocableWorker(k.lane).Name
+	name := revocableWorker(k.index).Name
 	defer func(began time.Duration) { k.roleChange = k.now() - began }(k.now())
 	return k.sdk.GrantRole(ctx, name, name)
 }

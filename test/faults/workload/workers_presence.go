@@ -124,7 +124,7 @@ func (k *crew) kill(w *worker) {
 		}
 	}
 	k.load.clients.Go(func() {
-		admin, err := k.load.pool.sdkClient(lane{workload: history.Workers, node: everyNode, namespace: r.Namespace, user: observer.Name})
+		admin, err := k.load.pool.sdkClient(route{workload: history.Workers, node: everyNode, namespace: r.Namespace, user: observer.Name})
 		if err != nil {
 			k.complain("a client cannot be created: %v", err)
 			return

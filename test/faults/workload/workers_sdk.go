@@ -51,7 +51,7 @@ func (w *sdkWorker) dial(ctx context.Context) (err error) {
 	opts := []conclave.Option{conclave.WithNamespace(w.space), conclave.WithLogger(slog.New(slog.DiscardHandler))}
 	if p, user := w.load.cfg.Profile, steadyWorker; p != nil {
 		if w.revocable {
-			user = revocableWorker(w.lane)
+			user = revocableWorker(w.index)
 		}
 		secure := cheap(p.TLS())
 		if w.proxy != "" {
@@ -59,7 +59,7 @@ func (w *sdkWorker) dial(ctx context.Context) (err error) {
 		}
 		opts = append(append(opts, p.DialOptions(user)...), conclave.WithTLS(secure))
 	}
-	endpoints := pool.endpoints(lane{node: everyNode, etcdPort: w.chance(4)})
+	endpoints := pool.endpoints(route{node: everyNode, etcdPort: w.chance(4)})
 	if w.proxy != "" {
 		endpoints, opts = []string{w.proxy}, append(opts, conclave.WithFixedEndpoints())
 	} else if w.chance(3) {

@@ -67,10 +67,10 @@ func (q *forwardQueue) dropEnded() {
 	})
 }
 
-// forwardLanes divides commands between two streams to a peer. A flood fills the buffers of its stream in
+// forwardStreams divides commands between two streams to a peer. A flood fills the buffers of its stream in
 // both directions, where nothing can pass it. So a namespace with a log entry's worth of commands in
 // progress uses the second stream, and the first stays short.
-type forwardLanes struct {
+type forwardStreams struct {
 	quiet, busy *forwarder
 
 	mu sync.Mutex
@@ -81,35 +81,35 @@ type forwardLanes struct {
 // forwardLoad is a number of commands and their size.
 type forwardLoad struct{ commands, bytes int }
 
-func newForwardLanes(quiet, busy *forwarder) *forwardLanes {
-	return &forwardLanes{quiet: quiet, busy: busy, open: make(map[uint32]forwardLoad)}
+func newForwardStreams(quiet, busy *forwarder) *forwardStreams {
+	return &forwardStreams{quiet: quiet, busy: busy, open: make(map[uint32]forwardLoad)}
 }
 
 // choose returns the stream for commands that are forwarded together, and a function to call when they
 // have ended. They count for the namespace of the first.
-func (l *forwardLanes) choose(proposals []Proposal) (_ *forwarder, done func()) {
+func (s *forwardStreams) choose(proposals []Proposal) (_ *forwarder, done func()) {
 	namespace, bytes := uint32(0), 0
 	for i, p := range proposals {
 		if bytes += len(p.Command); i == 0 {
 			namespace = entry.NamespaceOf(p.Command)
 		}
 	}
-	done = func() { l.add(namespace, -len(proposals), -bytes) }
-	if own := l.add(namespace, len(proposals), bytes); own.commands > leader.MaxBatchOps || own.bytes > leader.MaxBatchBytes {
-		return l.busy, done
+	done = func() { s.add(namespace, -len(proposals), -bytes) }
+	if own := s.add(namespace, len(proposals), bytes); own.commands > leader.MaxBatchOps || own.bytes > leader.MaxBatchBytes {
+		return s.busy, done
 	}
-	return l.quiet, done
+	return s.quiet, done
 }
 
 // add changes a namespace's load and returns it.
-func (l *forwardLanes) add(namespace uint32, commands, bytes int) forwardLoad {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	own := forwardLoad{l.open[namespace].commands + commands, l.open[namespace].bytes + bytes}
+func (s *forwardStreams) add(namespace uint32, commands, bytes int) forwardLoad {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own := forwardLoad{s.open[namespace].commands + commands, s.open[namespace].bytes + bytes}
 	if own.commands == 0 {
-		delete(l.open, namespace)
+		delete(s.open, namespace)
 	} else {
-		l.open[namespace] = own
+		s.open[namespace] = own
 	}
 	return own
 }

@@ -19,7 +19,7 @@ type Peer struct {
 	name   string
 	client *Client
 	pool   *Pool
-	calls  *forwardLanes
+	calls  *forwardStreams
 	// uptime is that of the node's last status, in milliseconds. disturbed holds a token after a status
 	// that failed or may have come from another process.
 	uptime    atomic.Int64
@@ -80,9 +80,9 @@ func (f Forwarded) Term() uint64 { return f.group.term }
 // Forward has the peer propose commands, and waits until all have an outcome. Closing lost ends
 // the wait as ctx does, but only for repeatable commands. An error applies to all commands.
 func (p *Peer) Forward(ctx context.Context, shard uint64, proposals []Proposal, lost <-chan struct{}) (Forwarded, error) {
-	lane, done := p.calls.choose(proposals)
+	stream, done := p.calls.choose(proposals)
 	defer done()
-	group, err := lane.propose(ctx, shard, proposals, lost)
+	group, err := stream.propose(ctx, shard, proposals, lost)
 	return Forwarded{group}, err
 }
 

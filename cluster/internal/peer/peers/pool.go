@@ -78,7 +78,7 @@ func (p *Pool) startLocked(name, url string) (context.Context, *Peer) {
 		disturbed: make(chan struct{}, 1), idleReads: make(chan *readStream, maxIdleReads),
 	}
 	peer.setURL(url)
-	peer.calls = newForwardLanes(newForwarder(peer.service), newForwarder(peer.service))
+	peer.calls = newForwardStreams(newForwarder(peer.service), newForwarder(peer.service))
 	p.work.Go(func() { peer.calls.quiet.run(ctx) })
 	p.work.Go(func() { peer.calls.busy.run(ctx) })
 	return ctx, peer

@@ -9,16 +9,16 @@ import (
 )
 
 func TestBusyNamespacesUseTheSecondStream(t *testing.T) {
-	l := newForwardLanes(newForwarder(nil), newForwarder(nil))
+	l := newForwardStreams(newForwarder(nil), newForwarder(nil))
 	var ends []func()
-	want := func(lane *forwarder, namespace uint32, count, bytes int) {
+	want := func(stream *forwarder, namespace uint32, count, bytes int) {
 		t.Helper()
 		command, err := (&logv1.Command{NamespaceId: namespace, Body: &logv1.Command_Put{Put: &logv1.Put{Value: make([]byte, bytes)}}}).MarshalVT()
 		if err != nil {
 			t.Fatal(err)
 		}
 		got, done := l.choose(slices.Repeat([]Proposal{{Command: command}}, count))
-		if ends = append(ends, done); got != lane {
+		if ends = append(ends, done); got != stream {
 			t.Errorf("%d commands of namespace %d use the wrong stream", count, namespace)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
-// coldTables are the cold tables in key order. Each has a lane in a batch.
+// coldTables are the cold tables in key order. A batch keeps the changes of each apart.
 var coldTables = [...]keys.Table{
 	keys.Latest, keys.History, keys.Revisions, keys.RevisionTimes, keys.Ticket, keys.ColdTimer,
 	keys.Queue, keys.Job, keys.JobBody, keys.JobState, keys.JobDedup,
@@ -17,8 +17,8 @@ var coldTables = [...]keys.Table{
 	keys.DedupeClient, keys.DedupeLarge, keys.DedupeResults, keys.Counter,
 }
 
-// laneOf returns the index of a cold table in coldTables.
-func laneOf(table keys.Table) int {
+// coldIndex returns the index of a cold table in coldTables.
+func coldIndex(table keys.Table) int {
 	i := slices.Index(coldTables[:], table)
 	if i < 0 {
 		panic(fmt.Sprintf("store: table %x is not cold", table))
@@ -26,11 +26,11 @@ func laneOf(table keys.Table) int {
 	return i
 }
 
-// lane has a batch's changes of one cold table, in the order in which they were made.
+// coldChanges has a batch's changes of one cold table, in the order in which they were made.
 // Most are never read before they are on disk, so the search structures are only built
 // when needed: index covers the changes up to indexed, and order those up to ordered,
 // which is never more.
-type lane struct {
+type coldChanges struct {
 	writes  []write
 	index   map[string]int32
 	indexed int
@@ -49,12 +49,12 @@ type write struct {
 	superseded bool
 }
 
-func (l *lane) add(key string, value []byte) {
+func (l *coldChanges) add(key string, value []byte) {
 	l.writes = append(l.writes, write{key: key, value: value})
 }
 
 // removeLast removes the last change.
-func (l *lane) removeLast() {
+func (l *coldChanges) removeLast() {
 	last := len(l.writes) - 1
 	w := l.writes[last]
 	if l.ordered > last {
@@ -79,7 +79,7 @@ func (l *lane) removeLast() {
 }
 
 // get returns the changed value of a key, if it was changed.
-func (l *lane) get(key string) (value []byte, changed bool) {
+func (l *coldChanges) get(key string) (value []byte, changed bool) {
 	// Consecutive commands mostly change the same queue and the same client, which then needs no index.
 	if n := len(l.writes); n > 0 && l.writes[n-1].key == key {
 		return l.writes[n-1].value, true
@@ -91,14 +91,14 @@ func (l *lane) get(key string) (value []byte, changed bool) {
 	return nil, false
 }
 
-// changedSince reports whether a key was changed after the lane had a length.
-func (l *lane) changedSince(key string, length int) bool {
+// changedSince reports whether a key was changed after the first length changes.
+func (l *coldChanges) changedSince(key string, length int) bool {
 	l.makeIndex()
 	i, ok := l.index[key]
 	return ok && int(i) >= length
 }
 
-// coldRecord is a change in a lane.
+// coldRecord is a change of a cold table.
 type coldRecord struct {
 	key   string
 	value []byte
@@ -106,7 +106,7 @@ type coldRecord struct {
 }
 
 // first returns the first changed key in [from, to).
-func (l *lane) first(from string, to []byte) (first coldRecord) {
+func (l *coldChanges) first(from string, to []byte) (first coldRecord) {
 	l.makeOrder()
 	l.order.Ascend(from, func(key string, i int32) bool {
 		if to == nil || key < view(to) {
@@ -118,7 +118,7 @@ func (l *lane) first(from string, to []byte) (first coldRecord) {
 }
 
 // keysIn returns the changed keys in a range.
-func (l *lane) keysIn(r keyRange) (found []string) {
+func (l *coldChanges) keysIn(r keyRange) (found []string) {
 	l.makeOrder()
 	l.order.Ascend(r.from, func(key string, _ int32) bool {
 		if key >= r.to {
@@ -131,7 +131,7 @@ func (l *lane) keysIn(r keyRange) (found []string) {
 }
 
 // makeIndex adds the latest changes to the index.
-func (l *lane) makeIndex() {
+func (l *coldChanges) makeIndex() {
 	if l.index == nil && len(l.writes) > 0 {
 		l.index = make(map[string]int32)
 	}
@@ -147,7 +147,7 @@ func (l *lane) makeIndex() {
 }
 
 // makeOrder adds the latest changes to the order.
-func (l *lane) makeOrder() {
+func (l *coldChanges) makeOrder() {
 	l.makeIndex()
 	for ; l.ordered < len(l.writes); l.ordered++ {
 		l.order.Set(l.writes[l.ordered].key, int32(l.ordered))
@@ -156,7 +156,7 @@ func (l *lane) makeOrder() {
 
 // each calls visit for the changes to write, in the order in which they were made. It skips changes
 // known to be superseded.
-func (l *lane) each(visit func(w *write)) {
+func (l *coldChanges) each(visit func(w *write)) {
 	if l.indexed > 0 { // a record that the batch has read is often changed again
 		l.makeIndex()
 	}
@@ -168,8 +168,8 @@ func (l *lane) each(visit func(w *write)) {
 	}
 }
 
-// reset empties the lane and keeps its memory.
-func (l *lane) reset() {
+// reset removes the changes and keeps their memory.
+func (l *coldChanges) reset() {
 	clear(l.writes)
 	clear(l.index)
 	l.order.Clear()

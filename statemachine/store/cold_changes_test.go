@@ -10,12 +10,12 @@ import (
 	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
-// A lane finds the last value written, whether or not it was searched before, and after
+// A coldChanges finds the last value written, whether or not it was searched before, and after
 // any rollback.
-func TestLaneMatchesAPlainMap(t *testing.T) {
+func TestColdChangesMatchAPlainMap(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 2))
-		var l lane
+		var l coldChanges
 		states := []map[string]string{{}} // after each change that still stands
 		for step := range 2000 {
 			key := fmt.Sprintf("k%02d", rng.IntN(40))
@@ -66,8 +66,8 @@ func from(m map[string]string, key string) []string {
 }
 
 // A value that is known to be overwritten in the same batch is not written.
-func TestLaneLeavesOutWhatIsSuperseded(t *testing.T) {
-	var l lane
+func TestColdChangesLeaveOutWhatIsSuperseded(t *testing.T) {
+	var l coldChanges
 	for n := range 10 {
 		l.get("k")
 		l.add("k", fmt.Append(nil, n))
@@ -82,8 +82,8 @@ func TestLaneLeavesOutWhatIsSuperseded(t *testing.T) {
 	}
 }
 
-// Every cold table has a lane, and no other has.
-func TestLanesAreOfTheColdTables(t *testing.T) {
+// Every cold table is in coldTables, and no other is.
+func TestColdTablesAreListed(t *testing.T) {
 	for table := range keys.Table(255) {
 		if (keys.Where(table) == keys.Cold) != slices.Contains(coldTables[:], table) {
 			t.Errorf("table %x: cold is %v", table, keys.Where(table) == keys.Cold)
