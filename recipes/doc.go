@@ -1,39 +1,27 @@
-// Package recipes holds the rules of every recipe: pure functions from a state
-// and a command to a result.
+// Package recipes decides every command and query: it calls the rule that a recipe has for it.
 //
-// # What a rule is
+// A rule is a pure function from a state and a command to a result. Package core says what a rule may do, and has
+// the sessions, waits and timers that all recipes use. Each recipe is a package below this one:
 //
-//	func AcquireMutex(tx Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResult, *logv1.Refusal)
+//	mutex      locks, read-write locks and semaphores
+//	election   leader elections
+//	registry   service registration
+//	lease      leases and sessions, as clients see them
+//	queue      job queues
+//	schedule   jobs at certain times; uses queue
+//	partition  partitions that are divided among members
+//	barrier    barriers with rounds
+//	counter    counters, IDs and latches
+//	rate       rate limits; queue uses its bucket
+//	kv         keys, and the compaction of their history
+//	txn        transactions over keys, locks, terms and jobs
+//	transfer   imports and exports of keys
+//	auth       users, roles and permissions
+//	system     nodes, shards and namespaces; uses auth
 //
-// Each call is one command and one commit. A rule only reads and writes records through
-// Tx: it uses no clock but tx.Clock(), no randomness, no goroutines and no map
-// iteration. So every replica that applies the same log reaches the same state. A
-// refusal is a result like any other and has the reason why nothing was done. A broken
-// invariant panics, because otherwise the replica would silently diverge.
+// To read a recipe, start with its doc.go, and then its recipe.go, which lists what it adds to package core.
 //
-// # Sessions and what they own
-//
-// A session is a lease that its client renews. Everything that a session holds, waits
-// for, has claimed or has registered is listed under it (owned.go). So when a session
-// ends, the same commit releases everything and grants it to the first waiter.
-//
-// # Waits
-//
-// A wait is a ticket (ticket.go): a position in a wait queue, numbered by the revision that
-// created it. It ends with exactly one TicketEvent.
-//
-//	            granted
-//	          ┌─────────▶ GRANTED ──── until a minute after the hold
-//	WAITING ──┤ bound passed ▶ TIMED_OUT ─┐
-//	          │ canceled ────▶ CANCELED ──┤ forgotten after a minute
-//	          └ session ended ▶ SESSION_LOST ┘
-//
-// # Time
-//
-// A session counts as ended as soon as its deadline has passed, even if the command
-// that removes it is not applied yet: it can do nothing, and nothing is granted to it.
-//
-// Everything that happens later is a timer (timer.go) in one table ordered by due time.
-// The leader proposes ExpireTimers when its clock passes the first one. The timer's
-// rule checks its record again, so an outdated timer does nothing.
+// [Decide] applies a command and [Answer] answers a query; dispatch.go, which is generated, finds the rule.
+// [Catalog] lists the recipes for package core, and restore.go takes them through a restore. Package model is
+// a plain state to run rules on, and package test runs the transcripts in testdata.
 package recipes

@@ -4,7 +4,8 @@ import (
 	"slices"
 
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
-	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
+	"github.com/conclavehq/conclave/recipes/schedule"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
@@ -80,7 +81,7 @@ type firstDue struct {
 func (a *applier) nextLeaseDues() []firstDue {
 	dues := make([]firstDue, len(a.touched))
 	for i, ns := range a.touched {
-		at, found := recipes.NextLeaseDue(a.tx.begin(a.batch, ns, a.clock(ns), 0))
+		at, found := core.NextLeaseDue(a.tx.begin(a.batch, ns, a.clock(ns), 0))
 		dues[i] = firstDue{at: int64(at) - ns.ahead, found: found && !restoring(ns.restoration)}
 	}
 	return dues
@@ -94,7 +95,7 @@ func (a *applier) nextDues() []firstDue {
 			dues[i] = firstDue{at: ns.restoration.GetUntilMs(), found: true}
 			continue
 		}
-		at, found := recipes.NextDue(a.tx.begin(a.batch, ns, a.clock(ns), 0))
+		at, found := core.NextDue(a.tx.begin(a.batch, ns, a.clock(ns), 0))
 		dues[i] = firstDue{at: int64(at) - ns.ahead, found: found}
 	}
 	return dues
@@ -108,7 +109,7 @@ func (a *applier) nextWakes(all bool) []firstDue {
 	}
 	wakes := make([]firstDue, len(a.touched))
 	for i, ns := range a.touched {
-		wakes[i].at, wakes[i].found = recipes.NextWake(a.tx.begin(a.batch, ns, 0, 0))
+		wakes[i].at, wakes[i].found = schedule.NextWake(a.tx.begin(a.batch, ns, 0, 0))
 	}
 	return wakes
 }

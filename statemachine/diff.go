@@ -7,7 +7,7 @@ import (
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
 )
 
 // answerDiff answers DiffKeys.
@@ -30,7 +30,7 @@ func answerDiff(r *reader, q *queryv1.DiffKeys, out *queryv1.Answer) (refusal *l
 	result.Keys = slices.DeleteFunc(result.Keys, func(d *queryv1.KeyDiff) bool { return d.GetFirstChange() > until })
 	for _, d := range result.GetKeys() {
 		lease := d.GetOld().GetLeaseId()
-		d.LeaseEnded = lease != 0 && !recipes.LeaseAlive(r, lease)
+		d.LeaseEnded = lease != 0 && !core.LeaseAlive(r, lease)
 	}
 	out.Body = &queryv1.Answer_DiffKeys{DiffKeys: result}
 	return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/conclavehq/conclave/internal/format/keys"
-	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
@@ -145,6 +145,6 @@ func (m *Machine) RenewalDeadline(command []byte) (ms int64, ok bool) {
 		return 0, false
 	}
 	defer finishRead(view, &err)
-	remaining := recipes.LeaseRemaining(m.newReader(context.Background(), view, keys.Namespace(namespace)), lease)
+	remaining := core.ExpiresIn(m.newReader(context.Background(), view, keys.Namespace(namespace)), lease)
 	return loadShard(view).GetClockMs() + remaining, remaining > 0 && view.Err() == nil
 }

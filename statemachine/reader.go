@@ -8,6 +8,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
 	"github.com/conclavehq/conclave/statemachine/mvcc"
 	"github.com/conclavehq/conclave/statemachine/store"
 )
@@ -17,7 +18,7 @@ type reader struct {
 	view     *store.View
 	kv       mvcc.Snapshot
 	ns       keys.Namespace
-	clock    recipes.Clock
+	clock    core.Clock
 	revision int64
 	dropped  bool
 	// restored reports whether the namespace is being restored.
@@ -37,15 +38,15 @@ type reader struct {
 }
 
 var (
-	_ recipes.Reader = (*reader)(nil)
-	_ mvcc.Skimmer   = (*store.View)(nil)
+	_ core.Reader  = (*reader)(nil)
+	_ mvcc.Skimmer = (*store.View)(nil)
 )
 
 func (m *Machine) newReader(ctx context.Context, view *store.View, ns keys.Namespace) *reader {
 	rec, _ := loadNamespace(view, ns)
 	return &reader{
 		view: view, kv: mvcc.Read(view, ns), ns: ns,
-		clock:    recipes.Clock(loadShard(view).GetClockMs() + rec.GetClockAheadMs()),
+		clock:    core.Clock(loadShard(view).GetClockMs() + rec.GetClockAheadMs()),
 		revision: rec.GetRevision(), dropped: rec.GetDropped(), restored: restoring(rec.GetRestoration()),
 		restoration: rec.GetRestoration().GetAttempt(), counts: &m.counts, keysChanged: rec.GetKeysChangedMs(),
 		ctx: ctx, stop: m.open.Done(),
@@ -55,14 +56,17 @@ func (m *Machine) newReader(ctx context.Context, view *store.View, ns keys.Names
 // Namespace returns the query's namespace.
 func (r *reader) Namespace() keys.Namespace { return r.ns }
 
+// Recipes returns the list of all recipes.
+func (r *reader) Recipes() *core.Catalog { return recipes.Catalog }
+
 // Clock returns the namespace's clock of the last applied batch.
-func (r *reader) Clock() recipes.Clock { return r.clock }
+func (r *reader) Clock() core.Clock { return r.clock }
 
 // Caller returns nobody: what a user may read is decided before a query is asked.
-func (r *reader) Caller() recipes.Caller { return recipes.Caller{} }
+func (r *reader) Caller() core.Caller { return core.Caller{} }
 
 // Revision returns the namespace's revision.
-func (r *reader) Revision() recipes.Revision { return recipes.Revision(r.revision) }
+func (r *reader) Revision() core.Revision { return core.Revision(r.revision) }
 
 // Get returns a record.
 func (r *reader) Get(key []byte) []byte { return r.view.Get(key) }
@@ -81,10 +85,10 @@ func (r *reader) Range(q *logv1.Range) (*logv1.RangeResult, *logv1.Refusal) {
 }
 
 // Compacted returns the oldest readable revision, -1 if there was no compaction.
-func (r *reader) Compacted() recipes.Revision { return recipes.Revision(r.kv.Compacted()) }
+func (r *reader) Compacted() core.Revision { return core.Revision(r.kv.Compacted()) }
 
 // HashKeys hashes the keys and their history up to a revision.
-func (r *reader) HashKeys(revision recipes.Revision) uint32 {
+func (r *reader) HashKeys(revision core.Revision) uint32 {
 	// readErr returns why a hash failed.
 	hash, _ := r.kv.Hash(int64(revision), func() bool {
 		select {

@@ -7,6 +7,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
 )
 
 // restorationPatience is how long, in milliseconds of the log clock, a restoration waits for
@@ -15,8 +16,8 @@ const restorationPatience = 60_000
 
 // clock returns the time in a namespace. That of a restored one goes on from the time at which
 // its backup was made, because the records are full of such times.
-func (a *applier) clock(ns *namespace) recipes.Clock {
-	return recipes.Clock(a.shard.GetClockMs() + ns.ahead)
+func (a *applier) clock(ns *namespace) core.Clock {
+	return core.Clock(a.shard.GetClockMs() + ns.ahead)
 }
 
 // restoring reports whether a namespace is between the first part of its restoration and the

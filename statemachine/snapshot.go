@@ -12,7 +12,7 @@ import (
 	"github.com/conclavehq/conclave/internal/format/keys"
 	"github.com/conclavehq/conclave/internal/format/snapshot"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
-	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/kv"
 	"github.com/conclavehq/conclave/statemachine/mvcc"
 	"github.com/conclavehq/conclave/statemachine/store"
 )
@@ -84,7 +84,7 @@ func (m *Machine) SaveNamespace(token any, namespace uint32, from int64, out io.
 		}))
 		add(namespaceKey(ns), mustEncode(&storagev1.NamespaceRecord{Revision: head.GetRevision()}))
 		prefix := keys.NamespacePrefix(ns)
-		compacted, sweep := mvcc.Read(view, ns).Compacted(), recipes.SweepTimerKey(ns)
+		compacted, sweep := mvcc.Read(view, ns).Compacted(), kv.SweepTimerKey(ns)
 		if from <= compacted && view.Get(sweep) == nil {
 			view.Walk(prefix, keys.After(prefix), add)
 			return

@@ -9,21 +9,22 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
 	"github.com/conclavehq/conclave/statemachine/mvcc"
 	"github.com/conclavehq/conclave/statemachine/store"
 )
 
-// tx implements recipes.Tx for one command.
+// tx implements core.Tx for one command.
 type tx struct {
 	batch *store.Batch
 	kv    mvcc.KV
 	ns    *namespace
-	clock recipes.Clock
+	clock core.Clock
 	wall  int64
 	// format is that of the command's batch.
 	format uint32
 	// caller is the command's user, and shard the record with the floor.
-	caller recipes.Caller
+	caller core.Caller
 	shard  *storagev1.ShardRecord
 
 	// revision is the namespace's, including the one that the command took.
@@ -49,20 +50,20 @@ type txMark struct {
 	events    int
 }
 
-var _ recipes.Tx = (*tx)(nil)
+var _ core.Tx = (*tx)(nil)
 
 // command begins a command of a user.
 func (t *tx) command(command *logv1.Command, shard *storagev1.ShardRecord) {
-	t.caller, t.shard = recipes.CallerOf(command), shard
+	t.caller, t.shard = core.CallerOf(command), shard
 }
 
 // newTx begins a command in a namespace.
-func newTx(batch *store.Batch, ns *namespace, clock recipes.Clock, wall int64) *tx {
+func newTx(batch *store.Batch, ns *namespace, clock core.Clock, wall int64) *tx {
 	return new(tx).begin(batch, ns, clock, wall)
 }
 
 // begin begins the next command and reuses the memory of the one before.
-func (t *tx) begin(batch *store.Batch, ns *namespace, clock recipes.Clock, wall int64) *tx {
+func (t *tx) begin(batch *store.Batch, ns *namespace, clock core.Clock, wall int64) *tx {
 	clear(t.events)
 	*t = tx{
 		batch: batch, kv: mvcc.New(batch, ns.id), ns: ns,
@@ -76,7 +77,7 @@ func (t *tx) begin(batch *store.Batch, ns *namespace, clock recipes.Clock, wall 
 func (t *tx) Namespace() keys.Namespace { return t.ns.id }
 
 // Clock returns the namespace's clock of the batch.
-func (t *tx) Clock() recipes.Clock { return t.clock }
+func (t *tx) Clock() core.Clock { return t.clock }
 
 // WallMS returns the leader's wall clock.
 func (t *tx) WallMS() int64 { return t.wall }
@@ -85,15 +86,18 @@ func (t *tx) WallMS() int64 { return t.wall }
 func (t *tx) Format() uint32 { return t.format }
 
 // Caller returns the command's user.
-func (t *tx) Caller() recipes.Caller { return t.caller }
+func (t *tx) Caller() core.Caller { return t.caller }
+
+// Recipes returns the list of all recipes.
+func (t *tx) Recipes() *core.Catalog { return recipes.Catalog }
 
 // Revision returns the namespace's revision, including the command's own.
-func (t *tx) Revision() recipes.Revision { return recipes.Revision(t.revision) }
+func (t *tx) Revision() core.Revision { return core.Revision(t.revision) }
 
 // NextRevision takes the command's revision.
-func (t *tx) NextRevision() recipes.Revision {
+func (t *tx) NextRevision() core.Revision {
 	t.revision, t.taken = t.pendingRevision(), true
-	return recipes.Revision(t.revision)
+	return core.Revision(t.revision)
 }
 
 // Get returns a record.
@@ -160,7 +164,7 @@ func (t *tx) Range(q *logv1.Range) (*logv1.RangeResult, *logv1.Refusal) {
 }
 
 // Compacted returns the oldest readable revision, -1 if there was no compaction.
-func (t *tx) Compacted() recipes.Revision { return recipes.Revision(t.kv.Compacted()) }
+func (t *tx) Compacted() core.Revision { return core.Revision(t.kv.Compacted()) }
 
 // PutKey writes a version of a key under the command's revision.
 func (t *tx) PutKey(key, value []byte, leaseID int64) {
@@ -189,13 +193,13 @@ func (t *tx) DeleteKeys(key, rangeEnd []byte) []*logv1.KeyValue {
 }
 
 // HashKeys hashes the keys and their history up to a revision.
-func (t *tx) HashKeys(revision recipes.Revision) uint32 {
+func (t *tx) HashKeys(revision core.Revision) uint32 {
 	hash, _ := t.kv.Hash(int64(revision), func() bool { return false })
 	return hash
 }
 
 // CompactTo removes the history before a revision.
-func (t *tx) CompactTo(rev recipes.Revision) int64 {
+func (t *tx) CompactTo(rev core.Revision) int64 {
 	t.dropTimes(int64(rev))
 	return t.kv.Compact(int64(rev))
 }

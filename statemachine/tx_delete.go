@@ -3,7 +3,7 @@ package statemachine
 import (
 	"slices"
 
-	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
 	"github.com/conclavehq/conclave/statemachine/feed"
 	"github.com/conclavehq/conclave/statemachine/mvcc"
 )
@@ -70,7 +70,7 @@ func (t *tx) pendingRevision() int64 {
 }
 
 // BeginCompaction makes the history before a revision unreadable, and removes a part of it.
-func (t *tx) BeginCompaction(rev recipes.Revision, limit int) (removed int64, more bool) {
+func (t *tx) BeginCompaction(rev core.Revision, limit int) (removed int64, more bool) {
 	t.dropTimes(int64(rev))
 	return t.kv.BeginCompaction(int64(rev), limit)
 }

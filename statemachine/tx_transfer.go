@@ -3,7 +3,7 @@ package statemachine
 import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
 )
 
 // Export returns a page of keys.
@@ -12,7 +12,7 @@ func (t *tx) Export(q *queryv1.ExportKeys) (*queryv1.ExportKeysResult, *logv1.Re
 }
 
 // Restart moves the namespace to a revision and removes all history.
-func (t *tx) Restart(rev recipes.Revision) {
+func (t *tx) Restart(rev core.Revision) {
 	t.dropTimes(t.revision)
 	t.AdvanceTo(rev)
 	t.kv.Restart(int64(rev))
@@ -20,7 +20,7 @@ func (t *tx) Restart(rev recipes.Revision) {
 }
 
 // Skip moves the namespace to a revision and keeps the history.
-func (t *tx) Skip(rev recipes.Revision) {
+func (t *tx) Skip(rev core.Revision) {
 	t.kv.Skip(t.revision, int64(rev))
 	t.AdvanceTo(rev)
 	t.restarted = true
@@ -32,7 +32,7 @@ func (t *tx) SwapKeys(key, rangeEnd []byte, with []*logv1.KeyValue) int64 {
 }
 
 // AdvanceTo takes a revision for the rest of the command.
-func (t *tx) AdvanceTo(rev recipes.Revision) {
+func (t *tx) AdvanceTo(rev core.Revision) {
 	t.stamp()
 	t.revision, t.taken, t.number = int64(rev), true, 0
 }

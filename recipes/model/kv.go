@@ -10,24 +10,24 @@ import (
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
 )
 
 // space is the keys of a namespace with all of their versions.
 type space struct {
-	revision  recipes.Revision
-	compacted recipes.Revision
+	revision  core.Revision
+	compacted core.Revision
 	versions  map[string][]version // by key; each list oldest first
 }
 
 // version is a version of a key from a revision on; kv is nil if the key was deleted.
 type version struct {
-	from recipes.Revision
+	from core.Revision
 	kv   *logv1.KeyValue
 }
 
 // at returns a key as it was at a revision, nil if it did not exist.
-func (s *space) at(key string, rev recipes.Revision) *logv1.KeyValue {
+func (s *space) at(key string, rev core.Revision) *logv1.KeyValue {
 	var kv *logv1.KeyValue
 	for _, v := range s.versions[key] {
 		if v.from <= rev {
@@ -38,7 +38,7 @@ func (s *space) at(key string, rev recipes.Revision) *logv1.KeyValue {
 }
 
 // within returns the keys that exist in a range at a revision, in order.
-func (s *space) within(key, rangeEnd []byte, rev recipes.Revision) []*logv1.KeyValue {
+func (s *space) within(key, rangeEnd []byte, rev core.Revision) []*logv1.KeyValue {
 	var found []*logv1.KeyValue
 	for _, name := range slices.Sorted(maps.Keys(s.versions)) {
 		if kv := s.at(name, rev); kv != nil && inRange([]byte(name), key, rangeEnd) {
@@ -61,16 +61,16 @@ func inRange(key, from, end []byte) bool {
 	}
 }
 
-// Current implements recipes.Reader.
+// Current implements core.Reader.
 func (tx *Tx) Current(key []byte) *logv1.KeyValue {
 	return tx.space.at(string(key), tx.space.revision).CloneVT()
 }
 
-// Compacted implements recipes.Reader.
-func (tx *Tx) Compacted() recipes.Revision { return tx.space.compacted }
+// Compacted implements core.Reader.
+func (tx *Tx) Compacted() core.Revision { return tx.space.compacted }
 
-// HashKeys implements recipes.Reader. The real store computes another hash.
-func (tx *Tx) HashKeys(revision recipes.Revision) uint32 {
+// HashKeys implements core.Reader. The real store computes another hash.
+func (tx *Tx) HashKeys(revision core.Revision) uint32 {
 	hash := fnv.New32a()
 	for _, name := range slices.Sorted(maps.Keys(tx.space.versions)) {
 		for _, v := range tx.space.versions[name] {
@@ -82,10 +82,10 @@ func (tx *Tx) HashKeys(revision recipes.Revision) uint32 {
 	return hash.Sum32()
 }
 
-// PutKey implements recipes.Tx.
+// PutKey implements core.Tx.
 func (tx *Tx) PutKey(key, value []byte, leaseID int64) { tx.write(key, value, leaseID, false) }
 
-// MakeKey implements recipes.Tx.
+// MakeKey implements core.Tx.
 func (tx *Tx) MakeKey(key, value []byte, leaseID int64) { tx.write(key, value, leaseID, true) }
 
 func (tx *Tx) write(key, value []byte, leaseID int64, anew bool) {
@@ -108,7 +108,7 @@ func (tx *Tx) write(key, value []byte, leaseID int64, anew bool) {
 	tx.emitKV(queryv1.KVEvent_TYPE_PUT, kv, before)
 }
 
-// DeleteKeys implements recipes.Tx.
+// DeleteKeys implements core.Tx.
 func (tx *Tx) DeleteKeys(key, rangeEnd []byte) []*logv1.KeyValue {
 	gone := tx.space.within(key, rangeEnd, tx.space.revision)
 	for _, before := range gone {
@@ -152,10 +152,10 @@ func (tx *Tx) emitKV(kind queryv1.KVEvent_Type, kv, before *logv1.KeyValue) {
 	}}})
 }
 
-// DropKeys implements recipes.Tx.
+// DropKeys implements core.Tx.
 func (tx *Tx) DropKeys(key, rangeEnd []byte) int64 { return int64(len(tx.DeleteKeys(key, rangeEnd))) }
 
-// DropEach implements recipes.Tx.
+// DropEach implements core.Tx.
 func (tx *Tx) DropEach(keys [][]byte) (deleted int64) {
 	for _, key := range keys {
 		deleted += tx.DropKeys(key, nil)
@@ -163,7 +163,7 @@ func (tx *Tx) DropEach(keys [][]byte) (deleted int64) {
 	return deleted
 }
 
-// KeysExceed implements recipes.Tx.
+// KeysExceed implements core.Tx.
 func (tx *Tx) KeysExceed(key, rangeEnd []byte, limit int) bool {
 	found, tooLarge := tx.Range(&logv1.Range{Key: key, RangeEnd: rangeEnd})
 	for _, kv := range found.GetKvs() {
@@ -172,16 +172,16 @@ func (tx *Tx) KeysExceed(key, rangeEnd []byte, limit int) bool {
 	return tooLarge != nil || limit < 0
 }
 
-// BeginCompaction implements recipes.Tx. The model compacts in one step.
-func (tx *Tx) BeginCompaction(rev recipes.Revision, _ int) (removed int64, more bool) {
+// BeginCompaction implements core.Tx. The model compacts in one step.
+func (tx *Tx) BeginCompaction(rev core.Revision, _ int) (removed int64, more bool) {
 	return tx.CompactTo(rev), false
 }
 
-// Sweep implements recipes.Tx.
+// Sweep implements core.Tx.
 func (tx *Tx) Sweep(int) (more bool) { return false }
 
-// CompactTo implements recipes.Tx. Keys stay readable as they were at rev.
-func (tx *Tx) CompactTo(rev recipes.Revision) int64 {
+// CompactTo implements core.Tx. Keys stay readable as they were at rev.
+func (tx *Tx) CompactTo(rev core.Revision) int64 {
 	var removed int64
 	for _, name := range slices.Sorted(maps.Keys(tx.space.versions)) {
 		before := tx.space.versions[name]

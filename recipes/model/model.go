@@ -13,6 +13,7 @@ import (
 	"github.com/conclavehq/conclave/internal/format/keys"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
 )
 
 // State is the state of one shard. Use New to create one.
@@ -22,7 +23,7 @@ type State struct {
 
 	records []Record // by key
 	spaces  map[keys.Namespace]*space
-	clock   recipes.Clock
+	clock   core.Clock
 	// floor is the revision of the rights of the last SetFloor; down, if users are off.
 	floor uint64
 	down  bool
@@ -45,7 +46,7 @@ func (s *State) space(ns keys.Namespace) *space {
 }
 
 // Clock returns the log clock of the last command.
-func (s *State) Clock() recipes.Clock { return s.clock }
+func (s *State) Clock() core.Clock { return s.clock }
 
 // Records returns the records of a table of a namespace, in order.
 func (s *State) Records(ns keys.Namespace, table keys.Table) []Record {
@@ -60,13 +61,13 @@ func (s *State) Records(ns keys.Namespace, table keys.Table) []Record {
 
 // Begin starts a command. Its changes take effect at once; Rollback undoes them. A Tx
 // is also the Reader of a query at the state's clock.
-func (s *State) Begin(ns keys.Namespace, clock recipes.Clock, wallMS int64) *Tx {
+func (s *State) Begin(ns keys.Namespace, clock core.Clock, wallMS int64) *Tx {
 	s.clock = max(s.clock, clock)
 	return &Tx{state: s, space: s.space(ns), ns: ns, wallMS: wallMS}
 }
 
 // Reader returns the Reader of a query.
-func (s *State) Reader(ns keys.Namespace) recipes.Reader { return s.Begin(ns, s.clock, 0) }
+func (s *State) Reader(ns keys.Namespace) core.Reader { return s.Begin(ns, s.clock, 0) }
 
 // find returns the index of a key, or where it would be inserted.
 func (s *State) find(key []byte) (int, bool) {
@@ -97,30 +98,33 @@ type Tx struct {
 	space  *space
 	ns     keys.Namespace
 	wallMS int64
-	caller recipes.Caller
+	caller core.Caller
 	taken  bool
 	events []*queryv1.Event
 	undo   []func()
 }
 
-var _ recipes.Tx = (*Tx)(nil)
+var _ core.Tx = (*Tx)(nil)
 
-// Namespace implements recipes.Reader.
+// Namespace implements core.Reader.
 func (tx *Tx) Namespace() keys.Namespace { return tx.ns }
 
-// Clock implements recipes.Reader.
-func (tx *Tx) Clock() recipes.Clock { return tx.state.clock }
+// Clock implements core.Reader.
+func (tx *Tx) Clock() core.Clock { return tx.state.clock }
 
-// WallMS implements recipes.Tx.
+// WallMS implements core.Tx.
 func (tx *Tx) WallMS() int64 { return tx.wallMS }
 
-// Format implements recipes.Tx.
+// Format implements core.Tx.
 func (tx *Tx) Format() uint32 { return tx.state.Format }
 
-// Caller implements recipes.Reader.
-func (tx *Tx) Caller() recipes.Caller { return tx.caller }
+// Caller implements core.Reader.
+func (tx *Tx) Caller() core.Caller { return tx.caller }
 
-// Floor implements recipes.Tx.
+// Recipes implements core.Reader.
+func (tx *Tx) Recipes() *core.Catalog { return recipes.Catalog }
+
+// Floor implements core.Tx.
 func (tx *Tx) Floor() uint64 {
 	if tx.state.down {
 		return 0
@@ -128,18 +132,18 @@ func (tx *Tx) Floor() uint64 {
 	return tx.state.floor
 }
 
-// SetFloor implements recipes.Tx.
+// SetFloor implements core.Tx.
 func (tx *Tx) SetFloor(revision uint64, off bool) {
 	if revision > tx.state.floor || revision == tx.state.floor && tx.state.down && !off {
 		tx.state.floor, tx.state.down = revision, off
 	}
 }
 
-// Revision implements recipes.Reader.
-func (tx *Tx) Revision() recipes.Revision { return tx.space.revision }
+// Revision implements core.Reader.
+func (tx *Tx) Revision() core.Revision { return tx.space.revision }
 
-// NextRevision implements recipes.Tx.
-func (tx *Tx) NextRevision() recipes.Revision {
+// NextRevision implements core.Tx.
+func (tx *Tx) NextRevision() core.Revision {
 	if !tx.taken {
 		tx.taken = true
 		tx.space.revision++
@@ -151,7 +155,7 @@ func (tx *Tx) NextRevision() recipes.Revision {
 	return tx.space.revision
 }
 
-// Get implements recipes.Reader.
+// Get implements core.Reader.
 func (tx *Tx) Get(key []byte) []byte {
 	if i, found := tx.state.find(key); found {
 		return tx.state.records[i].Value
@@ -159,12 +163,12 @@ func (tx *Tx) Get(key []byte) []byte {
 	return nil
 }
 
-// Scan implements recipes.Reader.
+// Scan implements core.Reader.
 func (tx *Tx) Scan(from, to []byte, visit func(key, value []byte) bool) {
 	tx.state.scan(from, to, visit)
 }
 
-// Set implements recipes.Tx.
+// Set implements core.Tx.
 func (tx *Tx) Set(key, value []byte) {
 	if value == nil {
 		panic("model: Set of a nil value, which would read as no record")
@@ -180,7 +184,7 @@ func (tx *Tx) Set(key, value []byte) {
 	tx.undo = append(tx.undo, func() { tx.remove(key) })
 }
 
-// Delete implements recipes.Tx.
+// Delete implements core.Tx.
 func (tx *Tx) Delete(key []byte) {
 	i, found := tx.state.find(key)
 	if !found {
@@ -207,7 +211,7 @@ func (tx *Tx) remove(key []byte) {
 	}
 }
 
-// Emit implements recipes.Tx.
+// Emit implements core.Tx.
 func (tx *Tx) Emit(event *queryv1.Event) {
 	event.NamespaceId = uint32(tx.ns)
 	event.Revision = int64(tx.space.revision)
@@ -218,10 +222,10 @@ func (tx *Tx) Emit(event *queryv1.Event) {
 // Events returns the events that the command has emitted.
 func (tx *Tx) Events() []*queryv1.Event { return tx.events }
 
-// Mark implements recipes.Tx.
+// Mark implements core.Tx.
 func (tx *Tx) Mark() int { return len(tx.undo) }
 
-// Rollback implements recipes.Tx.
+// Rollback implements core.Tx.
 func (tx *Tx) Rollback(mark int) {
 	for len(tx.undo) > mark {
 		last := len(tx.undo) - 1

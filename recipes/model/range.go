@@ -6,14 +6,14 @@ import (
 	"slices"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
 )
 
-// Range implements recipes.Reader as etcd does: it counts the whole range, then
+// Range implements core.Reader as etcd does: it counts the whole range, then
 // filters, sorts and applies the limit.
 func (tx *Tx) Range(q *logv1.Range) (*logv1.RangeResult, *logv1.Refusal) {
 	current := tx.space.revision
-	rev := recipes.Revision(q.GetRevision())
+	rev := core.Revision(q.GetRevision())
 	switch {
 	case rev <= 0:
 		rev = current

@@ -6,15 +6,15 @@ import (
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
-	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
 )
 
-// Restart implements recipes.Tx: it keeps only the current version of each key.
-func (tx *Tx) Restart(rev recipes.Revision) {
+// Restart implements core.Tx: it keeps only the current version of each key.
+func (tx *Tx) Restart(rev core.Revision) {
 	before, revision, compacted, taken := maps.Clone(tx.space.versions), tx.space.revision, tx.space.compacted, tx.taken
 	for _, name := range slices.Sorted(maps.Keys(tx.space.versions)) {
 		if kv := tx.space.at(name, revision); kv != nil {
-			tx.space.versions[name] = []version{{from: recipes.Revision(kv.GetModRevision()), kv: kv}}
+			tx.space.versions[name] = []version{{from: core.Revision(kv.GetModRevision()), kv: kv}}
 		} else {
 			delete(tx.space.versions, name)
 		}
@@ -25,7 +25,7 @@ func (tx *Tx) Restart(rev recipes.Revision) {
 	})
 }
 
-// SwapKeys implements recipes.Tx.
+// SwapKeys implements core.Tx.
 func (tx *Tx) SwapKeys(key, rangeEnd []byte, with []*logv1.KeyValue) (removed int64) {
 	before := maps.Clone(tx.space.versions)
 	tx.undo = append(tx.undo, func() { tx.space.versions = before })
@@ -33,7 +33,7 @@ func (tx *Tx) SwapKeys(key, rangeEnd []byte, with []*logv1.KeyValue) (removed in
 	for _, kv := range with {
 		given[string(kv.GetKey())] = true
 		tx.attach(tx.Current(kv.GetKey()), kv)
-		tx.space.versions[string(kv.GetKey())] = []version{{from: recipes.Revision(kv.GetModRevision()), kv: kv.CloneVT()}}
+		tx.space.versions[string(kv.GetKey())] = []version{{from: core.Revision(kv.GetModRevision()), kv: kv.CloneVT()}}
 	}
 	for _, kv := range tx.space.within(key, rangeEnd, tx.space.revision) {
 		if !given[string(kv.GetKey())] {
@@ -45,17 +45,17 @@ func (tx *Tx) SwapKeys(key, rangeEnd []byte, with []*logv1.KeyValue) (removed in
 	return removed
 }
 
-// Skip implements recipes.Tx. The model does not refuse reads of lost revisions.
-func (tx *Tx) Skip(rev recipes.Revision) { tx.AdvanceTo(rev) }
+// Skip implements core.Tx. The model does not refuse reads of lost revisions.
+func (tx *Tx) Skip(rev core.Revision) { tx.AdvanceTo(rev) }
 
-// AdvanceTo implements recipes.Tx.
-func (tx *Tx) AdvanceTo(rev recipes.Revision) {
+// AdvanceTo implements core.Tx.
+func (tx *Tx) AdvanceTo(rev core.Revision) {
 	before, taken := tx.space.revision, tx.taken
 	tx.space.revision, tx.taken = rev, true
 	tx.undo = append(tx.undo, func() { tx.space.revision, tx.taken = before, taken })
 }
 
-// PlaceKey implements recipes.Tx.
+// PlaceKey implements core.Tx.
 func (tx *Tx) PlaceKey(kv *logv1.KeyValue) {
 	before := tx.Current(kv.GetKey())
 	tx.attach(before, kv)
@@ -63,7 +63,7 @@ func (tx *Tx) PlaceKey(kv *logv1.KeyValue) {
 	tx.emitKV(queryv1.KVEvent_TYPE_PUT, kv, before)
 }
 
-// Export implements recipes.Reader.
+// Export implements core.Reader.
 func (tx *Tx) Export(q *queryv1.ExportKeys) (*queryv1.ExportKeysResult, *logv1.Refusal) {
 	all, refusal := tx.Range(&logv1.Range{Key: q.GetKey(), RangeEnd: q.GetRangeEnd(), Revision: q.GetRevision()})
 	if refusal != nil {

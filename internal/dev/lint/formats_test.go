@@ -13,8 +13,8 @@ import (
 // A table, an owned kind and a timer kind as their constants declare them.
 var (
 	tableNumber = regexp.MustCompile(`(?m)^\t(\w+)\s+(?:Table )?= 0x([0-9A-F]{2}) //`)
-	ownedNumber = regexp.MustCompile(`(?m)^\towned\w+\s+ownedKind = (\d+)`)
-	timerNumber = regexp.MustCompile(`(?m)^\ttimer\w+\s+timerKind = (\d+)`)
+	ownedNumber = regexp.MustCompile(`\w+ +(?:core\.)?OwnedKind = (\d+)`)
+	timerNumber = regexp.MustCompile(`\w+ +(?:core\.)?TimerKind = (\d+)`)
 )
 
 // TestTablesAreDocumented: whoever has to decode a key by hand finds its table on
@@ -37,18 +37,23 @@ func TestTablesAreDocumented(t *testing.T) {
 			t.Errorf("internal/format/keys/testdata/keys_v1.txt has no key of %s", m[1])
 		}
 	}
-	for file, kinds := range map[string]*regexp.Regexp{"recipes/owned.go": ownedNumber, "recipes/timer.go": timerNumber} {
-		declared := kinds.FindAllStringSubmatch(mustRead(t, r, file), -1)
-		if len(declared) == 0 {
-			t.Errorf("no kind was found in %s", file)
+	var rules strings.Builder
+	for _, s := range r.product() {
+		if within(s.dir, []string{"recipes/..."}) {
+			rules.WriteString(mustRead(t, r, s.path))
 		}
-		heading := map[string]string{"recipes/owned.go": "| LeaseOwns | Kind |", "recipes/timer.go": "| Timer | Kind |"}[file]
+	}
+	for heading, kinds := range map[string]*regexp.Regexp{"| LeaseOwns | Kind |": ownedNumber, "| Timer | Kind |": timerNumber} {
+		declared := kinds.FindAllStringSubmatch(rules.String(), -1)
+		if len(declared) == 0 {
+			t.Errorf("no kind was found for %s", heading)
+		}
 		_, table, _ := strings.Cut(page, heading)
 		table, _, _ = strings.Cut(table, "\n\n")
 		for _, m := range declared {
 			number, _ := strconv.Atoi(m[1])
 			if !strings.Contains(table, fmt.Sprintf("| `%02X` |", number)) {
-				t.Errorf("docs/contributing/disk-format.md does not have kind %d of %s", number, file)
+				t.Errorf("docs/contributing/disk-format.md does not have %s", m[0])
 			}
 		}
 	}

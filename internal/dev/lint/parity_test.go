@@ -45,7 +45,7 @@ var siblings = []struct {
 	{"proto/conclave/v1", "proto/conclave/v1/NAME.proto", "the public API"},
 	{"proto/conclave/log/v1", "proto/conclave/log/v1/NAME.proto", "the commands and their results"},
 	{"proto/conclave/query/v1", "proto/conclave/query/v1/NAME.proto", "the queries and their answers"},
-	{"recipes", "recipes/NAME.go", "the rules"},
+	{"recipes", "recipes/NAME/doc.go", "the rules"},
 	{"recipes/testdata", "recipes/testdata/NAME", "the transcripts"},
 	{"rpc", "rpc/NAME.go", "the handlers"},
 	{"sdk", "sdk/NAME.go", "the Go client"},

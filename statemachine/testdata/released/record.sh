@@ -14,5 +14,5 @@ cd "$work"
 sed -i 's/^func (s \*State) Apply(/func (s *State) untraced(/' recipes/model/apply.go
 cp "$here/trace.go" recipes/model
 cp "$here/record_test.go" "$here/../../released_test.go" statemachine
-go test -vet=off -v -parallel=1 ./recipes >trace.txt
+go test -vet=off -v -parallel=1 ./recipes/... >trace.txt
 go test -vet=off -v ./statemachine -run '^TestRecord$' -args -commands "$work/trace.txt" -recording "$here/$commit.gob.gz"

@@ -15,12 +15,12 @@ var blind = []Plant{
 	{
 		Name: "mutant_204", Bug: "a shared hold has no lock-delay",
 		Fault: "F01", Workloads: "Timers", Checker: "M18",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
 		Name: "mutant_205", Bug: "a lane keeps its turn",
 		Fault: "F01", Workloads: "Queues", Checker: "Q18",
-		Package: "./recipes", Test: "TestLanesTakeTurns",
+		Package: "./recipes/test", Test: "TestLanesTakeTurns",
 	},
 	{
 		Name: "mutant_208", Bug: "the SDK counts an extension from its response",
@@ -30,11 +30,11 @@ var blind = []Plant{
 	{
 		Name: "mutant_209", Bug: "a canceled job is reported as done",
 		Fault: "F01", Workloads: "Queues", Checker: "Q22",
-		Package: "./recipes", Test: "TestOutcomes",
+		Package: "./recipes/test", Test: "TestOutcomes",
 	},
 	{
 		Name: "mutant_210", Bug: "registering again forgets an administrator's drain",
 		Fault: "F01", Workloads: "recipe-scenarios", Checker: "G6",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 }

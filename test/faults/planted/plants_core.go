@@ -25,7 +25,7 @@ var core = []Plant{
 	{
 		Name: "mutant_05", Bug: "a mutex goes to a waiter whose session has ended",
 		Fault: "F10", Workloads: "Mutexes, Guarded", Checker: "grants to a lease that is gone; a mutex nobody gets any more",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
 		Name: "mutant_06", Bug: "a deposed leader's proposals take effect",
@@ -45,7 +45,7 @@ var core = []Plant{
 	{
 		Name: "mutant_09", Bug: "tokens are counted per mutex, and restart",
 		Fault: "F28", Workloads: "Mutexes, Guarded", Checker: "tokens strictly increase",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
 		Name: "mutant_10", Bug: "a resumed watch begins one revision too late",
@@ -95,12 +95,12 @@ var core = []Plant{
 	{
 		Name: "mutant_19", Bug: "an ack is accepted with any receipt",
 		Fault: "F10", Workloads: "Queues, Guarded", Checker: "total-queue: acked by two",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
 		Name: "mutant_20", Bug: "a lost holder has two successors",
 		Fault: "F10", Workloads: "Mutexes", Checker: "mutual exclusion; tokens",
-		Package: "./recipes", Test: "TestRandomWalk",
+		Package: "./recipes/test", Test: "TestRandomWalk",
 	},
 	{
 		Name: "mutant_21", Bug: "a new namespace has the keys of the last one",
@@ -115,17 +115,17 @@ var core = []Plant{
 	{
 		Name: "mutant_23", Bug: "a successor leads in the term of its predecessor",
 		Fault: "F10", Workloads: "Elections, Guarded", Checker: "one leader for each term",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
 		Name: "mutant_24", Bug: "an instance stays when its session expires",
 		Fault: "F10", Workloads: "Registry", Checker: "instances of leases that are gone",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
 		Name: "mutant_25", Bug: "a job is lost with its worker",
 		Fault: "F10", Workloads: "Queues", Checker: "total-queue: lost",
-		Package: "./recipes", Test: "TestQueueAgreesWithObviousModel",
+		Package: "./recipes/test", Test: "TestQueueAgreesWithObviousModel",
 	},
 	{
 		Name: "mutant_26", Bug: "a local read is older than its caller's last revision",

@@ -5,7 +5,7 @@ var scripted = []Plant{
 	{
 		Name: "mutant_150", Bug: "a claim of a large session is valid until its step",
 		Fault: "F01", Workloads: "data-scenarios", Checker: "T4",
-		Package: "./recipes", Test: "TestLargeSessionEndsInSteps",
+		Package: "./recipes/test", Test: "TestLargeSessionEndsInSteps",
 	},
 	{
 		Name: "mutant_151", Bug: "the balancer resends a POST",
@@ -40,27 +40,27 @@ var scripted = []Plant{
 	{
 		Name: "mutant_221", Bug: "a dead job swallows new ones with its deduplication ID",
 		Fault: "F45", Workloads: "harness", Checker: "Q5",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
 		Name: "mutant_222", Bug: "a suspect excludes others for as long as it runs",
 		Fault: "F45", Workloads: "harness", Checker: "Q24",
-		Package: "./recipes", Test: "TestSuspectsExcludeOthersForALimitedTime",
+		Package: "./recipes/test", Test: "TestSuspectsExcludeOthersForALimitedTime",
 	},
 	{
 		Name: "mutant_157", Bug: "each session of a process runs a suspect",
 		Fault: "F01", Workloads: "queues", Checker: "Q24",
-		Package: "./recipes", Test: "TestCrashingJobDiesAlone",
+		Package: "./recipes/test", Test: "TestCrashingJobDiesAlone",
 	},
 	{
 		Name: "mutant_158", Bug: "an expired result looks like none",
 		Fault: "F01", Workloads: "queues", Checker: "Q25",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
 		Name: "mutant_159", Bug: "the deletion of a prefix removes counters that have issued IDs",
 		Fault: "F01", Workloads: "recipe-scenarios", Checker: "C6",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
 		Name: "mutant_160", Bug: "a stale node keeps its streams while it remembers a leader",
@@ -85,6 +85,6 @@ var scripted = []Plant{
 	{
 		Name: "mutant_164", Bug: "a handover sends nothing on the loss stream",
 		Fault: "F01", Workloads: "recipe-scenarios", Checker: "R6",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 }

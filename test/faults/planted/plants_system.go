@@ -54,7 +54,7 @@ var ofSystem = []Plant{
 	{
 		Name: "mutant_85", Bug: "a replica ID is reused",
 		Fault: "F01", Moves: true, Workloads: "the harness", Checker: "moves do not settle; a node exits",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
 		Name: "mutant_86", Bug: "a late withdrawal deletes the key of a live etcd lock",
@@ -104,7 +104,7 @@ var ofSystem = []Plant{
 	{
 		Name: "mutant_102", Bug: "the server waits for half of the grace period",
 		Fault: "F01", Workloads: "Workers", Checker: "two holders",
-		Package: "./recipes", Test: "TestTranscripts",
+		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
 		Name: "mutant_103", Bug: "a node does not report the second presence stream",

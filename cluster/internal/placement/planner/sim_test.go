@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// sim is a cluster that carries out plans. It rejects what recipes.ChangeShard rejects, and what
+// sim is a cluster that carries out plans. It rejects what system.ChangeShard rejects, and what
 // the planner must never propose.
 type sim struct {
 	View

@@ -1,0 +1,19 @@
+// Package registry has service registration. docs/recipes/registry.md has the guarantees.
+//
+//	             update, register again
+//	              ┌────────┐
+//	              ▼        │
+//	register ─▶ KNOWN (STARTING ⇄ SERVING ⇄ WARNING ⇄ DRAINING ⇄ DOWN)
+//	              │
+//	              └── deregister, or the session ends ──▶ gone
+//
+// The table Instance has one record for each instance, by service and ID. A service has no record of its own.
+//
+// # Invariants
+//
+//   - An instance belongs to one session, and goes in the commit that ends it. So no caller is sent to a dead instance
+//     afterwards. Another session can take over the ID only if it names that session as its former one.
+//   - Each visible change takes a revision and emits one event, and an update that changes nothing does neither. A watch
+//     from the revision of a list therefore has no gap, and health reports do not wake watchers.
+//   - Only an administrator ends an administrator's drain. Otherwise the instance's next health report would.
+package registry
