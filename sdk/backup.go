@@ -61,7 +61,7 @@ func backup[Req, Res any, P interface {
 		return at, failed
 	}
 	if errors.Is(err, call.ErrEvicted) {
-		return at, fault.NoResponse("no response", err).Err()
+		return at, errorOf(fault.NoResponse("no response", err))
 	}
 	if err != nil {
 		c.calls.FailOverAfter(ctx, at, err)
@@ -82,7 +82,7 @@ func (c *Client) RestoreNamespace(ctx context.Context, in io.Reader, bump int64)
 	defer stop()
 	failed := func(err error) (Revision, error) {
 		c.calls.FailOverAfter(ctx, at, err)
-		return 0, withOp(fault.From(err).Err(), "restore namespace %q", c.Namespace())
+		return 0, withOp(errorOf(fault.From(err)), "restore namespace %q", c.Namespace())
 	}
 	if c.calls.User != nil { // in cannot be read twice, so the first attempt needs a valid token
 		if err := c.calls.LogIn(ctx, at, max(c.calls.RequestTimeout, call.MinLoginTimeout), c.calls.User.Count()); err != nil {
@@ -135,7 +135,7 @@ type BackupOptions struct {
 // call goes to another endpoint, and its other backups at the first one end.
 func (c *Client) ReadBackup(ctx context.Context, opts BackupOptions, store func(io.Reader) error) error {
 	if opts.All && (opts.Rescue || opts.From != 0) {
-		return fault.Invalidf("From and Rescue apply only to the backup of a namespace")
+		return invalidf("From and Rescue apply only to the backup of a namespace")
 	}
 	streaming, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -11,7 +11,6 @@ import (
 	"github.com/conclavehq/conclave/internal/api/usable"
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/sdk/internal/call"
-	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // ErrNoInstance means that a service has no usable instance.
@@ -67,14 +66,14 @@ func (b *Balancer) Pick(ctx context.Context, except ...string) (Instance, error)
 // ready waits for the first list of instances.
 func (b *Balancer) ready(ctx context.Context) error {
 	if b.service == "" { // which would watch all services
-		return fault.Invalidf("the balancer's service name is empty")
+		return invalidf("the balancer's service name is empty")
 	}
 	b.begin.Do(func() { b.client.calls.Start(b.follow) })
 	select {
 	case <-b.known:
 		return nil
 	case <-ctx.Done():
-		return withOp(call.Interrupted(ctx, nil, false), "find service %q", b.service)
+		return withOp(call.ContextError(ctx), "find service %q", b.service)
 	case <-b.client.calls.Ctx.Done():
 		return context.Cause(b.client.calls.Ctx)
 	}

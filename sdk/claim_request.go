@@ -181,7 +181,7 @@ func (w *Worker) deliver(ctx context.Context, jobs, unconfirmed []*Job) (ready [
 	case len(failed) > 0 && s.lease.Err() != nil:
 		return nil, s.lease.Err()
 	case len(failed) > 0 && ctx.Err() != nil:
-		return nil, call.Interrupted(ctx, nil, false)
+		return nil, call.ContextError(ctx)
 	}
 	return nil, err
 }

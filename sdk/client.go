@@ -17,7 +17,6 @@ import (
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 	"github.com/conclavehq/conclave/sdk/internal/grant"
-	"github.com/conclavehq/conclave/sdk/internal/hooks"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
 
@@ -56,7 +55,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 	}
 	cfg := newConfig(opts)
 	if cfg.tlsErr != nil {
-		return nil, fault.Invalidf("%v", cfg.tlsErr)
+		return nil, invalidf("%v", cfg.tlsErr)
 	}
 	if cfg.envErr != nil {
 		return nil, cfg.envErr
@@ -68,21 +67,21 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 	if len(endpoints) == 0 {
 		endpoints = cfg.endpoints
 	}
-	urls, err := call.ParseEndpoints(endpoints, cfg.scheme())
+	urls, err := call.ParseEndpoints(buildError, endpoints, cfg.scheme())
 	if err != nil {
 		return nil, err
 	}
 	if i := slices.IndexFunc(urls, func(url string) bool { return strings.HasPrefix(url, "http://") }); i >= 0 && cfg.httpsOnly {
-		return nil, fault.Invalidf("the TLS settings in the environment require https endpoints, not %s", urls[i])
+		return nil, invalidf("the TLS settings in the environment require https endpoints, not %s", urls[i])
 	}
 	if i := slices.IndexFunc(urls, connection.IsSocket); i >= 0 && cfg.httpClient != nil {
-		return nil, fault.Invalidf("WithHTTPClient cannot connect to %s: specify an http or https endpoint", urls[i])
+		return nil, invalidf("WithHTTPClient cannot connect to %s: specify an http or https endpoint", urls[i])
 	}
 	if cfg.dialTimeout < 0 || cfg.requestTimeout < 0 {
-		return nil, fault.Invalidf("timeouts must not be negative")
+		return nil, invalidf("timeouts must not be negative")
 	}
 	if cfg.disconnect != 0 && cfg.disconnect < minDisconnectGrace {
-		return nil, fault.Invalidf("WithReleaseOnDisconnect must be from %v to half the TTL, not %v", minDisconnectGrace, cfg.disconnect)
+		return nil, invalidf("WithReleaseOnDisconnect must be from %v to half the TTL, not %v", minDisconnectGrace, cfg.disconnect)
 	}
 
 	c := &Client{callerLog: cfg.logger, jobHeaders: cfg.jobHeaders, observer: cfg.observer, disconnect: cfg.disconnect}
@@ -104,6 +103,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 			DialTimeout: cfg.dialTimeout,
 			Alone:       cfg.unary,
 		},
+		Errors:     buildError,
 		NewWatches: newWatches,
 	})
 	c.sessions = grant.NewSessions(c.calls, &c.logs, cfg.exitOnLoss)
@@ -119,7 +119,7 @@ func (c *Client) waitForAnswer(ctx context.Context) error {
 	_, _, err := c.Members(ctx)
 	if err != nil && ctx.Err() != nil && !errors.Is(err, ErrUnavailable) {
 		silence := &fault.Info{Reason: fault.Unavailable, Message: "no response from " + strings.Join(c.Endpoints(), ", ")}
-		return call.Interrupted(ctx, silence, false)
+		return c.calls.Interrupted(ctx, silence, false)
 	}
 	return err
 }
@@ -150,12 +150,6 @@ func (c *Client) Namespace() string { return c.calls.Namespace() }
 
 // namespaceAddress returns how requests name the namespace.
 func (c *Client) namespaceAddress() string { return c.calls.NamespaceAddress() }
-
-func init() {
-	hooks.Expire = func(session any) { session.(*Session).lease.Expire() }
-	hooks.Endpoint = func(client any) string { return client.(*Client).calls.Endpoints.Pick().URL }
-	hooks.Retryable = func(reason string) bool { return fault.Info{Reason: reason}.Retryable() }
-}
 
 // pageSize is the number of entries in a page of a listing.
 const pageSize = 1000

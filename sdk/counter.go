@@ -102,7 +102,7 @@ type IDs struct{ First, Last int64 }
 func (c *Counter) Take(ctx context.Context, n int64) (IDs, error) {
 	req := &conclavev1.TakeIdsRequest{Namespace: c.client.namespaceAddress(), Name: c.name, Count: n}
 	if n < 1 {
-		return IDs{}, fault.Invalidf("take %d IDs: must be 1 or more", n)
+		return IDs{}, invalidf("take %d IDs: must be 1 or more", n)
 	}
 	res, err := call.Mutate(ctx, c.client.calls, procedures.TakeIds, req, &req.RequestId)
 	return IDs{First: res.GetFirst(), Last: res.GetLast()}, withOp(err, "take IDs of counter %q", c.name)

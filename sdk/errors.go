@@ -90,6 +90,18 @@ func (e *Error) Is(target error) bool {
 		slices.Contains(s.Reasons, string(e.Reason)) || e.traits.UnknownCall && target == ErrNotUpgraded)
 }
 
+// As lets the SDK's internal packages read the error with errors.As. Applications need not call it.
+func (e *Error) As(target any) bool {
+	read, ok := target.(*fault.Reading)
+	if ok {
+		read.Info = fault.Info{
+			Reason: string(e.Reason), Message: e.Message, Cause: e.cause, Traits: e.traits,
+			Token: int64(e.Token), RetryAfter: e.RetryAfter, Actor: e.Actor, User: e.User, Original: e,
+		}
+	}
+	return ok
+}
+
 // withOp adds the failed operation to an error without one.
 func withOp(err error, format string, args ...any) error {
 	if err == nil {
@@ -107,9 +119,15 @@ func withOp(err error, format string, args ...any) error {
 	return &annotated
 }
 
-func init() { fault.Build, fault.As = buildError, describeError }
+// invalidf returns the error of an invalid argument.
+func invalidf(format string, args ...any) error {
+	return fault.Builder(buildError).Invalidf(format, args...)
+}
 
-// buildError creates the errors of the packages below this one.
+// errorOf returns the error that f describes.
+func errorOf(f fault.Info) error { return fault.Builder(buildError).Of(f) }
+
+// buildError is the fault.Builder of the packages below this one. Error.As is its inverse.
 func buildError(f fault.Info) error {
 	e := &Error{}
 	if original, ok := f.Original.(*Error); ok {
@@ -132,18 +150,6 @@ func (e *Error) setDetails(info *conclavev1.ErrorInfo) {
 	if info.GetHolder() != nil {
 		e.Holder = new(cardFrom(info.GetHolder()))
 	}
-}
-
-// describeError is the inverse of buildError.
-func describeError(err error) (fault.Info, bool) {
-	e, ok := errors.AsType[*Error](err)
-	if !ok {
-		return fault.Info{}, false
-	}
-	return fault.Info{
-		Reason: string(e.Reason), Message: e.Message, Cause: e.cause, Traits: e.traits,
-		Token: int64(e.Token), RetryAfter: e.RetryAfter, Actor: e.Actor, User: e.User, Original: e,
-	}, true
 }
 
 // These errors report whether the function passed to Do or Lead ran. The returned error also matches

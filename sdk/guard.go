@@ -1,14 +1,10 @@
 package conclave
 
 import (
-	"context"
 	"strings"
 
-	"github.com/conclavehq/conclave/internal/api/sessions"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
-	"github.com/conclavehq/conclave/sdk/internal/fencing"
-	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // Guard is a condition of Txn.If, Put and Delete: the write fails with
@@ -53,16 +49,6 @@ func (g Guard) applyIf(req *conclavev1.TxnRequest)        { req.Guards = append(
 func (g Guard) applyPut(req *conclavev1.PutRequest)       { req.Guards = append(req.Guards, g.guard) }
 func (g Guard) applyDelete(req *conclavev1.DeleteRequest) { req.Guards = append(req.Guards, g.guard) }
 
-func init() {
-	fencing.Of = func(holder any) (fencing.Grant, bool) {
-		fenced, ok := holder.(interface{ fencingGrant() fencing.Grant })
-		if !ok {
-			return fencing.Grant{}, false
-		}
-		return fenced.fencingGrant(), true
-	}
-}
-
 // Namespace returns the address of the namespace that issued the token: "name@id", or "default"
 // for the default namespace, which is never recreated. Compare only tokens of the same address.
 func (t *tenure) Namespace() string { return t.session.client.NamespaceAddress() }
@@ -75,35 +61,4 @@ func (c *Client) NamespaceAddress() string {
 		return call.DefaultNamespace
 	}
 	return address
-}
-
-func (t *tenure) fencingGrant() fencing.Grant {
-	key := t.grant.CurrentKey()
-	return fencing.Grant{
-		Kind:      string(grantKinds[key.Kind]),
-		Name:      key.Name,
-		Token:     key.Token,
-		TTL:       t.session.lease.TTL,
-		Exclusive: true,
-		Temporary: sessions.IsTemporary(t.session.lease.Deadline.Now().Cluster),
-		Verify:    t.verify,
-		Warnings:  t.session.client.calls.Warnings,
-	}
-}
-
-func (h *Hold) fencingGrant() fencing.Grant {
-	described := h.tenure.fencingGrant()
-	described.Exclusive = !h.shares.Load()
-	return described
-}
-
-// verify checks the grant with the service, and ends it if it is lost.
-func (t *tenure) verify(ctx context.Context) error {
-	ctx, stop := t.grant.DeriveContext(ctx)
-	defer stop()
-	err := t.session.lease.Confirm(ctx, []grant.OpenGrant{{Grant: t.grant, Key: t.grant.CurrentKey()}})
-	if lost := t.grant.Err(); lost != nil {
-		return lost
-	}
-	return err
 }

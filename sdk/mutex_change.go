@@ -116,10 +116,10 @@ func (h *Hold) undoUpgrade(ctx context.Context) {
 // changed records the token that the hold has now; with a new one, its slot is 0. A hold that
 // the program has released meanwhile is released again, by its new name.
 func (h *Hold) changed(res *conclavev1.ChangeLockResponse, alone bool) error {
-	if res.GetToken() <= 0 {
-		return grant.NoToken()
-	}
 	s := h.session
+	if res.GetToken() <= 0 {
+		return s.lease.NoToken()
+	}
 	h.shares.Store(!alone)
 	key := h.grant.CurrentKey()
 	if token := res.GetToken(); token != key.Token {

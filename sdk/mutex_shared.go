@@ -38,7 +38,7 @@ func (s *Session) Semaphore(name string, slots int, opts ...MutexOption) *Mutex 
 	m := s.Mutex(name, opts...)
 	m.units, m.capacity = max(m.units, 1), int64(slots)
 	if slots < 1 { // to the service, 0 means no limit
-		m.invalid = fault.Invalidf("a semaphore must have at least 1 slot, not %d", slots)
+		m.invalid = invalidf("a semaphore must have at least 1 slot, not %d", slots)
 	}
 	return m
 }
@@ -48,7 +48,7 @@ func (s *Session) Semaphore(name string, slots int, opts ...MutexOption) *Mutex 
 func Take(n int) MutexOption {
 	return mutexOptionFunc(func(m *Mutex) {
 		if m.units = int64(n); n < 1 {
-			m.invalid = fault.Invalidf("Take(%d): must be at least 1", n)
+			m.invalid = invalidf("Take(%d): must be at least 1", n)
 		}
 	})
 }
@@ -176,7 +176,7 @@ func (s *Session) releaseLocks(ctx context.Context, id *call.RequestID, holds []
 func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 	s := l.session
 	if len(l.mutexes) == 0 {
-		return nil, fault.Invalidf("no mutex was specified")
+		return nil, invalidf("no mutex was specified")
 	}
 	waited := s.client.observeWait(ctx, l.kind(), l.mutexes[0].name)
 	var first *Hold

@@ -16,7 +16,7 @@ import (
 	"github.com/conclavehq/conclave/internal/security/secure"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
-	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
 
 const (
@@ -68,7 +68,7 @@ func newConfig(opts []Option) config {
 		cfg.envErr = cfg.readEnv()
 	} else if name := os.Getenv("CONCLAVE_NAMESPACE"); !cfg.namespaceSet && name != "" && name != call.DefaultNamespace {
 		// The CLI and the other clients use that namespace, so their locks would not exclude this client.
-		cfg.envErr = fault.Invalidf(`CONCLAVE_NAMESPACE is %q: pass FromEnv() to use it, or WithNamespace("default") to ignore it`, name)
+		cfg.envErr = invalidf(`CONCLAVE_NAMESPACE is %q: pass FromEnv() to use it, or WithNamespace("default") to ignore it`, name)
 	}
 	cfg.dialTimeout = cmp.Or(cfg.dialTimeout, dialTimeoutDefault)
 	cfg.requestTimeout = cmp.Or(cfg.requestTimeout, requestTimeoutDefault)
@@ -205,13 +205,13 @@ func (cfg *config) readEnv() error {
 	case cfg.user != nil, cfg.idTokenFile != nil, name == "" && file == "":
 		return nil
 	case name != "" && file != "":
-		return fault.Invalidf("CONCLAVE_USER and CONCLAVE_ID_TOKEN_FILE cannot both be set")
+		return invalidf("CONCLAVE_USER and CONCLAVE_ID_TOKEN_FILE cannot both be set")
 	case file != "":
 		cfg.idTokenFile = &file
 		return nil
 	}
 	if password = cmp.Or(password, setting("PASSWORD")); password == "" {
-		return fault.Invalidf("user %q in CONCLAVE_USER has no password; set CONCLAVE_PASSWORD", name)
+		return invalidf("user %q in CONCLAVE_USER has no password; set CONCLAVE_PASSWORD", name)
 	}
 	WithUser(name, password).apply(cfg)
 	return nil
@@ -247,13 +247,13 @@ func (cfg *config) resolveIdentity() error {
 	case cfg.idTokenFile == nil:
 		return nil
 	case cfg.user != nil:
-		return fault.Invalidf("WithUser and WithIDTokenFile cannot both be set")
+		return invalidf("WithUser and WithIDTokenFile cannot both be set")
 	case *cfg.idTokenFile == "":
-		return fault.Invalidf("WithIDTokenFile requires the path of a file")
+		return invalidf("WithIDTokenFile requires the path of a file")
 	}
 	path, err := filepath.Abs(*cfg.idTokenFile) // the application may change its directory
 	if err != nil {
-		return fault.Invalidf("WithIDTokenFile: %v", err)
+		return invalidf("WithIDTokenFile: %v", err)
 	}
 	cfg.user = call.NewIdentity(path)
 	return nil
@@ -294,9 +294,14 @@ type PriorityOption interface {
 
 // WithPriority sets the priority of a job or a candidate, from -1000 to 1000. Higher priorities go
 // first, but never preempt a claim or a term. The default is 0.
-func WithPriority(priority int) PriorityOption { return priorityOption(priority) }
+func WithPriority(priority int) PriorityOption {
+	n := narrow(priority)
+	return priorityOption{func(req *conclavev1.EnqueueRequest) { req.Priority = n }, n}
+}
 
-type priorityOption int
+type priorityOption struct {
+	jobs.OptionFunc
+	priority int32
+}
 
-func (p priorityOption) applyCampaign(cfg *campaign)                 { cfg.priority = narrow(int(p)) }
-func (p priorityOption) applyEnqueue(req *conclavev1.EnqueueRequest) { req.Priority = narrow(int(p)) }
+func (p priorityOption) applyCampaign(cfg *campaign) { cfg.priority = p.priority }

@@ -127,10 +127,10 @@ func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenur
 	switch {
 	case len(mine) == 0, t.grant.Err() != nil, grant.UnderLostGrant(ctx):
 		<-both.Done()
-		err = call.Interrupted(both, nil, false)
+		err = call.ContextError(both)
 	case len(mine) < int(share.GetQuota()) && !pause.For(both, *timeout):
 		*timeout -= time.Since(began)
-		err = call.Interrupted(both, nil, false)
+		err = call.ContextError(both)
 	default:
 		inner, observed := t.observeBlock(both)
 		defer observed(errUnfinished, nil) // unless the function returns
@@ -194,7 +194,7 @@ func (s *Session) shareOf(ctx context.Context, name string) (*conclavev1.GroupMe
 		return nil, err
 	}
 	if len(res.GetGroup().GetMembers()) != 1 {
-		return nil, grant.NoToken()
+		return nil, s.lease.NoToken()
 	}
 	return res.GetGroup().GetMembers()[0], nil
 }
@@ -202,7 +202,7 @@ func (s *Session) shareOf(ctx context.Context, name string) (*conclavev1.GroupMe
 func (g *Group) join(ctx context.Context) error {
 	s := g.session
 	if g.of < 1 || g.weight < 1 {
-		return fault.Invalidf("%d partitions with weight %d: both must be 1 or more", g.of, g.weight)
+		return invalidf("%d partitions with weight %d: both must be 1 or more", g.of, g.weight)
 	}
 	req := &conclavev1.JoinGroupRequest{
 		Namespace: s.client.namespaceAddress(), Name: g.name, Of: uint32(narrow(g.of)), Weight: uint32(narrow(g.weight)), LeaseId: int64(s.id), Card: s.describe(""),
@@ -240,7 +240,7 @@ func (g *Group) depart(ctx context.Context) error {
 	case err := <-left:
 		return err
 	case <-ctx.Done():
-		return call.Interrupted(ctx, nil, true)
+		return s.client.calls.Interrupted(ctx, nil, true)
 	}
 }
 

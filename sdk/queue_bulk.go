@@ -8,7 +8,6 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
-	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // maxJobsPerCall is the most jobs that the service handles in one request.
@@ -56,7 +55,7 @@ func stepContext(ctx context.Context, opts []BulkOption) (context.Context, conte
 // kicks at most limit jobs, unless limit is 0. A dead job gets all its attempts back.
 func (q *Queue) KickByState(ctx context.Context, state JobState, limit int, opts ...BulkOption) (kicked int64, err error) {
 	if limit < 0 {
-		return 0, fault.Invalidf("kick jobs of %q: the limit must be 0 (for all) or more, not %d", q.name, limit)
+		return 0, invalidf("kick jobs of %q: the limit must be 0 (for all) or more, not %d", q.name, limit)
 	}
 	for cursor := (*conclavev1.JobCursor)(nil); ; {
 		req := &conclavev1.KickSelectedJobsRequest{
@@ -130,7 +129,7 @@ func appendIDs(to []JobID, ids []uint64) []JobID {
 // CancelByState removes the jobs in one state, as Cancel does, and returns how many.
 func (q *Queue) CancelByState(ctx context.Context, state JobState, reason string, opts ...BulkOption) (int64, error) {
 	if _, known := jobStates[state]; !known { // the service takes state 0 for all
-		return 0, fault.Invalidf("cancel jobs of %q: unknown job state %d", q.name, state)
+		return 0, invalidf("cancel jobs of %q: unknown job state %d", q.name, state)
 	}
 	removed, err := q.purge(ctx, state, reason, opts)
 	return removed, withOp(err, "remove the %s jobs of %q", state, q.name)

@@ -188,7 +188,7 @@ const (
 // returns the token, which takes up to 2 s if the cluster does not respond.
 func (r *Rate) Wait(ctx context.Context) error {
 	if ctx.Err() != nil {
-		return withOp(call.Interrupted(ctx, nil, false), "take from %q", r.name)
+		return withOp(call.ContextError(ctx), "take from %q", r.name)
 	}
 	defer r.client.rateWaits.add(ctx)()
 
@@ -202,7 +202,7 @@ func (r *Rate) Wait(ctx context.Context) error {
 	if err := r.Cancel(requests, taken); err != nil {
 		r.client.calls.Log.Warn("rate limit: the token of a canceled wait was not returned", "name", r.name, "error", err)
 	}
-	return withOp(call.Interrupted(ctx, nil, false), "take from %q", r.name)
+	return withOp(call.ContextError(ctx), "take from %q", r.name)
 }
 
 // reserveBy reserves a token that is due by the deadline of ctx, with a request in requests.
@@ -217,7 +217,7 @@ func (r *Rate) reserveBy(ctx, requests context.Context) (Reservation, error) {
 	taken, err := r.Reserve(requests, 1, within)
 	if err != nil && requests.Err() != nil {
 		<-ctx.Done() // requests ends no earlier
-		return taken, fault.Ended(call.Interrupted(ctx, nil, false), err)
+		return taken, fault.Ended(call.ContextError(ctx), err)
 	}
 	return taken, err
 }

@@ -92,7 +92,7 @@ func (r *Registration) exclusively(ctx context.Context, do func() error) error {
 		return do()
 	case <-ctx.Done():
 		own := r.Instance()
-		return withOp(call.Interrupted(ctx, nil, false), "update %s of service %q", own.ID, own.Service)
+		return withOp(call.ContextError(ctx), "update %s of service %q", own.ID, own.Service)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
+	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
 
 // Schedule enqueues one job for each occurrence of a cron expression. The cluster does this itself,
@@ -136,7 +137,7 @@ func Replace() ScheduleOption {
 // Create creates the schedule and returns its next ten times, none if it replaces one that is paused.
 func (a *ScheduleAdmin) Create(ctx context.Context, s Schedule, opts ...ScheduleOption) ([]time.Time, error) {
 	req := &conclavev1.CreateScheduleRequest{Namespace: a.client.namespaceAddress(), Schedule: &conclavev1.Schedule{
-		Name: a.name, Cron: s.Cron, TimeZone: s.TimeZone, Job: enqueueRequest(s.Queue, s.Body, s.Options),
+		Name: a.name, Cron: s.Cron, TimeZone: s.TimeZone, Job: jobs.Request(s.Queue, s.Body, s.Options),
 		Missed: conclavev1.Missed(s.Missed), NoOverlap: s.NoOverlap,
 	}}
 	for _, opt := range opts {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/leases"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // ttlDefault is several times as long as a failover of the service takes.
@@ -135,7 +134,7 @@ func (disconnectOption) runOption()                        {}
 func (c *Client) disconnectGrace(cfg *sessionConfig) (time.Duration, error) {
 	grace, most := *cmp.Or(cfg.disconnect, &c.disconnect), cmp.Or(cfg.ttl, ttlDefault)/2
 	if grace != 0 && (grace < minDisconnectGrace || grace > most) {
-		return 0, fault.Invalidf("WithReleaseOnDisconnect must be from %v to half the TTL (%v), not %v", minDisconnectGrace, most, grace)
+		return 0, invalidf("WithReleaseOnDisconnect must be from %v to half the TTL (%v), not %v", minDisconnectGrace, most, grace)
 	}
 	return grace.Truncate(time.Millisecond), nil
 }

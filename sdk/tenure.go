@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/fencing"
 	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
@@ -14,13 +15,17 @@ const releaseFailed = "conclave: a release failed; it is retried, or the session
 
 // tenure is the common part of Hold and Term.
 type tenure struct {
+	fenced
 	session *Session
 	grant   *grant.Grant
 	kind    string // for the observer
 }
 
+// fenced describes a tenure to package sqlfence. The alias keeps the embedded field unexported.
+type fenced = fencing.Source
+
 func (s *Session) tenure(of *grant.Grant) tenure {
-	return tenure{session: s, grant: of}
+	return tenure{fenced: fencing.NewSource(of, nil), session: s, grant: of}
 }
 
 // Context is done when the hold or term is released, lost or broken, or its

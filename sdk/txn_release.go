@@ -59,7 +59,7 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 	}
 	s := all[0].session
 	if slices.ContainsFunc(all, func(r txnRelease) bool { return r.session != s }) {
-		return nil, fault.Invalidf("the holds and terms that it ends must belong to one session")
+		return nil, invalidf("the holds and terms that it ends must belong to one session")
 	}
 	ctx, stop := grant.Outliving(ctx)
 	defer stop()

@@ -76,7 +76,7 @@ func ParsedView[T any](ctx context.Context, c *Client, prefix string, parse func
 	case <-c.calls.Ctx.Done():
 		err = context.Cause(c.calls.Ctx)
 	case <-ctx.Done():
-		err = call.Interrupted(ctx, nil, false)
+		err = call.ContextError(ctx)
 	}
 	if err != nil {
 		stop()

@@ -118,7 +118,7 @@ func (c *Client) Watch(ctx context.Context, key string, opts ...WatchOption) ite
 // watchStart returns the first revision of a watch that begins now.
 func (c *Client) watchStart(ctx context.Context, req *conclavev1.WatchRequest) (Revision, error) {
 	if span := req.GetSpan(); strings.HasSuffix(span.GetKey(), "/") && proto.Equal(span, &conclavev1.Span{Key: span.GetKey()}) {
-		return 0, fault.Invalidf("the key ends with a slash, but the watch is for that key alone; watch it as a prefix, or as a range")
+		return 0, invalidf("the key ends with a slash, but the watch is for that key alone; watch it as a prefix, or as a range")
 	}
 	if start := req.GetStartRevision(); start != 0 {
 		return Revision(start), nil

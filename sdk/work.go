@@ -82,7 +82,7 @@ func (v *verdict) Unwrap() error { return v.err }
 // ErrSessionLost or ErrHandlersAbandoned. An outcome that the service does not record is logged; see WithLogger.
 func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOption) error {
 	if n < 1 {
-		return fault.Invalidf("work on %q: requires at least 1 handler, not %d", w.name, n)
+		return invalidf("work on %q: requires at least 1 handler, not %d", w.name, n)
 	}
 	cfg := workConfig{grace: graceToFinish}
 	for _, opt := range opts {

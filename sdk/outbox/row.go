@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -61,5 +62,5 @@ func (r row) job() (*conclavev1.EnqueueRequest, error) {
 
 // op returns the operation that enqueues the row with its options.
 func (r row) op(options *conclavev1.EnqueueRequest) conclave.Op {
-	return conclave.OpEnqueue(r.queue, r.body, jobs.Option(options).(conclave.EnqueueOption))
+	return conclave.OpEnqueue(r.queue, r.body, jobs.OptionFunc(func(req *conclavev1.EnqueueRequest) { proto.Merge(req, options) }))
 }

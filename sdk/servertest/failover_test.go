@@ -2,14 +2,13 @@ package servertest
 
 import (
 	"context"
-	"slices"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/conclavehq/conclave/conclavetest"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/sdk/internal/hooks"
 )
 
 // Promises R4 and D4
@@ -59,12 +58,15 @@ func TestNodesStopOneAfterTheOther(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Stop the node that the waiter uses.
-	srv.Nodes()[slices.Index(srv.Endpoints(), hooks.Endpoint(c))].Stop(t)
-	if _, err := c.Put(ctx, "k", "after"); err != nil {
-		t.Fatal(err)
+	// One of the nodes has the wait.
+	values := []string{"before"}
+	for i, node := range srv.Nodes() {
+		node.Stop(t)
+		values = append(values, fmt.Sprint("after ", i))
+		testkit.Value(c.Put(ctx, "k", values[i+1]))(t)
+		node.Start(t)
 	}
-	for _, want := range []string{"before", "after"} {
+	for _, want := range values {
 		if got := <-events; got != want {
 			t.Errorf("the watch told %q, want %q", got, want)
 		}

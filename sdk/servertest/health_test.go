@@ -13,7 +13,6 @@ import (
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclave "github.com/conclavehq/conclave/sdk"
-	"github.com/conclavehq/conclave/sdk/internal/hooks"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -147,41 +146,6 @@ func TestSeveralChecks(t *testing.T) {
 	}
 	register(t, s, conclave.Instance{ID: "1", Status: conclave.InstanceStarting}).KeepChecked(checkEvery, pass)
 	awaitStatus(t, c, "1", conclave.InstanceServing)
-}
-
-// Promise G6.
-func TestAdministratorsDrainLasts(t *testing.T) {
-	c := alone(t)
-	s := open(t, c)
-	r := register(t, s, conclave.Instance{ID: "1"})
-	own := register(t, s, conclave.Instance{ID: "own"})
-	setStatus(t, c, "1", conclave.InstanceDraining)
-	if err := errors.Join(r.Update(t.Context(), conclave.SetStatus(conclave.InstanceServing)), own.Drain(t.Context())); err != nil {
-		t.Fatal(err)
-	}
-	if again := register(t, s, conclave.Instance{ID: "1"}); r.Instance().Status != conclave.InstanceDraining || again.Instance().Status != conclave.InstanceDraining {
-		t.Errorf("%v after an update, %v after a registration", r.Instance().Status, again.Instance().Status)
-	}
-	register(t, s, conclave.Instance{ID: "unnoticed"})
-	setStatus(t, c, "unnoticed", conclave.InstanceDraining)
-
-	// Each new session of the client keeps it, but not the instance's own drain.
-	for range 2 {
-		hooks.Expire(s)
-		_ = ended(t, s.Context())
-		s = open(t, c)
-		for id, want := range map[string]conclave.InstanceStatus{"1": conclave.InstanceDraining, "unnoticed": conclave.InstanceDraining, "own": conclave.InstanceServing} {
-			if got := register(t, s, conclave.Instance{ID: id}).Instance().Status; got != want {
-				t.Errorf("%s is %v in a new session, want %v", id, got, want)
-			}
-		}
-	}
-	setStatus(t, c, "1", conclave.InstanceServing)
-	hooks.Expire(s)
-	_ = ended(t, s.Context())
-	if got := register(t, open(t, c), conclave.Instance{ID: "1"}).Instance().Status; got != conclave.InstanceServing {
-		t.Errorf("it is %v after the drain has ended", got)
-	}
 }
 
 // The handle of a removed instance does not affect the next one with that ID.

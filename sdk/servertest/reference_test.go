@@ -17,7 +17,7 @@ import (
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
-	"github.com/conclavehq/conclave/sdk/internal/hooks"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 var update = flag.Bool("update", false, "write docs/errors.md instead of checking it")
@@ -41,7 +41,7 @@ func TestErrorReference(t *testing.T) {
 			return "", fmt.Errorf("%s is not a reason, or is listed twice", reason)
 		}
 		delete(missing, reason)
-		if hooks.Retryable(reason) {
+		if (fault.Info{Reason: reason}).Retryable() {
 			retry = "**Automatic.** " + retry
 		}
 		return fmt.Sprintf("| `%s` | %s | %s | %d | %s | %s |",

@@ -84,13 +84,10 @@ func TestOtherHoldersAreRejected(t *testing.T) {
 
 func TestWarningAboutAnUntestedDriver(t *testing.T) {
 	var log strings.Builder
-	defer func(of func(any) (fencing.Grant, bool)) { fencing.Of = of }(fencing.Of)
-	fencing.Of = func(any) (fencing.Grant, bool) {
-		return fencing.Grant{Exclusive: true, Warnings: slog.New(slog.NewTextHandler(&log, nil))}, true
-	}
+	details := fencing.Grant{Exclusive: true, Warnings: slog.New(slog.NewTextHandler(&log, nil))}
 	warnedOfDriver.Store(false)
 	for range 2 {
-		if _, err := newFake(t, nil).describe(fakeHolder{t.Context()}); err != nil {
+		if _, err := newFake(t, nil).grantOf(fakeHolder{t.Context()}, details); err != nil {
 			t.Fatal(err)
 		}
 	}

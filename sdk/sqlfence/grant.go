@@ -62,6 +62,11 @@ func (f *Fence) describe(h Holder) (grant, error) {
 	case !details.Exclusive:
 		return grant{}, fmt.Errorf("sqlfence: the hold of %q is shared; only an exclusive hold or a term can be fenced", details.Name)
 	}
+	return f.grantOf(h, details)
+}
+
+// grantOf is describe for valid arguments.
+func (f *Fence) grantOf(h Holder, details fencing.Grant) (grant, error) {
 	if name := fmt.Sprintf("%T", f.db.Driver()); name != "*stdlib.Driver" && name != "*mysql.MySQLDriver" && !warnedOfDriver.Swap(true) {
 		details.Warnings.Warn("the SQL fence is tested only with pgx and go-sql-driver/mysql; see docs/database.md", "driver", name)
 	}

@@ -108,7 +108,7 @@ func (c *Client) RenewOnce(ctx context.Context, at *Node, id int64, check []*con
 		if ctx.Err() == nil && e.Retryable() && e.RetryOtherNode() {
 			c.Endpoints.FailOver(at)
 		}
-		return nil, e.Err()
+		return nil, c.Errors.Of(e)
 	}
 	c.answered()
 	return res, nil

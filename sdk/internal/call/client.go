@@ -29,6 +29,8 @@ type Config struct {
 	// Log and Warnings must not block.
 	Log, Warnings *slog.Logger
 	Connections   connection.Config
+	// Errors creates the errors that the application gets, whose type belongs to the API.
+	Errors fault.Builder
 	// NewWatches returns a node's connection.Watches, whose type of message belongs to the API.
 	NewWatches func(pool *connection.Pool, address string, led func(leader []string)) any
 }
@@ -37,6 +39,7 @@ type Config struct {
 type Client struct {
 	space          *namespace
 	Log, Warnings  *slog.Logger
+	Errors         fault.Builder
 	RequestTimeout time.Duration
 	testEndpoints  bool
 
@@ -72,6 +75,7 @@ func New(cfg Config) *Client {
 		space:          newNamespace(cfg.Namespace),
 		Log:            cfg.Log,
 		Warnings:       cfg.Warnings,
+		Errors:         cfg.Errors,
 		RequestTimeout: cfg.RequestTimeout,
 		testEndpoints:  cfg.TestEndpoints,
 		User:           cfg.User,
@@ -94,7 +98,7 @@ func New(cfg Config) *Client {
 // Close ends all calls and tasks, and waits for the tasks.
 func (c *Client) Close() {
 	// Cancel first: when Start fails, its caller reports the cause of a context.
-	c.cancel(fault.New(fault.Closed, "the client is closed"))
+	c.cancel(c.Errors.New(fault.Closed, "the client is closed"))
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()

@@ -109,14 +109,14 @@ func (c *Client) Authenticated(ctx context.Context, at *Node, timeout time.Durat
 		}
 		if at.hinted && rejections.Failures > 0 {
 			// Another node issued the new token, and their clocks or keys may differ. The caller fails over.
-			return fault.NoResponse("the node rejects the tokens of the client's endpoints", connection.ErrUnsent).Err()
+			return c.Errors.Of(fault.NoResponse("the node rejects the tokens of the client's endpoints", connection.ErrUnsent))
 		}
 		if rejections.Failures == MaxRejections {
 			return err
 		}
 		c.Log.Debug("logging in", "endpoint", at.URL, "error", err)
 		if wait := rejections.Next(1); wait > 0 && !pause.For(ctx, wait) {
-			return loginTimedOut()
+			return c.loginTimedOut()
 		}
 		if limited {
 			timeout = min(timeout, time.Until(deadline)/2)
@@ -171,7 +171,7 @@ func (c *Client) LogIn(ctx context.Context, at *Node, timeout time.Duration, sin
 		}
 		if !c.Start(func() { c.runLogin(at, l, delay) }) {
 			u.mu.Unlock()
-			return fault.New(fault.Closed, "the client is closed")
+			return c.Errors.New(fault.Closed, "the client is closed")
 		}
 		u.pending[at] = l
 	}
@@ -187,11 +187,11 @@ func (c *Client) LogIn(ctx context.Context, at *Node, timeout time.Duration, sin
 	if rejection != nil && ctx.Err() == context.DeadlineExceeded {
 		return rejection
 	}
-	return loginTimedOut()
+	return c.loginTimedOut()
 }
 
-func loginTimedOut() error {
-	return fault.NoResponse("the login timed out; it needs a quorum", connection.ErrUnsent).Err()
+func (c *Client) loginTimedOut() error {
+	return c.Errors.Of(fault.NoResponse("the login timed out; it needs a quorum", connection.ErrUnsent))
 }
 
 // runLogin sends a login after a delay, and publishes its result.
@@ -199,7 +199,7 @@ func (c *Client) runLogin(at *Node, l *login, delay time.Duration) {
 	u := c.User
 	pause.For(c.Ctx, delay)
 	var res *conclavev1.LoginResponse
-	req, err := u.request()
+	req, err := u.request(c.Errors)
 	if err == nil {
 		// A separate request, because a pipeline that it opened would have no valid token.
 		res, err = connection.CallAlone(c.Ctx, max(c.RequestTimeout, MinLoginTimeout), at.Quick, procedures.Login, req)
@@ -221,14 +221,14 @@ func (c *Client) runLogin(at *Node, l *login, delay time.Duration) {
 	e := fault.From(err)
 	switch {
 	case e.Reason == fault.Unauthenticated:
-		l.err = e.Err()
+		l.err = c.Errors.Of(e)
 		u.rejection = l.err
 		return
 	case e.Reason == fault.AuthDisabled, e.UnknownCall:
 	case e.HadNoEffect():
-		l.err = e.Err()
+		l.err = c.Errors.Of(e)
 	default: // whatever became of the login, the requests that wait for it were not sent
-		l.err = fault.NoResponse("cannot log in: "+e.Err().Error(), connection.ErrUnsent).Err()
+		l.err = c.Errors.Of(fault.NoResponse("cannot log in: "+c.Errors.Of(e).Error(), connection.ErrUnsent))
 	}
 	if !fault.NodeUnreachable(err) {
 		u.greeted.Store(true)

@@ -149,7 +149,7 @@ func (e *Endpoints) find(url string) *Node {
 
 // parseEndpoint parses http://HOST:PORT, https://HOST:PORT, unix://PATH or HOST:PORT, which has
 // the given scheme.
-func parseEndpoint(raw, scheme string) (string, error) {
+func parseEndpoint(errs fault.Builder, raw, scheme string) (string, error) {
 	text := strings.TrimSpace(raw)
 	if connection.IsSocket(text) {
 		return text, nil
@@ -160,19 +160,19 @@ func parseEndpoint(raw, scheme string) (string, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") ||
 		strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
-		return "", fault.Invalidf("endpoint %q is not a URL such as http://127.0.0.1:7400", raw)
+		return "", errs.Invalidf("endpoint %q is not a URL such as http://127.0.0.1:7400", raw)
 	}
 	return u.Scheme + "://" + u.Host, nil
 }
 
 // ParseEndpoints returns the distinct URLs of a list of endpoints.
-func ParseEndpoints(raw []string, scheme string) ([]string, error) {
+func ParseEndpoints(errs fault.Builder, raw []string, scheme string) ([]string, error) {
 	if len(raw) == 0 {
-		return nil, fault.Invalidf("no endpoints; specify one such as http://127.0.0.1:7400")
+		return nil, errs.Invalidf("no endpoints; specify one such as http://127.0.0.1:7400")
 	}
 	var urls []string
 	for _, r := range raw {
-		u, err := parseEndpoint(r, scheme)
+		u, err := parseEndpoint(errs, r, scheme)
 		if err != nil {
 			return nil, err
 		}

@@ -91,7 +91,7 @@ func (c *Client) adopt(from *Node, urls []string) {
 
 // hintedNode returns the node at a hinted URL, or nil if the client must not use it.
 func (c *Client) hintedNode(raw string) *Node {
-	url, err := parseEndpoint(raw, c.scheme)
+	url, err := parseEndpoint(c.Errors, raw, c.scheme)
 	if err != nil || connection.IsSocket(url) || !isHTTPS(url) && slices.ContainsFunc(c.URLs(), isHTTPS) {
 		return nil
 	}

@@ -23,13 +23,13 @@ func NewIdentity(path string) *Credentials {
 // IsIdentity reports whether the client logs in with an ID token. u may be nil.
 func (u *Credentials) IsIdentity() bool { return u != nil && u.idTokenFile != "" }
 
-func (u *Credentials) request() (*conclavev1.LoginRequest, error) {
+func (u *Credentials) request(errs fault.Builder) (*conclavev1.LoginRequest, error) {
 	if !u.IsIdentity() {
 		return &conclavev1.LoginRequest{Name: u.Name, Password: u.Password}, nil
 	}
 	token, err := fileutil.ReadToken(u.idTokenFile)
 	if err != nil {
-		return nil, fault.New(fault.Unauthenticated, "cannot read the ID token: "+err.Error())
+		return nil, errs.New(fault.Unauthenticated, "cannot read the ID token: "+err.Error())
 	}
 	return &conclavev1.LoginRequest{IdToken: token}, nil
 }

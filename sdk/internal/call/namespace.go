@@ -79,7 +79,7 @@ func (c *Client) identify(ctx context.Context) (*string, error) {
 	case c.space.asking <- struct{}{}:
 		defer func() { <-c.space.asking }()
 	case <-ctx.Done():
-		return nil, Interrupted(ctx, nil, false)
+		return nil, ContextError(ctx)
 	case <-c.Ctx.Done():
 		return nil, context.Cause(c.Ctx)
 	}
@@ -97,7 +97,7 @@ func (c *Client) identify(ctx context.Context) (*string, error) {
 			return &address, nil
 		}
 	}
-	return nil, fault.New(fault.NoNamespace, "there is no namespace "+strconv.Quote(c.space.name))
+	return nil, c.Errors.New(fault.NoNamespace, "there is no namespace "+strconv.Quote(c.space.name))
 }
 
 // Namespace returns the name of the client's namespace.

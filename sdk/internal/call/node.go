@@ -100,7 +100,7 @@ func (n *Node) avoided() bool { return time.Now().UnixNano() < n.avoidUntil.Load
 
 // NodeAt returns the node with a URL, which may be new to the client.
 func (c *Client) NodeAt(endpoint string) (*Node, error) {
-	url, err := parseEndpoint(endpoint, c.scheme)
+	url, err := parseEndpoint(c.Errors, endpoint, c.scheme)
 	if err != nil {
 		return nil, err
 	}

@@ -98,11 +98,11 @@ func (a *Attempts) InDoubt() bool { return a.Unknown || a.queued }
 func (a *Attempts) ended(ctx context.Context) error {
 	switch {
 	case ctx.Err() != nil:
-		return Interrupted(ctx, a.last, a.Unknown)
+		return a.Client.Interrupted(ctx, a.last, a.Unknown)
 	case a.Client.Ctx.Err() != nil:
 		return context.Cause(a.Client.Ctx)
 	case sandbox.Active() && !sandbox.Allows(a.Client.URLs(), a.Client.testEndpoints):
-		return fault.Invalidf("a test uses conclavetest, but this client would call %s; pass the client of the test's server to the code under test", a.Client.URLs()[0])
+		return a.Client.Errors.Invalidf("a test uses conclavetest, but this client would call %s; pass the client of the test's server to the code under test", a.Client.URLs()[0])
 	}
 	a.began, a.Resent = time.Now(), a.InDoubt()
 	return nil
@@ -155,29 +155,29 @@ func (a *Attempts) replaceID() bool {
 // pause, if the call should be tried again, and otherwise the error for the
 // caller.
 func (a *Attempts) failed(ctx context.Context, at *Node, err error) error {
-	e := fault.From(err).At(at.URL)
+	e, errs := fault.From(err).At(at.URL), a.Client.Errors
 	if !e.Retryable() && !(e.PrecedesLookup() && a.InDoubt()) { // an earlier attempt may have taken effect
 		a.Client.answered()
 		if e.Reason == fault.NotOwner && a.replaceID() {
-			a.Client.Log.Debug("retrying with a new client ID", "endpoint", at.URL, "error", e.Err())
+			a.Client.Log.Debug("retrying with a new client ID", "endpoint", at.URL, "error", errs.Of(e))
 			return nil
 		}
 		if a.Unknown && !a.Waits && e.Denied() {
 			// The node rejected the retry without looking up the outcome of the earlier attempt.
-			return fault.WithUnknownOutcome(e.Err())
+			return errs.WithUnknownOutcome(errs.Of(e))
 		}
-		return e.Err()
+		return errs.Of(e)
 	}
 	if a.Optional && e.UnknownCall && !at.hinted && a.backoff.Failures >= len(a.Client.Endpoints.Nodes)-1 {
-		return e.Err()
+		return errs.Of(e)
 	}
 	a.Unknown = a.Unknown || (a.Effect != Reads && !e.HadNoEffect())
 	if ctx.Err() != nil {
 		if !a.Waits && ctx.Err() == context.DeadlineExceeded && a.silence() >= heardAfter*time.Duration(len(a.Client.Endpoints.Nodes)) {
-			a.Client.warnThatNoneServes(cmp.Or(a.last, &fault.Info{Message: "timed out waiting for a response"}).Err())
+			a.Client.warnThatNoneServes(errs.Of(*cmp.Or(a.last, &fault.Info{Message: "timed out waiting for a response"})))
 		}
 		// The context cut the attempt short, so its error adds nothing.
-		return Interrupted(ctx, a.last, a.Unknown)
+		return a.Client.Interrupted(ctx, a.last, a.Unknown)
 	}
 	// A node without a majority says more than others that cannot be reached. To a wait, it may have
 	// said so long ago.
@@ -188,7 +188,7 @@ func (a *Attempts) failed(ctx context.Context, at *Node, err error) error {
 		a.Client.Connections.CloseIdle()
 	}
 	if a.Unknown && a.Effect == Repeats {
-		return e.With(fault.OutcomeUnknown, "the request may or may not have taken effect: "+e.Message, e.Cause).Err()
+		return errs.Of(e.With(fault.OutcomeUnknown, "the request may or may not have taken effect: "+e.Message, e.Cause))
 	}
 
 	free := len(a.Client.Endpoints.Nodes) - 1
@@ -205,7 +205,7 @@ func (a *Attempts) failed(ctx context.Context, at *Node, err error) error {
 		wait = max(wait, e.RetryAfter)
 	}
 	if e.RetryOtherNode() && a.silence() >= heardAfter && a.backoff.Failures > free {
-		a.Client.warnThatNoneServes(e.Err())
+		a.Client.warnThatNoneServes(errs.Of(e))
 	}
 	least := leastAttempt
 	if a.backoff.Failures > free { // every node has had its turn, so the next one takes as long as this one
@@ -215,9 +215,9 @@ func (a *Attempts) failed(ctx context.Context, at *Node, err error) error {
 		// An attempt that is cut short would only make the outcome unknown.
 		wait = max(wait, time.Until(deadline)+leastAttempt)
 	}
-	a.Client.Log.Debug("retrying", "endpoint", at.URL, "after", wait, "error", e.Err())
+	a.Client.Log.Debug("retrying", "endpoint", at.URL, "after", wait, "error", errs.Of(e))
 	if !pause.For(ctx, wait) {
-		return Interrupted(ctx, a.last, a.Unknown)
+		return a.Client.Interrupted(ctx, a.last, a.Unknown)
 	}
 	return nil
 }
@@ -286,13 +286,19 @@ func EndedByCaller(ctx context.Context) bool {
 	return ctx.Err() != nil || ok && time.Until(deadline) < deadlineSkew
 }
 
-// Interrupted returns the error of a call whose context is done. It matches the
-// context's error and cause, and the last failure.
-func Interrupted(ctx context.Context, last *fault.Info, unknown bool) error {
+// ContextError returns the error of a context that is done. It also matches the context's cause.
+func ContextError(ctx context.Context) error {
 	ended := ctx.Err()
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, ended) {
-		ended = fault.Ended(ended, cause)
+		return fault.Ended(ended, cause)
 	}
+	return ended
+}
+
+// Interrupted returns the error of a call whose context is done. It matches the
+// context's error and cause, and the last failure.
+func (c *Client) Interrupted(ctx context.Context, last *fault.Info, unknown bool) error {
+	ended := ContextError(ctx)
 	if last == nil {
 		if !unknown {
 			return ended
@@ -307,9 +313,9 @@ func Interrupted(ctx context.Context, last *fault.Info, unknown bool) error {
 			// attempt only.
 			failure = failure.With(fault.NoQuorum, "there is no quorum", failure.Cause)
 		}
-		return fault.UnknownOutcome(fault.Ended(ended, failure.Err()))
+		return c.Errors.UnknownOutcome(fault.Ended(ended, c.Errors.Of(failure)))
 	case failure.Cause != nil:
-		ended = fault.Ended(ended, failure.Cause)
+		ended = fault.Ended(ended, c.Errors.CauseOf(failure))
 	}
-	return failure.With(failure.Reason, failure.Message, ended).Err()
+	return c.Errors.Of(failure.With(failure.Reason, failure.Message, ended))
 }

@@ -52,7 +52,7 @@ func Follow[Req, Res any, S Incoming[Res]](
 		}
 		if err == nil {
 			// Streams never end by themselves, so the node has stopped.
-			err = fault.New(fault.Unavailable, "the stream ended")
+			err = c.Errors.New(fault.Unavailable, "the stream ended")
 		}
 		if opened {
 			clear(unable)
@@ -108,7 +108,7 @@ func Receive[Req, Res any, S Incoming[Res]](
 	case evicted(ctx):
 		return at, true, ErrEvicted
 	case err != nil:
-		return at, true, fault.From(err).At(at.URL).Err()
+		return at, true, c.Errors.Of(fault.From(err).At(at.URL))
 	}
 	return at, true, nil
 }

@@ -1,12 +1,10 @@
 // Package fault lets the SDK's lower layers create and classify errors. Each error is a *conclave.Error,
-// which they cannot import, so they work with an Info, and convert it with As, From and Info.Err.
+// which they cannot import, so they work with an Info. As and From describe an error, and a Builder creates an error.
 package fault
 
 import (
 	"context"
 	"errors"
-	"fmt"
-	"reflect"
 	"slices"
 	"time"
 
@@ -37,21 +35,15 @@ type Traits struct {
 	GivenUp      bool // the SDK has stopped renewing a session that the service still has
 }
 
-// Package conclave sets these during initialization. A test of a lower package must therefore import it,
-// from an external test file.
-var (
-	// Build returns a new *conclave.Error.
-	Build func(Info) error
-	// As describes the first *conclave.Error in the tree of an error, if there is one.
-	As func(error) (Info, bool)
-)
+// Reading is the target of errors.As that a *conclave.Error fills with its description.
+type Reading struct{ Info }
 
-// Err returns the error that e describes: Original, unless a field has been changed since As read it.
-func (e Info) Err() error {
-	if read, ok := As(e.Original); ok && reflect.DeepEqual(read, e) { // == panics for some causes
-		return e.Original
-	}
-	return Build(e)
+func (r Reading) Error() string { return r.Message }
+
+// As describes the first *conclave.Error in the tree of an error, if there is one.
+func As(err error) (Info, bool) {
+	read, ok := errors.AsType[Reading](err)
+	return read.Info, ok
 }
 
 // With describes a copy of the error with another reason, message and cause.
@@ -59,12 +51,6 @@ func (e Info) With(reason, message string, cause error) Info {
 	e.Reason, e.Message, e.Cause = reason, message, cause
 	return e
 }
-
-// New returns an error without a cause.
-func New(reason, message string) error { return Build(Info{Reason: reason, Message: message}) }
-
-// Invalidf returns the error of an invalid argument.
-func Invalidf(format string, args ...any) error { return New(Invalid, fmt.Sprintf(format, args...)) }
 
 // Is reports whether err is a *conclave.Error with one of the reasons.
 func Is(err error, reasons ...string) bool {
@@ -77,19 +63,6 @@ func Is(err error, reasons ...string) bool {
 
 // Has reports whether the error has one of the reasons.
 func (e Info) Has(reasons ...string) bool { return slices.Contains(reasons, e.Reason) }
-
-// WithUnknownOutcome is UnknownOutcome, unless cause has that reason already.
-func WithUnknownOutcome(cause error) error {
-	if Is(cause, OutcomeUnknown) {
-		return cause
-	}
-	return UnknownOutcome(cause)
-}
-
-// UnknownOutcome returns the error of a request that may have taken effect before cause ended it.
-func UnknownOutcome(cause error) error {
-	return Build(Info{Reason: OutcomeUnknown, Message: "the request may or may not have taken effect", Cause: cause})
-}
 
 // Ended joins the error of a context with the reason behind it.
 func Ended(ended, why error) error { return &endedError{ended, why} }

@@ -20,8 +20,8 @@ func From(err error) Info {
 	}
 	if unanswered, ok := errors.AsType[*connection.Failure](err); ok {
 		e := NoResponse(unanswered.Message, unanswered.Err)
-		if _, ok := errors.AsType[*connection.Refusal](e.Cause); ok {
-			e.Cause = From(e.Cause).Err()
+		if refused, ok := errors.AsType[*connection.Refusal](e.Cause); ok {
+			e.Cause = refused // for Builder.CauseOf
 		}
 		return e
 	}

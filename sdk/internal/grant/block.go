@@ -184,7 +184,7 @@ func (b *Block) overran(cause error) {
 	if !b.session.Blocks.has(b) || b.implicit && c.Ctx.Err() != nil {
 		return
 	}
-	attrs := []any{"kind", key.kindName(), "name", key.Name, "token", key.Token, "cause", cause}
+	attrs := []any{"kind", key.KindName(), "name", key.Name, "token", key.Token, "cause", cause}
 	if b.claim != nil {
 		attrs = append(attrs, "job", key.Job)
 	}

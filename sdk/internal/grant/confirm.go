@@ -43,7 +43,7 @@ type Origin struct {
 // context done. After an error nothing is recorded, and the caller releases what was granted.
 func (s *Session) Admit(ctx context.Context, from Origin, keys ...Key) ([]*Grant, error) {
 	if slices.ContainsFunc(keys, func(key Key) bool { return key.Token <= 0 }) {
-		return nil, NoToken()
+		return nil, s.NoToken()
 	}
 	admitted := make([]*Grant, len(keys))
 	for i, key := range keys {
@@ -62,8 +62,8 @@ func (s *Session) Admit(ctx context.Context, from Origin, keys ...Key) ([]*Grant
 }
 
 // NoToken returns the error of a response that grants something without a token.
-func NoToken() error {
-	return fault.New(fault.Internal, "the response has no valid fencing token")
+func (s *Session) NoToken() error {
+	return s.client.Errors.New(fault.Internal, "the response has no valid fencing token")
 }
 
 // ConfirmLate confirms grants that were just recorded, if a renewal that did not check them may
@@ -127,7 +127,7 @@ func (s *Session) confirmPart(ctx context.Context, part []OpenGrant) error {
 		return err
 	}
 	if res.GetChecked() == nil {
-		return fault.New(fault.Internal, "the response has no result of the grant check")
+		return s.client.Errors.New(fault.Internal, "the response has no result of the grant check")
 	}
 	return s.endLost(part, res.GetChecked().GetLost())
 }
@@ -149,7 +149,7 @@ func (s *Session) endLost(asked []OpenGrant, lost []*conclavev1.Lost) (err error
 		if l == nil {
 			continue
 		}
-		cause := lossOf(l).Err()
+		cause := s.client.Errors.Of(lossOf(s.client.Errors, l))
 		if l.GetReason() == "" && !fault.Is(cause, fault.PartitionsChanged) && s.listening.Load() {
 			select { // the stream has the reason of a break that happened just now
 			case <-b.Grant.Ctx.Done():
@@ -160,7 +160,7 @@ func (s *Session) endLost(asked []OpenGrant, lost []*conclavev1.Lost) (err error
 		case Ended:
 			s.logLoss(l, cause)
 		case Inconclusive:
-			err = fault.New(fault.Unavailable, "a hold cannot be confirmed until its upgrade has a response")
+			err = s.client.Errors.New(fault.Unavailable, "a hold cannot be confirmed until its upgrade has a response")
 		case Irrelevant:
 		}
 	}

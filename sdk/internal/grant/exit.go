@@ -14,7 +14,7 @@ func (all *Sessions) exit(key Key, cause error, timeout time.Duration) {
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
-		fmt.Fprintf(os.Stderr, "conclave: exiting, because code is still running under %s %q, which was lost: %q\n", key.kindName(), key.Name, cause)
+		fmt.Fprintf(os.Stderr, "conclave: exiting, because code is still running under %s %q, which was lost: %q\n", key.KindName(), key.Name, cause)
 		all.logs.Flush(timeout)
 	}()
 	select {

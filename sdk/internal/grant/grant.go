@@ -26,8 +26,8 @@ type Key struct {
 	Slot  uint32 // of a hold that shares a mutex
 }
 
-// kindName returns the kind for a message, e.g. "mutex".
-func (k Key) kindName() string {
+// KindName returns the kind for a message, e.g. "mutex".
+func (k Key) KindName() string {
 	return strings.ToLower(strings.TrimPrefix(k.Kind.String(), "KIND_"))
 }
 
@@ -47,6 +47,9 @@ type Grant struct {
 	// Discarded is set once the release of a grant that has ended early is arranged.
 	Discarded atomic.Bool
 }
+
+// Session returns the session that has the grant.
+func (g *Grant) Session() *Session { return g.session }
 
 // Intent is what a request of its owner does to a grant.
 type Intent int
@@ -286,7 +289,7 @@ func (g *Grant) Outlasted() error {
 	if !fault.Is(closed, fault.SessionClosed, fault.Closed) || !g.session.Deadline.Lapsed() {
 		return nil
 	}
-	return fault.Info{Reason: fault.SessionExpired, Message: "the session expired before the function returned", Cause: closed}.Err()
+	return g.session.client.Errors.Of(fault.Info{Reason: fault.SessionExpired, Message: "the session expired before the function returned", Cause: closed})
 }
 
 // LostUnderCode returns the loss of a grant whose function has just returned, or nil.

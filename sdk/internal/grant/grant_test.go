@@ -19,7 +19,7 @@ func TestLossEndsTheGrant(t *testing.T) {
 	again := g.add(newGrant(t.Context(), lost, never)) // counted twice
 	other := g.add(newGrant(t.Context(), Key{Kind: conclavev1.Lost_KIND_MUTEX, Name: "a", Token: 8}, never))
 
-	cause := lossOf(&conclavev1.Lost{Cause: "broken", Reason: "it hangs", Actor: "ann"}).Err()
+	cause := errs.Of(lossOf(errs, &conclavev1.Lost{Cause: "broken", Reason: "it hangs", Actor: "ann"}))
 	g.Lose(lost, cause)
 	for _, hold := range []*Grant{first, again} {
 		err := hold.Err()

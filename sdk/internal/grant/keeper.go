@@ -36,6 +36,7 @@ type Keeper struct {
 	deadline *Deadline
 	ttl      time.Duration
 	log      *slog.Logger
+	errs     fault.Builder
 	prepare  func() renewal
 	failures call.Backoff
 	// hurry triggers a renewal now, when it is doubtful that the lease exists.
@@ -46,8 +47,8 @@ type Keeper struct {
 	created time.Time
 }
 
-func newKeeper(d *Deadline, ttl time.Duration, log *slog.Logger, prepare func() renewal) *Keeper {
-	return &Keeper{deadline: d, ttl: ttl, log: log, prepare: prepare, hurry: make(chan struct{}, 1), renewed: make(chan struct{})}
+func newKeeper(d *Deadline, ttl time.Duration, log *slog.Logger, errs fault.Builder, prepare func() renewal) *Keeper {
+	return &Keeper{deadline: d, ttl: ttl, log: log, errs: errs, prepare: prepare, hurry: make(chan struct{}, 1), renewed: make(chan struct{})}
 }
 
 // Check triggers a renewal to find out whether the lease exists.
@@ -168,7 +169,7 @@ func (k *Keeper) failed(err error) time.Duration {
 func (k *Keeper) endIfGone(err error) bool {
 	gone := fault.Is(err, fault.LeaseNotFound, fault.NoNamespace)
 	if gone {
-		k.deadline.Stop(fault.Info{Reason: fault.SessionLost, Message: "the server has ended the session", Cause: err}.Err())
+		k.deadline.Stop(k.errs.Of(fault.Info{Reason: fault.SessionLost, Message: "the server has ended the session", Cause: err}))
 	}
 	return gone
 }
@@ -208,9 +209,9 @@ func (r *sessionRenewal) send(ctx context.Context) (err error) {
 	r.response, err = r.session.client.RenewOnce(ctx, r.at, r.session.id, check)
 	if r.response.GetDisconnected() { // rule 8 of presence streams
 		if !wasBroken() {
-			r.session.Deadline.Stop(r.session.lostByDisconnect("the nodes saw both presence streams close").Err())
+			r.session.Deadline.Stop(r.session.client.Errors.Of(r.session.lostByDisconnect("the nodes saw both presence streams close")))
 		}
-		return fault.New(fault.Unavailable, "the session is disconnected")
+		return r.session.client.Errors.New(fault.Unavailable, "the session is disconnected")
 	}
 	return err
 }
@@ -237,5 +238,5 @@ func (r *sessionRenewal) finish() (time.Duration, error) {
 // clusterReplaced records that another cluster has responded, and returns the error that ends the session.
 func (s *Session) clusterReplaced() error {
 	s.MarkLapsed()
-	return fault.New(fault.LeaseNotFound, "the cluster in which the session was opened has been replaced by another one")
+	return s.client.Errors.New(fault.LeaseNotFound, "the cluster in which the session was opened has been replaced by another one")
 }

@@ -55,14 +55,14 @@ func (r fakeRenewal) finish() (time.Duration, error) {
 
 // keep runs a keeper until its lease ends, and returns the time that took.
 func keep(t *testing.T, l *fakeLease) (ended time.Time, cause error) {
-	d, ctx := NewDeadline(t.Context(), Now(), l.ttl, 0, func() error { return fault.New(fault.SessionExpired, "") })
-	k := newKeeper(d, l.ttl, slog.New(slog.DiscardHandler), l.renew)
+	d, ctx := NewDeadline(t.Context(), Now(), l.ttl, 0, func() error { return errs.New(fault.SessionExpired, "") })
+	k := newKeeper(d, l.ttl, slog.New(slog.DiscardHandler), errs, l.renew)
 	k.run(ctx)
 	<-ctx.Done()
 	return time.Now(), context.Cause(ctx)
 }
 
-func unreachable() error { return fault.New(fault.Unavailable, "no answer") }
+func unreachable() error { return errs.New(fault.Unavailable, "no answer") }
 
 // Promise T5
 func TestSessionEndsBeforeTheServiceCanRegrant(t *testing.T) {
@@ -86,8 +86,8 @@ func TestSessionEndsBeforeTheServiceCanRegrant(t *testing.T) {
 					}
 					return broken(ctx)
 				}
-				d, ctx := NewDeadline(t.Context(), Now(), ttl, 0, func() error { return fault.New(fault.SessionExpired, "") })
-				k := newKeeper(d, ttl, slog.New(slog.DiscardHandler), l.renew)
+				d, ctx := NewDeadline(t.Context(), Now(), ttl, 0, func() error { return errs.New(fault.SessionExpired, "") })
+				k := newKeeper(d, ttl, slog.New(slog.DiscardHandler), errs, l.renew)
 				over := make(chan struct{})
 				go func() { defer close(over); k.run(ctx) }()
 				<-ctx.Done()
@@ -110,7 +110,7 @@ func TestKeeperRenewsAtAThird(t *testing.T) {
 		l := &fakeLease{ttl: 9 * time.Second}
 		l.answer = func(context.Context) error {
 			if time.Now().After(over) {
-				return fault.New(fault.LeaseNotFound, "")
+				return errs.New(fault.LeaseNotFound, "")
 			}
 			return nil
 		}
@@ -135,7 +135,7 @@ func TestKeeperBridgesAFailover(t *testing.T) {
 		l.answer = func(ctx context.Context) error {
 			switch passed := time.Since(began); {
 			case passed > time.Minute:
-				return fault.New(fault.LeaseNotFound, "")
+				return errs.New(fault.LeaseNotFound, "")
 			case passed%(10*time.Second) < 2*time.Second:
 				<-ctx.Done() // nobody answers
 				return unreachable()
@@ -159,7 +159,7 @@ func TestKeeperOutlastsSlowCommits(t *testing.T) {
 			case !pause.For(ctx, 4*time.Second):
 				return unreachable()
 			case time.Now().After(over):
-				return fault.New(fault.LeaseNotFound, "")
+				return errs.New(fault.LeaseNotFound, "")
 			}
 			return nil
 		}
@@ -174,9 +174,9 @@ func TestKeeperOutlastsSlowCommits(t *testing.T) {
 
 func TestKeeperHurries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &fakeLease{ttl: time.Hour, answer: func(context.Context) error { return fault.New(fault.LeaseNotFound, "") }}
+		l := &fakeLease{ttl: time.Hour, answer: func(context.Context) error { return errs.New(fault.LeaseNotFound, "") }}
 		d, ctx := NewDeadline(t.Context(), Now(), l.ttl, 0, gone)
-		k := newKeeper(d, l.ttl, slog.New(slog.DiscardHandler), l.renew)
+		k := newKeeper(d, l.ttl, slog.New(slog.DiscardHandler), errs, l.renew)
 		k.Check()
 		k.Check() // twice is as good as once
 		began := time.Now()
@@ -197,7 +197,7 @@ func TestKeeperCountsTheIntervalFromTheSend(t *testing.T) {
 				t.Errorf("%v between two renewals", gap)
 			}
 			if last, renewals = time.Now(), renewals+1; renewals == 10 {
-				return fault.New(fault.LeaseNotFound, "")
+				return errs.New(fault.LeaseNotFound, "")
 			}
 			return nil
 		}

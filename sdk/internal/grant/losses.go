@@ -101,14 +101,14 @@ func (s *Session) findMissedLosses() {
 
 // lose ends what the loss stream reports.
 func (s *Session) lose(lost *conclavev1.Lost) {
-	loss, ofSession := lossOf(lost), lost.GetKind() == conclavev1.Lost_KIND_UNSPECIFIED
+	loss, ofSession := lossOf(s.client.Errors, lost), lost.GetKind() == conclavev1.Lost_KIND_UNSPECIFIED
 	if ofSession {
 		loss.Reason = fault.SessionLost
 		if lost.GetCause() == "session expired" && lost.GetReason() == leases.Disconnected {
 			loss = disconnected("the server has ended it")
 		}
 	}
-	cause := loss.Err()
+	cause := s.client.Errors.Of(loss)
 	if ofSession {
 		s.Deadline.Stop(cause)
 	} else {
@@ -133,7 +133,7 @@ func keyOfLost(lost *conclavev1.Lost) Key {
 	return Key{Kind: lost.GetKind(), Name: lost.GetName(), Token: lost.GetToken(), Job: lost.GetJobId(), Slot: lost.GetSlot()}
 }
 
-func lossOf(lost *conclavev1.Lost) fault.Info {
+func lossOf(errs fault.Builder, lost *conclavev1.Lost) fault.Info {
 	e := fault.Info{
 		Reason:  fault.Lost,
 		Message: lost.GetCause(),
@@ -144,7 +144,7 @@ func lossOf(lost *conclavev1.Lost) fault.Info {
 	if e.Message == "" {
 		e.Message = "the session no longer holds it: it was broken, or released by another client"
 		if lost.GetKind() == conclavev1.Lost_KIND_CLAIM { // as if an extension had found out
-			e.Cause = fault.New(fault.StaleReceipt, "the receipt is stale")
+			e.Cause = errs.New(fault.StaleReceipt, "the receipt is stale")
 		}
 	}
 	switch lost.GetCause() {

@@ -8,7 +8,7 @@ import (
 
 // Who hears that the session was closed did not close it.
 func TestLossOfARevokedSession(t *testing.T) {
-	loss := lossOf(&conclavev1.Lost{Cause: "session closed", Reason: "maintenance"}).Err()
+	loss := errs.Of(lossOf(errs, &conclavev1.Lost{Cause: "session closed", Reason: "maintenance"}))
 	if loss.Error() != "the session was revoked, because: maintenance" {
 		t.Error(loss)
 	}

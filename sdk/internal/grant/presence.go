@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/api/leases"
-	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
@@ -80,7 +79,7 @@ func (s *Session) AttachPresence(ctx context.Context, grace time.Duration, clust
 	case err = <-p.opened:
 	case <-s.Ctx.Done():
 	case <-ctx.Done():
-		err = call.Interrupted(ctx, p.failure.Load(), false)
+		err = s.client.Interrupted(ctx, p.failure.Load(), false)
 	}
 	return err
 }

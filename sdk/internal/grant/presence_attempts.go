@@ -119,7 +119,7 @@ func (p *Presence) abandon(st *presenceStream) {
 		p.markBroken(st, at)
 	}
 	st.retries.timeouts++
-	p.failed(st, fault.New(fault.Unavailable, "timed out waiting for a node to confirm a presence stream"))
+	p.failed(st, p.session.client.Errors.New(fault.Unavailable, "timed out waiting for a node to confirm a presence stream"))
 }
 
 // failed ends an attempt, and schedules the next one.
@@ -142,7 +142,7 @@ func (p *Presence) failed(st *presenceStream, err error) {
 		retries.pause = min(max(retries.backoff.Next(len(c.Endpoints.Nodes)-1), e.RetryAfter), s.TTL/10)
 		if e.Denied() {
 			if retries.denials++; retries.denials == call.MaxRejections {
-				p.finishOpening(e.Err())
+				p.finishOpening(p.session.client.Errors.Of(e))
 			}
 		}
 		if retries.backoff.Failures == warnAfterStreams {

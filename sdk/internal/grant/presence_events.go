@@ -76,9 +76,9 @@ func (p *Presence) ended(r *presenceRequest, err error, at Stamp) {
 	}
 	if fault.EndedByNode(err) {
 		if e := fault.From(err); e.Reason == fault.LeaseNotFound && p.bothBroken() {
-			s.Deadline.Stop(disconnected("the server has ended it").Err())
+			s.Deadline.Stop(s.client.Errors.Of(disconnected("the server has ended it")))
 		} else {
-			s.Keeper.endIfGone(e.Err())
+			s.Keeper.endIfGone(s.client.Errors.Of(e))
 		}
 	}
 	switch {
@@ -107,7 +107,7 @@ func (p *Presence) markBroken(st *presenceStream, at Stamp) {
 		p.session.Deadline.disconnect(at, p.grace, func() error {
 			cause := p.session.lostByDisconnect("both presence streams broke, and neither was replaced in time")
 			cause.GivenUp = true // so the code has all of its time to stop (rule 9)
-			return cause.Err()
+			return p.session.client.Errors.Of(cause)
 		})
 	}
 }

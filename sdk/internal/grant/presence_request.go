@@ -121,7 +121,7 @@ func (p *Presence) receive(r *presenceRequest, link *connection.Link) error {
 			link.Avoided(r.avoid.GetNode())
 			return connection.ErrAvoided
 		case first:
-			return fault.New(fault.Unavailable, "the node did not attach the stream")
+			return p.session.client.Errors.New(fault.Unavailable, "the node did not attach the stream")
 		}
 		p.post(presenceEvent{request: r, message: res})
 		if lost := res.GetLost(); len(lost) > 0 && lost[len(lost)-1].GetKind() == conclavev1.Lost_KIND_UNSPECIFIED {
@@ -132,5 +132,5 @@ func (p *Presence) receive(r *presenceRequest, link *connection.Link) error {
 	if err := stream.Err(); err != nil {
 		return err
 	}
-	return fault.New(fault.Unavailable, "the stream ended")
+	return p.session.client.Errors.New(fault.Unavailable, "the stream ended")
 }

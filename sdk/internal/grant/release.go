@@ -112,7 +112,7 @@ func (s *Session) giveUp(why string) {
 	if s.Err() != nil {
 		return
 	}
-	lost := fault.Info{Reason: fault.SessionLost, Message: why, Traits: fault.Traits{GivenUp: true}}.Err()
+	lost := s.client.Errors.Of(fault.Info{Reason: fault.SessionLost, Message: why, Traits: fault.Traits{GivenUp: true}})
 	s.MarkLapsed()
 	s.Deadline.Stop(lost)
 	s.client.Warnings.Warn("conclave: giving up a session, because it may hold a grant that the application does not have", "session", s.id, "error", lost)

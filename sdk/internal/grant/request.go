@@ -106,7 +106,7 @@ func (w Request[Req, Res]) Do(ctx context.Context) (none Res, _ error) {
 		undo = w.undoWait
 	case err == nil && w.Accept != nil:
 		if w.Forfeit == nil && UnderLostGrant(ctx) {
-			err = call.Interrupted(ctx, nil, false)
+			err = call.ContextError(ctx)
 		} else {
 			err = w.Accept(both, res, from)
 		}
@@ -116,7 +116,7 @@ func (w Request[Req, Res]) Do(ctx context.Context) (none Res, _ error) {
 	}
 	if undo != nil && w.Forfeit != nil {
 		w.Forfeit()
-		undo, err = nil, fault.WithUnknownOutcome(err)
+		undo, err = nil, w.Session.client.Errors.WithUnknownOutcome(err)
 	}
 	if ended := s.Err(); ended != nil {
 		undo, err = nil, ended // the service releases any grant with the session
@@ -134,9 +134,9 @@ func (w Request[Req, Res]) Interrupted(ctx context.Context) error {
 		return err
 	}
 	if ctx.Err() != nil {
-		return call.Interrupted(ctx, nil, false)
+		return call.ContextError(ctx)
 	}
-	return fault.New(fault.Unavailable, "the request ended without a response")
+	return w.Session.client.Errors.New(fault.Unavailable, "the request ended without a response")
 }
 
 // finish ends the request, after undo unless that is nil.

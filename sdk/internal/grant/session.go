@@ -83,12 +83,15 @@ func (all *Sessions) Open(cfg Config) *Session {
 	s.Deadline, s.Ctx = NewDeadline(c.Ctx, s.opened, s.TTL, cfg.Grace, func() error {
 		c.Log.Warn("session expired: no renewal was acknowledged in time", "session", s.id, "ttl", s.TTL)
 		s.MarkLapsed()
-		return fault.New(fault.SessionExpired, "no renewal of the session was acknowledged in time")
+		return c.Errors.New(fault.SessionExpired, "no renewal of the session was acknowledged in time")
 	})
-	s.Keeper = newKeeper(s.Deadline, s.TTL, c.Log.With("session", s.id), s.newRenewal)
+	s.Keeper = newKeeper(s.Deadline, s.TTL, c.Log.With("session", s.id), c.Errors, s.newRenewal)
 	s.Keeper.created = all.created
 	return s
 }
+
+// Client returns the client that makes the session's calls.
+func (s *Session) Client() *call.Client { return s.client }
 
 // KeepAlive starts to renew the lease, and calls stopped when that ends. If the lease was requested long
 // ago, it waits for the first renewal, at most until ctx is done.
@@ -120,7 +123,7 @@ func (s *Session) End(message string) bool {
 		}
 	}
 	live := s.Ctx.Err() == nil
-	s.Deadline.Stop(fault.New(fault.SessionClosed, message))
+	s.Deadline.Stop(s.client.Errors.New(fault.SessionClosed, message))
 	s.Join()
 	return live
 }

@@ -22,7 +22,7 @@ func (silence) RoundTrip(req *http.Request) (*http.Response, error) {
 func session(t *testing.T) *Session {
 	log := slog.New(slog.DiscardHandler)
 	c := call.New(call.Config{
-		URLs: []string{"http://a"}, RequestTimeout: time.Second, Log: log, Warnings: log,
+		URLs: []string{"http://a"}, RequestTimeout: time.Second, Log: log, Warnings: log, Errors: errs,
 		Connections: connection.Config{HTTPClient: &http.Client{Transport: silence{}}, Alone: true},
 		NewWatches:  func(*connection.Pool, string, func([]string)) any { return nil },
 	})

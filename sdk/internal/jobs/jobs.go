@@ -10,13 +10,24 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// The SDK sets these during initialization, because only it can implement or apply an EnqueueOption.
-var (
-	// Request returns the request for a job. opts is a []conclave.EnqueueOption.
-	Request func(queue string, body []byte, opts any) *conclavev1.EnqueueRequest
-	// Option returns a conclave.EnqueueOption that sets the fields of a request.
-	Option func(*conclavev1.EnqueueRequest) any
-)
+// Option is what a conclave.EnqueueOption consists of. Only an OptionFunc implements it.
+type Option interface {
+	apply(*conclavev1.EnqueueRequest)
+}
+
+// OptionFunc is an Option that sets fields of the request.
+type OptionFunc func(*conclavev1.EnqueueRequest)
+
+func (f OptionFunc) apply(req *conclavev1.EnqueueRequest) { f(req) }
+
+// Request returns the request that enqueues a job.
+func Request[O Option](queue string, body []byte, opts []O) *conclavev1.EnqueueRequest {
+	req := &conclavev1.EnqueueRequest{Queue: queue, Body: &conclavev1.Value{Kind: &conclavev1.Value_Bytes{Bytes: body}}}
+	for _, opt := range opts {
+		opt.apply(req)
+	}
+	return req
+}
 
 // Hook is the function of a WithJobHeaders option. It may be nil.
 type Hook func(ctx context.Context, headers map[string]string)
