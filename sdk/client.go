@@ -18,6 +18,7 @@ import (
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 	"github.com/conclavehq/conclave/sdk/internal/grant"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
+	"github.com/conclavehq/conclave/sdk/internal/worker"
 )
 
 // Client is a client of one cluster. It is safe for concurrent use and its calls
@@ -25,6 +26,7 @@ import (
 type Client struct {
 	calls    *call.Client
 	sessions *grant.Sessions
+	workers  *worker.Client
 	// The loggers of calls write through logs, so that a blocked logger delays no renewal and no loss.
 	logs asynclog.Queue
 	// callerLog may block. It is for a warning about the result of an application's call.
@@ -36,7 +38,6 @@ type Client struct {
 	registrations registrations
 	rateWaits     rateWaits
 	openTerms     sync.Map // has the function that reports the end of each observed *Term of Campaign
-	abandoned     sync.Map // counts the abandoned handlers of each queue that has had one
 }
 
 // Dial returns a client for the cluster at the endpoints, URLs such as http://127.0.0.1:7400 or, for a
@@ -107,6 +108,7 @@ func Dial(ctx context.Context, endpoints []string, opts ...Option) (*Client, err
 		NewWatches: newWatches,
 	})
 	c.sessions = grant.NewSessions(c.calls, &c.logs, cfg.exitOnLoss)
+	c.workers = worker.NewClient(c.calls, errStopping)
 	if cfg.answer {
 		if err := c.waitForAnswer(ctx); err != nil {
 			return nil, errors.Join(err, c.Close())

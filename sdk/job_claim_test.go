@@ -77,7 +77,7 @@ func TestSlowExtensionCountsFromItsRequest(t *testing.T) {
 		s := testkit.Value(c.NewSession(t.Context()))(t)
 		job := testkit.Value(s.Worker("q", WithClaimFor(claimFor)).TryClaim(t.Context(), 1))(t)[0]
 		testkit.Must(t, job.Progress(t.Context(), "slow"))
-		if left := job.deadline.Left(); left > claimFor-delay {
+		if left := job.claim.Left(); left > claimFor-delay {
 			t.Errorf("the client counts on %v, but the server may end the claim in %v", left, claimFor-delay)
 		}
 	})

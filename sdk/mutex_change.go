@@ -38,7 +38,7 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 		Namespace: s.client.namespaceAddress(),
 		Hold:      h.Ref().proto(),
 		Alone:     alone,
-		Ask:       s.asks.Add(1),
+		Ask:       s.lease.Asks.Add(1),
 		Keeps:     s.keptIn(ctx),
 	}
 	if req.WaitForever = alone && h.mutex.wait == 0; alone && h.mutex.wait > 0 {

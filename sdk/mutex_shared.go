@@ -184,7 +184,7 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 	req := &conclavev1.AcquireLocksRequest{
 		Namespace: s.client.namespaceAddress(),
 		LeaseId:   int64(s.id),
-		Ask:       s.asks.Add(1),
+		Ask:       s.lease.Asks.Add(1),
 		Keeps:     s.keptIn(ctx),
 	}
 	var delay, bound time.Duration

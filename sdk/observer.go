@@ -1,7 +1,6 @@
 package conclave
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -9,6 +8,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
+	"github.com/conclavehq/conclave/sdk/internal/worker"
 )
 
 // Observer is told when an operation starts, and returns the function that is told its end. The context that it returns
@@ -228,52 +228,19 @@ func (c *Client) sending(ctx context.Context, job *conclavev1.EnqueueRequest) (e
 	}
 }
 
+var attemptOutcomes = [...]Outcome{
+	worker.Done: EndedDone, worker.Failed: EndedFailed, worker.Postponed: EndedPostponed, worker.Buried: EndedBuried,
+	worker.Returned: EndedReturned, worker.TimedOut: EndedTimeout, worker.Lost: EndedLost,
+}
+
 // observeAttempt starts the attempt of a job whose handler gets ctx.
 func (j *Job) observeAttempt(ctx context.Context) context.Context {
 	c := j.worker.client
 	if c.observer == nil {
 		return ctx
 	}
-	c.observeLoss(j.ctx, Operation{Type: OperationJobLost, Name: j.worker.name, Job: j})
+	c.observeLoss(j.claim.Context(), Operation{Type: OperationJobLost, Name: j.worker.name, Job: j})
 	ctx, end := c.observe(ctx, Operation{Type: OperationJob, Name: j.worker.name, Job: j, Token: &j.Receipt})
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.observed = end
+	j.claim.Observe(func(outcome worker.Outcome, err error) { end(attemptOutcomes[outcome], err) })
 	return ctx
-}
-
-// recorded notes the outcome that the service has stored, unless err says that it has not. It returns err.
-func (j *Job) recorded(outcome Outcome, err error) error {
-	if err == nil {
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		j.outcome = outcome
-	}
-	return err
-}
-
-// attemptEnded reports the end of a handler's attempt. Without a stored outcome, the job was lost.
-func (j *Job) attemptEnded(failure error) {
-	j.mu.Lock()
-	end, outcome := j.observed, j.outcome
-	j.mu.Unlock()
-	switch {
-	case end == nil:
-	case outcome == EndedDone:
-		end(outcome, nil)
-	case outcome != "":
-		end(outcome, failure)
-	case errors.Is(context.Cause(j.ctx), ErrJobTimeout):
-		end(EndedTimeout, context.Cause(j.ctx))
-	default:
-		end(EndedLost, cmp.Or(failure, context.Cause(j.ctx)))
-	}
-}
-
-// nackOutcome returns the outcome of a job that is returned with a request.
-func nackOutcome(req *conclavev1.NackJobRequest) Outcome {
-	if req.GetNotFailed() {
-		return EndedPostponed
-	}
-	return EndedFailed
 }

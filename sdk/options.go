@@ -17,6 +17,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/jobs"
+	"github.com/conclavehq/conclave/sdk/internal/worker"
 )
 
 const (
@@ -282,9 +283,9 @@ func WithWait(d time.Duration) WaitOption { return waitOption(d) }
 
 type waitOption time.Duration
 
-func (w waitOption) applyMutex(m *Mutex)         { m.wait = time.Duration(w) }
-func (w waitOption) applyCampaign(cfg *campaign) { cfg.wait = time.Duration(w) }
-func (w waitOption) applyClaim(cfg *claimConfig) { cfg.wait = time.Duration(w) }
+func (w waitOption) applyMutex(m *Mutex)            { m.wait = time.Duration(w) }
+func (w waitOption) applyCampaign(cfg *campaign)    { cfg.wait = time.Duration(w) }
+func (w waitOption) applyClaim(cfg *worker.Options) { cfg.Wait = time.Duration(w) }
 
 // PriorityOption is an option of Enqueue, Campaign and Lead.
 type PriorityOption interface {

@@ -43,7 +43,7 @@ func TestOptionsAreListed(t *testing.T) {
 					}
 					comments[typ.Name.Name] = decl.Doc.Text()
 					for _, method := range typ.Type.(*ast.InterfaceType).Methods.List {
-						if part, ok := method.Type.(*ast.Ident); ok {
+						if part, ok := method.Type.(*ast.Ident); ok && part.IsExported() {
 							parts[typ.Name.Name] = append(parts[typ.Name.Name], part.Name)
 						}
 					}

@@ -8,10 +8,8 @@ import (
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
+	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
-
-// maxJobsPerCall is the most jobs that the service handles in one request.
-const maxJobsPerCall = 1000
 
 // BulkOption configures an operation on many jobs or counters. Option: WithStepTimeout.
 //
@@ -62,7 +60,7 @@ func (q *Queue) KickByState(ctx context.Context, state JobState, limit int, opts
 			Namespace: q.client.namespaceAddress(), Queue: q.name, State: conclavev1.JobState(state), Cursor: cursor,
 		}
 		if limit > 0 {
-			req.Limit = int32(min(int64(limit)-kicked, maxJobsPerCall))
+			req.Limit = int32(min(int64(limit)-kicked, jobs.MaxPerCall))
 		}
 		res, err := bulkStep(ctx, q.client, opts, procedures.KickSelectedJobs, req, &req.RequestId)
 		kicked += res.GetKicked()
@@ -116,7 +114,7 @@ func (q *Queue) CancelJobs(ctx context.Context, ids []JobID, reason string, opts
 func idParts(ids []JobID) [][]uint64 {
 	numbers := each(ids, func(id JobID) uint64 { return uint64(id) })
 	slices.Sort(numbers)
-	return slices.Collect(slices.Chunk(slices.Compact(numbers), maxJobsPerCall))
+	return slices.Collect(slices.Chunk(slices.Compact(numbers), jobs.MaxPerCall))
 }
 
 func appendIDs(to []JobID, ids []uint64) []JobID {
@@ -211,7 +209,7 @@ func (q *Queue) eachDead(ctx context.Context, lastError string, opts []BulkOptio
 		step, cancel := stepContext(ctx, opts)
 		page, err := call.Read(step, q.client.calls, procedures.SearchJobs, &conclavev1.SearchJobsRequest{
 			Namespace: q.client.namespaceAddress(), Queue: q.name, State: conclavev1.JobState_JOB_STATE_DEAD,
-			Error: &lastError, After: after, Limit: maxJobsPerCall,
+			Error: &lastError, After: after, Limit: jobs.MaxPerCall,
 		})
 		cancel()
 		if len(page.GetJobs()) > 0 {

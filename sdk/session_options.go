@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/api/leases"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/worker"
 )
 
 // ttlDefault is several times as long as a failover of the service takes.
@@ -101,7 +102,7 @@ type purposeOption string
 func (p purposeOption) applySession(cfg *sessionConfig) { cfg.card.Purpose = string(p) }
 func (p purposeOption) applyMutex(m *Mutex)             { m.purpose = string(p) }
 func (p purposeOption) applyCampaign(cfg *campaign)     { cfg.purpose = string(p) }
-func (p purposeOption) applyClaim(cfg *claimConfig)     { cfg.purpose = string(p) }
+func (p purposeOption) applyClaim(cfg *worker.Options)  { cfg.Purpose = string(p) }
 
 const minDisconnectGrace = leases.MinGraceMs * time.Millisecond
 

@@ -13,6 +13,9 @@ import (
 
 const releaseFailed = "conclave: a release failed; it is retried, or the session expires"
 
+// errStopping is the cause of a context whose grace period is over; see FinishWithin.
+var errStopping = &Error{Reason: fault.Released, Message: "the worker is stopping, and its grace period is over"}
+
 // tenure is the common part of Hold and Term.
 type tenure struct {
 	fenced

@@ -159,7 +159,7 @@ func (t *Txn) claims() (jobs []*Job) {
 // staleClaim returns an error if one of the jobs is no longer claimed.
 func staleClaim(ctx context.Context, jobs []*Job) error {
 	for _, j := range jobs {
-		if err := j.extend(ctx, ""); isGone(err) || j.ctx.Err() != nil {
+		if j.claim.IsStale(ctx) {
 			return &Error{Reason: fault.StaleReceipt, Message: "the claim is no longer valid", Token: j.Receipt}
 		}
 	}

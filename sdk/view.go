@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/conclavehq/conclave/sdk/internal/call"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
 
 // State is all keys with a prefix at one revision. It never changes, and is safe for concurrent use.
@@ -177,7 +178,7 @@ func (v *View[T]) publish(version *viewVersion, value T, rejected error) {
 func parseState[T any](parse func(State) (T, error), state State) (_ T, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("panic: %v%s", cause, callers())
+			err = fmt.Errorf("panic: %v%s", cause, fault.Callers())
 		}
 	}()
 	return parse(state)

@@ -3,6 +3,7 @@ package call
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
@@ -112,4 +113,22 @@ func (c *Client) RenewOnce(ctx context.Context, at *Node, id int64, check []*con
 	}
 	c.answered()
 	return res, nil
+}
+
+// maxParallel is how many calls InParallel makes at a time. They share commits, so a worker with
+// thousands of jobs extends all their claims in time.
+const maxParallel = 128
+
+// InParallel calls do for each item, maxParallel at a time.
+func InParallel[T any](items []T, do func(T)) {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	slots := make(chan struct{}, maxParallel)
+	for _, item := range items {
+		slots <- struct{}{}
+		tasks.Go(func() {
+			defer func() { <-slots }()
+			do(item)
+		})
+	}
 }

@@ -63,6 +63,8 @@ type Session struct {
 	renewals    renewals
 	Queues      Queues
 	checkClaims func()
+	// Asks is the last number of a request that has its own QueueKey.
+	Asks atomic.Uint64
 
 	losses    sync.Once     // starts watchLosses
 	listening atomic.Bool   // whether the loss stream is open
@@ -89,6 +91,9 @@ func (all *Sessions) Open(cfg Config) *Session {
 	s.Keeper.created = all.created
 	return s
 }
+
+// ID returns the ID of the lease.
+func (s *Session) ID() int64 { return s.id }
 
 // Client returns the client that makes the session's calls.
 func (s *Session) Client() *call.Client { return s.client }

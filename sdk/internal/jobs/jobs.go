@@ -1,4 +1,4 @@
-// Package jobs shares the construction of a job's request between the SDK and its subpackages.
+// Package jobs builds the requests about jobs within the service's limits, for the SDK and its subpackages.
 package jobs
 
 import (

@@ -15,7 +15,10 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// These are the server's limits.
+// MaxPerCall is the most jobs that the service handles in one request.
+const MaxPerCall = 1000
+
+// These are the server's other limits.
 const (
 	maxName        = 256
 	maxHeaders     = 64

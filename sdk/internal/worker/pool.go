@@ -1,4 +1,4 @@
-package conclave
+package worker
 
 import (
 	"context"
@@ -15,30 +15,26 @@ import (
 // stopTimeout is how long a handler may outlast its context before it is abandoned.
 const stopTimeout = 2 * time.Second
 
-// minAbandoned is how many abandoned handlers Work tolerates at least: one for each of the
-// default attempts of a job that hangs.
+// minAbandoned is how many abandoned handlers Work tolerates at least: a job that hangs
+// leaves a handler behind in each of its default attempts.
 const minAbandoned = 10
-
-// ErrHandlersAbandoned ends Work when more handlers ignore their canceled contexts than it runs at a time,
-// and more than 10. Only a restart of the process frees what they hold.
-var ErrHandlersAbandoned = fault.NewSentinel("too many handlers ignore their canceled contexts", fault.HandlersAbandoned)
 
 // handlerPool runs the handlers of one Work call.
 type handlerPool struct {
 	worker *Worker
-	cfg    claimConfig
-	// work ends when Work stops, which fail causes. life outlasts it by the time to finish.
+	cfg    Options
+	// work ends when Work stops, which fail causes. life ends the grace period later.
 	work, life context.Context
 	fail       context.CancelCauseFunc
 	handle     Handler
 	busy       chan struct{}  // has an element for each slot in use
-	handlers   sync.WaitGroup // without the abandoned ones
+	handlers   sync.WaitGroup // does not count abandoned handlers
 	slots
 }
 
-func newHandlerPool(w *Worker, n int, work, life context.Context, fail context.CancelCauseFunc, handle Handler) *handlerPool {
-	p := &handlerPool{worker: w, cfg: w.cfg, work: work, life: life, fail: fail, handle: handle, busy: make(chan struct{}, n)}
-	p.cfg.confirmLater = true
+func newHandlerPool(w *Worker, n int, cfg Options, work, life context.Context, fail context.CancelCauseFunc, handle Handler) *handlerPool {
+	p := &handlerPool{worker: w, cfg: cfg, work: work, life: life, fail: fail, handle: handle, busy: make(chan struct{}, n)}
+	p.cfg.ConfirmLater = true
 	return p
 }
 
@@ -69,7 +65,7 @@ func (p *handlerPool) supervise(ctx context.Context, job *Job, abandoned *bool) 
 	ended, watched := make(chan struct{}), make(chan struct{})
 	unwatch := context.AfterFunc(ctx, func() {
 		defer close(watched)
-		if errors.Is(context.Cause(job.ctx), ErrReleased) { // the handler has finished its job, and may go on
+		if errors.Is(context.Cause(job.ctx), fault.ErrReleased) { // the handler has finished its job, and may go on
 			select {
 			case <-p.life.Done():
 			case <-ended:
@@ -95,20 +91,21 @@ func (p *handlerPool) supervise(ctx context.Context, job *Job, abandoned *bool) 
 // abandon frees the slot of a handler that still runs, and lets its claim expire.
 func (p *handlerPool) abandon(job *Job) {
 	w := p.worker
-	w.session.claims.remove(job)
+	w.session.keeper.remove(job)
 	job.attemptEnded(nil)
 	n := p.count(1)
-	w.client.calls.Warnings.Error("conclave: abandoning a handler that ignores its canceled context", "queue", w.name, "job", job.ID, "abandoned", n)
+	w.session.calls.Warnings.Error("conclave: abandoning a handler that ignores its canceled context", "queue", w.name, "job", job.id, "abandoned", n)
 	if n > max(cap(p.busy), minAbandoned) {
-		p.fail(&Error{Reason: fault.HandlersAbandoned, Message: fmt.Sprintf("%d handlers ignore their canceled contexts; restart the process", n)})
+		p.fail(w.session.calls.Errors.New(fault.HandlersAbandoned, fmt.Sprintf("%d handlers ignore their canceled contexts; restart the process", n)))
 	}
 	p.vacate()
 	p.handlers.Done()
 }
 
-// count changes the number of abandoned handlers of the queue, and returns it. Those of earlier sessions count too.
+// count changes the number of abandoned handlers of the queue, and returns the new number.
+// Handlers of earlier sessions count too.
 func (p *handlerPool) count(change int64) int {
-	n, _ := p.worker.client.abandoned.LoadOrStore(p.worker.name, new(atomic.Int64))
+	n, _ := p.worker.session.abandoned.LoadOrStore(p.worker.name, new(atomic.Int64))
 	return int(n.(*atomic.Int64).Add(change))
 }
 
@@ -118,7 +115,7 @@ func (p *handlerPool) launch(job *Job) {
 	go p.run(job)
 }
 
-// run runs a job, and then those that its slot gets at once.
+// run runs a job, and then each waiting job that takes over its slot.
 func (p *handlerPool) run(job *Job) {
 	var abandoned bool
 	defer func() { // the handler may exit its goroutine

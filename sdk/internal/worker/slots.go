@@ -1,14 +1,16 @@
-package conclave
+package worker
 
 import (
 	"context"
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
 
 // slots passes a pool's slots from one job to the next. The slot of a handler that has ended goes to a job that was
-// claimed ahead, or else to a job that an ack claims. Only if it gets neither does it return to Work, which waits for jobs.
+// claimed ahead, or else to a job that an ack claims. A slot that gets no job in either way returns to Work, which waits for jobs.
 type slots struct {
 	mu    sync.Mutex // protects the fields below
 	ahead lookahead
@@ -17,14 +19,14 @@ type slots struct {
 	free int
 	// extra counts the claims without a slot: requested ahead, waiting, being returned, or done.
 	extra int
-	// sending counts the requests in flight. gathering is set while the next is about to be sent.
+	// sending counts the requests in flight. gathering is set while the next request is about to be sent.
 	sending   int
 	gathering bool
 	returns   int         // counts how often waiting jobs were returned
 	expiry    *time.Timer // is set while jobs may be waiting
 }
 
-// succeeded schedules the ack of a job whose handler took that long. It returns the next job for its slot, if one waits.
+// succeeded schedules the ack of a job, and records its handler's time. It returns the next job for the slot, or nil if no job waits.
 func (p *handlerPool) succeeded(job *Job, took time.Duration) (next *Job) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,8 +63,8 @@ func (p *handlerPool) takeLocked() *Job {
 	return job
 }
 
-// assignLocked finds a use for the free slots. They stay here while jobs may still arrive ahead, which would
-// otherwise find no slot.
+// assignLocked finds a use for the free slots. They do not return to Work while jobs may still arrive ahead, because
+// those jobs would find no slot.
 func (p *handlerPool) assignLocked() {
 	for ; p.free > 0; p.free-- {
 		if job := p.takeLocked(); job != nil {
@@ -76,12 +78,12 @@ func (p *handlerPool) assignLocked() {
 	p.flushLocked()
 }
 
-// outOfOrderLocked reports whether a single handler might start the jobs of a new claim before earlier ones.
+// outOfOrderLocked reports whether a single handler might start the jobs of a new claim before the jobs of an earlier claim.
 func (p *handlerPool) outOfOrderLocked() bool {
 	return cap(p.busy) == 1 && (p.sending > 0 || p.free > 0 && len(p.ahead.waiting) > 0)
 }
 
-// flushLocked sends the acks, unless more can join them without delaying a handler.
+// flushLocked sends the acks, unless more acks can join them without delaying a handler.
 func (p *handlerPool) flushLocked() {
 	if p.gathering || len(p.done) == 0 || p.outOfOrderLocked() || p.free == 0 && p.sending > 0 && len(p.done) < min(p.extra/4, maxAcksPerClaim) {
 		return
@@ -93,7 +95,8 @@ func (p *handlerPool) flushLocked() {
 	})
 }
 
-// gather returns the jobs that the next request acks, what it claims, and the number of returns before it.
+// gather returns the jobs that the next request acks, how many jobs it claims, and how often
+// waiting jobs have been returned so far.
 func (p *handlerPool) gather() (done []*Job, want demand, returns int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -101,8 +104,8 @@ func (p *handlerPool) gather() (done []*Job, want demand, returns int) {
 	done, p.done = p.done[:n:n], p.done[n:]
 	p.extra -= n
 	if p.work.Err() == nil && !p.outOfOrderLocked() { // a return may have begun since flushLocked
-		want.slots = min(max(p.free-len(p.done), 0), maxJobsPerCall)
-		want.ahead = min(max(p.ahead.wanted(cap(p.busy))-p.extra, 0), 2*n, maxJobsPerCall-want.slots) // it grows gradually
+		want.slots = min(max(p.free-len(p.done), 0), jobs.MaxPerCall)
+		want.ahead = min(max(p.ahead.wanted(cap(p.busy))-p.extra, 0), 2*n, jobs.MaxPerCall-want.slots) // the number of jobs ahead grows gradually
 	}
 	p.free, p.extra = p.free-want.slots, p.extra+want.ahead
 	p.ahead.requested += want.ahead
@@ -111,7 +114,7 @@ func (p *handlerPool) gather() (done []*Job, want demand, returns int) {
 	return done, want, p.returns
 }
 
-// ack acks jobs, and distributes those that it claims.
+// ack acks jobs, and distributes the jobs that the same request claims.
 func (p *handlerPool) ack(done []*Job, want demand, returns int) {
 	w, began := p.worker, time.Now()
 	ctx, stop := w.reporting(context.WithoutCancel(p.life))
@@ -122,7 +125,7 @@ func (p *handlerPool) ack(done []*Job, want demand, returns int) {
 			j.end() // the ack was rejected; without extensions, the job runs again
 		}
 		if got.errs[i] != nil {
-			w.client.warnOfJob(outcomeLost, w.name, j.ID, got.errs[i])
+			w.session.warnOfJob(outcomeLost, w.name, j.id, got.errs[i])
 		}
 		j.attemptEnded(got.errs[i])
 	}
@@ -151,7 +154,7 @@ func (p *handlerPool) ack(done []*Job, want demand, returns int) {
 	switch {
 	case stopping:
 		p.returnLocked(stoppedWaiting)
-	case p.returns != returns: // they must not pass those that were returned meanwhile
+	case p.returns != returns: // the new jobs must not pass the jobs that were returned meanwhile
 		p.returnLocked(noHandler)
 	case !p.ahead.allowed:
 		p.returnLocked("the queue was paused or limited")

@@ -1,4 +1,4 @@
-package conclave
+package worker
 
 import (
 	"context"
@@ -8,8 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
+	"github.com/conclavehq/conclave/sdk/internal/fault"
 	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
@@ -18,35 +20,35 @@ import (
 // unstarted identifies a claim whose job was never started.
 type unstarted struct {
 	queue   string
-	id      JobID
-	receipt Token
+	id      uint64
+	receipt int64
 }
 
-func (j *Job) unstarted() unstarted { return unstarted{j.worker.name, j.ID, j.Receipt} }
+func (j *Job) unstarted() unstarted { return unstarted{j.worker.name, j.id, j.receipt} }
 
 // claimRequests tracks what a session still has to learn from the service, or report to it, about
 // its claims.
 type claimRequests struct {
 	mu sync.Mutex // protects the fields below
 	// delivered has the highest receipt of each queue that the application has seen.
-	delivered map[string]Token
+	delivered map[string]int64
 	open      map[*claimRequest]struct{} // the requests that may have unknown jobs
-	reports   map[chan struct{}]struct{} // each is closed when its background request has ended
+	reports   map[chan struct{}]struct{} // each channel is closed when its background request has ended
 }
 
 type claimRequest struct {
 	queue string
-	after Token // its jobs have higher receipts
+	after int64 // the request's jobs have higher receipts
 }
 
 // requesting records a claim request. If the session ends before resolved is called, the request
-// stays open, and Close looks for its jobs.
+// stays open, and Settle looks for its jobs.
 func (s *Session) requesting(queue string) (resolved func()) {
-	r := &s.claims.requests
+	r := &s.requests
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.open == nil {
-		r.open, r.delivered = make(map[*claimRequest]struct{}), make(map[string]Token)
+		r.open, r.delivered = make(map[*claimRequest]struct{}), make(map[string]int64)
 	}
 	request := &claimRequest{queue, r.delivered[queue]}
 	r.open[request] = struct{}{}
@@ -60,18 +62,18 @@ func (s *Session) requesting(queue string) (resolved func()) {
 }
 
 // delivering records that the application gets the jobs with a receipt, from an open request.
-func (s *Session) delivering(queue string, receipt Token) {
-	r := &s.claims.requests
+func (s *Session) delivering(queue string, receipt int64) {
+	r := &s.requests
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.delivered[queue] = max(r.delivered[queue], receipt)
 }
 
-// report sends the outcome of a claim in the background. It continues for a while after the
-// session was closed, and Close waits for it. The returned channel is closed when send has
+// report sends the outcome of a claim in the background. The request continues for a while after the
+// session was closed, and Settle waits for it. The returned channel is closed when send has
 // returned.
 func (s *Session) report(send func(ctx context.Context)) <-chan struct{} {
-	r, done := &s.claims.requests, make(chan struct{})
+	r, done := &s.requests, make(chan struct{})
 	r.mu.Lock()
 	if r.reports == nil {
 		r.reports = make(map[chan struct{}]struct{})
@@ -79,9 +81,9 @@ func (s *Session) report(send func(ctx context.Context)) <-chan struct{} {
 	r.reports[done] = struct{}{}
 	r.mu.Unlock()
 	task := func() {
-		ctx, stop := grant.Outlast(s.lease.Ctx, grant.ReleaseTimeout, errStopping)
+		ctx, stop := grant.Outlast(s.lease.Ctx, grant.ReleaseTimeout, s.stopping)
 		defer stop()
-		ctx, leave := call.Joined(ctx, s.client.calls.Ctx)
+		ctx, leave := call.Joined(ctx, s.calls.Ctx)
 		defer leave()
 		send(ctx)
 		r.mu.Lock()
@@ -89,43 +91,48 @@ func (s *Session) report(send func(ctx context.Context)) <-chan struct{} {
 		delete(r.reports, done)
 		close(done)
 	}
-	if !s.client.calls.Start(task) {
+	if !s.calls.Start(task) {
 		task() // fails at once, because the client is closed
 	}
 	return done
 }
 
-// GiveBack returns jobs that the application did not get. It continues in the background if the
+// giveBack returns jobs that the application did not get. It continues in the background if the
 // service does not respond promptly.
 func (s *Session) giveBack(jobs []*Job, reason string) {
 	if len(jobs) == 0 {
 		return
 	}
-	for _, j := range jobs {
+	claims := make([]unstarted, len(jobs))
+	for i, j := range jobs {
 		j.end()
+		claims[i] = j.unstarted()
 	}
 	select {
-	case <-s.report(func(ctx context.Context) { s.returnClaims(ctx, each(jobs, (*Job).unstarted), reason) }):
+	case <-s.report(func(ctx context.Context) { s.returnClaims(ctx, claims, reason) }):
 	case <-time.After(grant.UndoTimeout):
 	}
 }
 
 // returnClaims nacks claims without counting their attempts.
 func (s *Session) returnClaims(ctx context.Context, claims []unstarted, reason string) {
-	inParallel(claims, func(c unstarted) {
-		_, err := s.client.Queue(c.queue).Nack(ctx, c.id, c.receipt, NotFailed(), WithReason(reason))
+	call.InParallel(claims, func(c unstarted) {
+		req := &conclavev1.NackJobRequest{
+			Namespace: s.calls.NamespaceAddress(), Queue: c.queue, JobId: c.id, Receipt: c.receipt, NotFailed: true, Reason: reason,
+		}
+		_, err := call.Mutate(ctx, s.calls, procedures.NackJob, req, &req.RequestId)
 		if err != nil && !isGone(err) {
-			s.client.warnOfJob("job: returning an unstarted job failed; the attempt may count", c.queue, c.id, err)
+			s.warnOfJob("job: returning an unstarted job failed; the attempt may count", c.queue, c.id, err)
 		}
 	})
 }
 
-// settleClaims runs in Close, after the session has ended here and before its lease is revoked,
-// which counts an attempt for each remaining claim. It keeps the claims among the busy grants.
-func (s *Session) settleClaims(ctx context.Context, busy []*grant.Grant) {
+// Settle returns the unstarted jobs of a closed session. It runs before the lease is revoked, because a
+// revocation counts an attempt for each remaining claim. It keeps the claims among the busy grants.
+func (s *Session) Settle(ctx context.Context, busy []*grant.Grant) {
 	ctx, cancel := context.WithTimeout(ctx, grant.ReleaseTimeout)
 	defer cancel()
-	r := &s.claims.requests
+	r := &s.requests
 	r.mu.Lock()
 	reports, open := slices.Collect(maps.Keys(r.reports)), slices.Collect(maps.Keys(r.open))
 	r.mu.Unlock()
@@ -136,34 +143,34 @@ func (s *Session) settleClaims(ctx context.Context, busy []*grant.Grant) {
 			return
 		}
 	}
-	known := s.claims.jobs()
+	known := s.keeper.jobs()
 	claims := append(blameless(known), s.undelivered(ctx, open, known)...)
 	for _, g := range busy {
 		if key := g.CurrentKey(); key.Kind == conclavev1.Lost_KIND_CLAIM {
-			claims = slices.DeleteFunc(claims, func(c unstarted) bool { return c == unstarted{key.Name, JobID(key.Job), Token(key.Token)} })
+			claims = slices.DeleteFunc(claims, func(c unstarted) bool { return c == unstarted{key.Name, key.Job, key.Token} })
 		}
 	}
 	s.returnClaims(ctx, claims, "the worker closed its session")
 }
 
-// blameless returns the claims that cannot be the reason why a session is closed. The others cost
+// blameless returns the claims that cannot be the reason why a session is closed. Each other claim costs
 // an attempt, so that a job that makes its worker exit is dead-lettered in the end.
 //
-// The SDK cannot see when the application starts a job of a batch. It assumes that of the first
-// unfinished one, and knows it of those whose Context, Guard or Progress was called.
+// The SDK cannot see when the application starts a job of a batch. It assumes that the first
+// unfinished job has started, and knows that a job has started once its Context, Guard or Progress was called.
 func blameless(jobs []*Job) (claims []unstarted) {
 	type batch struct {
 		queue   string
-		receipt Token
+		receipt int64
 	}
 	slices.SortFunc(jobs, func(a, b *Job) int { return a.position - b.position })
 	seen := make(map[batch]bool)
 	for _, j := range jobs {
-		in := batch{j.worker.name, j.Receipt}
+		in := batch{j.worker.name, j.receipt}
 		first := !seen[in]
 		seen[in] = true
 		started, work := j.progress()
-		stopping := work != nil && work.Err() != nil && !errors.Is(context.Cause(work), ErrSessionClosed)
+		stopping := work != nil && work.Err() != nil && !errors.Is(context.Cause(work), fault.ErrSessionClosed)
 		if stopping || !started && !first {
 			claims = append(claims, j.unstarted())
 		}
@@ -171,8 +178,8 @@ func blameless(jobs []*Job) (claims []unstarted) {
 	return claims
 }
 
-// undelivered returns the claims of requests that were still open when the session ended. Later
-// requests may have delivered their jobs, which are known.
+// undelivered returns the claims of requests that were still open when the session ended. It
+// omits the known jobs, which later requests have delivered.
 func (s *Session) undelivered(ctx context.Context, open []*claimRequest, known []*Job) (claims []unstarted) {
 	if len(open) == 0 {
 		return nil
@@ -181,21 +188,15 @@ func (s *Session) undelivered(ctx context.Context, open []*claimRequest, known [
 	for _, j := range known {
 		delivered[j.unstarted()] = true
 	}
-	grants, err := s.Grants(ctx)
+	grants, err := s.lease.ListGrants(ctx)
 	if err != nil {
-		s.client.calls.Log.Warn("session: listing the claims failed; a job in transit may lose an attempt", "session", s.id, "error", err)
+		s.calls.Log.Warn("session: listing the claims failed; a job in transit may lose an attempt", "session", s.lease.ID(), "error", err)
 	}
 	for _, g := range grants {
 		claim, requested := unstarted{g.Name, g.Job, g.Token}, func(r *claimRequest) bool { return r.queue == g.Name && g.Token > r.after }
-		if g.Kind == GrantClaim && !delivered[claim] && slices.ContainsFunc(open, requested) {
+		if g.Kind == conclavev1.Lost_KIND_CLAIM && !delivered[claim] && slices.ContainsFunc(open, requested) {
 			claims = append(claims, claim)
 		}
 	}
 	return claims
-}
-
-// warnOfJob logs a failure that no caller gets as an error. It never blocks, and uses
-// slog.Default if the client has no logger.
-func (c *Client) warnOfJob(message, queue string, id JobID, err error) {
-	c.calls.Warnings.Warn(message, "queue", queue, "job", id, "error", err)
 }
