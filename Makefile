@@ -305,14 +305,15 @@ lint: $(BUF) $(VITE) $(TSC) $(SITE) ## Run the formatters and analyzers, and che
 
 # Check that the generated code and pages are committed, and that the protos are compatible with the releases.
 check: generate console
-	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/api/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md rpc/console/dist); \
+	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/api/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md rpc/console/dist 'clients/java/*/Wire.java' 'clients/java/*/Reason.java'); \
 		[ -z "$$changed" ] || { printf 'Commit the output of `make generate console`:\n%s\n' "$$changed"; exit 1; }
 	.ci/breaking
 
-generate: $(BUF) ## Generate the Go code from proto/conclave, and the references in docs
+generate: $(BUF) ## Generate the Go and Java code from proto/conclave, and the references in docs
 	$(BUF) generate --template proto/buf.gen.yaml
 	$(BUF) generate --template proto/buf.gen.query.yaml
 	go run ./internal/dev/generate
+	go run ./internal/dev/generate/java
 	go test -vet=off -count=1 ./internal/config ./sdk/servertest ./cmd/conclave ./test/e2e/monitoring -run='^Test(Error|Alert)?Reference$$' -update
 
 # CI cannot reach the databases of these tools.
@@ -370,7 +371,7 @@ $(TSC): clients/typescript/package-lock.json
 	touch $@
 
 # This also compiles the drivers, and checks the Javadoc.
-$(JAR): $(shell find clients/java -name target -prune -o -type f -print) $(wildcard proto/conclave/v1/*.proto)
+$(JAR): $(shell find clients/java -name target -prune -o -type f -print)
 	$(MAVEN) package -Prelease -DskipTests
 
 # Generating needs no schema engine, and naming one keeps Prisma from downloading it.

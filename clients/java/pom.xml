@@ -90,8 +90,12 @@
             <java>
               <includes>
                 <include>src/*/java/**/*.java</include>
-                <include>tools/*.java</include>
               </includes>
+              <!-- `make generate` writes these. -->
+              <excludes>
+                <exclude>**/Reason.java</exclude>
+                <exclude>**/Wire.java</exclude>
+              </excludes>
               <palantirJavaFormat>
                 <version>2.71.0</version>
               </palantirJavaFormat>
@@ -151,7 +155,7 @@
               <compilerArgs combine.self="override">
                 <arg>-XDcompilePolicy=simple</arg>
                 <arg>--should-stop=ifError=FLOW</arg>
-                <arg>-Xplugin:ErrorProne -XepDisableAllWarnings -XepExcludedPaths:.*/generated-sources/.*</arg>
+                <arg>-Xplugin:ErrorProne -XepDisableAllWarnings -XepExcludedPaths:.*/(Reason|Wire).java</arg>
                 <arg>-J-XX:TieredStopAtLevel=1</arg>
                 <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.api=ALL-UNNAMED</arg>
                 <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.file=ALL-UNNAMED</arg>

@@ -12,7 +12,6 @@
   <description>Locks, elections, queues, a registry and keys on Conclave</description>
 
   <properties>
-    <wire.directory>${project.build.directory}/generated-sources/wire</wire.directory>
     <opentelemetry.version>1.57.0</opentelemetry.version>
   </properties>
 
@@ -53,30 +52,6 @@
   <build>
     <finalName>${project.artifactId}</finalName>
     <plugins>
-      <plugin>
-        <groupId>org.codehaus.mojo</groupId>
-        <artifactId>exec-maven-plugin</artifactId>
-        <version>3.6.3</version>
-        <executions>
-          <execution>
-            <phase>generate-sources</phase>
-            <goals>
-              <goal>exec</goal>
-            </goals>
-            <configuration>
-              <executable>${java.home}/bin/java</executable>
-              <arguments>
-                <argument>-XX:TieredStopAtLevel=1</argument>
-                <argument>${project.basedir}/../tools/WireGenerator.java</argument>
-                <argument>${project.basedir}/../../../proto/conclave/v1</argument>
-                <argument>${project.build.sourceDirectory}</argument>
-                <argument>${wire.directory}</argument>
-              </arguments>
-              <sourceRoot>${wire.directory}</sourceRoot>
-            </configuration>
-          </execution>
-        </executions>
-      </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>

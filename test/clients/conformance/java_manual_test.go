@@ -59,9 +59,7 @@ func installMaven(t *testing.T, script string) []string {
 	cache, err := os.UserCacheDir()
 	testkit.Must(t, err)
 	dir := t.TempDir()
-	for _, part := range []string{"clients/java", "proto/conclave"} {
-		testkit.Must(t, os.CopyFS(filepath.Join(dir, "conclave", part), os.DirFS(filepath.Join(checkout, part))))
-	}
+	testkit.Must(t, os.CopyFS(filepath.Join(dir, "conclave/clients/java"), os.DirFS(filepath.Join(checkout, "clients/java"))))
 	built, err := filepath.Glob(filepath.Join(dir, "conclave/clients/java/*/target"))
 	testkit.Must(t, err)
 	for _, target := range built {
