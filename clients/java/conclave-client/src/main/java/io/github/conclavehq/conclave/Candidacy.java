@@ -62,7 +62,7 @@ public final class Candidacy extends Loop {
     private boolean serve(Term term) {
         Holding holding = term.holding;
         Consumer<ConclaveException> signal = holding.signal::abort;
-        holding.loop = this;
+        term.loop = this;
         stop.listen(signal);
         current = term;
         Ending<?> ending;

@@ -171,7 +171,7 @@ public final class ClientBuilder {
                 exitOnLoss,
                 interruptOnLoss,
                 jobHeaders,
-                observer);
+                observer == null ? null : new Observed.Setting(observer));
         if (exitOnLoss) {
             Exit.prepare(log);
         }

@@ -4,7 +4,6 @@ import io.github.conclavehq.conclave.internal.call.Call;
 import io.github.conclavehq.conclave.internal.call.Caller;
 import io.github.conclavehq.conclave.internal.call.Rpc;
 import io.github.conclavehq.conclave.internal.error.Errors;
-import io.github.conclavehq.conclave.internal.queue.Sends;
 import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.session.Leases;
 import io.github.conclavehq.conclave.internal.util.Args;

@@ -1,6 +1,5 @@
 package io.github.conclavehq.conclave;
 
-import io.github.conclavehq.conclave.internal.call.Observed;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.util.Threads;
 import io.github.conclavehq.conclave.internal.util.Time;

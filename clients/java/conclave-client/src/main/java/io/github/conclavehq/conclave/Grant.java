@@ -19,6 +19,8 @@ public abstract sealed class Grant permits Tenure, Job, Round, Share {
     final Holding holding;
     /** The last exception of its executor's tasks. */
     volatile @Nullable Throwable taskFailure;
+    /** The worker, candidacy or membership that runs its blocks. */
+    volatile @Nullable Loop loop;
 
     Grant(Holding holding) {
         this.holding = holding;

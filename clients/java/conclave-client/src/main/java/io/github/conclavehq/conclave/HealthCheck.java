@@ -15,7 +15,7 @@ public interface HealthCheck {
 
     /** Returns a check that requires a status below 400 from an http or https URL. */
     static HealthCheck http(URI url) {
-        return HealthMonitor.http(url, null);
+        return HealthMonitor.http(url, null)::run;
     }
 
     /** Like {@link #http(URI)}, for a server whose certificate is from a CA in a PEM file. */
@@ -23,6 +23,8 @@ public interface HealthCheck {
         Args.require("https".equals(url.getScheme()), "a CA requires an https URL, not " + url);
         System.Logger logger = System.getLogger(HealthCheck.class.getPackageName());
         return HealthMonitor.http(
-                url, new Certificates(caFile, null, null, problem -> logger.log(System.Logger.Level.WARNING, problem)));
+                        url,
+                        new Certificates(
+                                caFile, null, null, problem -> logger.log(System.Logger.Level.WARNING, problem)))::run;
     }
 }

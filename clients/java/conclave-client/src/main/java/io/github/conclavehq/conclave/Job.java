@@ -3,11 +3,13 @@ package io.github.conclavehq.conclave;
 import io.github.conclavehq.conclave.internal.queue.Claim;
 import io.github.conclavehq.conclave.internal.util.Args;
 import io.github.conclavehq.conclave.internal.wire.BodyFormat;
+import io.github.conclavehq.conclave.internal.wire.Request;
 import io.github.conclavehq.conclave.internal.wire.Values;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.util.HashMap;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /** A job that a worker has claimed. Its token is the claim's receipt, and its name is that of the queue. */
 public final class Job extends Grant {
@@ -16,6 +18,8 @@ public final class Job extends Grant {
     private static final int MAX_RESULT_BYTES = 64 << 10;
 
     final Claim claim;
+    /** The operation that begins with its handler. */
+    volatile Observed observed = Observed.NONE;
 
     Job(Claim claim) {
         super(claim.holding);
@@ -102,5 +106,41 @@ public final class Job extends Grant {
     public void setResult(byte[] bytes) {
         Args.require(bytes.length <= MAX_RESULT_BYTES, "a result may have 64 KiB; store a larger one elsewhere");
         claim.result = Values.of(bytes);
+    }
+
+    /** Tells the observer that the handler starts. */
+    Observed observe() {
+        Observed.reportLoss(holding.lease.rpc, holding.lifetime, ClientObserver.Type.JOB_LOST, name(), "", this);
+        observed = Observed.start(holding.lease.rpc, ClientObserver.Type.JOB, name(), "", this, Map.of())
+                .granted(token());
+        claim.listener = new Claim.Listener() {
+            @Override
+            public void acked() {
+                observed.end(ClientObserver.Outcome.DONE, null);
+            }
+
+            @Override
+            public void lost(Throwable cause) {
+                observed.end(ClientObserver.Outcome.LOST, cause);
+            }
+        };
+        return observed;
+    }
+
+    /** Sends the handler's outcome, and tells the observer. */
+    void report(Request<?> request, ClientObserver.Outcome outcome, @Nullable Throwable error) {
+        if (claim.report(request)) {
+            observed.end(outcome, error);
+        }
+    }
+
+    /** Returns the outcome of a job whose claim has ended before its handler. */
+    ClientObserver.Outcome outcomeAfterItsEnd() {
+        if (holding.acked()) {
+            return ClientObserver.Outcome.DONE;
+        }
+        return holding.key.timedOut(holding.lifetime.reason())
+                ? ClientObserver.Outcome.TIMEOUT
+                : ClientObserver.Outcome.LOST;
     }
 }

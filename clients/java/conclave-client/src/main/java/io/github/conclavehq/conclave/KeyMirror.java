@@ -4,7 +4,6 @@ import io.github.conclavehq.conclave.internal.call.Caller;
 import io.github.conclavehq.conclave.internal.call.Follower;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
-import io.github.conclavehq.conclave.internal.util.KeyTree;
 import io.github.conclavehq.conclave.internal.util.Time;
 import io.github.conclavehq.conclave.internal.wire.Request;
 import io.github.conclavehq.conclave.internal.wire.Wire;

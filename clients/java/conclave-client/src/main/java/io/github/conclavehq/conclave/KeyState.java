@@ -1,6 +1,5 @@
 package io.github.conclavehq.conclave;
 
-import io.github.conclavehq.conclave.internal.util.KeyTree;
 import java.util.AbstractMap;
 import java.util.AbstractSet;
 import java.util.ArrayDeque;

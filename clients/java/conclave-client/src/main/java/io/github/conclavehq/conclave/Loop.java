@@ -93,7 +93,7 @@ public abstract sealed class Loop implements AutoCloseable permits Candidacy, Me
     @Override
     public final void close() {
         stop();
-        if (Block.grants().stream().noneMatch(grant -> grant.holding.loop == this)) {
+        if (Block.grants().stream().noneMatch(grant -> grant.loop == this)) {
             Threads.join(ended, Time.FOREVER);
         }
     }

@@ -1,6 +1,5 @@
 package io.github.conclavehq.conclave;
 
-import io.github.conclavehq.conclave.internal.call.Observed;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.session.GrantKey;
 import io.github.conclavehq.conclave.internal.session.Holding;
@@ -111,11 +110,11 @@ public final class Membership extends Loop {
                 new GrantKey(Wire.LostKind.PARTITIONS, group.name, member.revision, 0, 0),
                 new Wire.LeaveGroupRequest().name(group.name).leaseId(lease.id));
         Consumer<ConclaveException> signal = holding.signal::abort;
-        holding.loop = this;
         stop.listen(signal);
         try {
             lease.grants.confirm(List.of(holding), stop, Time.FOREVER); // the loss stream may have opened too late
             Share share = new Share(holding, member.partitions);
+            share.loop = this;
             if (awaitQuota(share, member.quota) && !runCode(share)) {
                 return false;
             }

@@ -1,7 +1,6 @@
 package io.github.conclavehq.conclave;
 
 import io.github.conclavehq.conclave.internal.call.Caller;
-import io.github.conclavehq.conclave.internal.call.Observed;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.session.Acquisition;
 import io.github.conclavehq.conclave.internal.session.GrantKey;

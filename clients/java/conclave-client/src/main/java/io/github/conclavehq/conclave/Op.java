@@ -1,6 +1,5 @@
 package io.github.conclavehq.conclave;
 
-import io.github.conclavehq.conclave.internal.queue.Sends;
 import io.github.conclavehq.conclave.internal.util.Args;
 import io.github.conclavehq.conclave.internal.wire.Values;
 import io.github.conclavehq.conclave.internal.wire.Wire;

@@ -82,7 +82,8 @@ public final class Registration extends Loop {
     }
 
     /** Sets the status that follows from a health check, unless the instance drains. */
-    void reportHealth(Instance.Status status, String problem) {
+    void reportHealth(boolean healthy, String problem) {
+        Instance.Status status = healthy ? Instance.Status.SERVING : Instance.Status.DOWN;
         turn.lock();
         try {
             if (instance.status() != status && instance.status() != Instance.Status.DRAINING) {
@@ -240,7 +241,7 @@ public final class Registration extends Loop {
             Leases.Reservation reservation =
                     leases.share(settings, List.of(toString()), false, stop, deadline - Time.ms());
             try {
-                register(new InstanceReservation(reservation, instance), deadline - Time.ms());
+                register(new InstanceReservation(reservation, instance.service(), instance.id()), deadline - Time.ms());
                 return;
             } catch (ConclaveException e) {
                 if (!reservation.hadEnded(e) || stop.aborted()) {

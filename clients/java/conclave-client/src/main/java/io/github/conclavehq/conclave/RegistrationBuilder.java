@@ -106,7 +106,12 @@ public final class RegistrationBuilder {
         }
         registration.start();
         if (check != null) {
-            new HealthMonitor(registration.rpc.threads, registration.stop, registration::reportHealth, check, everyMs)
+            new HealthMonitor(
+                            registration.rpc.threads,
+                            registration.stop,
+                            registration::reportHealth,
+                            check::run,
+                            everyMs)
                     .start();
         }
         return registration;

@@ -1,7 +1,6 @@
 package io.github.conclavehq.conclave;
 
 import io.github.conclavehq.conclave.internal.call.Call;
-import io.github.conclavehq.conclave.internal.call.Observed;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.session.GrantKey;
 import io.github.conclavehq.conclave.internal.session.Seats;
@@ -31,7 +30,7 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
         this.kind = kind;
         seat = won.seat();
         holding.blocks.count(holding.lease.rpc.config.exitOnLoss());
-        holding.lease.unreleased.add(this);
+        holding.lease.unreleased.add(holding);
         holding.lifetime.listen(reason -> {
             // After the loss of one lock, the server still has the others.
             if (!needsRelease() && (holding.parts.isEmpty() || !holding.lease.alive())) {
@@ -163,7 +162,7 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
             detach();
         }
         holding.blocks.dismiss();
-        holding.lease.unreleased.remove(this);
+        holding.lease.unreleased.remove(holding);
         seat.leaving = true;
         if (holding.held()) {
             holding.end(Errors.RELEASED);

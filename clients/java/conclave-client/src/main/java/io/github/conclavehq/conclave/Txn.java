@@ -3,7 +3,6 @@ package io.github.conclavehq.conclave;
 import io.github.conclavehq.conclave.internal.call.Caller;
 import io.github.conclavehq.conclave.internal.call.Rpc;
 import io.github.conclavehq.conclave.internal.error.Errors;
-import io.github.conclavehq.conclave.internal.queue.Sends;
 import io.github.conclavehq.conclave.internal.util.Args;
 import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.ArrayList;

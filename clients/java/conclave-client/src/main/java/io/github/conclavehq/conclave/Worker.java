@@ -155,7 +155,7 @@ public final class Worker extends Loop {
             } while (more);
         } catch (RuntimeException | Error e) {
             slot.claim.end();
-            slot.claim.observed.end(ClientObserver.Outcome.LOST, e);
+            slot.claim.listener.lost(e);
             fail(e);
             slots.vacate(slot);
         }
@@ -171,10 +171,10 @@ public final class Worker extends Loop {
         try {
             claim.begin();
             stop.check();
-            holding.loop = this;
-            holding.signal.listen(reason -> abandonUnlessStopped(slot, claim, decided));
+            job.loop = this;
+            holding.signal.listen(reason -> abandonUnlessStopped(slot, job, decided));
             began = Time.ms();
-            ending = Ending.run(job, same -> claim.observe(job).around(handler).call(job));
+            ending = Ending.run(job, same -> job.observe().around(handler).call(job));
         } catch (ConclaveException e) {
             if (claim.end()) {
                 rpc.log.retry(!stop.aborted(), "returning " + job + ", which has not started: " + e.getMessage());
@@ -205,15 +205,17 @@ public final class Worker extends Loop {
             if (error == null && !holding.acked()) {
                 claim.notRecorded(holding.lifetime.reason());
             }
-            claim.observed.end(claim.outcomeAfterItsEnd(), holding.acked() ? null : holding.lifetime.reason());
+            job.observed.end(job.outcomeAfterItsEnd(), holding.acked() ? null : holding.lifetime.reason());
         } else if (signaled || ending.lazy()) { // a handler that returns after its signal may have ended early
-            claim.report(Claim.giveBack(holding.key), ClientObserver.Outcome.RETURNED, error);
+            job.report(Claim.giveBack(holding.key), ClientObserver.Outcome.RETURNED, error);
         } else if (error instanceof Postpone postpone) {
-            claim.postpone(postpone, postpone.delay);
+            job.report(claim.postponement(postpone.toString(), postpone.delay), ClientObserver.Outcome.POSTPONED, null);
+        } else if (error instanceof Bury) {
+            job.report(claim.failure(error, true), ClientObserver.Outcome.BURIED, error);
         } else if (error != null) {
-            claim.fail(error);
+            job.report(claim.failure(error, false), ClientObserver.Outcome.FAILED, error);
         } else if (stop.aborted()) {
-            claim.report(claim.ack(), ClientObserver.Outcome.DONE, null);
+            claim.reportAck();
         } else {
             return true;
         }
@@ -273,8 +275,8 @@ public final class Worker extends Loop {
                 .toList();
     }
 
-    private void abandonUnlessStopped(Slots.Slot slot, Claim claim, AtomicBoolean decided) {
-        Holding holding = claim.holding;
+    private void abandonUnlessStopped(Slots.Slot slot, Job job, AtomicBoolean decided) {
+        Holding holding = job.holding;
         if (holding.signal.reason() == Errors.RELEASED) {
             return;
         }
@@ -284,7 +286,7 @@ public final class Worker extends Loop {
                 return;
             }
             holding.end(holding.signal.reason());
-            claim.observed.endLater(claim.outcomeAfterItsEnd(), holding.signal.reason());
+            job.observed.endLater(job.outcomeAfterItsEnd(), holding.signal.reason());
             rpc.log.warn("abandoning the handler of " + holding.key + ", which ignores its signal");
             if (slots.countAbandoned(1) && !stop.aborted()) {
                 fail(Errors.of(

@@ -5,7 +5,6 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.github.conclavehq.conclave.internal.util.KeyTree;
 import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.Iterator;
 import java.util.List;

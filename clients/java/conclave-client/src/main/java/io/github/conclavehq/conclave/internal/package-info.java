@@ -1,7 +1,8 @@
 /**
  * The implementation of the client. Nothing below this package is API, and any release may change it.
  *
- * <p>Each package uses only those below it, and the public members of the API, such as its exceptions:
+ * <p>Each package uses only those below it. Of the API, it uses only {@code Reason} and the exceptions that it throws.
+ * {@code LayersTest} checks both rules.
  *
  * <pre>
  * queue, registry   claims and acks; instances and health checks

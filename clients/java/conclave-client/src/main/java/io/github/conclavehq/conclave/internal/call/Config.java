@@ -1,6 +1,6 @@
 package io.github.conclavehq.conclave.internal.call;
 
-import io.github.conclavehq.conclave.ClientObserver;
+import io.github.conclavehq.conclave.internal.error.Signal;
 import io.github.conclavehq.conclave.internal.transport.Endpoint;
 import io.github.conclavehq.conclave.internal.util.Args;
 import java.net.URI;
@@ -26,7 +26,12 @@ public record Config(
         boolean exitOnLoss,
         boolean interruptOnLoss,
         Supplier<Map<String, String>> jobHeaders,
-        @Nullable ClientObserver observer) {
+        @Nullable Observer observer) {
+    /** The application's observer, as the internal packages see it. */
+    public interface Observer {
+        /** Is called for each new session, with the signal that aborts at its end. */
+        void sessionOpened(Rpc rpc, Signal lifetime);
+    }
 
     public static List<URI> parseEndpoints(String list, boolean secure) {
         List<URI> all = Arrays.stream(list.split(","))

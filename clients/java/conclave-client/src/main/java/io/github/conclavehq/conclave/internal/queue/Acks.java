@@ -1,6 +1,5 @@
 package io.github.conclavehq.conclave.internal.queue;
 
-import io.github.conclavehq.conclave.ClientObserver;
 import io.github.conclavehq.conclave.internal.error.Signal;
 import io.github.conclavehq.conclave.internal.util.Threads;
 import io.github.conclavehq.conclave.internal.util.Time;
@@ -210,12 +209,12 @@ public final class Acks {
                 advance();
             }
             List<CompletableFuture<Boolean>> acks = batch.done().stream()
-                    .map(claim -> threads.supply(() -> claim.report(claim.ack(), ClientObserver.Outcome.DONE, null)))
+                    .map(claim -> threads.supply(claim::reportAck))
                     .toList();
             Threads.join(Threads.all(acks), Time.FOREVER);
         }
         distribute(batch, reply, Time.ms() - began).forEach(start);
-        batch.done().forEach(claim -> claim.observed.end(ClientObserver.Outcome.DONE, null));
+        batch.done().forEach(claim -> claim.listener.acked());
         synchronized (this) {
             inFlight--;
             due = !finished.isEmpty();

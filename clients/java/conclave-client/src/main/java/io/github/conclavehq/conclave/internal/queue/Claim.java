@@ -1,11 +1,6 @@
 package io.github.conclavehq.conclave.internal.queue;
 
-import io.github.conclavehq.conclave.Bury;
-import io.github.conclavehq.conclave.ClientObserver;
 import io.github.conclavehq.conclave.ConclaveException;
-import io.github.conclavehq.conclave.Job;
-import io.github.conclavehq.conclave.Postpone;
-import io.github.conclavehq.conclave.internal.call.Observed;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
 import io.github.conclavehq.conclave.internal.session.Acquisition;
@@ -22,7 +17,6 @@ import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.time.Duration;
-import java.util.Map;
 import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 
@@ -37,8 +31,8 @@ public final class Claim implements Holding.TimeLimit {
     public final Holding holding;
     public final Wire.ClaimedJob job;
     public volatile Wire.@Nullable Value result;
-    /** The operation that begins with its handler. */
-    public volatile Observed observed = Observed.NONE;
+    /** Is set when the job's handler starts. */
+    public volatile Listener listener = new Listener() {};
 
     private final Lease lease;
     private final long claimMs;
@@ -48,6 +42,14 @@ public final class Claim implements Holding.TimeLimit {
 
     private volatile @Nullable Deadline deadline;
     private volatile @Nullable Future<?> extension;
+
+    /** Learns how a claim has ended. It may be told more than once, and only the first call applies. */
+    public interface Listener {
+        default void acked() {}
+
+        /** The job's outcome was not recorded. */
+        default void lost(Throwable cause) {}
+    }
 
     public Claim(Holding holding, Wire.ClaimedJob job, long claimMs, Acquisition.Result<?> acquired) {
         this.holding = holding;
@@ -192,40 +194,25 @@ public final class Claim implements Holding.TimeLimit {
         return open;
     }
 
-    /** Tells the observer that the handler starts. */
-    public Observed observe(Job started) {
-        Observed.reportLoss(lease.rpc, holding.lifetime, ClientObserver.Type.JOB_LOST, started.name(), "", started);
-        observed = Observed.start(lease.rpc, ClientObserver.Type.JOB, started.name(), "", started, Map.of())
-                .granted(started.token());
-        return observed;
-    }
-
-    /** Returns the outcome of a job whose claim has ended before its handler. */
-    public ClientObserver.Outcome outcomeAfterItsEnd() {
-        if (holding.acked()) {
-            return ClientObserver.Outcome.DONE;
-        }
-        return holding.key.timedOut(holding.lifetime.reason())
-                ? ClientObserver.Outcome.TIMEOUT
-                : ClientObserver.Outcome.LOST;
-    }
-
-    /** Returns a job that has not started. */
-    public void report(Request<?> request) {
-        report(request, ClientObserver.Outcome.RETURNED, null);
-    }
-
     /** Sends the outcome, and reports whether it was recorded. If not, the claim is no longer extended, and expires. */
-    public boolean report(Request<?> request, ClientObserver.Outcome outcome, @Nullable Throwable error) {
+    public boolean report(Request<?> request) {
         try {
             send(request);
-            observed.end(outcome, error);
             return true;
         } catch (ConclaveException e) {
             notRecorded(e);
-            observed.end(ClientObserver.Outcome.LOST, e);
+            listener.lost(e);
             return false;
         }
+    }
+
+    /** Acks the job in a request of its own, and reports whether the ack was recorded. */
+    public boolean reportAck() {
+        boolean recorded = report(ack());
+        if (recorded) {
+            listener.acked();
+        }
+        return recorded;
     }
 
     public void notRecorded(ConclaveException why) {
@@ -233,32 +220,29 @@ public final class Claim implements Holding.TimeLimit {
                 "the outcome of " + holding.key + " was not recorded, so it may run again: " + why.getMessage());
     }
 
-    /** Returns the job for a time, without using an attempt. */
-    public void postpone(Postpone request, Duration delay) {
-        String reason = Values.clip(request.toString(), MAX_REASON_BYTES);
-        report(giveBack(holding.key).reason(reason).delay(delay), ClientObserver.Outcome.POSTPONED, null);
+    /** Returns the request that gives the job back for a time, without using an attempt. */
+    public Request<?> postponement(String reason, Duration delay) {
+        return giveBack(holding.key)
+                .reason(Values.clip(reason, MAX_REASON_BYTES))
+                .delay(delay);
     }
 
-    /** Reports any other exception of the handler. */
-    public void fail(Throwable error) {
-        String reason =
-                Values.clip(error instanceof Bury ? Errors.describe(error) : error.toString(), MAX_REASON_BYTES);
-        String outcome = error instanceof Bury ? " is dead-lettered: " : " failed in attempt " + job.attempt + ": ";
+    /** Logs an exception of the handler, and returns the request that dead-letters the job or fails its attempt. */
+    public Request<?> failure(Throwable error, boolean bury) {
+        String reason = Values.clip(bury ? Errors.describe(error) : error.toString(), MAX_REASON_BYTES);
+        String outcome = bury ? " is dead-lettered: " : " failed in attempt " + job.attempt + ": ";
         lease.rpc.log.warn(holding.key + outcome + reason, error);
         StringWriter trace = new StringWriter();
         error.printStackTrace(new PrintWriter(trace));
         String stack = Values.clip(trace.toString(), MAX_STACK_BYTES);
-        report(
-                error instanceof Bury
-                        ? new Wire.BuryJobRequest()
-                                .queue(holding.key.name())
-                                .jobId(job.jobId)
-                                .receipt(job.receipt)
-                                .reason(reason)
-                                .stack(stack)
-                        : giveBack(holding.key).notFailed(false).reason(reason).stack(stack),
-                error instanceof Bury ? ClientObserver.Outcome.BURIED : ClientObserver.Outcome.FAILED,
-                error);
+        return bury
+                ? new Wire.BuryJobRequest()
+                        .queue(holding.key.name())
+                        .jobId(job.jobId)
+                        .receipt(job.receipt)
+                        .reason(reason)
+                        .stack(stack)
+                : giveBack(holding.key).notFailed(false).reason(reason).stack(stack);
     }
 
     private void send(Request<?> outcome) {

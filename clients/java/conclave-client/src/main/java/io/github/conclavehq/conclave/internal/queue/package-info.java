@@ -1,4 +1,4 @@
-/** The parts of a worker and a producer: claims, handler slots, prefetching and batched acks. */
+/** The parts of a worker: claims, handler slots, prefetching and batched acks. */
 @NullMarked
 package io.github.conclavehq.conclave.internal.queue;
 

@@ -1,7 +1,5 @@
 package io.github.conclavehq.conclave.internal.registry;
 
-import io.github.conclavehq.conclave.HealthCheck;
-import io.github.conclavehq.conclave.Instance;
 import io.github.conclavehq.conclave.internal.error.Signal;
 import io.github.conclavehq.conclave.internal.util.Args;
 import io.github.conclavehq.conclave.internal.util.Certificates;
@@ -25,15 +23,21 @@ public final class HealthMonitor {
     /** Aborts when the registration ends. */
     private final Signal stop;
 
-    private final BiConsumer<Instance.Status, String> report;
-    private final HealthCheck check;
+    /** Is told whether the instance is healthy, and the problem if it is not. */
+    private final BiConsumer<Boolean, String> report;
+
+    private final Check check;
     private final long everyMs;
     private final Threads threads;
     private volatile @Nullable Thread caller;
     private int failures;
 
-    public HealthMonitor(
-            Threads threads, Signal stop, BiConsumer<Instance.Status, String> report, HealthCheck check, long everyMs) {
+    /** A check, which fails by throwing. */
+    public interface Check {
+        void run(Duration timeout) throws Exception;
+    }
+
+    public HealthMonitor(Threads threads, Signal stop, BiConsumer<Boolean, String> report, Check check, long everyMs) {
         this.stop = stop;
         this.report = report;
         this.check = check;
@@ -41,7 +45,7 @@ public final class HealthMonitor {
         this.threads = threads;
     }
 
-    public static HealthCheck http(URI url, @Nullable Certificates tls) {
+    public static Check http(URI url, @Nullable Certificates tls) {
         Args.require(
                 url.getHost() != null && String.valueOf(url.getScheme()).matches("https?"),
                 url + " is not an http or https URL");
@@ -107,7 +111,7 @@ public final class HealthMonitor {
         failures = count;
         threads.queue(() -> {
             if (!stop.aborted() && (count == 0 || count == FAILURES_UNTIL_DOWN)) {
-                report.accept(count == 0 ? Instance.Status.SERVING : Instance.Status.DOWN, problem);
+                report.accept(count == 0, problem);
             }
             threads.after(everyMs, this::begin);
         });

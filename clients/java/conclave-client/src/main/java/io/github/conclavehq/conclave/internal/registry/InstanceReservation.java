@@ -1,7 +1,6 @@
 package io.github.conclavehq.conclave.internal.registry;
 
 import io.github.conclavehq.conclave.ConclaveException;
-import io.github.conclavehq.conclave.Instance;
 import io.github.conclavehq.conclave.Reason;
 import io.github.conclavehq.conclave.internal.call.Call;
 import io.github.conclavehq.conclave.internal.error.Errors;
@@ -24,17 +23,19 @@ public final class InstanceReservation {
 
     public final Lease lease;
     private final Seats.Seat seat;
-    private final Instance instance;
+    private final String service;
+    private final String id;
     /** A registration whose outcome is unknown. */
     private @Nullable Call<?> pending;
 
     private boolean registered;
     private boolean left;
 
-    public InstanceReservation(Leases.Reservation reservation, Instance instance) {
+    public InstanceReservation(Leases.Reservation reservation, String service, String id) {
         lease = reservation.lease();
         seat = reservation.seat();
-        this.instance = instance;
+        this.service = service;
+        this.id = id;
     }
 
     public boolean mayOwn() {
@@ -90,10 +91,8 @@ public final class InstanceReservation {
     }
 
     private void deregister() {
-        Wire.DeregisterInstanceRequest request = new Wire.DeregisterInstanceRequest()
-                .service(instance.service())
-                .id(instance.id())
-                .leaseId(lease.id);
+        Wire.DeregisterInstanceRequest request =
+                new Wire.DeregisterInstanceRequest().service(service).id(id).leaseId(lease.id);
         try {
             lease.call(request, Time.FOREVER);
         } catch (ConclaveException e) {

@@ -1,7 +1,6 @@
 package io.github.conclavehq.conclave.internal.session;
 
 import io.github.conclavehq.conclave.ConclaveException;
-import io.github.conclavehq.conclave.Loop;
 import io.github.conclavehq.conclave.LostException;
 import io.github.conclavehq.conclave.Reason;
 import io.github.conclavehq.conclave.internal.error.Errors;
@@ -31,8 +30,6 @@ public final class Holding {
     volatile boolean isPart;
     /** Set for a job. */
     public volatile @Nullable TimeLimit claim;
-    /** The worker or the election loop that runs its blocks. */
-    public volatile @Nullable Loop loop;
 
     /** When the client learned that the server has ended the grant. */
     private volatile @Nullable Time displaced;

@@ -1,11 +1,8 @@
 package io.github.conclavehq.conclave.internal.session;
 
-import io.github.conclavehq.conclave.ClientObserver;
 import io.github.conclavehq.conclave.ConclaveException;
 import io.github.conclavehq.conclave.Reason;
-import io.github.conclavehq.conclave.Tenure;
 import io.github.conclavehq.conclave.internal.call.Call;
-import io.github.conclavehq.conclave.internal.call.Observed;
 import io.github.conclavehq.conclave.internal.call.Rpc;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
@@ -57,7 +54,7 @@ public final class Lease {
     /** The grants under which the application's code runs. */
     final Set<Blocks> running = ConcurrentHashMap.newKeySet();
     /** The holds and terms that the application has not released, even if they are lost. */
-    public final Set<Tenure> unreleased = ConcurrentHashMap.newKeySet();
+    public final Set<Holding> unreleased = ConcurrentHashMap.newKeySet();
     /** Aborts when the session ends for the application, and its renewals stop. */
     public final Signal lifetime = new Signal();
     /** Aborts when the lease is lost or is being revoked. After a close, open blocks delay that. */
@@ -150,7 +147,9 @@ public final class Lease {
             keeper.stop();
             grants.list().forEach(this::endWithSession);
         });
-        Observed.reportLoss(rpc, lifetime, ClientObserver.Type.SESSION_LOST, "", "", null);
+        if (rpc.config.observer() != null) {
+            rpc.config.observer().sessionOpened(rpc, lifetime);
+        }
         deadline.schedule();
         keeper.schedule(sent);
     }

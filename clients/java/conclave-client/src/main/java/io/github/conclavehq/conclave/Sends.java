@@ -1,7 +1,5 @@
-package io.github.conclavehq.conclave.internal.queue;
+package io.github.conclavehq.conclave;
 
-import io.github.conclavehq.conclave.ClientObserver;
-import io.github.conclavehq.conclave.internal.call.Observed;
 import io.github.conclavehq.conclave.internal.call.Rpc;
 import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.ArrayList;
@@ -11,7 +9,7 @@ import java.util.Map;
 import java.util.function.Function;
 
 /** The jobs that one call adds. It reports one operation for each job or batch. */
-public final class Sends {
+final class Sends {
     private final Rpc rpc;
     private final List<Observed> operations = new ArrayList<>();
 
@@ -19,7 +17,7 @@ public final class Sends {
         this.rpc = rpc;
     }
 
-    public static <T> T during(Rpc rpc, Function<Sends, T> call) {
+    static <T> T during(Rpc rpc, Function<Sends, T> call) {
         Sends sends = new Sends(rpc);
         try {
             T result = call.apply(sends);
@@ -32,14 +30,14 @@ public final class Sends {
     }
 
     /** Ends the operations of the branch that has not run. Those of the success branch have started first. */
-    public void skipBranch(Wire.TxnRequest txn, boolean succeeded) {
+    void skipBranch(Wire.TxnRequest txn, boolean succeeded) {
         int split = (int) txn.success.stream().filter(op -> op.enqueue != null).count();
         List<Observed> skipped = operations.subList(succeeded ? split : 0, succeeded ? operations.size() : split);
         skipped.forEach(operation -> operation.end(ClientObserver.Outcome.SKIPPED, null));
     }
 
     /** Starts the operation of one more job or batch, and returns its headers. */
-    public Map<String, String> headers(String queue) {
+    Map<String, String> headers(String queue) {
         Map<String, String> all = new HashMap<>();
         operations.add(Observed.start(rpc, ClientObserver.Type.JOB_SEND, queue, "", null, all));
         all.putAll(rpc.config.jobHeaders().get());

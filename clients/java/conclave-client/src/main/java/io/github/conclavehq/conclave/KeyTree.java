@@ -1,16 +1,15 @@
-package io.github.conclavehq.conclave.internal.util;
+package io.github.conclavehq.conclave;
 
-import io.github.conclavehq.conclave.KeyValue;
 import java.util.concurrent.ThreadLocalRandom;
 import org.jspecify.annotations.Nullable;
 
 /** An immutable search tree (a treap), whose changed copies share all but one path with it. An empty tree is null. */
-public final class KeyTree {
-    public final String key;
-    public final KeyValue entry;
-    public final @Nullable KeyTree left;
-    public final @Nullable KeyTree right;
-    public final int size;
+final class KeyTree {
+    final String key;
+    final KeyValue entry;
+    final @Nullable KeyTree left;
+    final @Nullable KeyTree right;
+    final int size;
     private final int rank;
 
     private KeyTree(String key, KeyValue entry, int rank, @Nullable KeyTree left, @Nullable KeyTree right) {
@@ -26,7 +25,7 @@ public final class KeyTree {
         return new KeyTree(key, entry, rank, newLeft, newRight);
     }
 
-    public static KeyTree put(@Nullable KeyTree tree, KeyValue entry) {
+    static KeyTree put(@Nullable KeyTree tree, KeyValue entry) {
         if (tree == null) {
             return new KeyTree(entry.key(), entry, ThreadLocalRandom.current().nextInt(), null, null);
         }
@@ -43,7 +42,7 @@ public final class KeyTree {
                 : child.with(tree.with(tree.left, child.left), child.right);
     }
 
-    public static @Nullable KeyTree remove(@Nullable KeyTree tree, String key) {
+    static @Nullable KeyTree remove(@Nullable KeyTree tree, String key) {
         if (tree == null) {
             return null;
         }

@@ -1,15 +1,11 @@
-package io.github.conclavehq.conclave.internal.call;
+package io.github.conclavehq.conclave;
 
-import io.github.conclavehq.conclave.ClientObserver;
 import io.github.conclavehq.conclave.ClientObserver.Observation;
 import io.github.conclavehq.conclave.ClientObserver.Operation;
 import io.github.conclavehq.conclave.ClientObserver.Outcome;
 import io.github.conclavehq.conclave.ClientObserver.Type;
-import io.github.conclavehq.conclave.ConclaveException;
-import io.github.conclavehq.conclave.Grant;
-import io.github.conclavehq.conclave.Job;
-import io.github.conclavehq.conclave.LostException;
-import io.github.conclavehq.conclave.Task;
+import io.github.conclavehq.conclave.internal.call.Config;
+import io.github.conclavehq.conclave.internal.call.Rpc;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
 import io.github.conclavehq.conclave.internal.util.Log;
@@ -20,30 +16,37 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /** One operation as the client reports it to its observer. It ends once, and only logs the observer's failures. */
-public final class Observed {
-    public static final Observed NONE = new Observed(null, null);
+final class Observed {
+    static final Observed NONE = new Observed(null, null);
 
     private final @Nullable Log log;
     private final AtomicReference<@Nullable Observation> open;
+
+    /** Puts the application's observer into the client's settings. */
+    record Setting(ClientObserver observer) implements Config.Observer {
+        @Override
+        public void sessionOpened(Rpc rpc, Signal lifetime) {
+            reportLoss(rpc, lifetime, Type.SESSION_LOST, "", "", null);
+        }
+    }
 
     private Observed(@Nullable Log log, @Nullable Observation observation) {
         this.log = log;
         open = new AtomicReference<>(observation);
     }
 
-    public static Observed start(Rpc rpc, Type type, String name, String kind) {
+    static Observed start(Rpc rpc, Type type, String name, String kind) {
         return start(rpc, type, name, kind, null, Map.of());
     }
 
-    public static Observed start(
+    static Observed start(
             Rpc rpc, Type type, String name, String kind, @Nullable Job job, Map<String, String> headers) {
-        ClientObserver observer = rpc.config.observer();
-        if (observer == null) {
+        if (!(rpc.config.observer() instanceof Setting setting)) {
             return NONE;
         }
         try {
             Operation operation = new Operation(type, name, kind, Optional.ofNullable(job), headers);
-            return new Observed(rpc.log, observer.start(operation));
+            return new Observed(rpc.log, setting.observer().start(operation));
         } catch (Exception | Error e) {
             failed(rpc.log, e);
             return NONE;
@@ -51,7 +54,7 @@ public final class Observed {
     }
 
     /** Reports a loss when a signal aborts with one. */
-    public static void reportLoss(Rpc rpc, Signal lifetime, Type type, String name, String kind, @Nullable Job job) {
+    static void reportLoss(Rpc rpc, Signal lifetime, Type type, String name, String kind, @Nullable Job job) {
         if (rpc.config.observer() != null) {
             lifetime.listen(reason -> {
                 if (reason instanceof LostException) {
@@ -67,7 +70,7 @@ public final class Observed {
     }
 
     /** Tells the observer the fencing token. */
-    public Observed granted(long token) {
+    Observed granted(long token) {
         Observation observation = open.get();
         if (observation != null) {
             safely(() -> observation.granted(token));
@@ -76,7 +79,7 @@ public final class Observed {
     }
 
     /** Lets the observer surround the application's code. */
-    public <G extends Grant, T extends @Nullable Object, E extends Throwable> Task<G, T, E> around(Task<G, T, E> code) {
+    <G extends Grant, T extends @Nullable Object, E extends Throwable> Task<G, T, E> around(Task<G, T, E> code) {
         Observation observation = open.get();
         if (observation == null) {
             return code;
@@ -100,7 +103,7 @@ public final class Observed {
         }
     }
 
-    public void end(Outcome outcome, @Nullable Throwable error) {
+    void end(Outcome outcome, @Nullable Throwable error) {
         Observation observation = open.get() == null ? null : open.getAndSet(null);
         if (observation != null) {
             safely(() -> observation.end(outcome, error));
@@ -108,7 +111,7 @@ public final class Observed {
     }
 
     /** Like {@link #end}, for a thread that must not call the application. */
-    public void endLater(Outcome outcome, @Nullable Throwable error) {
+    void endLater(Outcome outcome, @Nullable Throwable error) {
         Observation observation = open.getAndSet(null);
         if (observation != null) {
             Objects.requireNonNull(log).queue(() -> safely(() -> observation.end(outcome, error)));
@@ -116,14 +119,14 @@ public final class Observed {
     }
 
     /** Waits briefly for {@link #endLater}, because the process may exit next. */
-    public void flush() {
+    void flush() {
         if (log != null) {
             log.flush();
         }
     }
 
     /** Ends the operation of a block. */
-    public void endBlock(@Nullable ConclaveException loss, @Nullable Throwable failure) {
+    void endBlock(@Nullable ConclaveException loss, @Nullable Throwable failure) {
         end(loss != null ? Outcome.LOST : failure != null ? Outcome.FAILED : Outcome.OK, loss != null ? loss : failure);
     }
 }
