@@ -1,8 +1,8 @@
 import type { Transport } from "@connectrpc/connect";
 import { createTransport } from "@connectrpc/connect/protocol-connect";
 import { Scope } from "../util/abort.js";
+import { Channel } from "./channel.js";
 import { Connections, maxMessageBytes, type StreamKind, type Traffic } from "./http.js";
-import { Lane } from "./lane.js";
 import { Quota } from "./quota.js";
 import type { TlsSource } from "./tls.js";
 
@@ -21,7 +21,7 @@ export class Endpoint {
   /** @internal For presence streams. */
   readonly presence: Transport;
   readonly connections: Connections;
-  readonly lanes: Record<Traffic, Lane>;
+  readonly channels: Record<Traffic, Channel>;
   /** The limits of plain HTTP. Together they stay below the 1,024 descriptors that a process often has. */
   readonly quotas = { calls: new Quota(64), renewals: new Quota(64), waits: new Quota(512) };
   failedAt = -Infinity;
@@ -32,8 +32,8 @@ export class Endpoint {
   constructor(url: string, tls: TlsSource | undefined) {
     this.url = url;
     this.connections = new Connections(url, tls);
-    const calls = new Lane(this.connections, () => this.quotas.waits.interruptAll());
-    this.lanes = { calls, renewals: new Lane(this.connections) };
+    const calls = new Channel(this.connections, () => this.quotas.waits.interruptAll());
+    this.channels = { calls, renewals: new Channel(this.connections) };
     this.transport = this.#createTransport("foreground");
     this.background = this.#createTransport("background");
     this.presence = this.#createTransport("presence");
@@ -97,8 +97,8 @@ export class Endpoints {
   }
 
   close(): void {
-    for (const { lanes, connections } of this.all) {
-      for (const each of [lanes.calls, lanes.renewals, connections]) each.close();
+    for (const { channels, connections } of this.all) {
+      for (const each of [channels.calls, channels.renewals, connections]) each.close();
     }
   }
 

@@ -11,11 +11,11 @@ import { createError } from "../errors.js";
 import { onAbort, pause, Scope, type Signal } from "../util/abort.js";
 import { checkSignal } from "../util/arguments.js";
 import { Backoff } from "../util/backoff.js";
+import { trafficOf } from "./channel.js";
 import type { Endpoint } from "./endpoints.js";
 import { Failure, toFailure } from "./failure.js";
 import { procedureOf } from "./frames.js";
 import { NotUpgraded } from "./http.js";
-import { trafficOf } from "./lane.js";
 import { PipedStream } from "./piped.js";
 import type { Resumable } from "./quota.js";
 import type { Rpc } from "./rpc.js";
@@ -60,7 +60,7 @@ function openResumable<I extends DescMessage, O extends DescMessage>(
   const turn: Resumable = { resumed, interrupt: () => stream.abort() };
   let admitted = false;
   return rpc.credentials.authorize(node, { signal: stream, timeoutMs: Infinity }, async (token) => {
-    const pipeline = node.lanes[trafficOf(method)].pipeline(token);
+    const pipeline = node.channels[trafficOf(method)].pipeline(token);
     if (pipeline) {
       const options = { signal: stream, background };
       const rest = new PipedStream(

@@ -12,11 +12,11 @@ import { ConnectError } from "@connectrpc/connect";
 import { codeFromHttpStatus, contentTypeUnaryProto, errorFromJsonBytes } from "@connectrpc/connect/protocol-connect";
 import { createError, messageOf } from "../errors.js";
 import { Scope, type Signal } from "../util/abort.js";
+import { trafficOf } from "./channel.js";
 import type { Endpoint } from "./endpoints.js";
 import { Failure, toFailure } from "./failure.js";
 import { procedureOf } from "./frames.js";
 import { maxMessageBytes, NotUpgraded } from "./http.js";
-import { trafficOf } from "./lane.js";
 import { pipedCall } from "./piped.js";
 import type { Resumable } from "./quota.js";
 
@@ -62,7 +62,7 @@ export async function unary<I extends DescMessage, O extends DescMessage>(
   const procedure = procedureOf(method);
   const fits =
     procedure && request.length <= maxPipedBytes && !options.headers && !plainServices.has(method.parent.name);
-  const pipeline = fits && node.lanes[trafficOf(method)].pipeline(options.token);
+  const pipeline = fits && node.channels[trafficOf(method)].pipeline(options.token);
   const deadline = performance.now() + (options.timeoutMs ?? Infinity);
   if (pipeline) {
     try {

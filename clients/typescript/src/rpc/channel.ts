@@ -4,9 +4,9 @@ import { inBackground } from "../util/background.js";
 import { type Connections, NotUpgraded, type Traffic } from "./http.js";
 import { Pipeline } from "./pipeline.js";
 
-/** How many pipelines may stay open for their earlier requests. Those of a further one are sent again. */
+/** How many pipelines may stay open for earlier requests. Then the oldest closes, and its requests are sent again. */
 const maxPipelines = 8;
-/** How long plain HTTP is used after a proxy has declined an upgrade, and after one has failed. */
+/** How long plain HTTP is used after a proxy has declined an upgrade, and after an upgrade has failed. */
 const declinedMs = 30_000;
 const failedMs = 1000;
 
@@ -18,7 +18,7 @@ export function trafficOf(method: DescMethod): Traffic {
 }
 
 /** The pipelines to one node for one kind of traffic. Only the newest takes requests. */
-export class Lane {
+export class Channel {
   readonly #connections: Connections;
   readonly #onRestored: (() => void) | undefined;
   readonly #open = new Set<Pipeline>();
@@ -60,7 +60,7 @@ export class Lane {
     return pipeline;
   }
 
-  /** Gives later requests a new connection, because one that began before `time` has had no response. */
+  /** Gives later requests a new connection, because a request that began before `time` has had no response. */
   replace(time: number): void {
     if (this.#current && this.#current.openedAt <= time) this.#current.retire();
   }
