@@ -34,14 +34,14 @@ final class Attachments {
     private void add(Tenure tenure) {
         synchronized (tenures) {
             boolean full = tenures.size() >= MAX;
-            tenures.removeIf(old -> succeeds(tenure, old) || (full && old.holding.lifetime.aborted()));
+            tenures.removeIf(old -> succeeds(tenure, old) || (full && old.state.lifetime.aborted()));
             tenures.add(tenure);
         }
         tenure.attachedTo = this;
     }
 
     private static boolean succeeds(Tenure tenure, Tenure old) {
-        return tenure.holding.lease.rpc == old.holding.lease.rpc
+        return tenure.state.lease.rpc == old.state.lease.rpc
                 && tenure.kind.equals(old.kind)
                 && tenure.names().equals(old.names());
     }

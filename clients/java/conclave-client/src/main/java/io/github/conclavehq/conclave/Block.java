@@ -2,7 +2,7 @@ package io.github.conclavehq.conclave;
 
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
-import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.session.GrantState;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -27,7 +27,7 @@ public final class Block implements AutoCloseable {
     Block(Grant grant) {
         this.grant = grant;
         INNERMOST.set(this);
-        grant.holding.blocks.attach(interrupt);
+        grant.state.blocks.attach(interrupt);
     }
 
     /**
@@ -68,9 +68,9 @@ public final class Block implements AutoCloseable {
         checkGrants();
         List<Signal> parents = new ArrayList<>(List.of(end));
         for (Grant enclosing : grants()) {
-            Holding holding = enclosing.holding;
-            if (holding.held() || holding.loss() != null) { // a release ends no later wait
-                parents.add(holding.signal.aborted() ? holding.lifetime : holding.signal);
+            GrantState state = enclosing.state;
+            if (state.held() || state.loss() != null) { // a release ends no later wait
+                parents.add(state.signal.aborted() ? state.lifetime : state.signal);
             }
         }
         return new Signal(parents.toArray(new Signal[0]));
@@ -79,7 +79,7 @@ public final class Block implements AutoCloseable {
     /** Reads the clock, and throws if one of the calling thread's blocks has lost its grant. */
     static void checkGrants() {
         for (Grant enclosing : grants()) {
-            ConclaveException loss = enclosing.holding.loss();
+            ConclaveException loss = enclosing.state.loss();
             if (loss != null) {
                 throw Errors.copy(loss);
             }
@@ -118,7 +118,7 @@ public final class Block implements AutoCloseable {
         if (own) {
             INNERMOST.set(innermost());
         }
-        grant.holding.blocks.detach(interrupt);
-        grant.holding.blocks.end();
+        grant.state.blocks.detach(interrupt);
+        grant.state.blocks.end();
     }
 }

@@ -17,7 +17,7 @@ final class BlockTask implements Runnable {
     BlockTask(Grant own, Runnable task) {
         this.task = task;
         for (Grant enclosing : Block.grants()) {
-            if (enclosing != own && enclosing.holding.blocks.begin()) {
+            if (enclosing != own && enclosing.state.blocks.begin()) {
                 grants.add(enclosing);
             }
         }
@@ -29,7 +29,7 @@ final class BlockTask implements Runnable {
             pool.execute(this);
         } catch (RuntimeException | Error e) {
             if (!taken.getAndSet(true)) {
-                grants.forEach(grant -> grant.holding.blocks.end());
+                grants.forEach(grant -> grant.state.blocks.end());
             }
             throw e;
         }

@@ -1,7 +1,7 @@
 package io.github.conclavehq.conclave;
 
 import io.github.conclavehq.conclave.internal.error.Errors;
-import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.session.GrantState;
 import io.github.conclavehq.conclave.internal.session.Leases;
 import io.github.conclavehq.conclave.internal.util.Backoff;
 import io.github.conclavehq.conclave.internal.util.Time;
@@ -60,8 +60,8 @@ public final class Candidacy extends Loop {
 
     /** Runs one term and resigns. It reports whether the loop ends. */
     private boolean serve(Term term) {
-        Holding holding = term.holding;
-        Consumer<ConclaveException> signal = holding.signal::abort;
+        GrantState state = term.state;
+        Consumer<ConclaveException> signal = state.signal::abort;
         term.loop = this;
         stop.listen(signal);
         current = term;
@@ -70,10 +70,10 @@ public final class Candidacy extends Loop {
         boolean signaled;
         try {
             ending = Ending.run(term, term.observed.around(lead));
-            signaled = isSignal(ending.failure(), holding);
+            signaled = isSignal(ending.failure(), state);
             term.failure = signaled ? null : ending.failure();
             if (ending.failure() != null) { // its tasks would keep the term
-                holding.signal.abort(Errors.of(Reason.STOPPED, this + " has failed"));
+                state.signal.abort(Errors.of(Reason.STOPPED, this + " has failed"));
             }
         } finally {
             Thread.interrupted(); // the code may have left the flag set
@@ -95,8 +95,8 @@ public final class Candidacy extends Loop {
     }
 
     /** Reports whether an exception is the result of the signal, or of an interrupt that came with it. */
-    static boolean isSignal(@Nullable Throwable error, Holding holding) {
-        ConclaveException signal = holding.signal.aborted() ? holding.signal.reason() : Errors.RELEASED;
+    static boolean isSignal(@Nullable Throwable error, GrantState state) {
+        ConclaveException signal = state.signal.aborted() ? state.signal.reason() : Errors.RELEASED;
         Throwable cause = error;
         for (int depth = 0; cause != null && depth < 16; depth++, cause = cause.getCause()) {
             boolean interrupt = cause instanceof InterruptedException

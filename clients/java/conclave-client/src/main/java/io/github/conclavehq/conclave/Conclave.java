@@ -315,8 +315,8 @@ public final class Conclave implements AutoCloseable {
     public void close() {
         Rpc rpc = caller.rpc();
         rpc.closing.abort(Errors.of(Reason.CLOSED, "the client is closed"));
-        Attachments.ofCurrentThread().remove(tenure -> tenure.holding.lease.rpc == rpc);
-        if (Block.grants().stream().anyMatch(grant -> grant.holding.lease.rpc == rpc)) {
+        Attachments.ofCurrentThread().remove(tenure -> tenure.state.lease.rpc == rpc);
+        if (Block.grants().stream().anyMatch(grant -> grant.state.lease.rpc == rpc)) {
             Thread closer = new Thread(leases::close, "conclave-close");
             closer.setDaemon(false); // the JVM must not exit before the grants are released
             closer.start();

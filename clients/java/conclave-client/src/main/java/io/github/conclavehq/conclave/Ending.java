@@ -47,7 +47,7 @@ record Ending<T extends @Nullable Object>(
      */
     static <G extends Grant, T extends @Nullable Object, E extends Throwable> T observe(
             G grant, String kind, Task<G, T, E> code, Function<Boolean, @Nullable ConclaveException> leave) throws E {
-        Observed observed = Observed.start(grant.holding.lease.rpc, ClientObserver.Type.BLOCK, grant.name(), kind)
+        Observed observed = Observed.start(grant.state.lease.rpc, ClientObserver.Type.BLOCK, grant.name(), kind)
                 .granted(grant.token());
         Ending<T> ending = null;
         Throwable failure = null;

@@ -1,7 +1,7 @@
 package io.github.conclavehq.conclave;
 
 import io.github.conclavehq.conclave.internal.error.Errors;
-import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.session.GrantState;
 import io.github.conclavehq.conclave.internal.util.Args;
 import java.time.Duration;
 import java.util.Objects;
@@ -16,34 +16,34 @@ import org.jspecify.annotations.Nullable;
  * steps, and wait with {@link #sleep}. A grant is safe for concurrent use.
  */
 public abstract sealed class Grant permits Tenure, Job, Round, Share {
-    final Holding holding;
+    final GrantState state;
     /** The last exception of its executor's tasks. */
     volatile @Nullable Throwable taskFailure;
     /** The worker, candidacy or membership that runs its blocks. */
     volatile @Nullable Loop loop;
 
-    Grant(Holding holding) {
-        this.holding = holding;
+    Grant(GrantState state) {
+        this.state = state;
     }
 
     /** Returns the name of the lock, election, barrier, group or queue. Of several locks, it is the first. */
     public final String name() {
-        return holding.key.name();
+        return state.key.name();
     }
 
     /** Returns the fencing token. Each later grant of the lock, the election or the job has a higher one. */
     public final long token() {
-        return holding.key.token();
+        return state.key.token();
     }
 
     /** Returns the namespace, as {@code default} or {@code name@id}. */
     public final String namespace() {
-        return holding.lease.namespace.startsWith("default@") ? "default" : holding.lease.namespace;
+        return state.lease.namespace.startsWith("default@") ? "default" : state.lease.namespace;
     }
 
     /** Returns the TTL of the session. */
     public final Duration ttl() {
-        return Duration.ofMillis(holding.lease.settings.ttlMs());
+        return Duration.ofMillis(state.lease.settings.ttlMs());
     }
 
     /**
@@ -53,29 +53,29 @@ public abstract sealed class Grant permits Tenure, Job, Round, Share {
      */
     public final Guard guard() {
         return new Guard(
-                holding.withParts().stream().map(part -> part.key.toGuard()).toList());
+                state.withParts().stream().map(part -> part.key.toGuard()).toList());
     }
 
     /** Reads the clock, and reports whether the grant is still held. That can be true after a signal to stop. */
     public final boolean isHeld() {
-        return holding.held();
+        return state.held();
     }
 
     /** Returns how long the grant lasts without another renewal, unless an administrator ends it. */
     public final Duration remaining() {
-        return Duration.ofMillis(holding.held() ? (long) Math.max(0, holding.leftMs()) : 0);
+        return Duration.ofMillis(state.held() ? (long) Math.max(0, state.leftMs()) : 0);
     }
 
     /** Reads the clock, and throws a {@link ConclaveException} if the grant has ended or its code was signaled. */
     public final void check() {
-        holding.checkHeld();
-        holding.signal.check();
+        state.checkHeld();
+        state.signal.check();
     }
 
     /** Waits for a time. It throws like {@link #check} as soon as that would, or if the thread is interrupted. */
     public final void sleep(Duration time) {
         try {
-            holding.signal.pause(Args.timeout(time));
+            state.signal.pause(Args.timeout(time));
         } finally {
             check(); // the signal explains an interrupt by the client
         }
@@ -84,9 +84,9 @@ public abstract sealed class Grant permits Tenure, Job, Round, Share {
     /** Calls a listener on another thread when the code is signaled, or has been. A release is no signal. */
     public final void onSignal(Consumer<ConclaveException> listener) {
         Objects.requireNonNull(listener);
-        holding.signal.listen(reason -> {
+        state.signal.listen(reason -> {
             if (reason != Errors.RELEASED) {
-                holding.lease.rpc.threads.run(() -> listener.accept(Errors.copy(reason)));
+                state.lease.rpc.threads.run(() -> listener.accept(Errors.copy(reason)));
             }
         });
     }
@@ -97,11 +97,11 @@ public abstract sealed class Grant permits Tenure, Job, Round, Share {
      * @throws LostException if it was lost
      */
     public final void verify() {
-        holding.checkHeld();
+        state.checkHeld();
         try {
-            holding.lease.grants.confirm(holding.withParts(), holding.lifetime, holding.lease.rpc.config.timeoutMs());
+            state.lease.grants.confirm(state.withParts(), state.lifetime, state.lease.rpc.config.timeoutMs());
         } finally {
-            holding.checkHeld();
+            state.checkHeld();
         }
     }
 
@@ -113,14 +113,14 @@ public abstract sealed class Grant permits Tenure, Job, Round, Share {
 
     /** Counts the block before the check, so that a concurrent close either waits for it or prevents it. */
     private void begin() {
-        if (!holding.blocks.begin()) {
+        if (!state.blocks.begin()) {
             check();
             throw Errors.copy(Errors.RELEASED);
         }
         try {
             check();
         } catch (ConclaveException e) {
-            holding.blocks.end();
+            state.blocks.end();
             throw e;
         }
     }
@@ -143,6 +143,6 @@ public abstract sealed class Grant permits Tenure, Job, Round, Share {
 
     @Override
     public final String toString() {
-        return holding.key.toString();
+        return state.key.toString();
     }
 }

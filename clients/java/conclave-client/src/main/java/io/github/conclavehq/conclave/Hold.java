@@ -29,7 +29,7 @@ public final class Hold extends Tenure {
 
     /** Returns the slot of a shared hold, which is the lowest that was free. */
     public int slot() {
-        return holding.key.slot();
+        return state.key.slot();
     }
 
     /**
@@ -39,7 +39,7 @@ public final class Hold extends Tenure {
      */
     @LowPriorityInOverloadResolution
     public <T extends @Nullable Object, E extends Throwable> T call(Task<Hold, T, E> code) throws E {
-        return Ending.<Hold, T, E>observe(this, kind, code, failed -> holding.loss());
+        return Ending.<Hold, T, E>observe(this, kind, code, failed -> state.loss());
     }
 
     /** Is {@link #call(Task)} for Kotlin. */

@@ -22,7 +22,7 @@ public final class Job extends Grant {
     volatile Observed observed = Observed.NONE;
 
     Job(Claim claim) {
-        super(claim.holding);
+        super(claim.grant);
         this.claim = claim;
     }
 
@@ -93,8 +93,8 @@ public final class Job extends Grant {
      * @throws LostException if the job was lost
      */
     public void progress(String note) {
-        holding.checkHeld();
-        claim.extend(holding.lifetime, holding.lease.rpc.config.timeoutMs(), Values.clip(note, Claim.MAX_REASON_BYTES));
+        state.checkHeld();
+        claim.extend(state.lifetime, state.lease.rpc.config.timeoutMs(), Values.clip(note, Claim.MAX_REASON_BYTES));
     }
 
     /** Sets the result, of at most 64 KiB, that is stored when the job is done. */
@@ -110,8 +110,8 @@ public final class Job extends Grant {
 
     /** Tells the observer that the handler starts. */
     Observed observe() {
-        Observed.reportLoss(holding.lease.rpc, holding.lifetime, ClientObserver.Type.JOB_LOST, name(), "", this);
-        observed = Observed.start(holding.lease.rpc, ClientObserver.Type.JOB, name(), "", this, Map.of())
+        Observed.reportLoss(state.lease.rpc, state.lifetime, ClientObserver.Type.JOB_LOST, name(), "", this);
+        observed = Observed.start(state.lease.rpc, ClientObserver.Type.JOB, name(), "", this, Map.of())
                 .granted(token());
         claim.listener = new Claim.Listener() {
             @Override
@@ -136,10 +136,10 @@ public final class Job extends Grant {
 
     /** Returns the outcome of a job whose claim has ended before its handler. */
     ClientObserver.Outcome outcomeAfterItsEnd() {
-        if (holding.acked()) {
+        if (state.acked()) {
             return ClientObserver.Outcome.DONE;
         }
-        return holding.key.timedOut(holding.lifetime.reason())
+        return state.key.timedOut(state.lifetime.reason())
                 ? ClientObserver.Outcome.TIMEOUT
                 : ClientObserver.Outcome.LOST;
     }

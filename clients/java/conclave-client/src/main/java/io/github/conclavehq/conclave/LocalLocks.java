@@ -68,9 +68,9 @@ final class LocalLocks {
     List<Wire.HoldRef> keeps() {
 
         return Stream.concat(Block.grants().stream(), owned().stream().map(own -> own.hold))
-                .filter(grant -> grant instanceof Hold && grant.holding.lease.rpc == leases.rpc && grant.isHeld())
+                .filter(grant -> grant instanceof Hold && grant.state.lease.rpc == leases.rpc && grant.isHeld())
                 .distinct()
-                .flatMap(grant -> grant.holding.holdRefs().stream())
+                .flatMap(grant -> grant.state.holdRefs().stream())
                 .limit(MAX_KEEPS)
                 .toList();
     }

@@ -2,7 +2,7 @@ package io.github.conclavehq.conclave;
 
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.session.GrantKey;
-import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.session.GrantState;
 import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.session.Leases;
 import io.github.conclavehq.conclave.internal.util.Backoff;
@@ -106,23 +106,23 @@ public final class Membership extends Loop {
 
     /** Keeps one share, and reports whether it has changed. It throws its loss. */
     private boolean serve(Lease lease, Wire.GroupMember member) {
-        Holding holding = lease.grants.add(
+        GrantState state = lease.grants.add(
                 new GrantKey(Wire.LostKind.PARTITIONS, group.name, member.revision, 0, 0),
                 new Wire.LeaveGroupRequest().name(group.name).leaseId(lease.id));
-        Consumer<ConclaveException> signal = holding.signal::abort;
+        Consumer<ConclaveException> signal = state.signal::abort;
         stop.listen(signal);
         try {
-            lease.grants.confirm(List.of(holding), stop, Time.FOREVER); // the loss stream may have opened too late
-            Share share = new Share(holding, member.partitions);
+            lease.grants.confirm(List.of(state), stop, Time.FOREVER); // the loss stream may have opened too late
+            Share share = new Share(state, member.partitions);
             share.loop = this;
             if (awaitQuota(share, member.quota) && !runCode(share)) {
                 return false;
             }
-            holding.checkHeld();
+            state.checkHeld();
             return true;
         } finally {
             stop.remove(signal);
-            holding.end(Errors.RELEASED);
+            state.end(Errors.RELEASED);
         }
     }
 
@@ -130,20 +130,20 @@ public final class Membership extends Loop {
     private boolean awaitQuota(Share share, long quota) {
         int count = share.partitions().size();
         if (count == 0) {
-            share.holding.signal.pause(Time.FOREVER);
+            share.state.signal.pause(Time.FOREVER);
         } else if (count < quota) {
             double began = Time.ms();
-            share.holding.signal.pause(quotaWaitMs);
+            share.state.signal.pause(quotaWaitMs);
             quotaWaitMs -= Time.ms() - began;
         }
-        return share.holding.held() && !share.holding.signal.aborted();
+        return share.state.held() && !share.state.signal.aborted();
     }
 
     /** Reports whether the loop continues, because the code has ended after a rebalance or a loss. */
     private boolean runCode(Share share) {
-        Holding holding = share.holding;
+        GrantState state = share.state;
         quotaWaitMs = QUOTA_WAIT_MS;
-        Observed.reportLoss(rpc, holding.lifetime, ClientObserver.Type.BLOCK_LOST, group.name, "partitions", null);
+        Observed.reportLoss(rpc, state.lifetime, ClientObserver.Type.BLOCK_LOST, group.name, "partitions", null);
         Observed observed = Observed.start(rpc, ClientObserver.Type.BLOCK, group.name, "partitions");
         Ending<?> ending;
         try {
@@ -152,19 +152,19 @@ public final class Membership extends Loop {
         } catch (ConclaveException e) { // the signal has come before its start
             ending = new Ending<>(null, e, false, null);
         }
-        boolean bySignal = Candidacy.isSignal(ending.failure(), holding);
+        boolean bySignal = Candidacy.isSignal(ending.failure(), state);
         if (ending.failure() != null) { // its tasks would keep the partitions
-            holding.signal.abort(Errors.of(Reason.STOPPED, this + " has failed"));
+            state.signal.abort(Errors.of(Reason.STOPPED, this + " has failed"));
         }
-        holding.blocks.drain();
+        state.blocks.drain();
         Thread.interrupted(); // the code may have left the flag set
         Throwable error = bySignal ? null : ending.failure();
-        if (error != null && holding.held()) {
-            checkSession(holding.lease);
+        if (error != null && state.held()) {
+            checkSession(state.lease);
         }
-        ConclaveException loss = holding.loss() instanceof LostException lost ? lost : null;
+        ConclaveException loss = state.loss() instanceof LostException lost ? lost : null;
         observed.endBlock(loss, error);
-        boolean changed = holding.signal.aborted() && Errors.is(holding.signal.reason(), Reason.PARTITIONS_CHANGED);
+        boolean changed = state.signal.aborted() && Errors.is(state.signal.reason(), Reason.PARTITIONS_CHANGED);
         if ((loss != null || changed) && !ending.lazy() && !(error instanceof Error)) {
             if (error != null) {
                 rpc.log.warn("the code under " + share + " has failed after its signal", error);

@@ -195,13 +195,13 @@ public final class Mutex {
 
     /** Takes the lock for the calling thread, or counts the exclusive hold that it has. */
     LocalLocks.Owned own(double waitMs) {
-        LocalLocks.Owned owned = shared ? null : find(own -> own.hold.isHeld() || own.hold.holding.loss() != null);
+        LocalLocks.Owned owned = shared ? null : find(own -> own.hold.isHeld() || own.hold.state.loss() != null);
         if (owned != null) {
             if (owned.task != LocalLocks.taskDepth()) {
                 throw new IllegalStateException("another task of a ForkJoinPool holds " + this
                         + " on this thread; take it in the tasks of another executor");
             }
-            owned.hold.holding.checkHeld();
+            owned.hold.state.checkHeld();
             Block.checkGrants();
             owned.count++;
             return owned;
@@ -219,7 +219,7 @@ public final class Mutex {
             if (hold.names().containsAll(names)
                     && hold.isExclusive() != shared
                     && condition.test(all.get(i))
-                    && (session == null || session.lease == hold.holding.lease)) {
+                    && (session == null || session.lease == hold.state.lease)) {
                 return all.get(i);
             }
         }
@@ -229,7 +229,7 @@ public final class Mutex {
     /** Undoes one call of {@link #own}, releases the hold after the last, and returns its loss. */
     @Nullable
     ConclaveException disown(LocalLocks.Owned owned) {
-        return --owned.count == 0 && locks.owned().remove(owned) ? owned.hold.leave() : owned.hold.holding.loss();
+        return --owned.count == 0 && locks.owned().remove(owned) ? owned.hold.leave() : owned.hold.state.loss();
     }
 
     private Hold acquire(double waitMs) {

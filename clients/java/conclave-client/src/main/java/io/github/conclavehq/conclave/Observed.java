@@ -53,7 +53,7 @@ final class Observed {
         }
     }
 
-    /** Reports a loss when a signal aborts with one. */
+    /** Tells the observer if the signal aborts because of a loss. */
     static void reportLoss(Rpc rpc, Signal lifetime, Type type, String name, String kind, @Nullable Job job) {
         if (rpc.config.observer() != null) {
             lifetime.listen(reason -> {

@@ -68,7 +68,7 @@ public final class Op {
         Wire.TxnOp op = tenure instanceof Term
                 ? new Wire.TxnOp()
                         .resign(new Wire.ResignRequest().name(tenure.name()).term(tenure.token()))
-                : new Wire.TxnOp().releaseLocks(new Wire.ReleaseLocksRequest().holds(tenure.holding.holdRefs()));
+                : new Wire.TxnOp().releaseLocks(new Wire.ReleaseLocksRequest().holds(tenure.state.holdRefs()));
         return new Op(sends -> op, tenure);
     }
 

@@ -15,7 +15,7 @@ public final class Round extends Grant implements AutoCloseable {
     private final Tenure entry;
 
     Round(Barrier barrier, Wait.Won won) {
-        super(won.holding());
+        super(won.state());
         this.barrier = barrier;
         entry = new Hold(won, false, "barrier");
     }
@@ -29,9 +29,9 @@ public final class Round extends Grant implements AutoCloseable {
      */
     public void leave() {
         if (!Block.grants().contains(this)) {
-            holding.blocks.drain();
+            state.blocks.drain();
         }
-        if (!holding.held()) {
+        if (!state.held()) {
             entry.release();
         } else if (entry.end()) {
             awaitOthers();
@@ -39,15 +39,15 @@ public final class Round extends Grant implements AutoCloseable {
     }
 
     private void awaitOthers() {
-        Lease lease = holding.lease;
-        holding.release = barrier.leave(lease, token());
+        Lease lease = state.lease;
+        state.release = barrier.leave(lease, token());
         String subject = "leaving " + barrier;
         try (Wait wait = barrier.newWait(subject)) {
             Acquisition.Plan<Wire.LeaveBarrierResponse> plan = new Acquisition.Plan<>(
                     barrier.leave(lease, token()).waitField(wait.duration()).waitForever(wait.forever()),
                     () -> barrier.cancel(lease),
                     left -> List.of(),
-                    key -> holding.release);
+                    key -> state.release);
             wait.await(new Session(lease), same -> plan);
             entry.releasedByTxn();
         } catch (ConclaveException e) {
@@ -59,15 +59,15 @@ public final class Round extends Grant implements AutoCloseable {
                     entry.releaseInBackground();
                 }
             });
-            throw Errors.is(e, Reason.NOT_HELD, Reason.WAIT_CANCELED) ? holding.key.loss("the round was broken") : e;
+            throw Errors.is(e, Reason.NOT_HELD, Reason.WAIT_CANCELED) ? state.key.loss("the round was broken") : e;
         }
     }
 
     /** Ends the block of {@link Barrier#call}, and returns its loss. */
     @Nullable
     ConclaveException finish(boolean failed) {
-        holding.blocks.drain();
-        if (failed || !holding.held()) {
+        state.blocks.drain();
+        if (failed || !state.held()) {
             return entry.leave();
         }
         try {
@@ -89,7 +89,7 @@ public final class Round extends Grant implements AutoCloseable {
     @Override
     public void close() {
         if (!Block.grants().contains(this)) {
-            holding.blocks.drain();
+            state.blocks.drain();
         }
         entry.release();
     }

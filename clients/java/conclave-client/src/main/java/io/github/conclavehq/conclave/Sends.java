@@ -29,7 +29,7 @@ final class Sends {
         }
     }
 
-    /** Ends the operations of the branch that has not run. Those of the success branch have started first. */
+    /** Ends the operations of the branch that has not run. The success branch has the first operations. */
     void skipBranch(Wire.TxnRequest txn, boolean succeeded) {
         int split = (int) txn.success.stream().filter(op -> op.enqueue != null).count();
         List<Observed> skipped = operations.subList(succeeded ? split : 0, succeeded ? operations.size() : split);

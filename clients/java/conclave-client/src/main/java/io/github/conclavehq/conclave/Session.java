@@ -46,7 +46,7 @@ public final class Session implements AutoCloseable {
      */
     @Override
     public void close() {
-        Attachments.ofCurrentThread().remove(tenure -> tenure.holding.lease == lease);
+        Attachments.ofCurrentThread().remove(tenure -> tenure.state.lease == lease);
         Threads.join(lease.close(), Time.FOREVER);
     }
 

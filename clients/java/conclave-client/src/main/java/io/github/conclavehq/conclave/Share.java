@@ -1,6 +1,6 @@
 package io.github.conclavehq.conclave;
 
-import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.session.GrantState;
 import io.github.conclavehq.conclave.internal.util.Args;
 import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.List;
@@ -12,8 +12,8 @@ import java.util.stream.IntStream;
 public final class Share extends Grant {
     private final Map<Integer, Long> tokens = new TreeMap<>();
 
-    Share(Holding holding, List<Wire.PartitionRange> ranges) {
-        super(holding);
+    Share(GrantState state, List<Wire.PartitionRange> ranges) {
+        super(state);
         for (Wire.PartitionRange range : ranges) {
             IntStream.rangeClosed(range.first, range.last).forEach(number -> tokens.put(number, range.token));
         }

@@ -26,18 +26,18 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     private final AtomicReference<@Nullable ConclaveException> invalidated = new AtomicReference<>();
 
     Tenure(Wait.Won won, String kind) {
-        super(won.holding());
+        super(won.state());
         this.kind = kind;
         seat = won.seat();
-        holding.blocks.count(holding.lease.rpc.config.exitOnLoss());
-        holding.lease.unreleased.add(holding);
-        holding.lifetime.listen(reason -> {
+        state.blocks.count(state.lease.rpc.config.exitOnLoss());
+        state.lease.unreleased.add(state);
+        state.lifetime.listen(reason -> {
             // After the loss of one lock, the server still has the others.
-            if (!needsRelease() && (holding.parts.isEmpty() || !holding.lease.alive())) {
+            if (!needsRelease() && (state.parts.isEmpty() || !state.lease.alive())) {
                 seat.close();
             }
         });
-        Observed.reportLoss(holding.lease.rpc, holding.lifetime, ClientObserver.Type.BLOCK_LOST, name(), kind, null);
+        Observed.reportLoss(state.lease.rpc, state.lifetime, ClientObserver.Type.BLOCK_LOST, name(), kind, null);
     }
 
     /**
@@ -78,7 +78,7 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
 
     /** Returns the names of all its locks, or that of its election. */
     public final List<String> names() {
-        return holding.withParts().stream().map(part -> part.key.name()).toList();
+        return state.withParts().stream().map(part -> part.key.name()).toList();
     }
 
     /** Reports whether nobody else has the same token, as other readers and the other slots of a semaphore may. */
@@ -89,8 +89,8 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
      * as usual in case the server still has it.
      */
     public final void invalidate(String why) {
-        invalidated.compareAndSet(null, holding.key.loss(why));
-        holding.missing(invalidated.get());
+        invalidated.compareAndSet(null, state.key.loss(why));
+        state.missing(invalidated.get());
     }
 
     /**
@@ -122,7 +122,7 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     @Override
     public final void close() {
         if (!finished.get() && !Block.grants().contains(this)) {
-            holding.blocks.drain();
+            state.blocks.drain();
         }
         release();
     }
@@ -130,14 +130,14 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     /** Waits for the blocks, releases the grant and returns its loss. A failure of the release is only logged. */
     final @Nullable ConclaveException leave() {
         if (finished.get()) {
-            return holding.loss();
+            return state.loss();
         }
-        holding.blocks.drain();
+        state.blocks.drain();
         try {
             return finish();
         } catch (ConclaveException e) {
-            holding.lease.rpc.log.warn("the release of " + this + " was not confirmed: " + e.getMessage());
-            return holding.loss();
+            state.lease.rpc.log.warn("the release of " + this + " was not confirmed: " + e.getMessage());
+            return state.loss();
         }
     }
 
@@ -147,7 +147,7 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
             return null;
         }
         ConclaveException found = needsRelease() ? sendRelease() : null;
-        return holding.loss() != null ? holding.loss() : found;
+        return state.loss() != null ? state.loss() : found;
     }
 
     /** Ends the grant for the application, and reports whether this was the first call to do so. */
@@ -161,25 +161,25 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
         } else {
             detach();
         }
-        holding.blocks.dismiss();
-        holding.lease.unreleased.remove(holding);
+        state.blocks.dismiss();
+        state.lease.unreleased.remove(state);
         seat.leaving = true;
-        if (holding.held()) {
-            holding.end(Errors.RELEASED);
+        if (state.held()) {
+            state.end(Errors.RELEASED);
         }
         if (needsRelease()) {
             return true;
         }
-        if (holding.parts.isEmpty()) {
-            holding.releaseLost();
+        if (state.parts.isEmpty()) {
+            state.releaseLost();
         } else {
-            holding.releaseEach(seat);
+            state.releaseEach(seat);
         }
         return true;
     }
 
     final boolean needsRelease() {
-        return holding.lifetime.reason() == Errors.RELEASED || holding.lifetime.reason() == invalidated.get();
+        return state.lifetime.reason() == Errors.RELEASED || state.lifetime.reason() == invalidated.get();
     }
 
     /** Waits until the observer knows of its end. */
@@ -193,11 +193,11 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
 
     /** Releases the grant on a thread of the client, for as long as the session lasts. */
     final void releaseInBackground() {
-        continueRelease(new Call<>(holding.lease.rpc, holding.release).until(holding.lease.validity));
+        continueRelease(new Call<>(state.lease.rpc, state.release).until(state.lease.validity));
     }
 
     private @Nullable ConclaveException sendRelease() {
-        Call<?> call = new Call<>(holding.lease.rpc, holding.release).until(holding.lease.validity);
+        Call<?> call = new Call<>(state.lease.rpc, state.release).until(state.lease.validity);
         try {
             Object response = call.sendUninterruptibly();
             settle(call, null);
@@ -206,21 +206,21 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
             }
             return null;
         } catch (ConclaveException e) {
-            if ((Errors.isOutage(e) || Errors.is(e, Reason.INTERRUPTED)) && holding.lease.valid()) {
+            if ((Errors.isOutage(e) || Errors.is(e, Reason.INTERRUPTED)) && state.lease.valid()) {
                 continueRelease(call);
                 throw e;
             }
             settle(call, e);
             // The server may have ended the session before the block had ended.
-            if (Errors.isGone(e) || Errors.is(e, Reason.NAMESPACE_NOT_FOUND) || holding.lease.endedByServer()) {
-                return holding.key.loss(e.getMessage());
+            if (Errors.isGone(e) || Errors.is(e, Reason.NAMESPACE_NOT_FOUND) || state.lease.endedByServer()) {
+                return state.key.loss(e.getMessage());
             }
             throw e;
         }
     }
 
     private void continueRelease(Call<?> call) {
-        holding.lease.rpc.threads.run(() -> {
+        state.lease.rpc.threads.run(() -> {
             try {
                 call.timeout(Time.FOREVER).send();
                 settle(call, null);
@@ -233,7 +233,7 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     /** Ends a release that is no longer retried. */
     private void settle(Call<?> call, @Nullable ConclaveException error) {
         if (error != null && !Errors.isGone(error)) {
-            holding.lease.giveUp(this + " could not be released", error);
+            state.lease.giveUp(this + " could not be released", error);
         }
         call.close();
         seat.close();

@@ -16,9 +16,9 @@ public final class Term extends Tenure {
 
     Term(Wait.Won won) {
         super(won, "term");
-        observed = Observed.start(holding.lease.rpc, ClientObserver.Type.TERM, name(), "")
+        observed = Observed.start(state.lease.rpc, ClientObserver.Type.TERM, name(), "")
                 .granted(token());
-        holding.lifetime.listen(reason -> {
+        state.lifetime.listen(reason -> {
             if (reason instanceof LostException) {
                 observed.endLater(ClientObserver.Outcome.LOST, reason);
             } else {
@@ -53,7 +53,7 @@ public final class Term extends Tenure {
      */
     @LowPriorityInOverloadResolution
     public <T extends @Nullable Object, E extends Throwable> T call(Task<Term, T, E> code) throws E {
-        return Ending.run(this, code).<E>report(holding.loss());
+        return Ending.run(this, code).<E>report(state.loss());
     }
 
     /** Is {@link #call(Task)} for Kotlin. */
@@ -67,15 +67,15 @@ public final class Term extends Tenure {
      * @throws LostException if the term was lost
      */
     public void proclaim(String value) {
-        holding.checkHeld();
+        state.checkHeld();
         Wire.ProclaimRequest request =
                 new Wire.ProclaimRequest().name(name()).term(token()).value(Values.of(value));
         try {
-            new Call<>(holding.lease.rpc, request).run();
+            new Call<>(state.lease.rpc, request).run();
         } catch (ConclaveException e) {
             if (Errors.isGone(e)) {
-                holding.missing(holding.key.loss(e.getMessage()));
-                holding.checkHeld();
+                state.missing(state.key.loss(e.getMessage()));
+                state.checkHeld();
             }
             throw e;
         }

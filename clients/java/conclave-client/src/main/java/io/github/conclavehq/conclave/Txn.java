@@ -64,8 +64,8 @@ public final class Txn {
                 .distinct()
                 .toList();
         for (Grant grant : ending) {
-            Args.require(grant.holding.lease.rpc == rpc, grant + " belongs to another client");
-            grant.holding.checkHeld();
+            Args.require(grant.state.lease.rpc == rpc, grant + " belongs to another client");
+            grant.state.checkHeld();
         }
         Stream<Guard> fences = ending.stream().filter(Tenure.class::isInstance).map(Grant::guard);
         Wire.TxnRequest request = new Wire.TxnRequest()
@@ -94,14 +94,14 @@ public final class Txn {
                 throw Errors.copy(Errors.RELEASED);
             }
         } else {
-            grant.holding.beginAck();
+            grant.state.beginAck();
         }
         begun.add(grant);
     }
 
     private static void finish(Grant grant, boolean applied) {
         if (!(grant instanceof Tenure tenure)) {
-            grant.holding.endAck(applied);
+            grant.state.endAck(applied);
         } else if (applied) {
             tenure.releasedByTxn();
         } else if (tenure.needsRelease()) {

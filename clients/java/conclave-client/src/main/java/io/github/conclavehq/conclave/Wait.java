@@ -4,7 +4,7 @@ import io.github.conclavehq.conclave.internal.call.Rpc;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
 import io.github.conclavehq.conclave.internal.session.Acquisition;
-import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.session.GrantState;
 import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.session.Leases;
 import io.github.conclavehq.conclave.internal.session.Seats;
@@ -32,7 +32,7 @@ final class Wait implements AutoCloseable {
     private final double deadline;
 
     /** A grant that is held, and its seat. */
-    record Won(Holding holding, Seats.Seat seat) {}
+    record Won(GrantState state, Seats.Seat seat) {}
 
     /** The subjects name its seat and its errors. It also ends with the signal to a block in which it runs. */
     Wait(Leases leases, List<String> subjects, double timeoutMs, Signal end) {
@@ -123,18 +123,18 @@ final class Wait implements AutoCloseable {
     }
 
     private Won acquire(Lease lease, Seats.Seat seat, Function<Lease, Acquisition.Plan<?>> plan) {
-        List<Holding> all = new Acquisition<>(lease, seat, plan.apply(lease))
+        List<GrantState> all = new Acquisition<>(lease, seat, plan.apply(lease))
                 .run(signal, Block::checkGrants)
-                .holdings();
-        Holding holding = all.get(0);
+                .grants();
+        GrantState state = all.get(0);
         if (all.size() > 1) { // their hold releases the others if one is already lost
-            holding.adopt(all.subList(1, all.size()));
-        } else if (!holding.held()) {
-            holding.releaseLost();
+            state.adopt(all.subList(1, all.size()));
+        } else if (!state.held()) {
+            state.releaseLost();
             seat.close();
-            holding.lifetime.check();
+            state.lifetime.check();
         }
-        return new Won(holding, seat);
+        return new Won(state, seat);
     }
 
     @Override

@@ -8,7 +8,7 @@ import io.github.conclavehq.conclave.internal.queue.Slots;
 import io.github.conclavehq.conclave.internal.session.Acquisition;
 import io.github.conclavehq.conclave.internal.session.Blocks;
 import io.github.conclavehq.conclave.internal.session.GrantKey;
-import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.session.GrantState;
 import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.session.Leases;
 import io.github.conclavehq.conclave.internal.session.Seats;
@@ -163,7 +163,7 @@ public final class Worker extends Loop {
 
     /** Runs a job, and reports whether its slot has another. */
     private boolean process(Slots.Slot slot, Claim claim) {
-        Holding holding = claim.holding;
+        GrantState state = claim.grant;
         Job job = new Job(claim);
         AtomicBoolean decided = new AtomicBoolean(); // by the first of the handler's end and its abandonment
         Ending<?> ending;
@@ -172,18 +172,18 @@ public final class Worker extends Loop {
             claim.begin();
             stop.check();
             job.loop = this;
-            holding.signal.listen(reason -> abandonUnlessStopped(slot, job, decided));
+            state.signal.listen(reason -> abandonUnlessStopped(slot, job, decided));
             began = Time.ms();
             ending = Ending.run(job, same -> job.observe().around(handler).call(job));
         } catch (ConclaveException e) {
             if (claim.end()) {
                 rpc.log.retry(!stop.aborted(), "returning " + job + ", which has not started: " + e.getMessage());
-                claim.report(Claim.giveBack(holding.key));
+                claim.report(Claim.giveBack(state.key));
                 stop.pause(1000); // the next claim may fail in the same way
             }
             return acks.next(slot, null);
         }
-        holding.blocks.drain();
+        state.blocks.drain();
         boolean abandoned = decided.getAndSet(true);
         acks.recordHandler(Time.ms() - began);
         Thread.interrupted(); // the handler may have left the flag set
@@ -194,20 +194,20 @@ public final class Worker extends Loop {
     /** Reports the outcome of a handler, unless that is an ack that can be sent with others. */
     private boolean conclude(Job job, Ending<?> ending) {
         Claim claim = job.claim;
-        Holding holding = claim.holding;
-        boolean signaled = holding.signal.aborted() || rpc.closing.aborted();
+        GrantState state = claim.grant;
+        boolean signaled = state.signal.aborted() || rpc.closing.aborted();
         Throwable error = ending.failure() != null ? ending.failure() : job.taskFailure;
         error = error != null ? error : interpret(job, ending.result());
         if (ending.lazy()) {
             fail(Objects.requireNonNull(error));
         }
         if (!claim.end()) {
-            if (error == null && !holding.acked()) {
-                claim.notRecorded(holding.lifetime.reason());
+            if (error == null && !state.acked()) {
+                claim.notRecorded(state.lifetime.reason());
             }
-            job.observed.end(job.outcomeAfterItsEnd(), holding.acked() ? null : holding.lifetime.reason());
+            job.observed.end(job.outcomeAfterItsEnd(), state.acked() ? null : state.lifetime.reason());
         } else if (signaled || ending.lazy()) { // a handler that returns after its signal may have ended early
-            job.report(Claim.giveBack(holding.key), ClientObserver.Outcome.RETURNED, error);
+            job.report(Claim.giveBack(state.key), ClientObserver.Outcome.RETURNED, error);
         } else if (error instanceof Postpone postpone) {
             job.report(claim.postponement(postpone.toString(), postpone.delay), ClientObserver.Outcome.POSTPONED, null);
         } else if (error instanceof Bury) {
@@ -238,7 +238,7 @@ public final class Worker extends Loop {
 
     /** Acks jobs, and claims the next ones for some slots and ahead. If one ack is rejected, none takes effect. */
     private Acks.Reply ackAndClaim(List<Claim> done, int free, int ahead) {
-        Lease lease = done.get(0).holding.lease;
+        Lease lease = done.get(0).grant.lease;
         AtomicBoolean acked = new AtomicBoolean();
         Function<Wire.TxnResponse, Wire.ClaimJobsResponse> claimed = response -> {
             acked.set(true);
@@ -271,23 +271,23 @@ public final class Worker extends Loop {
 
     private List<Claim> claims(Acquisition.Result<?> result, List<Wire.ClaimedJob> jobs) {
         return IntStream.range(0, jobs.size())
-                .mapToObj(i -> new Claim(result.holdings().get(i), jobs.get(i), settings.claimMs(), result))
+                .mapToObj(i -> new Claim(result.grants().get(i), jobs.get(i), settings.claimMs(), result))
                 .toList();
     }
 
     private void abandonUnlessStopped(Slots.Slot slot, Job job, AtomicBoolean decided) {
-        Holding holding = job.holding;
-        if (holding.signal.reason() == Errors.RELEASED) {
+        GrantState state = job.state;
+        if (state.signal.reason() == Errors.RELEASED) {
             return;
         }
         rpc.threads.after(Blocks.STOP_WAIT_MS, () -> {
-            CompletableFuture<?> idle = holding.blocks.idle();
+            CompletableFuture<?> idle = state.blocks.idle();
             if (idle.isDone() || decided.getAndSet(true)) {
                 return;
             }
-            holding.end(holding.signal.reason());
-            job.observed.endLater(job.outcomeAfterItsEnd(), holding.signal.reason());
-            rpc.log.warn("abandoning the handler of " + holding.key + ", which ignores its signal");
+            state.end(state.signal.reason());
+            job.observed.endLater(job.outcomeAfterItsEnd(), state.signal.reason());
+            rpc.log.warn("abandoning the handler of " + state.key + ", which ignores its signal");
             if (slots.countAbandoned(1) && !stop.aborted()) {
                 fail(Errors.of(
                         Reason.HANDLERS_ABANDONED, "too many handlers ignore their signals; restart the process"));
@@ -299,7 +299,7 @@ public final class Worker extends Loop {
 
     private void shutDown() {
         slots.awaitFree(settings.concurrency(), settings.graceMs(), rpc.closing);
-        slots.busy().forEach(slot -> slot.claim.holding.signal.abort(stop.reason()));
+        slots.busy().forEach(slot -> slot.claim.grant.signal.abort(stop.reason()));
         // Revoking the lease first would cost the jobs an attempt, including those of a canceled request.
         double deadline = Time.ms() + Blocks.STOP_WAIT_MS + rpc.config.timeoutMs();
         slots.awaitFree(settings.concurrency(), deadline - Time.ms(), new Signal());

@@ -117,7 +117,7 @@ final class CoordinationTest extends ClientTestBase {
                 fails(Reason.GUARD_FAILED, () -> client.put("k", "v", all.guard(moved)));
             }
             assertEquals(4, first.take().partitions().size());
-            rival.call("LeaseService/RevokeLease", "{\"leaseId\":" + all.holding.lease.id + "}");
+            rival.call("LeaseService/RevokeLease", "{\"leaseId\":" + all.state.lease.id + "}");
             assertEquals(4, first.take().partitions().size(), "it joins again");
         } finally {
             mayEnd.complete(null);
@@ -162,7 +162,7 @@ final class CoordinationTest extends ClientTestBase {
             client.partitions("g", 1).run(share -> {
                 shares.add(share);
                 if (shares.size() == 1) {
-                    String lease = "{\"leaseId\":" + share.holding.lease.id + "}";
+                    String lease = "{\"leaseId\":" + share.state.lease.id + "}";
                     pool.execute(() -> rival.call("LeaseService/RevokeLease", lease));
                     while (true) {
                         client.put("k", "v", share.guard(0));

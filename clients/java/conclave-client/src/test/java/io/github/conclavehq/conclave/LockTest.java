@@ -30,7 +30,7 @@ class LockTest extends ClientTestBase {
             threads.add(pool.submit(() -> IntStream.range(0, 10)
                     .forEach(round -> client.mutex("m").run(hold -> {
                         int before = unguarded;
-                        sessions.add(hold.holding.lease.id);
+                        sessions.add(hold.state.lease.id);
                         client.put("k", "v", hold.guard());
                         unguarded = before + 1;
                     }))));
@@ -125,7 +125,7 @@ class LockTest extends ClientTestBase {
         for (Future<Hold> reader : readers) {
             assertFalse(rival.readWriteLock("m").writeLock().tryLock());
             assertFalse(reader.get().isExclusive());
-            sessions.add(reader.get().holding.lease.id);
+            sessions.add(reader.get().state.lease.id);
             reader.get().close();
         }
         assertEquals(1, sessions.size());

@@ -98,7 +98,7 @@ final class QueueAdminTest extends ClientTestBase {
         CompletableFuture<Worker> self = new CompletableFuture<>();
         AtomicInteger most = new AtomicInteger();
         try (Worker worker = queue.worker().start(job -> {
-            most.accumulateAndGet(job.holding.lease.grants.list().size(), Math::max);
+            most.accumulateAndGet(job.state.lease.grants.list().size(), Math::max);
             if (ran.incrementAndGet() == 1500) {
                 self.join().stop();
             }

@@ -49,14 +49,14 @@ class StressTest extends ClientTestBase {
         for (int i = 0; i < SESSIONS; i++) {
             String name = "anchor" + i;
             List<Seats.Seat> taken = anchors.stream()
-                    .map(anchor -> anchor.holding.lease.seats.tryTake(List.of("lock \"" + name + "\""), false))
+                    .map(anchor -> anchor.state.lease.seats.tryTake(List.of("lock \"" + name + "\""), false))
                     .toList();
             anchors.add(client.mutex(name).ttl(TTL).acquire());
             taken.forEach(Seats.Seat::close);
         }
         assertEquals(
                 SESSIONS,
-                anchors.stream().map(anchor -> anchor.holding.lease).distinct().count());
+                anchors.stream().map(anchor -> anchor.state.lease).distinct().count());
         return anchors;
     }
 

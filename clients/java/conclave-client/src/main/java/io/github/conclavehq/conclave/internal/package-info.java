@@ -13,5 +13,9 @@
  * wire              messages and JSON
  * util              clocks, threads, logging
  * </pre>
+ *
+ * <p>A <em>grant</em> is anything that a session holds: a hold, a term, a round, a share or the claim of a job. A
+ * {@code GrantKey} identifies it, a {@code GrantState} has its state, and {@code Grants} has all those of a session.
+ * The API's {@code Grant} and its subclasses wrap a {@code GrantState}.
  */
 package io.github.conclavehq.conclave.internal;

@@ -161,7 +161,7 @@ public final class Acks {
     private void giveBack(Queue<Claim> unwanted) {
         for (Claim claim = unwanted.poll(); claim != null; claim = unwanted.poll()) {
             if (claim.end()) {
-                claim.report(Claim.giveBack(claim.holding.key).reason("no handler became free"));
+                claim.report(Claim.giveBack(claim.grant.key).reason("no handler became free"));
             }
         }
         synchronized (this) {
@@ -191,7 +191,7 @@ public final class Acks {
     }
 
     private static boolean fitTogether(Claim first, Claim other) {
-        return first.holding.lease == other.holding.lease && isShort(first.result) && isShort(other.result);
+        return first.grant.lease == other.grant.lease && isShort(first.result) && isShort(other.result);
     }
 
     private static boolean isShort(Wire.@Nullable Value result) {

@@ -83,7 +83,7 @@ final class Ahead {
         for (Waiting job = byPriority.pollFirst(); job != null; job = byPriority.pollFirst()) {
             byArrival.remove(job);
             bytes -= job.bytes();
-            if (job.claim().holding.held()) {
+            if (job.claim().grant.held()) {
                 return job.claim();
             }
         }

@@ -6,7 +6,7 @@ import io.github.conclavehq.conclave.internal.error.Signal;
 import io.github.conclavehq.conclave.internal.session.Acquisition;
 import io.github.conclavehq.conclave.internal.session.Deadline;
 import io.github.conclavehq.conclave.internal.session.GrantKey;
-import io.github.conclavehq.conclave.internal.session.Holding;
+import io.github.conclavehq.conclave.internal.session.GrantState;
 import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.util.Threads;
 import io.github.conclavehq.conclave.internal.util.Time;
@@ -21,14 +21,14 @@ import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 
 /** Keeps a job claimed until its outcome is reported. */
-public final class Claim implements Holding.TimeLimit {
+public final class Claim implements GrantState.TimeLimit {
     public static final int MAX_JOBS_PER_CALL = 1000;
     public static final int MAX_REASON_BYTES = 1024;
     private static final int MAX_STACK_BYTES = 8 << 10;
     /** How long a job runs before its claim is confirmed. A shorter one saves that commit. */
     private static final double CONFIRM_AFTER_MS = 250;
 
-    public final Holding holding;
+    public final GrantState grant;
     public final Wire.ClaimedJob job;
     public volatile Wire.@Nullable Value result;
     /** Is set when the job's handler starts. */
@@ -51,14 +51,14 @@ public final class Claim implements Holding.TimeLimit {
         default void lost(Throwable cause) {}
     }
 
-    public Claim(Holding holding, Wire.ClaimedJob job, long claimMs, Acquisition.Result<?> acquired) {
-        this.holding = holding;
+    public Claim(GrantState grant, Wire.ClaimedJob job, long claimMs, Acquisition.Result<?> acquired) {
+        this.grant = grant;
         this.job = job;
         this.claimMs = claimMs;
-        lease = holding.lease;
+        lease = grant.lease;
         requested = acquired.sent();
         received = acquired.received();
-        holding.claim = this;
+        grant.claim = this;
     }
 
     /** Returns the request that gives a job back without using an attempt. */
@@ -100,14 +100,14 @@ public final class Claim implements Holding.TimeLimit {
     }
 
     private void lose(String why, boolean byServer) {
-        if (holding.lifetime.aborted() || holding.acked()) {
+        if (grant.lifetime.aborted() || grant.acked()) {
             return;
         }
-        ConclaveException loss = holding.key.loss(why);
+        ConclaveException loss = grant.key.loss(why);
         if (byServer) {
-            holding.displace(loss);
+            grant.displace(loss);
         } else {
-            holding.end(loss);
+            grant.end(loss);
         }
         lease.rpc.log.warn(loss.getMessage());
     }
@@ -115,7 +115,7 @@ public final class Claim implements Holding.TimeLimit {
     /** Starts the claim's deadline, which counts from its request. The job may run once this has returned. */
     public void begin() {
         boolean stale = (job.unconfirmed && !job.mayStart) || requested.ageMs() > claimMs / 3.0;
-        Time since = stale ? extend(holding.signal, claimMs, "") : requested;
+        Time since = stale ? extend(grant.signal, claimMs, "") : requested;
         String why = "its claim was not extended in time; the cluster was unreachable or the process was paused";
         Deadline started = new Deadline(lease.rpc.threads, since, claimMs, 0, () -> lose(why, false));
         deadline = started;
@@ -123,7 +123,7 @@ public final class Claim implements Holding.TimeLimit {
         Future<?> limit =
                 job.timeout == null ? null : lease.rpc.threads.after(limitLeftMs(), () -> lose("timed out", true));
         extendLater(started, stale || !job.unconfirmed, 0);
-        holding.lifetime.listen(reason -> {
+        grant.lifetime.listen(reason -> {
             started.stop();
             Threads.cancel(limit);
             Threads.cancel(extension);
@@ -138,17 +138,17 @@ public final class Claim implements Holding.TimeLimit {
                 () -> lease.rpc.threads.run(() -> {
                     boolean extended = false;
                     try {
-                        if (holding.held() && !holding.acked()) {
+                        if (grant.held() && !grant.acked()) {
                             double timeoutMs = Math.max(1, started.leftMs());
-                            started.extend(extend(holding.lifetime, timeoutMs, "", Traffic.RENEWAL));
+                            started.extend(extend(grant.lifetime, timeoutMs, "", Traffic.RENEWAL));
                             extended = true;
                         }
                     } catch (ConclaveException e) {
                         lease.rpc.log.retry(
-                                holding.held() && !Errors.isGone(e),
-                                "extending the claim of " + holding.key + " failed: " + e.getMessage());
+                                grant.held() && !Errors.isGone(e),
+                                "extending the claim of " + grant.key + " failed: " + e.getMessage());
                     }
-                    if (holding.held() && !holding.acked()) {
+                    if (grant.held() && !grant.acked()) {
                         extendLater(started, confirmed || extended, claimMs / 10.0);
                     }
                 }));
@@ -162,7 +162,7 @@ public final class Claim implements Holding.TimeLimit {
     private Time extend(Signal signal, double timeoutMs, String note, Traffic traffic) {
         Time sent = Time.now();
         Wire.ExtendClaimRequest request = new Wire.ExtendClaimRequest()
-                .queue(holding.key.name())
+                .queue(grant.key.name())
                 .jobId(job.jobId)
                 .receipt(job.receipt)
                 .claimFor(Duration.ofMillis(claimMs))
@@ -173,7 +173,7 @@ public final class Claim implements Holding.TimeLimit {
             return sent;
         } catch (ConclaveException e) {
             if (Errors.isGone(e)) {
-                holding.missing(holding.key.loss(e.getMessage()));
+                grant.missing(grant.key.loss(e.getMessage()));
             }
             throw e;
         }
@@ -181,7 +181,7 @@ public final class Claim implements Holding.TimeLimit {
 
     public Wire.AckJobRequest ack() {
         return new Wire.AckJobRequest()
-                .queue(holding.key.name())
+                .queue(grant.key.name())
                 .jobId(job.jobId)
                 .receipt(job.receipt)
                 .result(result);
@@ -189,8 +189,8 @@ public final class Claim implements Holding.TimeLimit {
 
     /** Ends the claim for the handler, and reports whether its outcome is still to be sent. */
     public boolean end() {
-        boolean open = holding.held() && !holding.acked();
-        holding.end(Errors.RELEASED);
+        boolean open = grant.held() && !grant.acked();
+        grant.end(Errors.RELEASED);
         return open;
     }
 
@@ -217,32 +217,30 @@ public final class Claim implements Holding.TimeLimit {
 
     public void notRecorded(ConclaveException why) {
         lease.rpc.log.warn(
-                "the outcome of " + holding.key + " was not recorded, so it may run again: " + why.getMessage());
+                "the outcome of " + grant.key + " was not recorded, so it may run again: " + why.getMessage());
     }
 
     /** Returns the request that gives the job back for a time, without using an attempt. */
     public Request<?> postponement(String reason, Duration delay) {
-        return giveBack(holding.key)
-                .reason(Values.clip(reason, MAX_REASON_BYTES))
-                .delay(delay);
+        return giveBack(grant.key).reason(Values.clip(reason, MAX_REASON_BYTES)).delay(delay);
     }
 
     /** Logs an exception of the handler, and returns the request that dead-letters the job or fails its attempt. */
     public Request<?> failure(Throwable error, boolean bury) {
         String reason = Values.clip(bury ? Errors.describe(error) : error.toString(), MAX_REASON_BYTES);
         String outcome = bury ? " is dead-lettered: " : " failed in attempt " + job.attempt + ": ";
-        lease.rpc.log.warn(holding.key + outcome + reason, error);
+        lease.rpc.log.warn(grant.key + outcome + reason, error);
         StringWriter trace = new StringWriter();
         error.printStackTrace(new PrintWriter(trace));
         String stack = Values.clip(trace.toString(), MAX_STACK_BYTES);
         return bury
                 ? new Wire.BuryJobRequest()
-                        .queue(holding.key.name())
+                        .queue(grant.key.name())
                         .jobId(job.jobId)
                         .receipt(job.receipt)
                         .reason(reason)
                         .stack(stack)
-                : giveBack(holding.key).notFailed(false).reason(reason).stack(stack);
+                : giveBack(grant.key).notFailed(false).reason(reason).stack(stack);
     }
 
     private void send(Request<?> outcome) {

@@ -40,7 +40,7 @@ public final class Acquisition<O> {
             Function<GrantKey, Request<?>> release) {}
 
     /** A response with its grants, of which some may already be lost. */
-    public record Result<O>(O response, List<Holding> holdings, Time sent, Time received) {}
+    public record Result<O>(O response, List<GrantState> grants, Time sent, Time received) {}
 
     public Acquisition(Lease lease, Seats.Seat seat, Plan<O> plan) {
         this.lease = lease;
@@ -59,10 +59,10 @@ public final class Acquisition<O> {
             lease.check();
             response = send(scope);
             Time received = Time.now();
-            List<Holding> holdings = admit(plan.keys().apply(response), scope, check);
+            List<GrantState> grants = admit(plan.keys().apply(response), scope, check);
             call.close();
             seat.granted = true;
-            return new Result<>(response, holdings, call.firstSent(), received);
+            return new Result<>(response, grants, call.firstSent(), received);
         } catch (ConclaveException e) {
             if (!signal.aborted()) { // its reason may be about another session
                 lease.loseIfGone(e);
@@ -99,29 +99,29 @@ public final class Acquisition<O> {
      * Records the grants of a response, and confirms those that may be outdated: a resent request gets the first
      * response even after a break, and a renewal that passed a slow response has not checked its grants.
      */
-    private List<Holding> admit(List<GrantKey> keys, Signal signal, Runnable check) {
+    private List<GrantState> admit(List<GrantKey> keys, Signal signal, Runnable check) {
         if (keys.stream().anyMatch(key -> key.token() <= 0)) {
             throw Errors.of(Reason.INTERNAL, "the response has no valid fencing token");
         }
-        List<Holding> holdings = keys.stream()
+        List<GrantState> grants = keys.stream()
                 .map(key -> lease.grants.add(key, plan.release().apply(key)))
                 .toList();
         boolean slow = call.firstSent().ageMs() > Deadline.slackMs(lease.settings.ttlMs());
-        List<Holding> doubtful = holdings.stream()
-                .filter(holding -> call.inDoubt() || (slow && lease.keeper.mayFollow(holding.key.token())))
+        List<GrantState> doubtful = grants.stream()
+                .filter(grant -> call.inDoubt() || (slow && lease.keeper.mayFollow(grant.key.token())))
                 .toList();
         try {
             lease.grants.confirm(doubtful, signal, Time.FOREVER);
             lease.check();
             check.run();
         } catch (ConclaveException e) {
-            holdings.forEach(holding -> holding.end(Errors.RELEASED));
+            grants.forEach(grant -> grant.end(Errors.RELEASED));
             throw e;
         }
-        if (!holdings.isEmpty()) {
+        if (!grants.isEmpty()) {
             lease.grants.watch();
         }
-        return holdings;
+        return grants;
     }
 
     /** Learns the outcome of an abandoned request, and releases what it has granted. */

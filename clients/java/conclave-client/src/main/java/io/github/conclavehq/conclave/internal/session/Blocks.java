@@ -23,7 +23,7 @@ public final class Blocks {
 
     private static final double KEPT_INTERVAL_MS = 1000;
 
-    private final Holding holding;
+    private final GrantState grant;
     private final Rpc rpc;
     /** Interrupts each block that has a thread. */
     private final Set<Runnable> entered = ConcurrentHashMap.newKeySet(1);
@@ -40,9 +40,9 @@ public final class Blocks {
     private @Nullable Future<?> overrunTimer;
     private @Nullable Future<?> interruptTimer;
 
-    Blocks(Holding holding) {
-        this.holding = holding;
-        rpc = holding.lease.rpc;
+    Blocks(GrantState grant) {
+        this.grant = grant;
+        rpc = grant.lease.rpc;
     }
 
     /** Counts a piece of code, unless the grant is being released. */
@@ -115,9 +115,9 @@ public final class Blocks {
 
     private void update() {
         if (running()) {
-            holding.lease.running.add(this);
+            grant.lease.running.add(this);
         } else {
-            holding.lease.running.remove(this);
+            grant.lease.running.remove(this);
         }
         reschedule();
     }
@@ -131,11 +131,11 @@ public final class Blocks {
     synchronized void reschedule() {
         Threads.cancel(overrunTimer);
         Threads.cancel(interruptTimer);
-        if (!running() || !holding.signal.aborted() || holding.signal.reason() == Errors.RELEASED) {
+        if (!running() || !grant.signal.aborted() || grant.signal.reason() == Errors.RELEASED) {
             return;
         }
-        if (holding.lifetime.aborted() && !reported) {
-            overrunTimer = rpc.threads.after(holding.stopInMs(), this::checkOverrun);
+        if (grant.lifetime.aborted() && !reported) {
+            overrunTimer = rpc.threads.after(grant.stopInMs(), this::checkOverrun);
         }
         if (rpc.config.interruptOnLoss()) {
             interruptTimer = rpc.threads.after(0, this::interrupt);
@@ -149,27 +149,26 @@ public final class Blocks {
         }
         // An interrupt closes the thread's channel, which can block.
         rpc.threads.run(() -> entered.forEach(Runnable::run));
-        boolean lost = holding.lifetime.aborted() && holding.lifetime.reason() instanceof LostException;
-        double intervalMs =
-                lost ? Math.min(LOST_INTERVAL_MS, holding.lease.deadline.reserveMs() / 4) : KEPT_INTERVAL_MS;
+        boolean lost = grant.lifetime.aborted() && grant.lifetime.reason() instanceof LostException;
+        double intervalMs = lost ? Math.min(LOST_INTERVAL_MS, grant.lease.deadline.reserveMs() / 4) : KEPT_INTERVAL_MS;
         Threads.cancel(interruptTimer);
         interruptTimer = rpc.threads.after(Math.max(intervalMs, 5), this::interrupt);
     }
 
     private synchronized void checkOverrun() {
-        if (!running() || reported || holding.acked()) {
+        if (!running() || reported || grant.acked()) {
             return;
         }
-        if (holding.stopInMs() > 0) {
-            overrunTimer = rpc.threads.after(holding.stopInMs(), this::checkOverrun);
+        if (grant.stopInMs() > 0) {
+            overrunTimer = rpc.threads.after(grant.stopInMs(), this::checkOverrun);
             return;
         }
         reported = true;
-        String problem = "the code under " + holding.key + " did not stop in time, and may overlap with its successor: "
-                + holding.lifetime.reason().getMessage();
+        String problem = "the code under " + grant.key + " did not stop in time, and may overlap with its successor: "
+                + grant.lifetime.reason().getMessage();
         rpc.log.error(problem, null);
-        if (rpc.config.exitOnLoss() && !holding.key.isClaim()) {
-            Exit.now(problem, Math.min(50, holding.lease.deadline.reserveMs() / 3));
+        if (rpc.config.exitOnLoss() && !grant.key.isClaim()) {
+            Exit.now(problem, Math.min(50, grant.lease.deadline.reserveMs() / 3));
         }
     }
 }

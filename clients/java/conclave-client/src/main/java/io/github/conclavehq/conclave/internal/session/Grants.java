@@ -32,7 +32,7 @@ public final class Grants {
     volatile boolean listening;
 
     private final Lease lease;
-    private final Map<GrantKey, Holding> open = new HashMap<>();
+    private final Map<GrantKey, GrantState> open = new HashMap<>();
     /** Losses that may have overtaken the response with their grant. */
     private final Map<GrantKey, ConclaveException> early = new LinkedHashMap<>();
 
@@ -42,44 +42,44 @@ public final class Grants {
         this.lease = lease;
     }
 
-    public synchronized List<Holding> list() {
+    public synchronized List<GrantState> list() {
         return List.copyOf(open.values());
     }
 
-    private synchronized @Nullable Holding find(GrantKey key) {
+    private synchronized @Nullable GrantState find(GrantKey key) {
         return open.get(key);
     }
 
-    synchronized void remove(Holding holding) {
-        open.remove(holding.key, holding);
+    synchronized void remove(GrantState grant) {
+        open.remove(grant.key, grant);
     }
 
     /** Records a grant. It has already ended if its loss was reported first. */
-    public Holding add(GrantKey key, Request<?> release) {
-        Holding holding = new Holding(lease, key, release);
+    public GrantState add(GrantKey key, Request<?> release) {
+        GrantState grant = new GrantState(lease, key, release);
         ConclaveException loss;
         synchronized (this) {
-            open.put(key, holding);
+            open.put(key, grant);
             loss = early.remove(key);
         }
         if (loss != null) {
-            holding.displace(loss);
+            grant.displace(loss);
         }
-        return holding;
+        return grant;
     }
 
-    static List<Wire.Grant> toWire(List<Holding> holdings) {
-        return holdings.stream().map(holding -> holding.key.toWire()).toList();
+    static List<Wire.Grant> toWire(List<GrantState> grants) {
+        return grants.stream().map(grant -> grant.key.toWire()).toList();
     }
 
     /** Checks grants with linearizable reads. If it returns, each was held after the call began, or has ended here. */
-    public void confirm(List<Holding> holdings, Signal signal, double timeoutMs) {
-        confirm(holdings, signal, timeoutMs, Traffic.CALL);
+    public void confirm(List<GrantState> grants, Signal signal, double timeoutMs) {
+        confirm(grants, signal, timeoutMs, Traffic.CALL);
     }
 
-    void confirm(List<Holding> holdings, Signal signal, double timeoutMs, Traffic traffic) {
-        for (int start = 0; start < holdings.size(); start += MAX_CHECKED) {
-            List<Holding> part = holdings.subList(start, Math.min(start + MAX_CHECKED, holdings.size()));
+    void confirm(List<GrantState> grants, Signal signal, double timeoutMs, Traffic traffic) {
+        for (int start = 0; start < grants.size(); start += MAX_CHECKED) {
+            List<GrantState> part = grants.subList(start, Math.min(start + MAX_CHECKED, grants.size()));
             Wire.GetLeaseRequest request =
                     new Wire.GetLeaseRequest().leaseId(lease.id).check(toWire(part));
             request.traffic = traffic;
@@ -118,16 +118,16 @@ public final class Grants {
     void endMissing(Wire.GrantCheck checked) {
         double waitUntil = Time.ms() + Math.min(EXPLANATION_MS, Deadline.slackMs(lease.settings.ttlMs()));
         for (Wire.Lost lost : checked.lost) {
-            Holding holding = find(GrantKey.of(lost));
-            if (holding == null) {
+            GrantState grant = find(GrantKey.of(lost));
+            if (grant == null) {
                 continue; // it was released in the meantime
             }
             try {
-                if (listening && lost.reason.isEmpty() && !holding.acked()) {
-                    holding.lifetime.pause(waitUntil - Time.ms());
+                if (listening && lost.reason.isEmpty() && !grant.acked()) {
+                    grant.lifetime.pause(waitUntil - Time.ms());
                 }
             } finally {
-                holding.missing(GrantKey.lossOf(lost));
+                grant.missing(GrantKey.lossOf(lost));
             }
         }
     }
@@ -145,10 +145,10 @@ public final class Grants {
     }
 
     private void report(GrantKey key, ConclaveException loss) {
-        Holding holding;
+        GrantState grant;
         synchronized (this) {
-            holding = key.kind() == Wire.LostKind.PARTITIONS ? shareUpTo(key) : open.get(key);
-            if (holding == null) {
+            grant = key.kind() == Wire.LostKind.PARTITIONS ? shareUpTo(key) : open.get(key);
+            if (grant == null) {
                 early.put(key, loss);
                 if (early.size() > MAX_EARLY_LOSSES) {
                     early.remove(early.keySet().iterator().next());
@@ -156,12 +156,12 @@ public final class Grants {
                 return;
             }
         }
-        holding.displace(loss);
+        grant.displace(loss);
         lease.rpc.log.retry(loss instanceof LostException, loss.getMessage());
     }
 
     /** A break that follows a rebalance has a later token than the share whose code still runs. */
-    private @Nullable Holding shareUpTo(GrantKey lost) {
+    private @Nullable GrantState shareUpTo(GrantKey lost) {
         return open.values().stream()
                 .filter(each -> each.key.kind() == lost.kind()
                         && each.key.name().equals(lost.name())

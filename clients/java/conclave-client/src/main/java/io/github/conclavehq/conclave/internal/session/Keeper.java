@@ -118,8 +118,8 @@ final class Keeper {
     private void attempt(Endpoint node, Round current) throws Failure {
         Time sent = Time.now();
         double sentAt = Time.ms();
-        List<Holding> grants = lease.grants.list();
-        List<Holding> listed = grants.subList(0, Math.min(grants.size(), Grants.MAX_CHECKED));
+        List<GrantState> grants = lease.grants.list();
+        List<GrantState> listed = grants.subList(0, Math.min(grants.size(), Grants.MAX_CHECKED));
         Wire.RenewLeaseRequest request =
                 new Wire.RenewLeaseRequest().leaseId(lease.id).check(Grants.toWire(listed));
         request.namespace = lease.namespace;
@@ -140,7 +140,7 @@ final class Keeper {
         if (renewed.checked != null) {
             lease.grants.endMissing(renewed.checked);
         }
-        List<Holding> unchecked = renewed.checked == null ? grants : grants.subList(listed.size(), grants.size());
+        List<GrantState> unchecked = renewed.checked == null ? grants : grants.subList(listed.size(), grants.size());
         lease.grants.confirm(unchecked, current.signal(), Time.FOREVER, Traffic.RENEWAL);
         synchronized (this) {
             if (round != current || current.signal().aborted()) {

@@ -54,7 +54,7 @@ public final class Lease {
     /** The grants under which the application's code runs. */
     final Set<Blocks> running = ConcurrentHashMap.newKeySet();
     /** The holds and terms that the application has not released, even if they are lost. */
-    public final Set<Holding> unreleased = ConcurrentHashMap.newKeySet();
+    public final Set<GrantState> unreleased = ConcurrentHashMap.newKeySet();
     /** Aborts when the session ends for the application, and its renewals stop. */
     public final Signal lifetime = new Signal();
     /** Aborts when the lease is lost or is being revoked. After a close, open blocks delay that. */
@@ -181,13 +181,13 @@ public final class Lease {
         lifetime.check();
     }
 
-    void endWithSession(Holding holding) {
+    void endWithSession(GrantState grant) {
         ConclaveException reason =
-                holding.lifetime.aborted() ? lifetime.reason() : Errors.about(lifetime.reason(), holding.key);
+                grant.lifetime.aborted() ? lifetime.reason() : Errors.about(lifetime.reason(), grant.key);
         if (endedByServer()) {
-            holding.displace(reason);
+            grant.displace(reason);
         } else {
-            holding.end(reason);
+            grant.end(reason);
         }
     }
 
@@ -265,9 +265,9 @@ public final class Lease {
     CompletableFuture<?> close(ConclaveException reason) {
         if (!state.getAndUpdate(State::afterClose).closed()) {
             running.forEach(blocks -> blocks.count(false));
-            List<Holding> held = alive() ? grants.list() : List.of();
+            List<GrantState> held = alive() ? grants.list() : List.of();
             lifetime.abort(reason);
-            held.forEach(holding -> holding.blocks.idle().thenRun(() -> releaseEarly(holding)));
+            held.forEach(grant -> grant.blocks.idle().thenRun(() -> releaseEarly(grant)));
             rpc.threads.run(this::dispose);
         }
         return closed;
@@ -278,18 +278,15 @@ public final class Lease {
     }
 
     /** Releases a hold or a term of a closed session while other blocks delay the revocation. */
-    private void releaseEarly(Holding holding) {
-        if (holding.key.isClaim()
-                || holding.isPart
-                || running.isEmpty()
-                || holding.lifetime.reason() == Errors.RELEASED) {
+    private void releaseEarly(GrantState grant) {
+        if (grant.key.isClaim() || grant.isPart || running.isEmpty() || grant.lifetime.reason() == Errors.RELEASED) {
             return;
         }
         rpc.threads.run(() -> {
             try {
-                call(holding.release, Time.FOREVER);
+                call(grant.release, Time.FOREVER);
             } catch (ConclaveException e) {
-                rpc.log.debug(holding.key + " ends with its closed session: " + e.getMessage());
+                rpc.log.debug(grant.key + " ends with its closed session: " + e.getMessage());
             }
         });
     }

@@ -46,8 +46,8 @@ public final class Endpoint {
     private static final Pattern AUTHORITY = Pattern.compile("([\\w.-]+|\\[.+])(?::(\\d{1,5})?)?");
 
     public final String url;
-    final Lane calls;
-    public final Lane renewals;
+    final Channel calls;
+    public final Channel renewals;
     final Gate waits;
     /** When a call has left it for the next node. */
     volatile double failedAt = -Time.FOREVER;
@@ -73,8 +73,8 @@ public final class Endpoint {
         this.port = address.getPort();
         this.tls = uri.getScheme().equals("https") ? tls : null;
         this.threads = threads;
-        calls = new Lane(this, threads);
-        renewals = new Lane(this, threads);
+        calls = new Channel(this, threads);
+        renewals = new Channel(this, threads);
         waits = new Gate(threads, MAX_PLAIN_WAITS, TURN_MS, SLOW_CONNECT_MS);
     }
 
@@ -85,7 +85,7 @@ public final class Endpoint {
         if (signal.aborted() || Thread.currentThread().isInterrupted()) {
             throw Failure.ofNetwork(url, new IOException("the call was canceled"), false, signal);
         }
-        Pipeline pipeline = lane(request).send(bearer.token(), exchange);
+        Pipeline pipeline = channel(request).send(bearer.token(), exchange);
         if (pipeline != null) {
             try {
                 Frames.Reply reply = pipeline.receive(exchange, signal, exchange.deadline);
@@ -111,7 +111,7 @@ public final class Endpoint {
                 .message();
     }
 
-    private Lane lane(Request<?> request) {
+    private Channel channel(Request<?> request) {
         return request.traffic == Traffic.RENEWAL ? renewals : calls;
     }
 
@@ -119,7 +119,7 @@ public final class Endpoint {
     private <O> Reply<O> post(
             Request<O> request, byte[] body, Bearer bearer, Signal signal, double deadline, Runnable sending)
             throws Failure {
-        Lane lane = lane(request);
+        Channel channel = channel(request);
         Connection connection = null;
         boolean reusable = false;
         boolean queued = false;
@@ -129,10 +129,10 @@ public final class Endpoint {
         try (attempt) {
             attempt.abortAfter(threads, deadline - Time.ms(), Errors::timedOut);
             // In a long queue, each request would otherwise connect just before its timeout, and waste the handshake.
-            Gate gate = request.traffic == Traffic.WAIT ? waits : lane.gate;
+            Gate gate = request.traffic == Traffic.WAIT ? waits : channel.gate;
             Gate.Permit permit = gate.enter(request, attempt, (deadline - began) * 3 / 4);
             queued = Time.ms() - began > (deadline - began) / 4;
-            connection = reuse(lane, attempt);
+            connection = reuse(channel, attempt);
             permit.connected();
             // A wait whose token has expired in the queue would be rejected, and lose its turn. Other requests must
             // not wait for a login here, because it may need their permit.
@@ -162,12 +162,12 @@ public final class Endpoint {
                 failure.queued = queued;
                 failure.failOver &= !queued; // the node has had too little of the time
                 if (failure.failOver) {
-                    lane.disconnect(); // the others may be silent too
+                    channel.disconnect(); // the others may be silent too
                 }
             }
             throw failure;
         } finally {
-            if (connection != null && !(reusable && lane.keep(connection))) {
+            if (connection != null && !(reusable && channel.keep(connection))) {
                 connection.close();
             }
             attempt.abort(Errors.RELEASED); // leaves the gate
@@ -188,11 +188,11 @@ public final class Endpoint {
         return header == null ? null : header.getValue();
     }
 
-    private Connection reuse(Lane lane, Signal signal) throws IOException {
+    private Connection reuse(Channel channel, Signal signal) throws IOException {
         if (signal.aborted() || Thread.currentThread().isInterrupted()) {
             throw new IOException("the call was canceled");
         }
-        Connection found = lane.reuse();
+        Connection found = channel.reuse();
         if (found == null) {
             return connect(signal, false);
         }

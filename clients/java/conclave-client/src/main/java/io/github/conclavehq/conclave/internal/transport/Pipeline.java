@@ -41,7 +41,7 @@ final class Pipeline {
     private static final double SUSPECT_MS = 500;
 
     private final Endpoint node;
-    private final Lane lane;
+    private final Channel channel;
     private final String token;
     private final Threads threads;
     private final Signal closed = new Signal();
@@ -66,9 +66,9 @@ final class Pipeline {
     /** Since when something has been sent, and nothing received. */
     private double silentSince = Time.ms();
 
-    Pipeline(Endpoint node, Lane lane, String token, Threads threads) {
+    Pipeline(Endpoint node, Channel channel, String token, Threads threads) {
         this.node = node;
-        this.lane = lane;
+        this.channel = channel;
         this.token = token;
         this.threads = threads;
     }
@@ -117,7 +117,7 @@ final class Pipeline {
         boolean sent = cancel(exchange);
         boolean interrupted = Thread.currentThread().isInterrupted();
         if (!signal.aborted() && !interrupted && isSuspect()) {
-            lane.disconnect();
+            channel.disconnect();
         }
         throw Failure.ofNetwork(node.url, new IOException(interrupted ? "interrupted" : "timed out"), sent, signal);
     }
@@ -267,7 +267,7 @@ final class Pipeline {
         } catch (RuntimeException | Error e) { // its callers must not wait for a thread that has ended
             end(new IOException(e));
         } finally {
-            lane.forget(token, this);
+            channel.forget(token, this);
         }
     }
 
@@ -276,7 +276,7 @@ final class Pipeline {
         if (Errors.info(why.error) != null && (why.retryable() || why.error instanceof AuthException)) {
             end(exchange -> why.unsent(false));
         } else {
-            lane.fallBack();
+            channel.fallBack();
             end(exchange -> Failure.unsupported());
         }
     }

@@ -12,11 +12,11 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** The state of something that a session holds. */
-public final class Holding {
+/** The state of a grant: whether the session still holds it, and the blocks that run under it. */
+public final class GrantState {
     public final Lease lease;
     public final GrantKey key;
-    /** The request that gives it back. */
+    /** The request that gives the grant back. */
     public volatile Request<?> release;
     /** Aborts when the grant ends for the application. */
     public final Signal lifetime = new Signal();
@@ -24,8 +24,8 @@ public final class Holding {
     public final Signal signal = new Signal(lifetime);
 
     public final Blocks blocks;
-    /** The other holds of a request for several locks. This one stands for all of them. */
-    public volatile List<Holding> parts = List.of();
+    /** The other holds of a request for several locks. This grant stands for all of them. */
+    public volatile List<GrantState> parts = List.of();
 
     volatile boolean isPart;
     /** Set for a job. */
@@ -39,7 +39,7 @@ public final class Holding {
     private boolean acked;
     private @Nullable ConclaveException deferred;
 
-    /** The time that a grant has apart from that of its session. */
+    /** The time that a grant has apart from the time of its session. */
     public interface TimeLimit {
         /** Reads the clock, and ends the grant if its time is over. */
         void poll();
@@ -49,7 +49,7 @@ public final class Holding {
         double stopInMs();
     }
 
-    Holding(Lease lease, GrantKey key, Request<?> release) {
+    GrantState(Lease lease, GrantKey key, Request<?> release) {
         this.lease = lease;
         this.key = key;
         this.release = release;
@@ -61,11 +61,11 @@ public final class Holding {
         });
     }
 
-    /** Makes other holds end with this one, and this one with the loss of any. */
-    public void adopt(List<Holding> others) {
+    /** Makes other holds end with this hold, and this hold end with the loss of any other. */
+    public void adopt(List<GrantState> others) {
         parts = others;
         release = new Wire.ReleaseLocksRequest().holds(holdRefs());
-        for (Holding part : others) {
+        for (GrantState part : others) {
             part.isPart = true;
             part.lifetime.listen(reason -> {
                 if (part.displaced != null) {
@@ -76,7 +76,7 @@ public final class Holding {
         }
     }
 
-    public List<Holding> withParts() {
+    public List<GrantState> withParts() {
         return parts.isEmpty()
                 ? List.of(this)
                 : Stream.concat(Stream.of(this), parts.stream()).toList();
@@ -144,7 +144,7 @@ public final class Holding {
     }
 
     /**
-     * Releases several locks after the loss of one, and then frees their seat. Without a permission for a lost lock,
+     * Releases several locks after the loss of one lock, and then frees their seat. Without a permission for a lost lock,
      * a release of all would be denied.
      */
     public void releaseEach(Seats.Seat seat) {
@@ -154,7 +154,7 @@ public final class Holding {
         }
         lease.rpc.threads.run(() -> {
             try (seat) {
-                withParts().forEach(Holding::releasePart);
+                withParts().forEach(GrantState::releasePart);
             }
         });
     }
@@ -169,7 +169,7 @@ public final class Holding {
         }
     }
 
-    /** Handles a check that has not found the grant. While a transaction acks the job, that may be the cause. */
+    /** Handles a check that has not found the grant. A transaction that acks the job may be the cause. */
     public void missing(ConclaveException loss) {
         synchronized (this) {
             if (acking > 0 || acked || lifetime.aborted()) {

@@ -9,8 +9,8 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
-/** The connections to a node of either the application or the renewals: pipelines, and idle ones for plain HTTP. */
-public final class Lane {
+/** The connections to a node for either the calls or the renewals: pipelines, and idle plain HTTP connections. */
+public final class Channel {
     /** A larger request would delay the others in a pipeline. */
     private static final int MAX_PIPED_BYTES = 256 << 10;
     /** How long plain HTTP is used after an upgrade was rejected. */
@@ -31,7 +31,7 @@ public final class Lane {
     private volatile double plainUntil = -Time.FOREVER;
     private volatile boolean closed;
 
-    Lane(Endpoint node, Threads threads) {
+    Channel(Endpoint node, Threads threads) {
         this.node = node;
         this.threads = threads;
         gate = new Gate(threads, MAX_CONNECTIONS, Time.FOREVER, Endpoint.SLOW_CONNECT_MS);
