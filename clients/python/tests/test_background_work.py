@@ -104,7 +104,7 @@ def test_call_behind_wait_for_in_a_failed_gather(run, client, work, caught):
 @pytest.mark.parametrize("abandoned", [True, False])
 def test_full_executor_fails_only_a_worker_with_abandoned_calls(run, client, work, monkeypatch, abandoned):
     monkeypatch.setattr("conclave.aio._starvation._PATIENCE", 0.2)
-    monkeypatch.setattr("conclave._job.STOP_PATIENCE", 0.2)
+    monkeypatch.setattr("conclave._queue.job.STOP_PATIENCE", 0.2)
     queue = client.queue("q")
     queue.enqueue("first", max_attempts=1)
     second = queue.enqueue("second")

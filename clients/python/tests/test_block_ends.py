@@ -322,8 +322,8 @@ def test_rejected_ack_keeps_the_session(client, monkeypatch):
             denied.wait(PATIENCE)
             lost.append(job.lost.wait(0.5))
 
-    call, denied, both, lost = conclave._job.call, threading.Event(), threading.Barrier(2), []
-    monkeypatch.setattr("conclave._job.call", deny)
+    call, denied, both, lost = conclave._queue.job.call, threading.Event(), threading.Barrier(2), []
+    monkeypatch.setattr("conclave._queue.job.call", deny)
     queue, stopping = client.queue("q"), conclave.Stop()
     queue.enqueue("fast")
     queue.enqueue("slow")

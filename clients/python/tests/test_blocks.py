@@ -148,7 +148,7 @@ def test_errors_say_whether_the_block_ran(client):
 
 
 def test_release_fences_the_other_branch(client, monkeypatch):
-    monkeypatch.setattr("conclave._lease.Lease.listen", lambda _: None)
+    monkeypatch.setattr("conclave._lease.lease.Lease.listen", lambda _: None)
     with pytest.raises(conclave.LockLost), client.lock("m", ttl=300) as hold:
         client.call(api.BREAK_MUTEX, {"name": "m", "reason": "test"})
         client.txn(when=[Key("k").version == 1], then=[Release(hold)], otherwise=[Put("k", "stale")])

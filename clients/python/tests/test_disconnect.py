@@ -55,7 +55,7 @@ def test_invalid_values(client):
 
 
 def test_pooled_sessions_keep_their_setting(settings, monkeypatch):
-    monkeypatch.setattr("conclave._pool._IDLE_SECONDS", 300)
+    monkeypatch.setattr("conclave._lease.pool._IDLE_SECONDS", 300)
     before = set(threading.enumerate())
     with conclave.Client(**settings, release_on_disconnect=timedelta(seconds=5)) as client:
         for override in (None, 0, 2) * 2:

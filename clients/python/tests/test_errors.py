@@ -96,7 +96,7 @@ def test_dead_server_has_no_effect():
 
 
 def test_timeout_of_a_lock_limits_the_opening_of_its_session(monkeypatch):
-    monkeypatch.setattr("conclave._tenure._MIN_OPEN", 0.1)
+    monkeypatch.setattr("conclave._lease.tenure._MIN_OPEN", 0.1)
     with conclave.Client(free_url(), timeout=3600) as client, pytest.raises(conclave.Unavailable):
         client.lock("m", timeout=0.2).acquire()
 

@@ -48,7 +48,7 @@ def test_call_that_keeps_the_gil(settings, pid_1):
 def test_blocked_standard_error(settings, timers):
     program = f"""
         if not {timers}:
-            conclave._exit.load_timers = lambda: None
+            conclave._grant.exit.load_timers = lambda: None
         _, full = os.pipe()
         os.dup2(full, 2)
         threading.Thread(target=os.write, args=(2, bytes(1 << 22)), daemon=True).start()

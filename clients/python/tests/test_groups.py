@@ -10,7 +10,7 @@ import pytest
 
 import conclave
 from conclave import api
-from conclave._sql_token import Token
+from conclave._sql.token import Token
 from conclave.txn import Put, Release
 from conftest import PATIENCE, leases, mutex, until
 
@@ -45,7 +45,7 @@ def test_loss_of_one_lock_ends_the_hold(client: conclave.Client) -> None:
 def test_unnoticed_loss_fails_the_guard_and_the_release(
     client: conclave.Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("conclave._lease.Lease.listen", lambda _: None)
+    monkeypatch.setattr("conclave._lease.lease.Lease.listen", lambda _: None)
     hold = client.locks("a", "b", ttl=600).acquire()
     client.lock("b").break_("deploy", now=True)
     with pytest.raises(conclave.GuardFailed):

@@ -30,3 +30,18 @@ def test_no_import_cycles() -> None:
     graph = {name: set(imports(path)) for name, path in MODULES.items()}
     assert "conclave._client" in graph["conclave"]
     TopologicalSorter(graph).prepare()  # raises a CycleError that lists the modules
+
+
+def test_no_cycles_between_packages() -> None:
+    """A module at the top level counts as a package of its own."""
+
+    def package(module: str) -> str:
+        return ".".join(module.split(".")[:2])
+
+    graph: dict[str, set[str]] = {}
+    for name, path in MODULES.items():
+        graph.setdefault(package(name), set()).update(
+            {package(each) for each in imports(path)} - {package(name)}
+        )
+    assert "conclave._rpc" in graph["conclave._lease"]
+    TopologicalSorter(graph).prepare()

@@ -9,7 +9,7 @@ import pytest
 
 import conclave
 from conclave import api, testing
-from conclave._outbox import job_row
+from conclave._sql.outbox import job_row
 from conclave.txn import Ack, Delete, Enqueue, Key, Put
 
 

@@ -30,7 +30,7 @@ def test_threads_share_a_lock_and_reuse_sessions(client, background):
 
 
 def test_idle_sessions_are_closed(client, monkeypatch):
-    monkeypatch.setattr("conclave._pool._IDLE_SECONDS", 0.05)
+    monkeypatch.setattr("conclave._lease.pool._IDLE_SECONDS", 0.05)
     with client.lock("m", ttl=300):
         assert len(leases(client)) == 1
     until(lambda: not leases(client))
@@ -179,7 +179,7 @@ def test_stopped_leader_keeps_its_term_until_it_returns(client):
 
 
 def test_run_campaigns_again_if_only_the_resignation_reveals_the_loss(client, monkeypatch):
-    monkeypatch.setattr("conclave._lease.Lease.listen", lambda _: None)
+    monkeypatch.setattr("conclave._lease.lease.Lease.listen", lambda _: None)
     tokens = []
 
     def lead(term):

@@ -64,7 +64,7 @@ def test_exception_of_a_signal_handler_ends_a_wait(settings, kind):
 
 def test_close_in_a_signal_handler_does_not_wait_for_its_own_thread(settings):
     program = """
-        conclave._core._CLEANUP_TIMEOUT = 3600
+        conclave._rpc.core._CLEANUP_TIMEOUT = 3600
         client = conclave.Client()
         signal.signal(signal.SIGALRM, lambda *_: client.close())
         signal.setitimer(signal.ITIMER_REAL, 1)

@@ -111,7 +111,7 @@ def test_handler_that_returns_after_the_grace_period_is_not_acked(client):
 
 
 def test_stuck_handler_does_not_block_the_shutdown(client, monkeypatch):
-    monkeypatch.setattr("conclave._job.STOP_PATIENCE", 0.05)
+    monkeypatch.setattr("conclave._queue.job.STOP_PATIENCE", 0.05)
     queue, stop, unstuck = client.queue("q"), conclave.Stop(), threading.Event()
     job = queue.enqueue("stuck")
     queue.work(lambda job: (stop.set(), unstuck.wait()), grace=0, stop=stop)
@@ -122,8 +122,8 @@ def test_stuck_handler_does_not_block_the_shutdown(client, monkeypatch):
 
 
 def test_abandoned_handlers_count_only_while_they_run(client, background, monkeypatch):
-    monkeypatch.setattr("conclave._job.STOP_PATIENCE", 0.01)
-    monkeypatch.setattr("conclave._worker._MIN_ABANDONED", 2)
+    monkeypatch.setattr("conclave._queue.job.STOP_PATIENCE", 0.01)
+    monkeypatch.setattr("conclave._queue.worker._MIN_ABANDONED", 2)
     queue, gates = client.queue("q"), {name: threading.Event() for name in "ab"}
     worker = background(queue.work, lambda job: gates[job.text].wait())
     for body in "aabb":
@@ -199,7 +199,7 @@ def test_guarded_enqueue(client, monkeypatch):
     queue = client.queue("q")
     with client.lock("m") as hold:
         assert queue.enqueue("a", dedup_id="d", guard=hold) == queue.enqueue("b", dedup_id="d", guard=hold)
-    monkeypatch.setattr("conclave._lease.Lease.listen", lambda _: None)
+    monkeypatch.setattr("conclave._lease.lease.Lease.listen", lambda _: None)
     stale = client.lock("stale", ttl=600).acquire()  # the client believes that it is held
     client.lock("stale").break_("test")
     with pytest.raises(conclave.GuardFailed):

@@ -7,8 +7,8 @@ import pytest
 
 import conclave
 from conclave import api
-from conclave._call import Call
-from conclave._steps import pause
+from conclave._rpc.call import Call
+from conclave._runtime.steps import pause
 from conclave.httpx import Transport
 from conftest import leases, until
 

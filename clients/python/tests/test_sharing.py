@@ -13,10 +13,10 @@ import pytest
 
 import conclave
 from conclave import api
-from conclave._call import Call
-from conclave._steps import pause
-from conclave._threads import Threads
-from conclave._transport import envelope
+from conclave._rpc.call import Call
+from conclave._runtime.steps import pause
+from conclave._runtime.threads import Threads
+from conclave._transport.connect import envelope
 from conclave.txn import Put
 from conftest import PATIENCE, Node, leases, mutex, run_program, until
 
@@ -34,9 +34,9 @@ def output(program, settings):
 @pytest.fixture
 def plain_http(monkeypatch):
     """Makes the node reject upgrades, and leaves four connections for waits and streams."""
-    monkeypatch.setattr("conclave._transport._UPGRADE", "Connection: Upgrade\r\nUpgrade: other\r\n")
-    monkeypatch.setattr("conclave._link._MAX_WAITS", 4)
-    monkeypatch.setattr("conclave._lane._TURN", 0.1)
+    monkeypatch.setattr("conclave._transport.connect._UPGRADE", "Connection: Upgrade\r\nUpgrade: other\r\n")
+    monkeypatch.setattr("conclave._transport.link._MAX_WAITS", 4)
+    monkeypatch.setattr("conclave._transport.plain._TURN", 0.1)
 
 
 def pipelines(aio_client):
@@ -300,8 +300,8 @@ def test_node_that_only_sends_is_pinged(run, client, monkeypatch):
             pinged.set()
         return envelope(body)
 
-    monkeypatch.setattr("conclave._pipeline.envelope", frame)
-    monkeypatch.setattr("conclave._pipeline._PING_AFTER", 0.5)
+    monkeypatch.setattr("conclave._transport.pipeline.envelope", frame)
+    monkeypatch.setattr("conclave._transport.pipeline._PING_AFTER", 0.5)
 
     @run
     async def _(aio_client):
@@ -337,7 +337,7 @@ def test_rejected_ack_spares_the_others_of_its_batch(client, monkeypatch):
             client.queue("q").cancel(job.id)
         together.wait(PATIENCE)
 
-    monkeypatch.setattr("conclave._lease.Lease.listen", lambda _: None)
+    monkeypatch.setattr("conclave._lease.lease.Lease.listen", lambda _: None)
     queue, together, attempts = client.queue("q"), threading.Barrier(8), []
     queue.enqueue_many(["job"] * 8)
     queue.work(handle, concurrency=8, until_idle=True)

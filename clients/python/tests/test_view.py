@@ -178,8 +178,8 @@ def test_child_waits_only_once_in_an_outage(settings: dict[str, str]) -> None:
 with conclave.Client() as client, client.view("c/", len) as view:
     if os.fork() == 0:
         async def silent(*_):
-            await conclave._steps.until(())
-        conclave._view_feed.ViewFeed.read, view._caller.timeout = silent, 0.01
+            await conclave._runtime.steps.until(())
+        conclave._keys.view_feed.ViewFeed.read, view._caller.timeout = silent, 0.01
         value, view._caller.timeout = view.value, 600
         os._exit(value + view.value + view.current)
     print(os.waitstatus_to_exitcode(os.wait()[1]))

@@ -8,8 +8,8 @@ from unittest import mock
 import pytest
 
 import conclave
-from conclave._ahead import Ahead
-from conclave._threads import Threads
+from conclave._queue.ahead import Ahead
+from conclave._runtime.threads import Threads
 
 
 def test_handler_threads_last_as_long_as_the_worker(client, monkeypatch):
@@ -19,7 +19,7 @@ def test_handler_threads_last_as_long_as_the_worker(client, monkeypatch):
             raise KeyError
         stop.set()
 
-    monkeypatch.setattr("conclave._threads._IDLE_SECONDS", 0.05)
+    monkeypatch.setattr("conclave._runtime.threads._IDLE_SECONDS", 0.05)
     queue, stop, handled, ended = client.queue("q"), conclave.Stop(), [], []
     queue.enqueue("job", backoff=0.5)
     queue.work(handle, stop=stop, on_thread_exit=lambda: ended.append(threading.current_thread()))

@@ -86,7 +86,7 @@ func TestFeatureTable(t *testing.T) {
 		}
 		return found
 	}
-	known := []map[string]bool{words("sdk/*.go"), words("clients/python/src/conclave/*.py"), words("clients/typescript/src/*.ts", "clients/typescript/src/gen/conclave/v1/*.ts"),
+	known := []map[string]bool{words("sdk/*.go"), words("clients/python/src/conclave/*.py", "clients/python/src/conclave/_*/*.py"), words("clients/typescript/src/*.ts", "clients/typescript/src/gen/conclave/v1/*.ts"),
 		words(filepath.Join("clients/java/conclave-client", javaSources, "*.java"), filepath.Join("clients/java/conclave-client", javaSources, "sql/*.java"), "proto/conclave/v1/*.proto")}
 	for line := range strings.Lines(string(page)) {
 		cells := strings.Split(line, "|")

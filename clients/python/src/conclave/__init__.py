@@ -10,33 +10,33 @@ import importlib
 from typing import TYPE_CHECKING
 
 from . import api, sql, txn
-from ._balancer import Balancer
 from ._barrier import Barrier, Round
 from ._client import Client
 from ._counter import Counter
-from ._discovery import Instance, Status
 from ._election import Election, Leader, Term
-from ._follow import JobAttempt, JobEnd, JobInfo
-from ._job import Bury, Job, Later
-from ._kv import Event, KeyValue, Snapshot
-from ._lock import Hold, Lock
-from ._lock_info import LockInfo, LockUser
-from ._locks import Locks
+from ._grant.owned import Loss
+from ._keys.kv import Event, KeyValue, Snapshot
+from ._keys.state import State
+from ._keys.view import View
+from ._lock.info import LockInfo, LockUser
+from ._lock.lock import Hold, Lock
+from ._lock.locks import Locks
 from ._observer import Observer, Operation
-from ._owned import Loss
-from ._partitions import Partitions
-from ._produce import Enqueued, PartlyEnqueued
-from ._queue import Queue
-from ._queue_stats import Lane, QueuePolicy, QueueStats
+from ._partitions.partitions import Partitions
+from ._partitions.share import Share
+from ._queue.follow import JobAttempt, JobEnd, JobInfo
+from ._queue.job import Bury, Job, Later
+from ._queue.produce import Enqueued, PartlyEnqueued
+from ._queue.queue import Queue
+from ._queue.schedule import Schedule, ScheduleInfo
+from ._queue.stats import Lane, QueuePolicy, QueueStats
 from ._rate import RateLimit
-from ._registration import Registration
-from ._schedule import Schedule, ScheduleInfo
+from ._registry.balancer import Balancer
+from ._registry.discovery import Instance, Status
+from ._registry.registration import Registration
+from ._rpc.stream import Stream
+from ._runtime.signal import Stop
 from ._session import Session
-from ._share import Share
-from ._signal import Stop
-from ._state import State
-from ._stream import Stream
-from ._view import View
 from .errors import (
     AlreadyExists,
     AlreadyHeld,

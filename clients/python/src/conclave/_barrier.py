@@ -5,16 +5,16 @@ from functools import partial
 from typing import Any, Literal, cast
 
 from . import api
-from ._grants import Grant, Key
-from ._lease import Lease
-from ._lock import Reusable
+from ._grant.grants import Grant, Key
+from ._grant.running import enclosed
+from ._lease.lease import Lease
+from ._lease.tenure import Ask, Source, Tenure
+from ._lease.waits import Wait, wait_fields
+from ._lock.lock import Reusable
 from ._method import Req, Res, Unary
-from ._running import enclosed
-from ._signal import Signal, Stop, signal_of
-from ._steps import blocking, interruptible
-from ._tenure import Ask, Source, Tenure
+from ._runtime.signal import Signal, Stop, signal_of
+from ._runtime.steps import blocking, interruptible
 from ._values import Seconds, check_count, check_name, check_seconds, number
-from ._waits import Wait, wait_fields
 from .errors import Error, InvalidArgument
 
 OnLoss = Literal["wait", "break", "shrink"]

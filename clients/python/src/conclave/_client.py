@@ -8,37 +8,41 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain
 from typing import Any, Self, cast, overload
 
-from . import _discovery, _kv, _stream, api, txn
-from ._balancer import Balancer
+from . import api, txn
 from ._barrier import Barrier, OnLoss
-from ._call import Caller, call
-from ._config import FilePath, configure
-from ._core import Core
 from ._counter import Counter
-from ._discovery import Instance, Status, to_status
 from ._election import Election
-from ._enqueue import JobHeaders, check_hook
-from ._exit import load_timers
-from ._health import Check, to_function
-from ._kv import Event, Fence, Guards, KeyValue, Snapshot, key_value
-from ._lease import Lease
-from ._lifetime import DEFAULT_TTL, check_grace
-from ._lock import Lock
-from ._locks import Locks
+from ._grant.exit import load_timers
+from ._keys import kv as _kv
+from ._keys.kv import Event, Fence, Guards, KeyValue, Snapshot, key_value
+from ._keys.state import State
+from ._keys.view import View
+from ._lease.lease import Lease
+from ._lease.pool import Pool
+from ._lease.tenure import Source
+from ._lock.lock import Lock
+from ._lock.locks import Locks
 from ._method import ClientStream, Req, Res, ServerStream, Unary
 from ._observer import Observer, check_observer
-from ._partitions import Partitions
-from ._pool import Pool
-from ._queue import Queue
+from ._partitions.partitions import Partitions
+from ._queue.enqueue import JobHeaders, check_hook
+from ._queue.queue import Queue
+from ._queue.schedule import Schedule
 from ._rate import RateLimit
-from ._registration import Registration
-from ._schedule import Schedule
+from ._registry import discovery as _discovery
+from ._registry.balancer import Balancer
+from ._registry.discovery import Instance, Status, to_status
+from ._registry.health import Check, to_function
+from ._registry.registration import Registration
+from ._rpc import stream as _stream
+from ._rpc.call import Caller, call
+from ._rpc.core import Core
+from ._rpc.stream import Feed, Stream
+from ._runtime.signal import Signal, Stop, signal_of
+from ._runtime.steps import T, block, blocking
 from ._session import Session
-from ._signal import Signal, Stop, signal_of
-from ._state import State
-from ._steps import T, block, blocking
-from ._stream import Feed, Stream
-from ._tenure import Source
+from ._settings.config import FilePath, configure
+from ._settings.lifetime import DEFAULT_TTL, check_grace
 from ._values import (
     Data,
     Seconds,
@@ -50,7 +54,6 @@ from ._values import (
     to_span,
     to_value,
 )
-from ._view import View
 from .errors import InvalidArgument
 from .txn import Compare, Op, Result
 

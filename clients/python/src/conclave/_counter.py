@@ -3,13 +3,13 @@
 from typing import Any, cast
 
 from . import api
-from ._grants import Key
-from ._lease import Lease
-from ._signal import Stop, signal_of
-from ._steps import blocking
-from ._tenure import Ask, Source
+from ._grant.grants import Key
+from ._lease.lease import Lease
+from ._lease.tenure import Ask, Source
+from ._lease.waits import wait_fields
+from ._runtime.signal import Stop, signal_of
+from ._runtime.steps import blocking
 from ._values import Seconds, check_count, check_name, check_seconds, number
-from ._waits import wait_fields
 from .errors import Conflict, WaitTimeout
 
 

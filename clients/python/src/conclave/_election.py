@@ -6,19 +6,19 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 from . import api
-from ._grants import Key
-from ._kv import Fence
-from ._lease import Lease
-from ._log import log
+from ._grant.grants import Key
+from ._grant.owned import mark_ran
+from ._grant.repeat import SETBACKS, repeat
+from ._grant.results import outcome, rejection
+from ._keys.kv import Fence
+from ._lease.lease import Lease
+from ._lease.tenure import Ask, Source, Tenure
 from ._method import Unary
 from ._observer import UNOBSERVED
-from ._owned import mark_ran
-from ._repeat import SETBACKS, repeat
-from ._results import outcome, rejection
-from ._signal import Signal, Stop, signal_of
-from ._steps import block, blocking
-from ._stream import REOPEN_IDLE, Feed, Stream
-from ._tenure import Ask, Source, Tenure
+from ._rpc.stream import REOPEN_IDLE, Feed, Stream
+from ._runtime.log import log
+from ._runtime.signal import Signal, Stop, signal_of
+from ._runtime.steps import block, blocking
 from ._values import Data, Payload, Seconds, check_name, check_seconds, from_value, number, to_value
 from .errors import Canceled, Error, Lost
 

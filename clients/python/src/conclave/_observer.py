@@ -12,9 +12,9 @@ from datetime import datetime
 from typing import Any, Protocol, Self
 from weakref import WeakSet
 
-from ._clock import now
-from ._log import log
-from ._threads import Threads
+from ._runtime.clock import now
+from ._runtime.log import log
+from ._runtime.threads import Threads
 from .errors import Canceled, Closed, Lost, WaitTimeout
 
 _MAX_PENDING = 100_000

@@ -3,11 +3,11 @@
 from functools import partial
 
 from . import api
-from ._call import Caller
-from ._log import log
-from ._running import enclosed
-from ._signal import Signal, Stop, raise_if_fired, signal_of, uninterrupted
-from ._steps import blocking, pause, steps_of, until
+from ._grant.running import enclosed
+from ._rpc.call import Caller
+from ._runtime.log import log
+from ._runtime.signal import Signal, Stop, raise_if_fired, signal_of, uninterrupted
+from ._runtime.steps import blocking, pause, steps_of, until
 from ._values import Seconds, check_count, check_name, check_seconds, from_duration, to_duration
 from .errors import Error, RateLimited
 

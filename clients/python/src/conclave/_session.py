@@ -1,13 +1,13 @@
 """Sessions that the application manages."""
 
-from ._call import Caller
-from ._lease import Lease
-from ._lifetime import Lifetime
-from ._lock import Lock
-from ._owned import Block, Owned
-from ._signal import Stop
-from ._steps import blocking
-from ._tenure import Source
+from ._grant.owned import Block, Owned
+from ._lease.lease import Lease
+from ._lease.tenure import Source
+from ._lock.lock import Lock
+from ._rpc.call import Caller
+from ._runtime.signal import Stop
+from ._runtime.steps import blocking
+from ._settings.lifetime import Lifetime
 from ._values import Seconds
 from .errors import Lost
 

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 import httpx
 
 from . import aio
-from ._balancer import Attempts, Balancer, Failure
+from ._registry.balancer import Attempts, Balancer, Failure
 from ._values import Seconds, check_seconds, to_timeout
 from .errors import Unavailable
 

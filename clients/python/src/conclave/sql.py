@@ -10,19 +10,19 @@ database's transaction.
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal
 
-from ._outbox import Outbox
-from ._sql_adapters import adapt
-from ._sql_dialects import complete
-from ._sql_driver import Adapter
-from ._sql_statements import MAX_HOLDS
-from ._sql_token import OriginMismatch, Stale, Token
+from ._sql.adapters import adapt
+from ._sql.dialects import complete
+from ._sql.driver import Adapter
+from ._sql.outbox import Outbox
+from ._sql.statements import MAX_HOLDS
+from ._sql.token import OriginMismatch, Stale, Token
 from ._values import Seconds, check_seconds
 from .errors import InvalidArgument
 
 if TYPE_CHECKING:
     from . import aio
     from ._election import Term
-    from ._lock import Hold
+    from ._lock.lock import Hold
 
     _Holder = Hold | Term | aio.Hold | aio.Term
 

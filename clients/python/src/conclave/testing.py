@@ -13,10 +13,12 @@ from contextlib import ExitStack, suppress
 from datetime import UTC, datetime
 from typing import Self
 
-from . import _isolation, _job, aio, api
+from . import aio, api
 from ._client import Client
-from ._config import FilePath
-from ._grants import Expiring, Grant, Key
+from ._grant.grants import Expiring, Grant, Key
+from ._queue import job as _job
+from ._settings import isolation as _isolation
+from ._settings.config import FilePath
 from ._values import Body, Data, Seconds, check_seconds, format_headers, to_body, to_value
 from .errors import InvalidArgument, SessionLost
 

@@ -10,14 +10,14 @@ from functools import partial
 from typing import Any, Generic, TypeVar, Unpack
 
 from . import api
-from ._call import Caller
 from ._election import Term
-from ._enqueue import JobHeaders, JobOptions, job_request, observed_send, with_headers
-from ._job import Job
-from ._kv import Fence, Guards, KeyValue, key_value
-from ._lock import Hold
-from ._signal import uninterrupted
-from ._tenure import Tenure
+from ._keys.kv import Fence, Guards, KeyValue, key_value
+from ._lease.tenure import Tenure
+from ._lock.lock import Hold
+from ._queue.enqueue import JobHeaders, JobOptions, job_request, observed_send, with_headers
+from ._queue.job import Job
+from ._rpc.call import Caller
+from ._runtime.signal import uninterrupted
 from ._values import Body, Data, number, to_span, to_value
 from .errors import Error, GuardFailed, ReleaseGuardFailed
 

@@ -10,7 +10,7 @@ import pytest
 from sqlalchemy.ext.asyncio import create_async_engine
 
 from conclave import Error, Hold, InvalidArgument, LockLost, aio
-from conclave._log import log
+from conclave._runtime.log import log
 from conclave.sql import Fence, Outbox, Stale
 from conclave.testing import Sandbox
 from conftest import DIALECT, booked, observer, sql

@@ -150,7 +150,7 @@ def test_only_a_stored_outcome_is_announced(conclave_sandbox, monkeypatch, optio
     is not confirmed yet, so the job returns, and gets the recorded outcome.
     """
     options(OUTBOX_KEEP=keep)
-    monkeypatch.setattr("conclave._job._CONFIRM_AFTER", 60)
+    monkeypatch.setattr("conclave._queue.job._CONFIRM_AFTER", 60)
     monkeypatch.setenv("FINISHED", str(finished := tmp_path / "finished"))
     monkeypatch.setattr(Path, "touch", lambda _: conclave_sandbox.lose_sessions())
     tasks.touch.enqueue(str(tmp_path))

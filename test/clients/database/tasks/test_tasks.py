@@ -15,6 +15,7 @@ from shop.framework import exceptions, task, task_backends
 
 import conclave
 from conclave import api
+from conclave.django._results import _error
 
 InvalidTask = getattr(exceptions, "InvalidTask", None) or exceptions.InvalidTaskError
 
@@ -77,6 +78,16 @@ def test_failures(conclave_sandbox, manage):
     assert "_ResultTooLarge" not in log
     assert log.count("signal finished FAILED 1") == len(failed)
     assert "state=FAILED\nTraceback" in log
+
+
+def test_errors_that_0_7_0_has_stored():
+    for path, kind in {
+        "conclave._produce.PartlyEnqueued": conclave.PartlyEnqueued,
+        "conclave._sql_token.OriginMismatch": conclave.sql.OriginMismatch,
+        "conclave._sql_token.Stale": conclave.sql.Stale,
+    }.items():
+        attempt = conclave.JobAttempt("nacked", f"{path}: it failed", "worker", None)
+        assert _error(attempt, "").exception_class is kind
 
 
 def test_retries(conclave_sandbox, start_worker, end, capfd):

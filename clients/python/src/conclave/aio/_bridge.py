@@ -8,11 +8,11 @@ from inspect import isawaitable
 from types import TracebackType
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, Self, TypeVar
 
-from .. import _stream
-from .._blocks import Blocks, end_of_statement, observed
-from .._core import Core
-from .._signal import Signal, wait_any
-from .._steps import Steps, steps_of
+from .._grant.blocks import Blocks, end_of_statement, observed
+from .._rpc import stream as _stream
+from .._rpc.core import Core
+from .._runtime.signal import Signal, wait_any
+from .._runtime.steps import Steps, steps_of
 from ..errors import Error
 from ._driver import Driver, Flight
 

@@ -14,10 +14,10 @@ from contextvars import Context, ContextVar, copy_context
 from functools import partial
 from typing import Any
 
-from .._clock import now
-from .._running import PATIENCE, Running, leave, open_blocks
-from .._signal import Signal
-from .._work import end_of
+from .._grant.running import PATIENCE, Running, leave, open_blocks
+from .._grant.work import end_of
+from .._runtime.clock import now
+from .._runtime.signal import Signal
 from ._bridge import call_soon
 
 _MIN_TICK, _MAX_TICK = 0.005, 0.1

@@ -6,19 +6,20 @@ import threading
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from typing import Any, Self, overload
 
-from .. import _client, _registration, _session
+from .. import _client, _session
 from .._barrier import OnLoss
-from .._config import FilePath
-from .._discovery import Instance, Status
-from .._enqueue import JobHeaders
-from .._health import Check
-from .._kv import NO_PREFIX, Event, KeyValue, watch_span
-from .._lifetime import DEFAULT_TTL
+from .._keys.kv import NO_PREFIX, Event, KeyValue, watch_span
+from .._keys.state import State
 from .._method import ClientStream, Req, Res, ServerStream, Unary
 from .._observer import Observer
-from .._signal import Signal
-from .._state import State
-from .._steps import T, steps_of
+from .._queue.enqueue import JobHeaders
+from .._registry import registration as _registration
+from .._registry.discovery import Instance, Status
+from .._registry.health import Check
+from .._runtime.signal import Signal
+from .._runtime.steps import T, steps_of
+from .._settings.config import FilePath
+from .._settings.lifetime import DEFAULT_TTL
 from .._values import Seconds
 from ._bridge import Bridge, Opening, Stream, bridged, fired, on_loop, run
 from ._groups import Barrier, Partitions

@@ -8,13 +8,13 @@ from collections.abc import Callable, Generator, Sequence
 from contextvars import Context, copy_context
 from typing import Any, Generic
 
-from .._clock import MAX_SLEEP, now
-from .._core import Core, earlier_watches
-from .._forks import notice_fork
-from .._log import log
-from .._scheduler import Timers
-from .._signal import Signal, scope, uninterrupted
-from .._steps import Steps, T, suspends, until
+from .._rpc.core import Core, earlier_watches
+from .._runtime.clock import MAX_SLEEP, now
+from .._runtime.forks import notice_fork
+from .._runtime.log import log
+from .._runtime.scheduler import Timers
+from .._runtime.signal import Signal, scope, uninterrupted
+from .._runtime.steps import Steps, T, suspends, until
 from ..errors import Canceled, Error
 
 _LOOP_CHECK = 0.25

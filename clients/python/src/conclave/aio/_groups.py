@@ -2,9 +2,11 @@
 
 from collections.abc import Awaitable, Callable
 
-from .. import _barrier, _partitions, _share
-from .._core import Core
-from .._steps import steps_of
+from .. import _barrier
+from .._partitions import partitions as _partitions
+from .._partitions import share as _share
+from .._rpc.core import Core
+from .._runtime.steps import steps_of
 from ._bridge import Bridge, run
 from ._holds import Reusable
 from ._owned import Block, Fenced

@@ -8,13 +8,16 @@ from inspect import isasyncgenfunction, isgeneratorfunction
 from types import TracebackType
 from typing import Any, Generic, TypeVar, cast
 
-from .. import _election, _lock, _locks, _registration, _session
-from .._blocks import Blocks, end_of_statement, observed
-from .._core import Core
-from .._discovery import Instance
+from .. import _election, _session
 from .._election import Leader
-from .._results import finished, is_lazy
-from .._steps import steps_of
+from .._grant.blocks import Blocks, end_of_statement, observed
+from .._grant.results import finished, is_lazy
+from .._lock import lock as _lock
+from .._lock import locks as _locks
+from .._registry import registration as _registration
+from .._registry.discovery import Instance
+from .._rpc.core import Core
+from .._runtime.steps import steps_of
 from .._values import Data, Seconds
 from ..errors import Lost
 from ._bridge import Bridge, Opening, P, S, Stream, T, bridged, run

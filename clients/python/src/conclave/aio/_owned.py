@@ -6,12 +6,13 @@ from contextlib import suppress
 from types import TracebackType
 from typing import Self, TypeVar
 
-from .. import _owned, api
-from .._core import Core
-from .._log import log
-from .._running import Running, leave
+from .. import api
+from .._grant import owned as _owned
+from .._grant.running import Running, leave
+from .._grant.work import is_orderly
+from .._rpc.core import Core
+from .._runtime.log import log
 from .._values import Seconds, to_timeout
-from .._work import is_orderly
 from ..errors import Error
 from ._bridge import Bridge, fired, run
 from ._cancel import Canceler, Recorder, is_canceled

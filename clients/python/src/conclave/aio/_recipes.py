@@ -7,12 +7,17 @@ from datetime import datetime
 from functools import partial
 from typing import Any
 
-from .. import _balancer, _counter, _job, _lifetime, _queue, _rate, _schedule
-from .._core import Core
-from .._discovery import Instance
-from .._follow import JobInfo
-from .._queue_bulk import JobPages, JobState
-from .._steps import steps_of
+from .. import _counter, _rate
+from .._queue import job as _job
+from .._queue import queue as _queue
+from .._queue import schedule as _schedule
+from .._queue.bulk import JobPages, JobState
+from .._queue.follow import JobInfo
+from .._registry import balancer as _balancer
+from .._registry.discovery import Instance
+from .._rpc.core import Core
+from .._runtime.steps import steps_of
+from .._settings import lifetime as _lifetime
 from .._values import Data, Payload, Seconds
 from ._bridge import Bridge, bridged, run
 from ._owned import Fenced

@@ -2,10 +2,10 @@
 
 import asyncio
 
-from .._log import log
-from .._signal import Signal
-from .._work import Work
-from .._worker import Worker
+from .._grant.work import Work
+from .._queue.worker import Worker
+from .._runtime.log import log
+from .._runtime.signal import Signal
 from ._bridge import call_soon
 
 _INTERVAL = 1.0

@@ -8,15 +8,15 @@ from contextvars import copy_context
 from inspect import isawaitable, iscoroutine
 from typing import Any
 
-from .._clock import MAX_SLEEP
-from .._core import Core
-from .._log import log
-from .._owned import Fenced
-from .._results import adopt, is_future, is_lazy, outcome
-from .._running import Unrunnable
-from .._signal import Signal, Stop
-from .._steps import Steps, until
-from .._work import is_orderly
+from .._grant.owned import Fenced
+from .._grant.results import adopt, is_future, is_lazy, outcome
+from .._grant.running import Unrunnable
+from .._grant.work import is_orderly
+from .._rpc.core import Core
+from .._runtime.clock import MAX_SLEEP
+from .._runtime.log import log
+from .._runtime.signal import Signal, Stop
+from .._runtime.steps import Steps, until
 from ..errors import Canceled
 from ._bridge import call_soon, fired
 from ._cancel import Canceler, Recorder

@@ -3,8 +3,8 @@
 from collections.abc import AsyncIterator
 from typing import Any, Generic, Self
 
-from .. import _view
-from .._state import State
+from .._keys import view as _view
+from .._keys.state import State
 from ._bridge import Bridge, T, run
 
 

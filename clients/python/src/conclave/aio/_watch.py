@@ -1,10 +1,11 @@
 """The start of a watch, whose call cannot wait for the cluster."""
 
-from .. import _kv, api
-from .._call import Caller
-from .._signal import Signal, raise_if_fired
-from .._steps import until
-from .._stream import Stream
+from .. import api
+from .._keys import kv as _kv
+from .._rpc.call import Caller
+from .._rpc.stream import Stream
+from .._runtime.signal import Signal, raise_if_fired
+from .._runtime.steps import until
 
 
 class WatchStart:

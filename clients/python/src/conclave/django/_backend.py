@@ -18,12 +18,12 @@ from django.utils.module_loading import autodiscover_modules
 
 from .. import api
 from .._client import Client
-from .._enqueue import JobOptions, job_request, observed_send, with_headers
-from .._follow import JobInfo
-from .._forks import in_child, notice_fork
 from .._observer import Telemetry, check_observer
-from .._outbox import job_row, row_of
-from .._threads import Threads
+from .._queue.enqueue import JobOptions, job_request, observed_send, with_headers
+from .._queue.follow import JobInfo
+from .._runtime.forks import in_child, notice_fork
+from .._runtime.threads import Threads
+from .._sql.outbox import job_row, row_of
 from .._values import check_seconds
 from ._calls import Call, find_task
 from ._checks import QUEUE_NAME, problems

@@ -10,7 +10,7 @@ from django.conf import settings
 from django.db import connections
 
 from .._client import Client
-from .._outbox import job_row
+from .._sql.outbox import job_row
 from .._values import check_seconds
 from ._calls import Call, find_task
 from ._framework import task_backends

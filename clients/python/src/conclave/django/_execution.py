@@ -11,12 +11,12 @@ from django import db
 from django.utils import timezone
 
 from .. import api
-from .._call import addressed
 from .._client import Client
-from .._follow import JobInfo
-from .._job import Bury, Job, Later, describe
-from .._log import log
-from .._signal import Stop
+from .._queue.follow import JobInfo
+from .._queue.job import Bury, Job, Later, describe
+from .._rpc.call import addressed
+from .._runtime.log import log
+from .._runtime.signal import Stop
 from ..errors import InvalidArgument, Unavailable
 from ._backend import Backend
 from ._calls import Call, encode, find_task

@@ -17,10 +17,10 @@ from typing import IO
 
 from django.core.management import CommandError
 
-from .._clock import now
-from .._log import log
-from .._os_signals import STOP_SIGNALS
-from .._signal import Stop
+from .._runtime.clock import now
+from .._runtime.log import log
+from .._runtime.os_signals import STOP_SIGNALS
+from .._runtime.signal import Stop
 from ..errors import Error
 
 _POLL = 0.025

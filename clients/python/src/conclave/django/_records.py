@@ -12,9 +12,9 @@ from uuid import UUID
 
 from django import db
 
-from .._clock import now
-from .._job import Job
-from .._log import log
+from .._queue.job import Job
+from .._runtime.clock import now
+from .._runtime.log import log
 from ._backend import Backend
 from ._statements import MAX_PRUNED, VENDORS, Statements
 

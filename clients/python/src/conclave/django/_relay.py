@@ -17,10 +17,10 @@ from django.core.management import CommandError
 from django.db import DatabaseError
 
 from .. import api
-from .._call import addressed
 from .._client import Client
-from .._clock import now
-from .._log import log
+from .._rpc.call import addressed
+from .._runtime.clock import now
+from .._runtime.log import log
 from .._values import number, to_duration, to_value
 from ..errors import InvalidArgument, LimitExceeded, NotUpgraded, PermissionDenied
 from ..txn import Delete, Key, Put

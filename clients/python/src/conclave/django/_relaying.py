@@ -10,9 +10,9 @@ from django.core.management import CommandError
 
 from .. import api
 from .._client import Client
-from .._clock import Backoff, now
-from .._log import log
-from .._signal import Stop, interrupted_by, signal_of
+from .._runtime.clock import Backoff, now
+from .._runtime.log import log
+from .._runtime.signal import Stop, interrupted_by, signal_of
 from .._values import number, to_duration
 from ..errors import Canceled, Error, NotFound, OutcomeUnknown, SessionLost, Unavailable
 from ..txn import Put

@@ -6,13 +6,19 @@ import re
 from dataclasses import replace
 from typing import Any
 
-from .._follow import JobAttempt, JobInfo
+from .._queue.follow import JobAttempt, JobInfo
 from ..errors import NotFound
 from ._calls import Call, local
 from ._framework import base
 
 _STATUS = {"claimed": "RUNNING", "done": "SUCCESSFUL", "dead": "FAILED"}
 _CLASS = re.compile(r"([\w.<>]+)(: |$)")
+_MOVED = {
+    "conclave._produce.PartlyEnqueued": "conclave.PartlyEnqueued",
+    "conclave._sql_token.OriginMismatch": "conclave.sql.OriginMismatch",
+    "conclave._sql_token.Stale": "conclave.sql.Stale",
+}
+"""The paths with which workers up to 0.7.0 have stored these errors."""
 _LOST = object()
 
 
@@ -71,6 +77,7 @@ def add_state(result: Any, job: JobInfo) -> None:
 
 def _error(attempt: JobAttempt, stack: str) -> Any:
     path = found[1] if (found := _CLASS.match(attempt.reason)) else ""
+    path = _MOVED.get(path, path)
     if attempt.outcome not in ("nacked", "buried"):
         path, stack = "conclave.ClaimLost", ""
     elif "." not in path:

@@ -5,12 +5,12 @@ import threading
 from typing import Any
 
 from .. import api
-from .._clock import now
-from .._grants import Grant
-from .._job import AckAndClaim, Job, Later, Owner, Run
-from .._signal import Signal
-from .._steps import block, until
-from .._waits import Wait
+from .._grant.grants import Grant
+from .._lease.waits import Wait
+from .._queue.job import AckAndClaim, Job, Later, Owner, Run
+from .._runtime.clock import now
+from .._runtime.signal import Signal
+from .._runtime.steps import block, until
 
 _NOT_STARTED = "the worker could not start the job"
 _MAX_DELAY = 5.0

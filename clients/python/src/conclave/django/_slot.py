@@ -15,13 +15,13 @@ from django.core.management import CommandError
 
 from .. import api
 from .._client import Client
-from .._clock import Backoff, now
-from .._grants import Grant
-from .._job import Job
-from .._log import log
-from .._signal import Signal, Stop, signal_of
-from .._threads import Threads
-from .._waits import Wait
+from .._grant.grants import Grant
+from .._lease.waits import Wait
+from .._queue.job import Job
+from .._runtime.clock import Backoff, now
+from .._runtime.log import log
+from .._runtime.signal import Signal, Stop, signal_of
+from .._runtime.threads import Threads
 from ..errors import OutcomeUnknown, SessionLost, Unavailable
 from ._backend import Backend
 from ._connections import like_a_commit, like_a_request

@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 
 from .._client import Client
-from .._clock import now
-from .._signal import Stop
+from .._runtime.clock import now
+from .._runtime.signal import Stop
 from . import _connections
 from ._backend import Backend
 from ._framework import task_backends

@@ -11,7 +11,7 @@ from django.core.management import CommandError
 
 from .... import api
 from ...._client import Client
-from ...._enqueue import JobOptions
+from ...._queue.enqueue import JobOptions
 from ...._values import from_value
 from ..._backend import Backend
 from ..._calls import Call, find_task

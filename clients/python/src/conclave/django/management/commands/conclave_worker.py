@@ -16,8 +16,8 @@ from django.apps import apps
 from django.core.management import CommandError
 from django.utils import autoreload
 
-from ...._os_signals import STOP_SIGNALS, Handlers
-from ...._signal import Stop
+from ...._runtime.os_signals import STOP_SIGNALS, Handlers
+from ...._runtime.signal import Stop
 from ...._values import check_count
 from ... import _connections
 from ..._backend import Backend

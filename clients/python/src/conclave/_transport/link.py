@@ -1,0 +1,239 @@
+"""Chooses the connection for an attempt at one node.
+
+A few blocking calls use plain HTTP in their own threads, which is fastest for a lone call. All others share
+a pipeline, or else a limited number of plain connections.
+"""
+
+import math
+import os
+from collections.abc import Callable
+from typing import Any
+
+from .._runtime.clock import now
+from .._runtime.scheduler import Scheduler
+from .._runtime.signal import Signal
+from .._runtime.steps import suspends, until
+from .._runtime.threads import Threads
+from .connect import Interrupted, NoResponse, NotUpgradable, Transport, envelope, no_response
+from .exchange import Carrier, Exchange, StreamExchange
+from .pipeline import Pipeline
+from .plain import PlainCarrier
+
+_MAX_DIRECT = 4
+"""While fewer calls are open, a thread sends its own over plain HTTP, which saves it two switches."""
+_MAX_WAITS = 128
+_MAX_SHARED_BYTES = 256 << 10
+_ABORT_TIMEOUT = 0.2
+
+
+def _wait_limit() -> int:
+    """Leaves most descriptors to the application."""
+    descriptors = os.sysconf("SC_OPEN_MAX") if hasattr(os, "sysconf") else -1
+    return _MAX_WAITS if descriptors < 0 else min(max(descriptors // 8, 8), _MAX_WAITS)
+
+
+class Link:
+    def __init__(
+        self, transport: Transport, threads: Threads, tasks: Scheduler, width: int, wanted: Callable[[], bool]
+    ) -> None:
+        """`width` limits the calls over plain HTTP. While it is `wanted`, an idle pipeline stays open."""
+        self.transport = transport
+        self._threads = threads
+        self._wanted = wanted
+        self._posts: tuple[set[object], set[object]] = set(), set()  # the open calls and waits
+        self._calls = PlainCarrier(transport, threads, tasks, width)
+        self._waits = PlainCarrier(transport, threads, tasks, _wait_limit(), paced=True)
+        self._pipelines: dict[str, Pipeline] = {}  # by token, because a login applies to a connection
+        self._token = ""
+        self._plain_until = -math.inf
+        self._closed = False
+
+    def use_tokens(self, fresh_token: Callable[[], str]) -> None:
+        """Sets the source of the token for a request that has queued."""
+        self._calls.fresh_token = self._waits.fresh_token = fresh_token
+
+    async def post(
+        self,
+        name: str,
+        body: bytes,
+        token: str,
+        deadline: float,
+        signals: tuple[Signal, ...],
+        *,
+        waits: bool = False,
+        shared: bool = True,
+        rank: float = 0,
+    ) -> tuple[Any, str]:
+        """Returns the response and the leader's URLs. `rank` orders the requests that await a connection."""
+        others, key = self._posts[waits], object()
+        # On a thread of the client, the caller is a finalizer, which may have interrupted the pipeline.
+        direct = not suspends.get() and (len(others) < _MAX_DIRECT or self._threads.is_current())
+        try:
+            others.add(key)
+            if direct:
+                return self.transport.post(name, body, token, deadline, signals, not waits)
+            return await self._post_queued(name, body, token, deadline, signals, waits, shared, rank)
+        finally:
+            others.discard(key)
+
+    async def _post_queued(
+        self,
+        name: str,
+        body: bytes,
+        token: str,
+        deadline: float,
+        signals: tuple[Signal, ...],
+        waits: bool,
+        shared: bool,
+        rank: float,
+    ) -> tuple[Any, str]:
+        while True:
+            pipeline = self._pipelines.get(token)
+            if not shared or len(body) > _MAX_SHARED_BYTES:
+                pipeline = None
+            elif pipeline is None or not pipeline.carries(name):
+                pipeline = await self._pipeline_for(name, token, deadline, signals)
+            exchange = Exchange(name, body, math.inf if waits else deadline)
+            plain = self._waits if waits else self._calls
+            try:
+                if pipeline:
+                    pipeline.submit(exchange)
+                else:
+                    plain.submit(exchange, token, deadline, waits, rank)
+                await until((exchange.ended, *signals), deadline - now())
+            finally:
+                if not exchange.ended.fired:
+                    (pipeline or plain).cancel(exchange)
+            if exchange.response is not None:
+                return exchange.response, exchange.leader
+            if exchange.sent and not (pipeline or exchange.ended.fired):
+                await until((exchange.ended,), _ABORT_TIMEOUT)  # only its thread knows whether it has left
+            if not isinstance(error := exchange.ended.error, NotUpgradable):
+                raise error or _unanswered(self.transport.url, exchange.sent, deadline, exchange.delayed)
+
+    async def open(
+        self,
+        name: str,
+        requests: list[bytes],
+        token: str,
+        deadline: float,
+        signals: tuple[Signal, ...],
+        *,
+        resumable: bool = False,
+        rank: float = 0,
+    ) -> tuple["Responses", Any]:
+        """Opens a stream, and reads its first message. Only one that can resume shares a connection."""
+        while True:
+            pipeline = await self._pipeline_for(name, token, deadline, signals) if resumable else None
+            body = requests[0] if pipeline else b"".join(map(envelope, requests))
+            exchange = StreamExchange(name, body, math.inf)
+            responses = Responses(exchange, pipeline or self._waits, self.transport.url)
+            try:
+                if pipeline:
+                    pipeline.submit(exchange)
+                else:
+                    self._waits.submit(exchange, token, deadline, resumable, rank)
+                return responses, await responses.read(signals, deadline)
+            except NotUpgradable:
+                continue
+            except BaseException:
+                responses.close()
+                raise
+
+    def prepare(self, token: str) -> Pipeline | None:
+        """Starts to connect, unless the node gets plain HTTP."""
+        self._token = token
+        while (pipeline := self._pipelines.get(token)) is None or pipeline.retired.fired:
+            if pipeline is not None:
+                self._forget(pipeline)
+            if self._closed or now() < self._plain_until:
+                return None
+            new = Pipeline(self.transport, token, lambda: self._token == token and self._wanted())
+            self._pipelines.setdefault(token, new)
+        if not pipeline.started.fired:
+            pipeline.retired.subscribe(lambda: self._forget(pipeline))
+            try:
+                self._threads.spawn(pipeline.run)
+            except RuntimeError as error:
+                raise no_response(f"cannot start a thread: {error}") from None
+        return pipeline
+
+    def _forget(self, pipeline: Pipeline) -> None:
+        if isinstance(refusal := pipeline.ended.error, NotUpgradable):
+            self._plain_until = now() + refusal.pause
+        if self._pipelines.get(pipeline.token) is pipeline:
+            self._pipelines.pop(pipeline.token, None)
+
+    async def _pipeline_for(
+        self, name: str, token: str, deadline: float, signals: tuple[Signal, ...]
+    ) -> Pipeline | None:
+        if (pipeline := self.prepare(token)) is None:
+            return None
+        if not pipeline.opened.fired:
+            await until((pipeline.opened, *signals), deadline - now())
+        if not pipeline.opened.fired or any(signal.fired for signal in signals):
+            raise _unanswered(self.transport.url, False, deadline, False)
+        if isinstance(error := pipeline.opened.error, NotUpgradable) or name in pipeline.unsupported:
+            return None
+        if error is not None:
+            raise error
+        return pipeline
+
+    def leave(self) -> None:
+        """Closes the connections once their calls have ended."""
+        for pipeline in self._pipelines.copy().values():
+            pipeline.retire()
+        self.transport.close_idle()
+
+    def close(self) -> None:
+        """Later calls use plain HTTP, and keep no connection."""
+        self._closed = True
+        self._waits.close()
+        self.transport.close()
+        self.leave()
+
+
+class Responses:
+    """The messages of one stream."""
+
+    def __init__(self, exchange: StreamExchange, carrier: Carrier, url: str) -> None:
+        self._exchange = exchange
+        self._carrier = carrier
+        self._url = url
+
+    async def read(self, signals: tuple[Signal, ...], deadline: float = math.inf) -> Any:
+        """Returns the next message, or None at the regular end of the stream."""
+        exchange, messages = self._exchange, self._exchange.messages
+        while not messages:
+            arrived = exchange.arrived = Signal()
+            if not messages:
+                await until((arrived, exchange.ended, *signals), deadline - now())
+            ended = exchange.ended.fired  # first, because the last message precedes the end
+            if messages:
+                break
+            if ended and (error := exchange.ended.error):
+                raise error
+            if ended:
+                return None
+            if not arrived.fired:
+                self.close()
+                raise _unanswered(self._url, exchange.sent, deadline, exchange.delayed)
+        message, cost = messages.popleft()
+        self._carrier.consume(exchange, cost)
+        return message
+
+    def close(self) -> None:
+        self._carrier.cancel(self._exchange)
+
+    __del__ = close
+
+
+def _unanswered(url: str, sent: bool, deadline: float, delayed: bool) -> NoResponse:
+    if delayed:
+        busy = Interrupted(f"{url}: all connections are in use")
+        busy.sent = sent
+        return busy
+    timed_out = now() >= deadline
+    error = no_response(f"{url}: {'timed out' if timed_out else 'the request was interrupted'}", sent=sent)
+    error.timed_out = timed_out
+    return error
