@@ -1,14 +1,15 @@
 """Matches the exit of a block to its entry, for a context manager that several blocks share.
 
 `__exit__` is not told which `__enter__` it belongs to. The thread, the task and the context do not tell
-either: frameworks leave a block in another one, and generators interleave within one. The caller does:
+either: frameworks leave a block in another thread or task, and generators interleave within a task.
+The caller does:
 
 - The `with` statements of one frame end in reverse order, wherever the frame runs.
 - An ExitStack calls each exit at the position at which it was pushed.
-- A wrapper that delegates from its own `__enter__` and `__exit__` is identified by its caller, if that makes
+- A wrapper that delegates from its own `__enter__` and `__exit__` is identified by its caller, if it makes
   the two calls from one line, as a `with` statement does, but not from one place, as a thread pool does.
 
-Any other block is anonymous. An anonymous exit could be that of any anonymous block, so none of them ends
+Any other block is anonymous. An anonymous exit could belong to any anonymous block, so none of them ends
 until all have exited.
 """
 
@@ -47,7 +48,7 @@ def _stack_position(frame: FrameType) -> tuple[object, int]:
 
 
 def _delegates(frame: FrameType, names: tuple[str, ...]) -> bool:
-    """Reports whether a frame is that of a wrapper's method with one of the names."""
+    """Reports whether a frame belongs to a wrapper's method with one of the names."""
     return frame.f_code.co_name in names and frame.f_code.co_argcount > 0
 
 
@@ -66,7 +67,7 @@ class _Entry(Generic[T]):
     offset: int = -1
     """The frame's place within that line."""
     wrappers: tuple[int, ...] = ()
-    """The context managers between the owner and this one."""
+    """The context managers between the owner and the shared context manager."""
 
 
 class Blocks(Generic[T]):
@@ -157,7 +158,7 @@ def observed(method: F) -> F:
 
 
 def end_of_statement() -> Callable[[], bool] | None:
-    """Called by an entry method. In a `with` statement, returns a function that reports the end of that."""
+    """Called by an entry method. In a `with` statement, returns a check for the statement's end."""
     caller, (place, bound) = sys._getframe(1).f_back, vars(_lookup).pop("last", (None, None))
     if caller is None or place != (id(caller), caller.f_lineno) or bound() is None:
         return None

@@ -57,7 +57,7 @@ class ExitTimer:
     """Ends the process at a deadline even if no Python code can run, because a call keeps the GIL.
 
     Each of two POSIX timers calls a C function on a new thread: `warnx` writes the reason, and `_exit`
-    follows after a delay. Unlike a signal, that also ends PID 1. Unlike faulthandler's watchdog, the
+    follows after a delay. Unlike a signal, `_exit` also ends PID 1. Unlike faulthandler's watchdog, the
     timers are not shared with the application, and the child of a fork does not inherit them.
     """
 

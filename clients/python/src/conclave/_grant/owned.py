@@ -153,7 +153,7 @@ class Block:
         """Is told how the code has ended, before `_leave`."""
 
     async def _leave(self) -> None:
-        """Gives up what the block has held. Raises if that had ended before."""
+        """Gives up the block's grant. Raises if the grant had ended before."""
         raise NotImplementedError
 
     def _recover(self) -> None:

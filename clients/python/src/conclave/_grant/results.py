@@ -23,7 +23,7 @@ def is_future(result: object) -> bool:
 
 
 def is_lazy(result: object) -> bool:
-    """Reports whether a result is a generator with code left to run, or a context manager made from one.
+    """Reports whether a result is a generator with code left to run, or a context manager that wraps it.
 
     Other iterators and context managers, such as an open file, are the values of code that has ended.
     """

@@ -35,7 +35,7 @@ _inside: ContextVar[tuple["Running", ...]] = ContextVar("conclave.blocks", defau
 
 
 def open_blocks(context: Context | None = None) -> list["Running"]:
-    """Returns the blocks that a context is in, by default that of the current thread or task."""
+    """Returns the blocks that a context is in, by default the current thread's or task's context."""
     blocks = _inside.get() if context is None else context.get(_inside, ())
     return [each for each in blocks if not each.stopped.fired]
 
@@ -231,7 +231,7 @@ class Running:
         """
         self._gone, self._recover = gone, recover
         self.is_block, self.thread = True, threading.get_ident()
-        self._supervisor.running.add(self)  # first, so that either a close sees the block, or this the close
+        self._supervisor.running.add(self)  # first, so that the block or a close sees the other
         self.enter()
         return self.grant.alive() and not self.stopped.fired
 

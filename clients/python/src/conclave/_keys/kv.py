@@ -20,7 +20,7 @@ NO_PREFIX = cast(bool, Default(False))
 
 _PROGRESS_EVERY = 5.0
 _MAX_KEY_BYTES = 4096
-"""The longest key that a request can name. The etcd API can write longer ones."""
+"""The longest key that a request can name. The etcd API can write longer keys."""
 
 
 class Guard(Protocol):

@@ -44,7 +44,7 @@ class _Accepted(NamedTuple):
 class View(Generic[T]):
     """The keys of a prefix, which the client follows in the background until `close`.
 
-    Iteration yields the present `value`, and then the newest one whenever it has changed.
+    Iteration yields the present `value`, and then the newest value whenever it has changed.
     """
 
     def __init__(self, caller: Caller, prefix: str, parse: Callable[[State], T] | None) -> None:
@@ -181,7 +181,7 @@ class View(Generic[T]):
         loaded = self._loaded[os.getpid()]
         try:
             value = self._parse(version.state) if self._parse else version.state
-        except BaseException as error:  # also that of sys.exit
+        except BaseException as error:  # including SystemExit
             self._rejection = error
             if self._accepted.version.state.revision:
                 message = "the view of %r keeps its last state, because revision %d is rejected: %r"

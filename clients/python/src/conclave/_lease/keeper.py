@@ -48,7 +48,7 @@ class _Attempt:
     obsolete: Signal
     """Fires when another attempt has succeeded, or the session has ended."""
     shared: bool
-    """Whether it uses the pipeline. After a silence there, the next one does not."""
+    """Whether it uses the pipeline. After a silence there, the next attempt does not."""
     revision: float = 0
     error: Error | None = None
 
@@ -106,7 +106,7 @@ class Keeper:
         return self._results.popleft() if self._results else None
 
     async def _renew(self) -> None:
-        """Makes attempts until one succeeds. A slow one stays open, because the cluster may only be slow."""
+        """Makes attempts until one succeeds. A slow attempt stays open: the cluster may only be slow."""
         lease, obsolete, backoff = self._lease, Signal(), Backoff(free=1)
         awaited: _Attempt | None = None
         self._renewing = True  # before any attempt lists the grants

@@ -264,7 +264,7 @@ class Lease(Expiring):
     async def close(self, patience: float = _BLOCK_PATIENCE, thread: int | None = None) -> None:
         """Ends the session in this process, and revokes its lease once no block runs under its grants.
 
-        It waits for the blocks for `patience`, except for those of `thread`, by default the current one.
+        It waits for the blocks for `patience`, except the blocks of `thread`, by default the current thread.
         """
         deadline = now() + patience
         self.end()
@@ -304,7 +304,7 @@ class Lease(Expiring):
         return closed and now() < self.until and bool(self.supervisor.blocks())
 
     async def persist(self, send: Callable[[float], Awaitable[T]]) -> T:
-        """Calls `send` with a deadline: none while the session lives, and a short one while it lingers."""
+        """Calls `send` with a deadline: unlimited while the session lives, and short while it lingers."""
         try:
             with interrupted_by(self.ended):
                 return await send(math.inf)
@@ -318,7 +318,7 @@ class Lease(Expiring):
             outlives_close.reset(outer)
 
     async def give_up(self, method: Unary[Any, Any], request: dict[str, Any], what: object) -> bool:
-        """Makes a call for a closed session, even if the client is closed. A lost one is left to expire."""
+        """Makes a call for a closed session, even if the client is closed. A lost session just expires."""
         if self not in self.core.leases or isinstance(self.ended.error, SessionLost) or now() >= self.until:
             return False
         outer = outlives_close.set(True), renewing.set(True)

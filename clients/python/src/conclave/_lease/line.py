@@ -12,7 +12,7 @@ from ..errors import AlreadyHeld, WaitTimeout
 class Line:
     """A session's use of one wait queue, from its request until nothing of it can reach the server.
 
-    A cancellation names only the session, so it would also hit a later request. That one has to wait.
+    A cancellation names only the session, so it would also hit a later request, which must therefore wait.
     """
 
     def __init__(self, core: Core, lines: dict[Hashable, "Line"], key: Hashable) -> None:

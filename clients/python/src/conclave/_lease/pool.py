@@ -17,13 +17,13 @@ from .lease import Lease
 
 _IDLE_SECONDS = 5.0
 _MAX_NAMES = 1000
-"""As many as one renewal can check."""
+"""As many grants as one renewal can check."""
 _REPORT_TIME = 0.5
 """How long after its deadline a caller waits to learn why its session has not opened."""
 
 
 class _Shared:
-    """A session. It gives out seats while it is still opening, so that a burst opens only one."""
+    """A session. It gives out seats while it is still opening, so that a burst opens one session."""
 
     def __init__(self, lifetime: Lifetime) -> None:
         self.lifetime = lifetime
@@ -41,7 +41,7 @@ class _Shared:
         return lease is None or (lease.alive() and lease.until - now() > lease.ttl / 2)
 
     def retire(self) -> bool:
-        """Gives out no more seats, and reports whether none is taken. A caller that takes one sees this."""
+        """Gives out no more seats, and reports whether all are free. A new taker sees `retired`."""
         self.retired = True
         return not self.seats
 

@@ -1,7 +1,7 @@
 """The two presence streams of a session with `release_on_disconnect`.
 
 The rules are those of docs/contributing/client-protocol.md, "Presence streams". Each request has a thread,
-which records a break as soon as it sees one. A further thread does no I/O: it starts the attempts, and
+which records a break as soon as it happens. A further thread does no I/O: it starts the attempts, and
 signals the expiry on time.
 """
 
@@ -64,7 +64,7 @@ class Presence:
         self._closed = Signal()
         self._open_by = math.inf
         self._reconnected_at = -math.inf
-        self._looks = 0  # the attempts to find another node since the streams have shared one
+        self._looks = 0  # the attempts to find another node since both streams came to one node
         self._look_at = -math.inf
 
     def start(self, deadline: float) -> None:
@@ -107,7 +107,7 @@ class Presence:
         return self._slots[1 - slot.index]
 
     def _may_attempt(self, slot: Slot) -> bool:
-        """An attempt can break its stream, which must not be the last unbroken one."""
+        """An attempt can break its stream, which must not be the last unbroken stream."""
         other = self._other(slot)
         return slot.broken or not (other.broken or other.attempt)
 
@@ -124,7 +124,7 @@ class Presence:
         return slot.missed_at + min(slot.pause, longest)
 
     def _start_attempts(self) -> float:
-        """Returns when the next one is due."""
+        """Returns when the next attempt is due."""
         while True:
             with self._lock:
                 slot = min(self._slots, key=self._due)

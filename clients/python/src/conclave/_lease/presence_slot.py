@@ -9,7 +9,7 @@ from .._runtime.clock import Backoff, now
 from .._runtime.signal import Signal
 
 MAX_AVOIDING = 8
-"""After this many attempts, a stream accepts the node of the other one."""
+"""After this many attempts, a stream accepts the other stream's node."""
 
 _REMEMBER_SILENCE = 30.0
 
@@ -22,7 +22,7 @@ class Request:
     deadline: float
     """When the attempt is abandoned."""
     optional: bool
-    """Whether it only tries to move a working stream away from the node of the other one."""
+    """Whether it only tries to move a working stream away from the other stream's node."""
     attachment: api.Attachment | None = None
     heard: float = -math.inf
     replaced: Signal = field(default_factory=Signal)
@@ -64,7 +64,7 @@ class Slot:
         return (self.stream.attachment if self.stream else None) or {}
 
     def next_node(self, other: "Slot", optional: bool) -> Node:
-        """Returns the endpoints in turn. A search skips silent ones at first, and begins at an unused one."""
+        """Returns the nodes in turn. A search skips silent nodes at first, and begins at an unused node."""
         taken = other.attempt or other.stream
 
         def skipped(node: Node) -> tuple[bool, bool]:

@@ -87,7 +87,7 @@ _released = Key.released
 
 @dataclass(frozen=True)
 class Source:
-    """Where a lock or an election gets its session: a fixed one, or a shared one."""
+    """Where a lock or an election gets its session, which is either fixed or shared."""
 
     caller: Caller
     sessions: Lease | Pool
@@ -251,7 +251,7 @@ class Tenure(Fenced, Block):
             del failure  # its traceback has this frame
 
     def _report_end(self, failure: BaseException | None = None) -> None:
-        """`failure` is that of the exit."""
+        """`failure` is the error of the block's exit."""
         raised, self._raised = self._raised, None
         if self._observation is not UNOBSERVED:
             self._observation.end_block(
@@ -291,7 +291,7 @@ class Tenure(Fenced, Block):
         return bool(work)
 
     async def _give_up(self, defer: Callable[[], object] | None = None) -> None:
-        """Ends and releases it. A transaction passes `defer`, which must lead to a call of `_release`."""
+        """Ends and releases the grant. A transaction passes `defer`, which must lead to `_release`."""
         try:
             if not await self._end():
                 return
@@ -306,7 +306,7 @@ class Tenure(Fenced, Block):
             raise
 
     async def _end(self) -> bool:
-        """Ends it in this process, unless that was done before. The caller must then call `_release`.
+        """Ends the grant in this process, unless it has ended. The caller must then call `_release`.
 
         This comes first, because the next holder may start before the response to a release arrives.
         """

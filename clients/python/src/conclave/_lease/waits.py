@@ -104,7 +104,7 @@ class Wait(Generic[Req, Res]):
             raise Unavailable(f"the request for {self.what} had no response, and is being undone") from error
 
     async def _undo(self, request: Req, pending: Call[Req, Res], wait: float) -> None:
-        """Resends the request to learn its outcome, and cancels it until it has one."""
+        """Resends the request to learn its outcome, and cancels it until the outcome is known."""
         lease, responses = self.lease, list[Res]()
 
         async def resend() -> None:
@@ -139,7 +139,7 @@ class Wait(Generic[Req, Res]):
             if error.reason != "TICKET_NOT_FOUND":
                 return False
         if "ask" in request:
-            return True  # CancelLocks releases any grant. The others miss one that needed no wait.
+            return True  # CancelLocks releases any grant. Other cancellations miss an immediate grant.
         try:
             listed = await self.call(api.GET_LEASE, {"leaseId": self.lease.id, "grants": True})
         except Error:

@@ -223,10 +223,10 @@ class Lock(Reusable[Hold]):
 
     @blocking
     async def break_(self, reason: str, *, token: int = 0, now: bool = False) -> None:
-        """Takes the lock from its holders, or only from the one with the `token`. Raises LockLost if none.
+        """Takes the lock from its holders, or only from the holder of `token`. Raises LockLost if none.
 
-        The next holder starts once the former one has released it, or after its `ttl`. With `now`, it
-        starts at once, although the former one may still be running.
+        The next holder starts once the former holder has released it, or after its `ttl`. With `now`, it
+        starts at once, although the former holder may still be running.
         """
         caller = self._source.caller
         request = api.BreakMutexRequest(name=self.name, reason=reason, token=token, now=now)

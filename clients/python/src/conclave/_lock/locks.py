@@ -62,7 +62,7 @@ class _AskAll(Ask[api.AcquireLocksRequest, api.AcquireLocksResponse]):
         return api.RELEASE_LOCKS, {"holds": [each.reference() for each in self._keys]}
 
     async def release_lost(self, key: Key) -> None:
-        """Releases each lock separately. Without a permission for a lost one, a release of all is denied."""
+        """Releases each lock separately. A release of all is denied if a lost lock is not permitted."""
         for each in self._keys:
             try:
                 await self.call(api.RELEASE_LOCKS, {"holds": [each.reference()]})

@@ -45,9 +45,9 @@ class Partitions:
         """Joins the group, and calls `work(share)` with each share of this member that is not empty.
 
         `work` must return when `share.lost` is set: at a rebalance, a loss or `stop`. Its error is then
-        ignored, and no partition moves before that unless the session expires. After a lost session or an
-        outage, `run` joins again. If `work` returns or raises before that signal, `run` leaves the group and
-        does the same. It raises Lost if an administrator removes the member.
+        ignored, and no partition moves until `work` returns, unless the session expires. After a lost session
+        or an outage, `run` joins again. If `work` returns or raises before `share.lost` is set, `run` leaves
+        the group and does the same. It raises Lost if an administrator removes the member.
         """
         if inspect.iscoroutinefunction(work):
             raise TypeError("work is a coroutine function; use conclave.aio.Client")

@@ -15,7 +15,7 @@ _MAX_WAIT = 0.2
 _MAX_TRIP = 0.04
 """Caps the time of an ack in the estimate, so that slower handlers never claim ahead."""
 _MAX_CLAIM_AGE = 0.04
-"""How long after the latest claim a waiting job may start. A more urgent one may have been enqueued since."""
+"""How long after the latest claim a waiting job may start. A more urgent job may have been enqueued since."""
 _MAX_BYTES = 1 << 20
 
 
@@ -55,11 +55,11 @@ class Ahead:
 
     @property
     def time_left(self) -> float:
-        """The time until a job has waited too long. One must be waiting."""
+        """The time until a job has waited too long. At least one job must be waiting."""
         return next(iter(self.arrivals.values())) + _MAX_WAIT - now()
 
     def turned_slow(self) -> bool:
-        """Reports whether to return the waiting jobs. An overdue one makes the handlers count as slow."""
+        """Reports whether to return the waiting jobs. An overdue job makes the handlers count as slow."""
         if not self.arrivals:
             return False
         if self.time_left <= 0:

@@ -90,7 +90,7 @@ def check_hook(hook: JobHeaders | None) -> JobHeaders | None:
 def observed_send(telemetry: Telemetry, batches: list[list[api.EnqueueRequest]]) -> Iterator[dict[int, str]]:
     """Reports one operation for each batch of a queue's jobs, and adds its headers to those jobs.
 
-    The caller gets a dict for the outcomes that differ from that of the whole call, by position.
+    The caller gets a dict for the outcomes that differ from the outcome of the whole call, by position.
     """
     outcomes: dict[int, str] = {}
     observed = batches if telemetry.observer else ()

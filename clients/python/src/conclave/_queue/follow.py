@@ -54,7 +54,7 @@ class JobAttempt:
     """An attempt that has ended."""
 
     outcome: str
-    """For example "acked", "nacked", "buried" or "session lost". One that is "returned" does not count."""
+    """For example "acked", "nacked", "buried" or "session lost". A "returned" attempt does not count."""
     reason: str
     worker: str
     """The `identity` of the worker's client."""
@@ -170,7 +170,7 @@ def selector(queue: str, id: int | None, dedup_id: str) -> Any:
 async def wait_for_job(caller: Caller, request: api.WaitJobRequest, timeout: Seconds | None) -> JobEnd:
     deadline, queue = now() + max(to_timeout(timeout), 0), request["queue"]
     late = f"job {request.get('dedupId') or request['jobId']!r} of queue {queue!r} has not ended in time"
-    # The first request by deduplication ID only finds the job, so that no retry follows a later one.
+    # The first request by deduplication ID only finds the job, so that no retry follows a later job.
     limit = 0 if "dedupId" in request else _MAX_WAIT
     while True:
         wait = min(max(deadline - now(), 0), limit)

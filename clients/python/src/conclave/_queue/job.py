@@ -46,7 +46,7 @@ _MAX_REASON = 1024
 _MAX_STACK = 8 << 10
 _MAX_RESULT = 64 << 10
 _CONFIRM_AFTER = 0.25
-"""How long a job runs before its claim is confirmed. A shorter one saves that commit."""
+"""How long a job runs before its claim is confirmed. A shorter job saves that commit."""
 _MAX_DELAY = 366 * 86400.0
 _CLAIM_ENDED = ("STALE_RECEIPT", "JOB_NOT_FOUND", "WRONG_STATE", "QUEUE_NOT_FOUND")
 
@@ -69,11 +69,11 @@ class _ResultTooLarge(InvalidArgument, Bury):
 
 
 class _NotJSON(json.JSONDecodeError, Bury):
-    """Likewise."""
+    """The body is not JSON. Like _ResultTooLarge, it buries the job."""
 
 
 class _NotText(ValueError, Bury):
-    """Likewise."""
+    """The body is not text. Like _ResultTooLarge, it buries the job."""
 
 
 class Job(Fenced, Payload):
@@ -191,7 +191,7 @@ def _outcome(method: Unary[Any, Any], request: api.NackJobRequest) -> str:
 
 
 AckAndClaim = Callable[[api.AckJobRequest], Awaitable[bool]]
-"""Acks a job and claims the next one in one commit. It returns False if the job still needs its ack."""
+"""Acks a job and claims the next job in one commit. It returns False if the ack is still needed."""
 
 
 class Owner(Protocol):
@@ -337,7 +337,7 @@ class Run:
         await self._running.finish()
 
     async def _keep_claim(self, deadline: float, *signals: Signal) -> None:
-        """Extends the claim at half of its time. That is another task, so this signals an expiry on time."""
+        """Extends the claim at half of its time, in another task so that an expiry is signaled on time."""
         grant, extension, not_before = self._grant, None, 0.0
         while grant.alive() and now() < deadline and not any(signal.fired for signal in signals):
             half = grant.until + margin(self._claim_for) - self._claim_for / 2

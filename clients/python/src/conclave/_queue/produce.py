@@ -16,7 +16,7 @@ _MAX_BYTES = 1 << 20
 
 @dataclass(frozen=True, slots=True)
 class Enqueued:
-    """The job that was added, or the one that had its deduplication ID."""
+    """The job that was added, or the job that had its deduplication ID."""
 
     id: int
     duplicate: bool

@@ -95,7 +95,7 @@ class Queue:
         guard: Guards = None,
         **options: Unpack[JobOptions],
     ) -> list[Enqueued]:
-        """Adds jobs in order, and reports for each one whether it was a duplicate.
+        """Adds jobs in order, and reports for each job whether it was a duplicate.
 
         A job is a body, or a pair of a body and options that override the common `options`. Up to 128 jobs
         or 1 MiB are one commit. A failure after the first commit raises PartlyEnqueued.
@@ -131,7 +131,7 @@ class Queue:
     ) -> JobEnd:
         """Waits for a job to end, across failovers, or raises WaitTimeout. Check the `outcome`.
 
-        A `dedup_id` selects the unfinished job that has it or, without one, the last that had it. With
+        A `dedup_id` selects the unfinished job that has it, or else the last job that had it. With
         `expect`, this also waits for such a job to be enqueued, for example by an outbox relay.
         """
         request = selector(self.name, id, dedup_id) | {"expect": expect}
@@ -162,8 +162,8 @@ class Queue:
     ) -> int:
         """Makes jobs ready, and returns how many. A dead job gets all its attempts back.
 
-        Without `ids`, it retries all jobs in the `state`, by default the dead ones. With `ids`, it skips
-        those that are not in the `state`, by default dead or delayed. A claimed job is taken from its worker.
+        Without `ids`, it retries all jobs in the `state`, by default the dead jobs. With `ids`, it skips
+        jobs that are not in the `state`, by default dead or delayed. A claimed job is taken from its worker.
         """
         return await kick(self._caller, self.name, ids, state)
 
@@ -287,8 +287,8 @@ class Queue:
         ends within 2 s returns to the queue without losing an attempt.
 
         A handler that still runs 2 s after `job.lost` was set is abandoned, and frees its slot. With more
-        of those than `concurrency`, and more than 10, this raises HandlersAbandoned. It raises TypeError
-        if a handler returns an awaitable or a generator.
+        abandoned handlers than `concurrency`, and more than 10, this raises HandlersAbandoned. It raises
+        TypeError if a handler returns an awaitable or a generator.
 
         With `around`, each handler runs within `with around(job):`, in the handler's thread. The threads
         last until the worker ends, and then each calls `on_thread_exit()`.
@@ -328,7 +328,7 @@ class Queue:
         on_thread_exit: Callable[[], object] | None = None,
     ) -> Worker:
         claim_for = check_seconds("claim_for", claim_for, MIN_TTL)
-        if ttl is DEFAULT_TTL:  # not an equal one
+        if ttl is DEFAULT_TTL:  # not an equal value that the caller has passed
             ttl = timedelta(seconds=min(max(claim_for, DEFAULT_TTL), MAX_TTL))
         return Worker(
             self._caller,

@@ -54,7 +54,7 @@ class Schedule:
         """Creates the schedule. `cron` has five fields, or is like "@hourly" or "@every 90s".
 
         The default time zone is UTC. `missed` is the number of jobs for the times missed in an outage.
-        With `no_overlap`, no job is enqueued while an earlier one is unfinished. The other options
+        With `no_overlap`, no job is enqueued while an earlier job is unfinished. The other options
         are those of `Queue.enqueue`, except for `delay` and `dedup_id`.
         """
         if missed not in _MISSED:

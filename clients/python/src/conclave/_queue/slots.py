@@ -16,9 +16,9 @@ _MAX_ACKS = 127
 """A transaction has 128 operations, and one of them is the claim."""
 _MAX_BYTES = 128 << 10
 _MAX_DELAY = 0.02
-"""How long a batch waits for the previous one."""
+"""How long a batch waits for the previous batch."""
 _QUICK_JOB = 0.003
-"""How long it also waits for the jobs that that one has claimed, so that quick jobs share one batch."""
+"""How long a batch also waits for the jobs that the previous batch has claimed, so quick jobs share it."""
 
 
 class Claimed(NamedTuple):
@@ -55,7 +55,7 @@ class Slots:
     """The slots of one session. A slot is a signal, which fires when it returns to the worker's loop.
 
     Except for `fill`, all of this runs on the keepers' thread. A slot is kept for each outcome that is being
-    reported, so a worker that waits for its slots also waits for those.
+    reported, so a worker that waits for its slots also waits for the outcomes.
     """
 
     def __init__(self, worker: SlotOwner, lease: Lease, commit: Commit) -> None:
@@ -79,7 +79,7 @@ class Slots:
         self._complete = Signal()
 
     def fill(self, run: Run) -> Signal:
-        """Starts a job in a new slot, and returns that."""
+        """Starts a job in a new slot, and returns the slot."""
         self._spawn(self._run(run, slot := Signal()))
         return slot
 
@@ -115,7 +115,7 @@ class Slots:
         self._give_back_slots()
 
     def _give_back_slots(self) -> None:
-        """A job that arrives ahead needs a slot, so none leaves while one may."""
+        """A job that arrives ahead needs a slot, so no slot is given back while such a job may arrive."""
         while self._free and not self._ahead.requested and len(self._free) + self._reserved > self._reporting:
             self._free.pop().fire()
 
@@ -209,7 +209,7 @@ class Slots:
         ahead.allowed = claimed.allows_ahead and self._worker.claims_ahead
         if not ahead.allowed:
             self._return_waiting("the queue is paused or limited")
-        elif self._returned != returned_before:  # these jobs must not pass those
+        elif self._returned != returned_before:  # the new jobs must not pass the returned jobs
             self._return_waiting("no handler became free")
         self._dispatch()
         self._give_back_slots()

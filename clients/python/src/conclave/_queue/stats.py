@@ -55,7 +55,7 @@ class QueueStats:
 
 @dataclass(frozen=True, slots=True)
 class Lane:
-    """The number of jobs in a lane. The name is empty for the jobs without one."""
+    """The number of jobs in a lane. The name is empty for the jobs without a lane."""
 
     name: str
     ready: int

@@ -102,7 +102,7 @@ class Worker:
         )
         """Starts a job's handler, and returns its end."""
         self.provide: Callable[[int], None] = lambda _: None
-        """Makes sure of a number of threads, because the keepers' thread must not wait for one to start."""
+        """Starts threads up to a number, because the keepers' thread must not wait for a thread to start."""
         self.claims_ahead = False
         self.run_type: Callable[[Wait[Any, Any], Grant, api.ClaimedJob, float], Run] = Run
         self._lease: Lease | None = None

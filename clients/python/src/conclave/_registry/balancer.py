@@ -59,7 +59,7 @@ class Balancer:
         self._known: dict[int, Signal] = {}  # by process ID; fires with the first list or error
 
     def pick(self, exclude: Collection[str] = ()) -> Instance:
-        """Returns a serving instance, or else one with a warning, whose ID is not in `exclude`.
+        """Returns a serving instance, or else an instance with a warning, whose ID is not in `exclude`.
 
         Raises Unavailable if there is none.
         """
@@ -142,7 +142,7 @@ Failure = Literal["slow", "unsent", "sent"]
 
 
 class Attempts:
-    """One request's way through the instances. Those that connect slowly are tried again with more time."""
+    """One request's way through the instances. An instance that connects slowly gets a longer retry."""
 
     def __init__(self, balancer: Balancer, connect_timeout: float, patience: float, idempotent: bool) -> None:
         """`patience` is the caller's own timeout for connecting. No round starts after it."""

@@ -19,7 +19,7 @@ _STATUS_PREFIX = "INSTANCE_STATUS_"
 
 @dataclass(frozen=True, slots=True)
 class Instance:
-    """One running copy of a service. Send new requests only to those that are "serving"."""
+    """One running copy of a service. Send new requests only to instances that are "serving"."""
 
     service: str
     id: str

@@ -28,7 +28,7 @@ from .discovery import Instance, Status, instance_from, to_status
 from .health import Checker
 
 _DRAIN_TIMEOUT = 3.0
-# The pause after an error that needs an operator. Frequent wrong passwords would lock out the right one.
+# The pause after an error that needs an operator. Frequent wrong passwords would lock the user out.
 _REJECTED_PAUSE = 30.0
 # How many sessions of failed attempts are remembered as possible owners of the instance.
 _MAX_FAILED = 8
@@ -138,7 +138,7 @@ class Registration(Block):
     def drain_on_signals(self, *signals: signal.Signals, delay: Seconds = 1) -> None:
         """Holds back the first of these signals until the instance has drained for `delay`.
 
-        The default signals are SIGINT and SIGTERM, and a second one skips the wait. Call it after the web
+        The default signals are SIGINT and SIGTERM, and a second signal skips the wait. Call it after the web
         server has installed its own handlers. Outside the main thread, as in a test client, it only warns.
         """
         notice_fork()
@@ -237,7 +237,7 @@ class Registration(Block):
         except BaseException as error:
             if not isinstance(error, AlreadyExists):
                 self._former.append(lease.id)
-                del self._former[1:-_MAX_FAILED]  # the first one is the last known owner
+                del self._former[1:-_MAX_FAILED]  # the first session is the last known owner
             elif self._background:
                 self._former.clear()
                 self._standby = seat

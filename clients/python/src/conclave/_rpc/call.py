@@ -89,7 +89,7 @@ class Call(Generic[Req, Res]):
         """Handles NOT_OWNER, and reports whether the request has a new ID.
 
         A client ID belongs to the user who first sent it, and a user who was deleted and added again is
-        another one. A request that may have taken effect keeps its ID: a new one could apply it twice.
+        another user. A request that may have taken effect keeps its ID: a new ID could apply it twice.
         """
         if self._ids is None:
             return False
@@ -177,7 +177,7 @@ class Call(Generic[Req, Res]):
             # A node that denies the permission has removed it from there.
             queued = not isinstance(error, NoResponse | PermissionDenied)
             queued = now() - began > 1 if isinstance(error, Unauthenticated) else queued
-            queued = queued and error.reason not in BEFORE_LOOKUP  # those are rejected before they join
+            queued = queued and error.reason not in BEFORE_LOOKUP  # these errors precede the wait queue
             if isinstance(error, Unauthenticated) and self._core.config.id_token_file:
                 queued = True  # such a login can expire at any moment of the wait
             if had_no_effect(error) and not (self._wait and queued):
@@ -208,7 +208,7 @@ async def call(core: Core, method: Unary[Req, Res], request: Req, deadline: floa
 async def with_namespace(
     core: Core, method: Method[Req, Res], request: Req, deadline: float
 ) -> dict[str, Any]:
-    """Returns a copy of the request with the client's namespace, unless it names one."""
+    """Returns a copy of the request with the client's namespace, unless it names a namespace."""
     message = dict(cast(Mapping[str, Any], request))
     if method.namespace and "namespace" not in message:
         message["namespace"] = await _resolve(core, deadline)

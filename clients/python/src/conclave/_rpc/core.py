@@ -101,7 +101,7 @@ class Core:
         self.drivers: dict[Any, Any] = {}
         """The state of conclave.aio for each event loop."""
         self.starting_watches: set[Signal] = set()
-        """The watches of conclave.aio that lack their first revision. Each signal fires when that is read."""
+        """The watches of conclave.aio that lack their first revision. Each signal fires at that revision."""
         self.leases: set[OpenLease] = set()
         self.nodes = Nodes([self._new_node(endpoint) for endpoint in self.config.endpoints])
         self.login = Login(self.config, self.nodes, self.threads, self.closed)

@@ -15,12 +15,12 @@ class _Series:
     def __init__(self) -> None:
         self.client = os.urandom(12).hex()
         self.sequences = itertools.count(1)
-        self.lowest = 1  # of those that are open
-        self.ended: dict[int, bool] = {}  # the caller that removes the lowest one advances it
+        self.lowest = 1  # the lowest sequence number that is open
+        self.ended: dict[int, bool] = {}  # the caller that removes `lowest` advances it
 
 
 class RequestIDs:
-    """Issues IDs, and tracks the lowest one that is still open.
+    """Issues IDs, and tracks the lowest ID that is still open.
 
     Like Signal, it takes no lock, because a signal handler or the garbage collector may make a call.
     """
@@ -29,7 +29,7 @@ class RequestIDs:
         self._series = _Series()
 
     def retire(self, used: api.RequestId) -> None:
-        """Makes later requests use another client ID than that of an earlier one."""
+        """Makes later requests use another client ID than the ID in `used`."""
         if self._series.client == used["client"]:
             self._series = _Series()
 

@@ -79,7 +79,7 @@ class Login:
         self._closed = closed
         self._state = (0, "")  # the number of logins, and the token
         self._rejected = 0  # the last login whose token was rejected, so that requests await the next
-        # One for each node, so that a silent node does not delay the requests that have failed over.
+        # A login for each node, so that a silent node does not delay the requests that have failed over.
         self._pending: dict[Node, Signal] = {}
         self._expires = -math.inf
         self._renew_at = math.inf
@@ -127,7 +127,7 @@ class Login:
         if self._config.id_token_file:
             return math.inf  # see renew_identity
         if now() >= self._renew_at:
-            self._plan_renewal()  # in case this one fails
+            self._plan_renewal()  # in case this login fails
             log.debug("logging in at %s before the token expires", node.url)
             try:
                 self._start(node)
@@ -136,7 +136,7 @@ class Login:
         return self._renew_at
 
     def renew_identity(self) -> float:
-        """Logs in with the ID token if that is due, and returns the time until the next call.
+        """Logs in with the ID token if a login is due, and returns the time until the next call.
 
         It also retries a rejection, because the file may get a new token.
         """

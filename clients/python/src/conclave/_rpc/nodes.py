@@ -25,7 +25,7 @@ class Node:
 
 class Nodes:
     """All calls use the current node. Waits and streams move with them, because they cannot tell a
-    silent node from an idle one."""
+    silent node from an idle node."""
 
     def __init__(self, nodes: list[Node]) -> None:
         self.all = nodes

@@ -49,7 +49,7 @@ class Retry:
         return self._backoff.failures > self._backoff.free
 
     def attempt_deadline(self) -> float:
-        """Leaves half of the remaining time to other nodes, because this one may be silent."""
+        """Leaves half of the remaining time to other nodes, because this node may be silent."""
         left = self.deadline - now()
         if len(self._core.nodes.all) > 1:
             left = max(left / 2, min(left, _MIN_ATTEMPT))
@@ -61,7 +61,7 @@ class Retry:
     async def failed(
         self, node: Node, error: Error, signals: tuple[Signal, ...], fail_over: bool = True
     ) -> None:
-        """Prepares the next attempt, or raises if there is no time for one."""
+        """Prepares the next attempt, or raises if there is no time left."""
         if self._last is None or isinstance(self._last, NoResponse) or not isinstance(error, NoResponse):
             self._last = error  # a node's response explains more than another node's silence
         if isinstance(error, NoResponse) and error.misconfigured:

@@ -1,6 +1,6 @@
 """Notices forks, and keeps them out of calls into OpenSSL.
 
-Those release the GIL and take OpenSSL's global locks. The child would inherit such a lock without
+Those calls release the GIL and take OpenSSL's global locks. The child would inherit such a lock without
 its owner, and hang in its first handshake.
 
 A fork by C code that skips Python's hooks is not noticed. Its child keeps the presence streams open,

@@ -20,7 +20,7 @@ from .forks import in_child
 from .patching import Mutex
 
 _MAX_PENDING = 1024
-"""How many records may wait for a blocked handler. Further ones are dropped and counted."""
+"""How many records may wait for a blocked handler. Further records are dropped and counted."""
 _FLUSH_TIMEOUT = 1.0
 
 _logger = logging.getLogger("conclave")

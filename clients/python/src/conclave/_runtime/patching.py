@@ -1,6 +1,6 @@
 """Primitives that keep working if gevent patches the standard library after a client was created.
 
-`gunicorn --preload` does that. A native lock, queue or TLS socket would block all greenlets.
+`gunicorn --preload` causes such a late patch. A native lock, queue or TLS socket would block all greenlets.
 """
 
 import queue

@@ -85,7 +85,7 @@ class Scheduler:
             try:
                 self._threads.spawn(self._run)
             except RuntimeError:  # no thread can start
-                with suppress(ValueError):  # unless one has taken it
+                with suppress(ValueError):  # unless a running thread has taken the task
                     self._ready.remove(task)
                     steps.close()
                 raise

@@ -1,7 +1,7 @@
 """The protocol's logic is written once, as coroutines that wait only in `until`. They have three drivers.
 
-`block` runs one in the calling thread, where `until` blocks and never suspends. A Scheduler runs many on one
-background thread, and conclave.aio runs them in the application's tasks.
+`block` runs a coroutine in the calling thread, where `until` blocks and never suspends. A Scheduler runs many
+on one background thread, and conclave.aio runs them in the application's tasks.
 """
 
 import functools
@@ -78,7 +78,7 @@ def block(steps: Steps[T]) -> T:
 
 
 def blocking(function: Callable[P, Steps[T]]) -> Callable[P, T]:
-    """Turns a coroutine function into a blocking one. `steps_of` returns the original."""
+    """Turns a coroutine function into a blocking function. `steps_of` returns the original."""
 
     @functools.wraps(function)
     def call(*args: P.args, **kwargs: P.kwargs) -> T:
@@ -90,5 +90,5 @@ def blocking(function: Callable[P, Steps[T]]) -> Callable[P, T]:
 
 
 def steps_of(function: Callable[P, T]) -> Callable[P, Steps[T]]:
-    """Returns the coroutine function of a `blocking` one. For a method, pass that of the class."""
+    """Returns the coroutine function that `blocking` has wrapped. For a method, pass `Class.method`."""
     return cast(Callable[P, Steps[T]], vars(function)["_steps"])

@@ -37,14 +37,14 @@ class Threads:
     def spawn(self, task: Callable[[], object]) -> Signal:
         """Runs a task outside the caller's cancellation scope. Returns a signal for its end."""
         done = Signal()
-        if sys.is_finalizing():  # no other thread runs anymore, and starting one would hang
+        if sys.is_finalizing():  # no other thread runs anymore, and starting a thread would hang
             done.fire()
         else:
             (self._take_idle() or self._start()).put((task, done, os.getpid()))
         return done
 
     def provide(self, count: int) -> None:
-        """Starts threads until there are that many, so that `spawn` does not wait for a start."""
+        """Starts threads until there are `count`, so that `spawn` does not wait for a start."""
         with suppress(RuntimeError):  # no thread can start, which `spawn` reports
             while len(self._threads) < count:
                 self._idle[self._start()] = True

@@ -17,7 +17,7 @@ _MIN_GRACE = 0.05
 class Lifetime(NamedTuple):
     ttl: float
     grace: float
-    """The value of `release_on_disconnect`, or 0 if that is off."""
+    """The value of `release_on_disconnect`, or 0 if the setting is off."""
 
 
 def check_grace(seconds: Seconds | None, default: float = 0) -> float:

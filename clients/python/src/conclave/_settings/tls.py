@@ -10,7 +10,7 @@ from ..errors import InvalidArgument
 
 
 class Certificates:
-    """Returns the context for a new connection. While the files are invalid, that is the last valid one."""
+    """Returns the context for a new connection. While the files are invalid, the last context stays."""
 
     def __init__(self, cacert: str, cert: str, key: str) -> None:
         if key and not cert:

@@ -29,7 +29,7 @@ _LOCKS_NOTHING = re.compile(r"\s*(SELECT\b(?!.*\bFOR\b)|SET\b|SHOW\b)", re.IGNOR
 
 
 def _connections(session: orm.Session) -> set[Connection]:
-    """Returns those of the session's transaction. The public interface would open one."""
+    """Returns the connections of the session's transaction. The public interface would open a connection."""
     transaction = session.get_transaction()
     entries = private(transaction, "_connections").values() if transaction else ()
     return {entry[0] for entry in list(entries)}
@@ -60,7 +60,7 @@ def _binding(session: orm.Session) -> dict[str, Any]:
 
 
 def _expire(session: orm.Session) -> None:
-    """Expires all attributes except for version counters, so that those still detect a conflict."""
+    """Expires all attributes except for version counters, so that the counters still detect a conflict."""
     versions = []
     for instance in session.identity_map.values():
         state = orm.attributes.instance_state(instance)
@@ -114,14 +114,14 @@ class _Link(Link):
 
 
 class _Guard:
-    """Watches the transactions of a session or a connection, for as long as that exists.
+    """Watches the transactions of a session or a connection, for as long as it exists.
 
-    A holder that has fenced one transaction also fences the later ones, until its block ends. Those are
+    A holder that has fenced one transaction also fences later transactions, until its block ends. They are
     checked at their first write or their commit: if the row still has the token then, no successor has run
     since their reads. An earlier check would make the successor wait for a session that has only read.
 
     If the block leaves unflushed updates or deletions, the holder also fences their transaction. A read or an
-    insert does not suffice for that: an unrelated write would fail after the holder's work has committed.
+    insert does not extend the fence: an unrelated write would fail after the holder's work has committed.
     """
 
     def __init__(self, owner: orm.Session | Connection) -> None:
@@ -168,7 +168,7 @@ class _Guard:
         return bool(self.tokens or self._due())
 
     def _due(self) -> list[Token]:
-        """Returns the tokens of earlier transactions that the current one has yet to check."""
+        """Returns the tokens of earlier transactions that the current transaction has yet to check."""
         self._kept = {holder: t for holder, t in self._kept.items() if t.is_late or t.is_in_use()}
         checked = {token.holder for token in self.tokens}
         return [token for holder, token in self._kept.items() if holder not in checked]
@@ -311,7 +311,7 @@ class Alchemy(Orm):
                 owner.flush()
             elif any(map(owner.is_modified, owner.dirty)):
                 raise InvalidArgument(_UNFENCED)
-            guard.drop_late()  # the new token may replace that of the same lock
+            guard.drop_late()  # the new token may replace an earlier token of the same lock
         else:
             _require_no_session(owner)
         self.try_advance(tokens)

@@ -71,7 +71,7 @@ class Connection:
     def reserve(self) -> None:
         """Excludes other threads and tasks, whose commit would leave the rest of this block unfenced.
 
-        The driver's status cannot do that, because it changes only once a statement has been sent.
+        The driver's status cannot exclude them, because it changes only once a statement has been sent.
         """
         if _in_use.setdefault(id(self.raw), self) is not self:
             raise InvalidArgument("the connection is already in a transaction of a fence; use another one")
@@ -245,8 +245,8 @@ class _Asyncpg(_Postgres):
 
 
 class _MySQL(Connection):
-    """A deadlock or a DDL statement ends a transaction implicitly. The savepoint reveals that, and without
-    autocommit the statements after it can still be rolled back.
+    """A deadlock or a DDL statement ends a transaction implicitly. The savepoint reveals the end, and
+    without autocommit the later statements can still be rolled back.
     """
 
     dialect = "mysql"

@@ -54,7 +54,7 @@ def note_load(instance: Any, time: float, fields: Iterable[str] | None = None) -
 
 
 def is_loaded_since(instance: Any, field: Any, time: float) -> bool:
-    """A time in the future is that of another machine, and has come through a cache."""
+    """A time in the future is from another machine, and has come through a cache."""
     fields, end = getattr(instance._state, _FIELDS, {}), now()
     times = getattr(instance._state, _ROW), fields.get(field.name, -1), fields.get(field.attname, -1)
     return any(time <= each <= end for each in times)

@@ -73,7 +73,7 @@ def _writes_loaded_value(instance: Any, field: Any) -> bool:
 
 
 def _before_save(instance: Any, using: str, update_fields: Collection[str] | None, **_: object) -> None:
-    if instance.pk is None:  # also that of a loaded instance, which is how Django copies a row
+    if instance.pk is None:  # also on a loaded instance, which is how Django copies a row
         note_load(instance, now())
     else:
         _require_fresh(using, [instance], update_fields)

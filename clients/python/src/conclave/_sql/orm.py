@@ -38,7 +38,7 @@ class Link(Connection):
             complete(token.advance(self))
 
     def join(self, tokens: list[Token], record: bool = True) -> Callable[[], None]:
-        """Fences the open transaction. The result raises if that must not commit."""
+        """Fences the open transaction. The result raises if the transaction must not commit."""
         warn_if_untested(self.driver)
         complete(self.sql.require_transaction())
         for token in tokens:

@@ -112,7 +112,7 @@ class Postgres(Statements):
         )
         if await self.text(uncontended, id, name, *row, str(ms), id):
             return
-        # A DO block takes no parameters. sdk/sqlfence/postgres.go explains this one.
+        # A DO block takes no parameters. sdk/sqlfence/postgres.go explains this block.
         name, origin = (
             f"convert_from(decode('{text.encode().hex()}', 'hex'), 'UTF8')" for text in (name, row.origin)
         )

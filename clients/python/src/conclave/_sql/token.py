@@ -108,7 +108,7 @@ class Token:
             mine.fire()
 
     async def check(self, db: Connection, record: bool) -> None:
-        """Fences the application's transaction. With `record`, that may also record the token."""
+        """Fences the application's transaction. With `record`, the transaction may also record the token."""
         if self.is_late:
             await self._check_late(db)
             return
@@ -167,7 +167,7 @@ class Token:
         """Raises, unless the holder is current and the database merely lacks its token."""
         origin, token = self.row
         try:
-            # Only the server can tell a successor's token from that of another cluster.
+            # Only the server can tell a successor's token from another cluster's token.
             await db.verify(self._tenure)
         except Error as error:
             self.raise_if_ended()

@@ -122,7 +122,7 @@ class Link:
         resumable: bool = False,
         rank: float = 0,
     ) -> tuple["Responses", Any]:
-        """Opens a stream, and reads its first message. Only one that can resume shares a connection."""
+        """Opens a stream, and reads its first message. Only a stream that can resume shares a connection."""
         while True:
             pipeline = await self._pipeline_for(name, token, deadline, signals) if resumable else None
             body = requests[0] if pipeline else b"".join(map(envelope, requests))

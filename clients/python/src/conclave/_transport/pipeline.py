@@ -39,7 +39,7 @@ _UNIMPLEMENTED = 12
 
 
 class Pipeline(Carrier):
-    """Only its own thread uses the socket. That never stops reading, and calls no application code.
+    """Only its own thread uses the socket. That thread never stops reading, and calls no application code.
 
     Like Signal, it takes no lock, because a signal handler or the garbage collector may make a call.
     """

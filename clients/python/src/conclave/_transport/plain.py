@@ -18,13 +18,13 @@ from .connect import Interrupted, NoResponse, Transport, no_response
 from .exchange import Carrier, Exchange, StreamExchange
 
 _TURN = 0.5
-"""How long a wait or a stream keeps its connection while others need one."""
+"""How long a wait or a stream keeps its connection while others need a connection."""
 _TURNS_PER_TICK = 25
 """Each needs a new connection. More would take the GIL from the renewals."""
 _MAX_CONNECTING = 8
 """How many waits and streams connect at once. The TLS handshakes of all of them would starve the renewals."""
 _SLOW_CONNECT = 2.0
-"""When a connection no longer counts as one of those, because its node may be silent."""
+"""When a connection no longer counts toward _MAX_CONNECTING, because its node may be silent."""
 _STALE_TOKEN = 0.1
 """After this time in the queue, a request gets the newest token."""
 _MAX_UNREAD = 16
@@ -119,7 +119,7 @@ class PlainCarrier(Carrier):
                 self._add_thread()
 
     async def _rotate(self) -> None:
-        """Ends no turn while earlier ones are being replaced, so a busy process takes fewer."""
+        """Ends no turn while earlier requests are being replaced, so a busy process takes fewer turns."""
         while self._open and not await until((self._closed,), _TURN / 2):
             with suppress(RuntimeError):
                 self._add_thread()
