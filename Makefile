@@ -215,6 +215,9 @@ test/clients/conformance: build $(BUF) $(TSC) $(JAR)
 
 # Run the mutants of the clients and the server whose names match RUN, such as RUN=python/renew.
 mutants: build $(BUF) $(TSC) $(JAR)
+	@matched=$$(go test -vet=off -v -run='^TestMutantsApply$$/$(RUN)' ./test/clients/conformance && \
+		go test -vet=off -v -run='^TestPlants$$/$(firstword $(subst /, ,$(RUN)))' ./test/faults/planted) || { echo "$$matched"; exit 1; }; \
+	grep -qE '^=== RUN +(TestMutantsApply/[^/]+|TestPlants)/' <<<"$$matched" || { echo 'RUN=$(RUN) matches no mutant' >&2; exit 1; }
 	cd clients/typescript && npm run --silent generate
 	$(PYTHON) $(TEST) -timeout=90m -run='^TestMutants$$/$(RUN)' ./test/clients/conformance -args -mutants
 	$(TEST) -timeout=90m -run='^TestPlantsAreAlive$$/$(firstword $(subst /, ,$(RUN)))' ./test/faults/planted -args -alive

@@ -18,15 +18,17 @@ var alive = flag.Bool("alive", false, "run TestPlantsAreAlive")
 // is there.
 func TestPlants(t *testing.T) {
 	for _, p := range All {
-		if _, err := p.Overlay(t.Context(), root, t.TempDir()); err != nil {
-			t.Error(err)
-		}
-		if !hasTest(t, p.Package, p.Test) {
-			t.Errorf("%s: %s has no %s", p.Name, p.Package, p.Test)
-		}
-		if p.Name == "" || p.Bug == "" || p.Fault == "" || p.Workloads == "" || p.Checker == "" {
-			t.Errorf("%s: something is not said", p.Name)
-		}
+		t.Run(p.Name, func(t *testing.T) {
+			if _, err := p.Overlay(t.Context(), root, t.TempDir()); err != nil {
+				t.Error(err)
+			}
+			if !hasTest(t, p.Package, p.Test) {
+				t.Errorf("%s: %s has no %s", p.Name, p.Package, p.Test)
+			}
+			if p.Name == "" || p.Bug == "" || p.Fault == "" || p.Workloads == "" || p.Checker == "" {
+				t.Errorf("%s: something is not said", p.Name)
+			}
+		})
 	}
 }
 
