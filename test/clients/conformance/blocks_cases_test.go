@@ -156,8 +156,14 @@ var codeCases = map[string]func(*rig){
 		}
 		install(former)
 		r.restart(env...)
+		var waiting *operation
+		if r.client == wrapper { // each other command is a new process
+			waiting = r.start("lock", fields{"name": "m", "ttl_ms": longTTL})
+		}
 		r.start("add", fields{"name": "c", "timeout_ms": time.Second}).fails()
-		install(current)
+		if install(current); waiting != nil {
+			waiting.ok()
+		}
 		r.do("add", fields{"name": "c"})
 	},
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
 )
 
@@ -30,7 +31,16 @@ func avoidsFailedLeader(fault proxy.Handler) func(*rig) {
 	return func(r *rig) {
 		var leader, faults atomic.Int64
 		leader.Store(-1)
-		r.Handle("AddCounter", func(c *proxy.Call) {
+		method, send := "AddCounter", func() { r.do("add", fields{"name": "c", "timeout_ms": 6 * time.Second}) }
+		if r.client == wrapper { // only a worker makes several calls
+			worker := r.work(1)
+			method, send = "Txn", func() { // the ack, which also claims the next job
+				id := r.enqueue(conclave.WithRetain(time.Hour))
+				r.do("finish", fields{"of": worker, "job": worker.event("job").Job})
+				r.jobIn(id, conclave.JobDone)
+			}
+		}
+		r.Handle(method, func(c *proxy.Call) {
 			leader.CompareAndSwap(-1, int64(c.Node))
 			if int64(c.Node) == leader.Load() {
 				faults.Add(1)
@@ -42,7 +52,7 @@ func avoidsFailedLeader(fault proxy.Handler) func(*rig) {
 			c.Reply(res)
 		})
 		for range 4 {
-			r.do("add", fields{"name": "c", "timeout_ms": 6 * time.Second})
+			send()
 			r.elapse(time.Second / 2)
 		}
 		r.require(faults.Load() == 1, "the failed leader got %d calls, want 1", faults.Load())

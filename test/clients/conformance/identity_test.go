@@ -55,12 +55,17 @@ var identityCases = map[string]func(*rig){
 	// The client is idle, so no rejection causes these logins.
 	"IDToken/BackgroundLogin": func(r *rig) {
 		file := r.withIdentity()
-		r.do("add", fields{"name": "c"})
+		op, with, method := "put", fields{"key": "k", "value": ""}, "Put"
+		if r.client == wrapper { // each other command is a new process
+			op, with, method = "release", fields{"of": r.lock(longTTL)}, "RevokeLease"
+		} else {
+			r.do("add", fields{"name": "c"})
+		}
 		r.rotate(file, r.cluster.issuer.Expired(idSubject), 2)
 		r.rotate(file, r.cluster.issuer.Token(idSubject, nil), 2)
 		r.rotate(file, r.cluster.issuer.Expired(idSubject), 2)
-		r.start("put", fields{"key": "k", "value": ""}).response() // the old login may have expired by now
-		r.require(len(r.Calls("Put")) > 0, "the client dropped its login when the renewal failed")
+		r.start(op, with).response() // the old login may have expired by now
+		r.require(len(r.Calls(method)) > 0, "the client dropped its login when the renewal failed")
 	},
 
 	"IDToken/StreamsOutliveLogins": func(r *rig) {

@@ -75,7 +75,11 @@ var sessionCases = map[string]func(*rig){
 		r.Handle("RenewLease", (*proxy.Call).Hang)
 		r.Handle("WatchLease", (*proxy.Call).Hang)
 		arrived, deliver := r.delay("GrantLease")
-		session := r.start("session", fields{"ttl_ms": ttl})
+		op := "session"
+		if r.client == wrapper { // it has a session only for a grant
+			op = "lock"
+		}
+		session := r.start(op, fields{"name": "m", "ttl_ms": ttl})
 		r.await("the lease", arrived)
 		expires := time.Now().Add(ttl)
 		r.Handle("GrantLease", (*proxy.Call).Hang)
