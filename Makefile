@@ -173,7 +173,7 @@ REGULAR = $(TIER)
 CACHED_TEST = CONCLAVE_TEST_TIER=$(TIER) $(GOTEST) -vet=off -timeout=15m
 TEST        = CONCLAVE_TEST_BINARY=$(BINARY) $(CACHED_TEST) -count=1
 
-$(GOTEST): $(wildcard internal/dev/gotest/*.go internal/dev/testtier/*.go)
+$(GOTEST): $(wildcard internal/dev/gotest/*.go internal/dev/leaks/*.go internal/dev/testtier/*.go)
 	go build -o $@ ./internal/dev/gotest
 
 # The tests beside the product's code.

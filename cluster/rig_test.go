@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/dev/leaks"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -20,7 +22,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	simtest.Each(m, func() { goleak.VerifyTestMain(m, goleak.IgnoreCurrent()) })
+	simtest.Each(m, func() { os.Exit(leaks.Run(m, goleak.IgnoreCurrent())) })
 }
 
 // patience is the timeout of every step of these tests.

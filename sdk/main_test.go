@@ -35,10 +35,10 @@ func run(m *testing.M) (code int, err error) {
 	}
 	endpoints = []string{url}
 	code = m.Run()
-	if err := stop(); err != nil || code != 0 {
+	if err := stop(); err != nil {
 		return code, err
 	}
-	return 0, goleak.Find(before)
+	return code, goleak.Find(before) // also after a failure; see leaks.Run
 }
 
 func startNode() (url string, stop func() error, err error) {

@@ -3,6 +3,7 @@ package dns
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -10,10 +11,10 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
-	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/dev/leaks"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -21,7 +22,7 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Run(m)) }
 
 const (
 	serving  = logv1.InstanceStatus_INSTANCE_STATUS_SERVING

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/dev/leaks"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testport"
 	"github.com/conclavehq/conclave/internal/security/secure"
@@ -34,7 +36,7 @@ import (
 // The HTTP server waits half a second for the other side before it closes a connection whose
 // body it did not read to the end.
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
+	os.Exit(leaks.Run(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait")))
 }
 
 // patience is how long anything in these tests may take.

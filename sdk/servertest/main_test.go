@@ -56,10 +56,10 @@ func run(m *testing.M) (code int, err error) {
 		return 0, err
 	}
 	code = m.Run()
-	if err := stop(); err != nil || code != 0 {
+	if err := stop(); err != nil {
 		return code, err
 	}
-	return 0, goleak.Find(before)
+	return code, goleak.Find(before) // also after a failure; see leaks.Run
 }
 
 func startNode() (stop func() error, err error) {

@@ -22,6 +22,7 @@ func TestOnlyLateTestsAreRepeated(t *testing.T) {
 		{"TestAlwaysLate", "repeated alone, and failed: " + subject + " TestAlwaysLate\n", false},
 		{"TestUntimed", "", false},
 		{"TestLateOnce|TestUntimed", "", false},
+		{"TestLateOnce|TestLeak", "", false},
 		{"TestLateRace", "", false},
 		{"TestLatePanic", "", false},
 	} {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclavehq/conclave/internal/dev/leaks"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
@@ -40,7 +41,7 @@ type results struct {
 	// failed has the tests that have failed. Each of those without a failed subtest is also in late if it or a parent
 	// has found the machine late, and otherwise in unexplained.
 	failed, late, unexplained []testID
-	// broken is set if a package has not run all its tests, has a data race, or has failed for another reason.
+	// broken is set if a package has not run all its tests, has a data race or a goroutine leak, or has failed for another reason.
 	broken bool
 }
 
@@ -62,7 +63,7 @@ func (r *results) read(events io.Reader) error {
 		case "build-output":
 			r.print(e.Output)
 		case "output":
-			r.broken = r.broken || strings.Contains(e.Output, "WARNING: DATA RACE")
+			r.broken = r.broken || strings.Contains(e.Output, "WARNING: DATA RACE") || strings.Contains(e.Output, leaks.Mark)
 			if !strings.HasPrefix(e.Output, "=== ") {
 				r.running[e.testID] = append(r.running[e.testID], e.Output)
 			}

@@ -195,7 +195,7 @@ var bans = []ban{
 	},
 	{
 		in:     everywhere,
-		except: []string{"conclavetest/...", "benchmarks/...", "internal/dev/gotest", "test/compat/...", "test/faults/...", "test/rig/launch", "test/rig/profile"},
+		except: []string{"conclavetest/...", "benchmarks/...", "internal/dev/gotest", "internal/dev/leaks", "test/compat/...", "test/faults/...", "test/rig/launch", "test/rig/profile"},
 		not:    testOnly,
 		why:    "test libraries stay out of the binary",
 	},

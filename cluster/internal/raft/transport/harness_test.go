@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"net"
+	"os"
 	"testing"
 	"time"
 
@@ -10,13 +11,14 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 	"github.com/rs/zerolog"
-	"go.uber.org/goleak"
+
+	"github.com/conclavehq/conclave/internal/dev/leaks"
 )
 
 // timeout is the timeout of every wait in these tests.
 const timeout = 20 * time.Second
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Run(m)) }
 
 // testPeer is one node without a NodeHost: a mux and a transport on it.
 type testPeer struct {

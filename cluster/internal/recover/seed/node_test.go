@@ -20,9 +20,9 @@ import (
 	"github.com/lni/dragonboat/v4/logger"
 	"github.com/lni/dragonboat/v4/statemachine"
 	"github.com/rs/zerolog"
-	"go.uber.org/goleak"
 
 	"github.com/conclavehq/conclave/cluster/internal/raft/transport"
+	"github.com/conclavehq/conclave/internal/dev/leaks"
 	"github.com/conclavehq/conclave/internal/dev/testport"
 )
 
@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 	for _, name := range []string{"dragonboat", "transport", "raft", "rsm", "logdb", "config", "raftpb", "grpc", "tests", "utils", "tools"} {
 		logger.GetLogger(name).SetLevel(logger.CRITICAL)
 	}
-	goleak.VerifyTestMain(m)
+	os.Exit(leaks.Run(m))
 }
 
 func within(t *testing.T) context.Context {

@@ -8,8 +8,11 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/conclavehq/conclave/internal/dev/leaks"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
+
+func TestMain(m *testing.M) { os.Exit(leaks.Run(m)) }
 
 // isFirstRun reports whether a test has not run before.
 func isFirstRun(t *testing.T) bool {
@@ -58,6 +61,10 @@ func TestUntimed(t *testing.T) {
 		stall(t)
 		t.Error("flaky")
 	}
+}
+
+func TestLeak(*testing.T) {
+	go func() { select {} }()
 }
 
 func TestLateRace(t *testing.T) {
