@@ -20,8 +20,7 @@ import (
 // claimKeeper extends the claims of a session, each when half of its time is
 // left. It has one goroutine while there are claims, and otherwise none.
 type claimKeeper struct {
-	session  *Session
-	requests claimRequests
+	session *Session
 
 	mu      sync.Mutex // protects the fields below
 	due     claimSchedule
