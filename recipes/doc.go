@@ -19,7 +19,7 @@
 //	auth       users, roles and permissions
 //	system     nodes, shards and namespaces; uses auth
 //
-// To read a recipe, start with its doc.go, and then its recipe.go, which lists what it adds to package core.
+// To read a recipe, start with its doc.go. If it adds anything to package core, its recipe.go lists what.
 //
 // [Decide] applies a command and [Answer] answers a query; dispatch.go, which is generated, finds the rule.
 // [Catalog] lists the recipes for package core, and restore.go takes them through a restore. Package model is

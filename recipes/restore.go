@@ -15,8 +15,8 @@ func Rebuild(tx core.Tx) {
 	core.RebuildLeaseTimers(tx)
 }
 
-// Refound takes a namespace into a new cluster that begins with this state. What the cluster
-// before gave out after it is unknown, so all numbers go on far above: revisions, which are
+// Refound takes a namespace into a new cluster that begins with this state. What the former
+// cluster issued after the backup is unknown, so all numbers continue far above: revisions, which are
 // tokens (promise R2), and the IDs of jobs, nodes, namespaces and users. The next revisions of the
 // history are unknown, too: it ends, or has a gap.
 func Refound(tx core.Tx, cmd *logv1.Refound) (*logv1.RefoundResult, *logv1.Refusal) {

@@ -6,7 +6,7 @@ import (
 	"github.com/conclavehq/conclave/internal/format/keys"
 )
 
-// NameColumn encodes the column of an ownedMutex, ownedTerm and the like.
+// NameColumn encodes the only column of an owned item or a timer that has just a name.
 func NameColumn(name string) []byte { return keys.Name(nil, name) }
 
 // TicketColumns encodes the columns of a wait.

@@ -10,7 +10,7 @@ import (
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 )
 
-// Recipe describes what a recipe adds to the mechanisms of this package. Each recipe has one, in its
+// Recipe describes what a recipe adds to the mechanisms of this package. It is in the recipe's
 // recipe.go. All fields are optional.
 type Recipe struct {
 	// Owned has the kinds of items that the recipe lists under sessions.
@@ -42,7 +42,7 @@ type Recipe struct {
 	Replay  func(r Reader, cmd *logv1.Command, result *logv1.Result)
 	// CompleteTicket adds to the event of a ticket what its record only refers to.
 	CompleteTicket func(r Reader, rec *storagev1.TicketRecord, event *queryv1.TicketEvent)
-	// Renewed runs at the next renewal of a session that the recipe has marked as awaited.
+	// Renewed runs at the next renewal of a session whose LeaseRecord has AwaitedAtBarrier.
 	Renewed func(tx Tx, leaseID int64)
 
 	// Restore is the recipe's step when a namespace begins in a new cluster, and RestoreSystem its step for

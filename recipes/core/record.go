@@ -24,7 +24,7 @@ func Load(r Reader, key []byte, rec record) bool {
 	return true
 }
 
-// Decode decodes a scanned record, panicking as load does.
+// Decode decodes a scanned record, panicking as Load does.
 func Decode(key, value []byte, rec record) {
 	if err := rec.UnmarshalVT(value); err != nil {
 		panic(fmt.Sprintf("recipes: record at key %x does not decode: %v", key, err))

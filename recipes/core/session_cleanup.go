@@ -8,7 +8,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// A session with more owned items than one command may release ends in steps. The first commit
+// If one command cannot release all items of a session, the session ends in steps. The first commit
 // removes the lease and its keys, marks the session as ending and takes the first step; a timer
 // takes the others. Until then its remaining holds block others as those of an expired session
 // do, but they pass no guard, nobody can act on them, and the lease ID cannot be granted.

@@ -85,7 +85,7 @@ func firstDue(r Reader, table keys.Table) (due Clock, found bool) {
 type DueTimer struct {
 	key []byte
 	Due Clock
-	// Columns are those that the timer was armed with. Until it fires, they follow its kind.
+	// Columns is the rest of the key after the due time. TimerType.Fire gets it without the leading kind.
 	Columns []byte
 	// AtLimit is set if the leader has found no space for the results of jobs.
 	AtLimit bool

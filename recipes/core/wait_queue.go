@@ -19,7 +19,7 @@ type WaitQueue[W waiter] struct {
 	Bound  TimerKind
 	Blank  func() W
 	Until  func(W) int64 // the log clock at which a wait ends, 0 if only with its session
-	// owned returns how a waiter's session owns its wait; nil if always as wait and ticket.
+	// Owned returns how a waiter's session owns its wait; nil if always as wait and ticket.
 	Owned func(w W, name string, ticket int64) (OwnedKind, []byte)
 }
 
@@ -124,7 +124,7 @@ func (l WaitQueue[W]) First(r Reader, name string) (first *Queued[W]) {
 // maxSkipped is how many waiters of ended sessions stay in a queue when it is served.
 const maxSkipped = 16
 
-// Next is first for a queue that is about to be served. From format 9, if it has to skip more than
+// Next is First for a queue that is about to be served. From format 9, if it has to skip more than
 // maxSkipped waiters, it ends those waits and returns them. Otherwise a mass expiry would skip all
 // of them again for each hold or claim that it releases.
 func (l WaitQueue[W]) Next(tx Tx, name string) (next *Queued[W], dropped []*Queued[W]) {

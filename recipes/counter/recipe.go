@@ -12,7 +12,7 @@ const waitCounter core.WaitKind = 1
 var Recipe = &core.Recipe{
 	Waits:   []core.WaitType{{Kind: waitCounter, Thing: logv1.Thing_THING_COUNTER, Called: "counter"}},
 	Cancels: cancels,
-	Restore: skipIssuedIDs, // for a current restore, see restore.go
+	Restore: skipIssuedIDs, // only for old entries; today a counter skips its IDs at its next take (restore.go)
 }
 
 func cancels(r core.Reader, cmd *logv1.Command) (leaseID int64, waits bool) {

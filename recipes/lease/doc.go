@@ -5,7 +5,7 @@
 //
 //   - A lease ends exactly at its deadline on the log clock, and a renewal after that fails. A client that counts its TTL
 //     from before it sent the renewal therefore stops first.
-//   - A renewal writes only the deadline and takes no revision, because it is the most frequent command.
+//   - An ordinary renewal writes only the deadline and takes no revision, because it is the most frequent command.
 //   - A session with presence streams (presence.go) has two of them. A crashed node closes one, and a crashed client both.
 //     Only the close of both shortens the deadline, to the grace period, and then only a new stream renews the session.
 //

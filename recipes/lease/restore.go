@@ -8,8 +8,8 @@ import (
 )
 
 // Restore gives all leases their full TTL again, because their clients need time to find
-// the new cluster. With end_sessions, those that own anything are due now instead. All are before the
-// first of them ends, so that nothing is granted to the others.
+// the new cluster. With end_sessions, those that own anything are due now instead. All of them are due before the
+// first one ends, so that nothing is granted to the others.
 func Restore(tx core.Tx, cmd *logv1.Refound) (due int64) {
 	prefix := keys.Prefix(tx.Namespace(), keys.LeaseDeadline)
 	var leases []int64

@@ -9,8 +9,8 @@ import (
 	"github.com/conclavehq/conclave/recipes/core"
 )
 
-// ListWaits returns the waits of all sessions of a namespace. A page ends after so
-// many owned items, whether they are waits or not.
+// ListWaits returns the waits of all sessions of a namespace. A page ends after
+// core.PageLimit owned items, whether they are waits or not.
 func ListWaits(r core.Reader, q *queryv1.ListWaits) (*queryv1.ListWaitsResult, *logv1.Refusal) {
 	prefix := keys.Prefix(r.Namespace(), keys.LeaseOwns)
 	from := slices.Concat(prefix, q.GetFrom())

@@ -42,9 +42,9 @@ func dropMutexWaiter(tx core.Tx, name string, ticket int64, outcome logv1.Ticket
 	grantToWaiters(tx, endReservations(tx, p, name)...)
 }
 
-// headIsAlive reports whether the first waiter has a live session. If it is
-// not, the end of that session, which follows, looks again: so a thousand dead waiters are
-// not passed a thousand times.
+// headIsAlive reports whether the first waiter has a live session. If its session has expired,
+// the removal of that session examines the queue again. So a thousand expired waiters are
+// not skipped a thousand times.
 func headIsAlive(r core.Reader, name string, m *storagev1.MutexRecord) bool {
 	if m.Waiting == 0 {
 		return false

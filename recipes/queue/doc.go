@@ -9,7 +9,8 @@
 //	           │  its turn in the group  │ │                           └─ no attempt left ──▶ DEAD
 //	        BLOCKED ─────────────────────┘ └────────────────────── kick ───────────────────────┘
 //
-// A new job starts as ready, delayed or blocked. A cancellation removes a job in any state.
+// A new job starts as ready, delayed or blocked. A burial makes an unfinished job dead, and a cancellation removes
+// a job in any state.
 //
 // # Records
 //
@@ -17,10 +18,12 @@
 //	Job, JobBody         a job, and its body apart from it, so that a change of state does not rewrite the body
 //	JobReady, LanedReady the ready jobs by priority and ID (index.go)
 //	JobState             the jobs in the other states by ID
+//	JobCompletion        the done jobs in the order of their acks
 //	QueueWaiter          the waiting workers, by ticket (wait.go)
 //
 // A claim also has a timer and is an owned item of its worker's session. The jobs of one claim share those records as a
-// claim set (claim_set.go). The files for groups, lanes, deduplication, suspects and outcomes list their own tables.
+// claim set (claim_set.go). The files for groups, lanes, suspects and outcomes list their own tables, and keys.go builds
+// the common keys.
 //
 // # Invariants
 //
@@ -29,9 +32,10 @@
 //   - No live worker waits while a job can be claimed. A command opens the queue, changes jobs and closes it, and close
 //     serves the waiting workers (queue.go). So a new claim never overtakes a waiting one. After a resume, which may
 //     free any number of jobs, the queue's timer serves them in steps.
-//   - Only the current receipt acts on a claim (claim.go, finish.go). It is the revision of the grant, so it is a fencing token.
-//   - A claim reads only the heads of indexes, so its cost does not depend on the backlog. A job that must not run is
-//     therefore never ready: it is blocked or delayed.
+//   - A worker acts on a claim only with the current receipt (claim.go, finish.go). The receipt is the revision of the grant,
+//     so it is a fencing token.
+//   - A claim reads only the heads of indexes, so its cost does not depend on the backlog. A job that waits for its group
+//     or its time is therefore not ready, and a paused lane is not in the order of lanes (lane_pause.go).
 //   - Job IDs never repeat, also after a deletion or a restore (restore.go).
 //
 // # Which job is next
@@ -48,10 +52,13 @@
 //
 // # When an attempt counts
 //
-// An attempt counts when the worker may have started it. If a job is granted to a worker that has waited, or ahead of a
+// An attempt counts unless its worker may never have received the job. If a job is granted to a worker that has waited, or ahead of a
 // free handler (ahead.go), or for its last attempt, the claim is unconfirmed until the worker's first extension. The loss
-// of an unconfirmed claim returns the attempt. Jobs are claimed ahead only where mechanisms 2, 3 and 5 do not apply,
-// because a job that waits in a worker would escape them.
+// of an unconfirmed claim returns the attempt. A worker may start the job before it confirms, except in the last attempt,
+// with a short time limit, or after such a claim was lost. So a job that crashes its worker is still dead in the end.
+//
+// Jobs are claimed ahead only where mechanisms 2, 3 and 5 do not apply, because a job that waits in a worker would
+// escape them.
 //
 // # After the end
 //

@@ -7,7 +7,7 @@ import (
 	"github.com/conclavehq/conclave/recipes/core"
 )
 
-// This file only replays old entries, and reads what they have stored. No current command reaches it.
+// This file only replays old entries, and reads what they have stored.
 //
 // In 0.6.0, retained done jobs gave way to new jobs, and results were dropped at a limit. The table JobDone has the
 // jobs that were retained in format 16, in the order of their acks.

@@ -6,8 +6,8 @@ import (
 	"github.com/conclavehq/conclave/recipes/core"
 )
 
-// restore has the IDs of jobs go on above those that the cluster before may have given
-// out, also in queues that this state does not know.
+// restore makes job IDs continue above those that the former cluster may have issued,
+// also in queues that the backup does not have.
 func restore(tx core.Tx, cmd *logv1.Refound) {
 	recovery := core.LoadRecovery(tx)
 	recovery.LastJobId = core.Raised(cmd, recovery.GetLastJobId())

@@ -104,8 +104,8 @@ func (j *job) suspicion() string {
 	return suspected
 }
 
-// excluded reports whether a ready job must not go to a worker. To bound the work of a command, that is no
-// longer so once it has postponed as many jobs as one claim can take.
+// excluded reports whether a ready job must not go to a worker. To bound the work of a command, no job
+// is excluded once the command has postponed as many jobs as one claim can take.
 func (q *openQueue) excluded(j *job, worker *storagev1.QueueWaiterRecord) bool {
 	return q.postponed < maxJobsPerCall && q.suspect(j) && runsSuspect(q.tx, worker)
 }

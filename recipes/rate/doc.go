@@ -1,7 +1,7 @@
 // Package rate has rate limits, as token buckets. docs/recipes/rate.md has the guarantees.
 //
-// A caller that finds too few tokens takes them anyway, and is told how long to wait. So there is no wait queue, and
-// nothing is granted later.
+// A caller that finds too few tokens takes them anyway, and is told how long to wait, unless it does not accept so long
+// a wait. So there is no wait queue, and nothing is granted later.
 //
 // # Records
 //

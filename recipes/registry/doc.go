@@ -11,8 +11,9 @@
 //
 // # Invariants
 //
-//   - An instance belongs to one session, and goes in the commit that ends it. So no caller is sent to a dead instance
-//     afterwards. Another session can take over the ID only if it names that session as its former one.
+//   - An instance belongs to one session, and goes in the commit that ends it, unless the session ends in steps. So no
+//     caller is sent to a dead instance afterwards. Another session can take over the ID only if it names the owner as its
+//     former session.
 //   - Each visible change takes a revision and emits one event, and an update that changes nothing does neither. A watch
 //     from the revision of a list therefore has no gap, and health reports do not wake watchers.
 //   - Only an administrator ends an administrator's drain. Otherwise the instance's next health report would.
