@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/connection"
 )
 
@@ -14,7 +15,8 @@ import (
 //
 // Unary calls share three pipelines on separate connections, so that no kind queues
 // behind another: calls that are answered at once, waits, and the renewals of sessions
-// and claims. Watches of keys share a stream. It and all other streams use one HTTP/2
+// and claims. The loss streams of sessions, whose messages are small and rare, share the
+// last. Watches of keys share a stream. It and all other streams use one HTTP/2
 // connection: thousands of them need few sockets, and pings find a dead peer.
 //
 // Where shared streams do not work, calls that are answered at once use a pool of
@@ -46,6 +48,13 @@ type Streams struct {
 	*connection.Services
 	// Watches is what Config.NewWatches has returned.
 	Watches any
+	// renewals is Node.Renewals.
+	renewals *connection.Services
+}
+
+// Losses follows the losses of a session.
+func (s *Streams) Losses(ctx context.Context, req *conclavev1.WatchLeaseRequest) (*connection.Losses, error) {
+	return s.renewals.Losses(ctx, s.Services, req)
 }
 
 // node returns the node at a URL without connecting to it.
@@ -57,8 +66,8 @@ func (c *Client) node(url string) *Node {
 			c.ConsiderHint(n, leader)
 		}
 	}
-	n.Long = &Streams{c.Connections.Long(address), c.newWatches(c.Connections, address, led)}
 	n.Quick, n.Renewals = c.Connections.Quick(address, led), c.Connections.Long(address)
+	n.Long = &Streams{c.Connections.Long(address), c.newWatches(c.Connections, address, led), n.Renewals}
 	return n
 }
 

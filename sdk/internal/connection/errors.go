@@ -46,7 +46,8 @@ func (r *Refusal) Error() string { return r.Message }
 // separate request would have returned.
 func refusal(failure *conclavev1.CallError) error {
 	if failure.GetInfo().GetReason() != conclavev1.ErrorReason_ERROR_REASON_UNSPECIFIED {
-		return &Refusal{Message: failure.GetMessage(), Info: failure.GetInfo()}
+		crowded := failure.GetInfo().GetReason() == conclavev1.ErrorReason_ERROR_REASON_OVERLOADED && connect.Code(failure.GetCode()) == connect.CodeUnavailable
+		return &Refusal{Message: failure.GetMessage(), Info: failure.GetInfo(), TooManyConns: crowded}
 	}
 	return connect.NewWireError(connect.Code(failure.GetCode()), errors.New(failure.GetMessage()))
 }

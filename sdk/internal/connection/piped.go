@@ -33,6 +33,9 @@ type pipedCall struct {
 	// repeats is set if the call would take effect again when it is sent again.
 	repeats bool
 
+	// stream is set if the call has more than one reply.
+	stream *pipedStream
+
 	timer *time.Timer // nil until a call needs it
 }
 

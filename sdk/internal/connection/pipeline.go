@@ -75,7 +75,8 @@ type pipeline struct {
 	queue   []*pipedCall
 	sent    map[uint64]*pipedCall
 	cancels []uint64
-	open    *conversation // nil if there is no stream
+	acks    []*conclavev1.Call // of the messages of streams
+	open    *conversation      // nil if there is no stream
 }
 
 // conversation is one open stream. Its fields are protected by pipeline.mu,
@@ -128,7 +129,9 @@ func (p *pipeline) enqueue(c *pipedCall) (own *conversation, ok bool) {
 	p.queue = append(p.queue, c)
 	first := len(p.queue) == 1
 	idle := p.idleLocked(c)
-	if idle != nil && idle.turns.takeLocked() {
+	if idle != nil && c.stream != nil {
+		idle.turns.recallLocked()
+	} else if idle != nil && idle.turns.takeLocked() {
 		own = idle
 	}
 	p.mu.Unlock()

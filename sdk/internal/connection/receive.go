@@ -62,7 +62,7 @@ func (p *pipeline) fail(sent, queued error) {
 		c.state = callOver
 	}
 	clear(p.sent)
-	p.queue, p.cancels = nil, nil
+	p.queue, p.cancels, p.acks = nil, nil, nil
 	p.mu.Unlock()
 	for _, c := range over {
 		c.done <- struct{}{}
@@ -99,6 +99,10 @@ func (p *pipeline) answered(conv *conversation, response *conclavev1.PipelineRes
 		if c == nil {
 			conv.unread -= conv.forgotten[reply.GetCallId()]
 			delete(conv.forgotten, reply.GetCallId())
+			continue
+		}
+		if c.stream != nil && reply.GetMore() {
+			c.stream.addLocked(reply)
 			continue
 		}
 		delete(p.sent, reply.GetCallId())

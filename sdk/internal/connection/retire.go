@@ -68,7 +68,7 @@ func (p *pipeline) reject() {
 	p.identity.CompareAndSwap(id, &identity{token: id.token, rejected: true})
 }
 
-// closeIfDrained stops a retired pipeline once it has no calls.
+// closeIfDrained stops a retired pipeline once it has no calls but streams, which then open again.
 func (p *pipeline) closeIfDrained() {
 	if !p.retired.Load() {
 		return
@@ -76,7 +76,12 @@ func (p *pipeline) closeIfDrained() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
-	if p.running && len(p.sent) == 0 && !slices.ContainsFunc(p.queue, func(c *pipedCall) bool { return c.state == callQueued }) {
+	for _, c := range p.sent {
+		if c.stream == nil {
+			return
+		}
+	}
+	if p.running && !slices.ContainsFunc(p.queue, func(c *pipedCall) bool { return c.state == callQueued && c.stream == nil }) {
 		p.stop()
 	}
 }

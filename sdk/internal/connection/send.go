@@ -53,7 +53,7 @@ func (p *pipeline) carry(conv *conversation) (more, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	conv.sending = false
-	return len(p.queue) > 0 || len(p.cancels) > 0, true
+	return len(p.queue) > 0 || len(p.cancels) > 0 || len(p.acks) > 0, true
 }
 
 // send sends the queued calls until the stream ends.
@@ -135,6 +135,7 @@ func (p *pipeline) fillLocked(conv *conversation) {
 		request.Calls = append(request.Calls, &conclavev1.Call{CallId: id, Cancel: true})
 	}
 	p.cancels = p.cancels[:0]
+	request.Calls, p.acks = append(request.Calls, p.acks...), nil
 	n, size := 0, 0
 	for _, c := range p.queue {
 		if len(request.Calls) > 0 && (len(request.Calls) >= maxPipedCalls || size+len(c.wire.Request) > maxPipedBytes) {

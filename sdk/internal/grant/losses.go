@@ -61,7 +61,11 @@ func (s *Session) watchLosses() {
 				s.client.Endpoints.FailOver(at)
 			}
 		}
-		pause.For(s.Ctx, failures.Next(1))
+		wait := failures.Next(1)
+		if fault.Is(err, fault.Overloaded) && failures.Failures > nodes { // every node is full
+			wait += fault.From(err).RetryAfter
+		}
+		pause.For(s.Ctx, wait)
 	}
 }
 
@@ -71,7 +75,7 @@ const warnAfterStreams = 10
 // listen reads one stream until it ends.
 func (s *Session) listen(failures *call.Backoff, opened func()) (*call.Node, error) {
 	defer s.listening.Store(false)
-	at, _, err := call.Receive(s.Ctx, s.client, (*call.Streams).WatchLease, &conclavev1.WatchLeaseRequest{
+	at, _, err := call.Receive(s.Ctx, s.client, (*call.Streams).Losses, &conclavev1.WatchLeaseRequest{
 		Namespace: s.client.NamespaceAddress(),
 		LeaseId:   s.id,
 	}, func(res *conclavev1.WatchLeaseResponse) bool {
