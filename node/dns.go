@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/conclavehq/conclave/internal/memory"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/rpc/dns"
 )
 
@@ -17,7 +18,7 @@ type dnsPort struct {
 }
 
 // open opens the ports, which respond with SERVFAIL until attach.
-func (p *dnsPort) open(ctx context.Context, opts Options, budget memory.Budget) error {
+func (p *dnsPort) open(ctx context.Context, opts Options, shares memory.Budget, clients *budget.Node) error {
 	settings := &opts.Settings.DNS
 	addresses, err := settings.Addresses()
 	if err != nil || len(addresses) == 0 {
@@ -25,7 +26,7 @@ func (p *dnsPort) open(ctx context.Context, opts Options, budget memory.Budget) 
 	}
 	p.server = dns.New(dns.Config{
 		Domain: settings.Domain, User: settings.User, TTL: settings.TTL, MaxStale: settings.MaxStale,
-		CacheBytes: int(budget.DNSCache), Log: opts.Log,
+		CacheBytes: int(shares.DNSCache), Budget: clients, Log: opts.Log,
 	})
 	var opener net.ListenConfig
 	if opts.Settings.SocketReusePort {

@@ -44,7 +44,8 @@ func (p *etcdPort) open(n *Node, opts Options) (err error) {
 		Log:       opts.Log,
 
 		ProgressEvery: opts.Settings.WatchProgressNotifyInterval,
-		Limits:        n.buffers.etcdLimits(),
+		Budget:        n.clients,
+		RangeBytes:    n.buffers.budget.Range,
 		Tuning:        tuning(&opts.Settings.Etcd),
 		Scratch:       func(bytes int64) (string, error) { return space.make(n, bytes) },
 		Size:          func() (total, deleted int64) { return n.cluster.StateBytes(), n.cluster.DeletedBytes() },
@@ -64,6 +65,7 @@ func (p *etcdPort) open(n *Node, opts Options) (err error) {
 		Log:       opts.Log,
 
 		OnEtcdPort: p.api.OnEtcdPort,
+		RangeBytes: n.buffers.budget.Range,
 	})
 	return nil
 }

@@ -13,8 +13,6 @@ import (
 	"github.com/conclavehq/conclave/internal/memory"
 	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/node/internal/connlimit"
-	"github.com/conclavehq/conclave/rpc"
-	"github.com/conclavehq/conclave/rpc/etcd"
 	"github.com/conclavehq/conclave/statemachine"
 	"github.com/conclavehq/conclave/statemachine/store"
 )
@@ -46,17 +44,6 @@ func (b *buffers) configure(cfg *cluster.Config) {
 	cfg.MaxQueuedBytes = int(b.budget.Queue)
 	cfg.StateMemory = b.budget.State
 	cfg.RaftMemory = cluster.RaftMemory{LogBuffer: b.budget.LogBuffer, Unapplied: b.budget.Unapplied, Queue: b.budget.Queue}
-}
-
-// nativeLimits and etcdLimits return the in-flight limits of the two APIs.
-func (b *buffers) nativeLimits() rpc.Limits {
-	return rpc.Limits{Calls: b.budget.Pipelined, Waits: b.budget.Waits, Unary: b.budget.Calls, Bytes: b.budget.Requests, Streams: b.budget.Waits}
-}
-
-func (b *buffers) etcdLimits() etcd.Limits {
-	return etcd.Limits{
-		Calls: b.budget.Calls, Waits: b.budget.Streams, Streams: b.budget.Streams, Bytes: b.budget.Requests, RangeBytes: b.budget.Range,
-	}
 }
 
 // newMachine makes a replica that shares the cache. A failed write or fsync
@@ -180,7 +167,7 @@ func (b *buffers) parts() map[string]int64 {
 		"log_buffer":     b.budget.LogBuffer,
 		"unapplied_log":  b.budget.Unapplied,
 		"queue":          b.budget.Queue,
-		"requests":       b.budget.Requests,
+		"clients":        b.budget.Clients,
 		"watch_buffer":   b.budget.WatchBuffer,
 		"state":          b.budget.State,
 		"gc_headroom":    b.budget.GCHeadroom,

@@ -27,7 +27,7 @@ func newRegistry(n *Node) *prometheus.Registry {
 			Name: "conclave_client_connections", Help: "Open client connections.",
 		}, func() float64 { return float64(d.Open()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "conclave_client_connections_refused_total", Help: "Client connections rejected at the connection limit.",
+			Name: "conclave_client_connections_refused_total", Help: "Client connections beyond the connection limit or the memory for clients, which serve only renewals and releases.",
 		}, func() float64 { return float64(d.Rejected()) }),
 	)
 	registerMemory(registry, n)

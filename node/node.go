@@ -3,6 +3,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/config"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/net/listener"
 	"github.com/conclavehq/conclave/internal/security/secure"
 	"github.com/conclavehq/conclave/internal/version"
@@ -23,6 +25,7 @@ import (
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/rpc/console"
 	"github.com/conclavehq/conclave/rpc/etcd"
+	"github.com/conclavehq/conclave/rpc/etcdv2"
 	"github.com/conclavehq/conclave/rpc/inspect"
 )
 
@@ -61,6 +64,7 @@ type Node struct {
 	api      *rpc.Server
 	http     *http.Server
 	etcd     etcdPort
+	clients  *budget.Node
 	limiter  *connlimit.Limiter
 	debug    debugPort
 	monitor  monitorPort
@@ -92,10 +96,12 @@ type Node struct {
 // After an error, everything is closed.
 func Start(ctx context.Context, opts Options) (*Node, error) {
 	most, _ := connlimit.Limits()
+	shares := budget.New(cmp.Or(opts.Settings.Memory().Clients, budget.DefaultBytes), most)
 	n := &Node{
 		log:     opts.Log,
 		failed:  make(chan error, 1),
-		limiter: connlimit.New(min(most, opts.Settings.Memory().Connections), throttled(opts.Log)),
+		clients: shares,
+		limiter: connlimit.New(shares, throttled(opts.Log)),
 		buffers: &buffers{budget: opts.Settings.Memory(), log: opts.Log},
 
 		handshakes: throttled(opts.Log),
@@ -154,7 +160,7 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 	if n.monitor, err = openMonitoring(ctx, opts); err != nil {
 		return clients, err
 	}
-	if err := n.dns.open(ctx, opts, n.buffers.budget); err != nil {
+	if err := n.dns.open(ctx, opts, n.buffers.budget, n.clients); err != nil {
 		return clients, err
 	}
 	settings, err := n.startCluster(ctx, &opts, peers, append(unguarded, n.monitor.bare...))
@@ -187,18 +193,20 @@ func (n *Node) start(ctx context.Context, opts Options) (clients []socket, err e
 		Console:  consoleHandler(&opts.Settings),
 		Also:     n.etcd.mount,
 		Problems: n.problems,
-		Limits:   n.buffers.nativeLimits(),
+		Budget:   n.clients,
 		Probes:   rpc.Probes{Read: n.probeRead, ReadSystem: n.probeSystem, Responsive: n.liveness.err, Corrupt: n.quarantined, UnreadyLearner: n.asEtcd},
 
 		Condition:     n.cluster.Condition,
 		AnsweredHosts: opts.Settings.AnsweredHosts(),
 		Origins:       config.URLs(opts.Settings.CORS),
 
-		AlsoServices:    n.etcd.api.Services(),
-		ConnectionsUsed: n.limiter.Used,
-		Log:             n.log,
+		AlsoHolds:    func(path string) bool { return etcd.MayHold(path) || etcdv2.MayHold(path) },
+		AlsoServices: n.etcd.api.Services(),
+		Log:          n.log,
 	})
 	n.http = rpc.HTTPServer(n.api.Handler())
+	n.http.HTTP2.MaxReceiveBufferPerStream = int(n.buffers.budget.Window)
+	n.http.HTTP2.MaxReceiveBufferPerConnection = int(4*n.buffers.budget.Window - 1)
 	n.http.ErrorLog = httpLog(n.log)
 	n.monitor.answer(n.http.Handler)
 	n.monitor.http.ErrorLog = httpLog(n.log)
@@ -234,7 +242,7 @@ func peerSockets(ctx context.Context, opts Options) ([]socket, error) {
 func (n *Node) guard(lists ...[]socket) {
 	for _, sockets := range lists {
 		for i := range sockets {
-			sockets[i].Listener = n.limiter.Guard(sockets[i].Listener, n.gate(sockets[i]))
+			sockets[i].Listener = n.limiter.Guard(sockets[i].Listener, sockets[i].TLS)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/auth"
+	"github.com/conclavehq/conclave/rpc/internal/streamlimit"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
@@ -60,7 +61,7 @@ func (s *core) awaitEnd(ctx context.Context, where api.Namespace, cmd *logv1.Com
 				return granted(end)
 			}
 		}
-		if err := s.streams.MayWait(ctx); err != nil {
+		if err := streamlimit.MayWait(ctx); err != nil {
 			return nil, resendLater(err)
 		}
 		end, err := nextEnd(ctx, sub)

@@ -11,8 +11,10 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/format/backup"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/internal/streamlimit"
 )
 
 const (
@@ -30,6 +32,9 @@ var errStalled = apierror.New(conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT,
 // Backup streams the state of the whole cluster.
 func (h clusterHandler) Backup(ctx context.Context, req *conclavev1.BackupRequest, stream sender[*conclavev1.BackupResponse]) error {
 	if err := checkFileVersion(req.GetFileVersion()); err != nil {
+		return err
+	}
+	if err := streamlimit.Backup(ctx); err != nil {
 		return err
 	}
 	write := func(out io.Writer) error { return h.cluster.Backup(ctx, out) }
@@ -61,6 +66,9 @@ func (h clusterHandler) BackupNamespace(ctx context.Context, req *conclavev1.Bac
 	name := cmp.Or(req.GetNamespace(), api.DefaultNamespace)
 	if req.GetRescue() && req.GetFromRevision() != 0 {
 		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "rescue and from_revision cannot both be set")
+	}
+	if err := streamlimit.Backup(ctx); err != nil {
+		return err
 	}
 	write := func(out io.Writer) error {
 		if req.GetRescue() {
@@ -113,6 +121,9 @@ func pump(ctx context.Context, write func(io.Writer) error, send func([]byte) er
 
 // RestoreNamespace restores the backup of a namespace that the client streams.
 func (h clusterHandler) RestoreNamespace(ctx context.Context, stream *connect.ClientStream[conclavev1.RestoreNamespaceRequest]) (*conclavev1.RestoreNamespaceResponse, error) {
+	if err := budget.AccountOf(ctx).Stream(streamlimit.Backups, budget.BackupBytes); err != nil {
+		return nil, err
+	}
 	if !stream.Receive() {
 		return nil, errors.Join(stream.Err(), apierror.New(conclavev1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT, "the request contains no backup"))
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/conclavehq/conclave/rpc/internal/edge"
 	"github.com/conclavehq/conclave/rpc/internal/leaders"
 	"github.com/conclavehq/conclave/rpc/internal/presence"
-	"github.com/conclavehq/conclave/rpc/internal/streamlimit"
 	"github.com/conclavehq/conclave/rpc/internal/translate"
+	"github.com/conclavehq/conclave/rpc/internal/watch"
 )
 
 // linearizable is the default for reads.
@@ -36,7 +36,8 @@ type core struct {
 	clusterID uint64
 	now       func() time.Time
 
-	streams     *streamlimit.Limiter
+	encodings   watch.Encodings
+	snapshots   snapshots
 	presence    *presence.Reporter
 	attachments attachments
 }

@@ -1,20 +1,17 @@
 package rpc
 
 import (
-	"cmp"
 	"net/http"
-	"slices"
 	"time"
 
 	"connectrpc.com/grpchealth"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/api/procedures"
-	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/rpc/auth"
 	"github.com/conclavehq/conclave/rpc/inspect"
 )
@@ -66,10 +63,11 @@ type Config struct {
 	// AlsoServices are the gRPC services among them, for reflection.
 	AlsoServices []string
 
-	// Limits bound the calls of all clients together.
-	Limits Limits
-	// ConnectionsUsed returns the share of the node's connection limit that is in use. May be nil.
-	ConnectionsUsed func() float64
+	// AlsoHolds reports whether one of their paths is for renewals or releases. It may be nil.
+	AlsoHolds func(path string) bool
+
+	// Budget bounds what all clients take together. Default: budget.Default.
+	Budget *budget.Node
 
 	// Problems returns a sentence for each problem of this node other than shards
 	// without a leader. They appear in the status and make the node unready. May be
@@ -87,59 +85,11 @@ type Config struct {
 	Log zerolog.Logger
 }
 
-// Limits bound the calls that all clients of a node together may have in progress.
-// Beyond them, a call fails at once with OVERLOADED and a retry_after. The zero value
-// has the default limits.
-type Limits struct {
-	// Unanswered calls over pipelines.
-	Calls int64
-	// Unary calls not over a pipeline, including those that wait. As many renewals and releases
-	// are allowed in addition, and as many transactions that release.
-	Unary int64
-	// Waits over pipelines: calls that join a wait queue or wait for changes.
-	Waits int64
-	// Bytes of requests, for each of these three.
-	Bytes int64
-	// Watches of all kinds. As many presence streams are allowed in addition.
-	Streams int64
-}
-
-// holderCalls keep or release what a session holds. They have their own limit, because waiters could
-// otherwise cost the holder its session, or block the release that they wait for.
-var holderCalls = []string{
-	procedures.RenewLease.Path, procedures.RevokeLease.Path, procedures.ReleaseMutex.Path, procedures.ReleaseLocks.Path,
-	procedures.Resign.Path, procedures.ExtendClaim.Path, procedures.AckJob.Path, procedures.NackJob.Path, procedures.BuryJob.Path,
-	procedures.LeaveGroup.Path, procedures.YieldPartitions.Path, procedures.UpdateInstance.Path, procedures.DeregisterInstance.Path,
-	procedures.CancelAcquire.Path, procedures.CancelLocks.Path, procedures.CancelCampaign.Path, procedures.CancelClaim.Path,
-	procedures.CancelAwait.Path, procedures.CancelBarrier.Path, procedures.CancelRate.Path,
-}
-
 // servedAside are the calls with which operators inspect a node that is aside.
 var servedAside = []string{
 	procedures.GetStatus.Path, procedures.ListMembers.Path, procedures.GetClusterView.Path, procedures.GetPlacement.Path,
 	procedures.GetUpgrade.Path, procedures.Login.Path, procedures.GetAuth.Path, procedures.GetPermissions.Path,
 	"/" + grpchealth.HealthV1ServiceName + "/Check",
-}
-
-// isHolderTxn reports whether a request is a transaction that ends a claim, a hold or a term in any branch.
-// These have a third limit, because their large values could crowd out renewals.
-func isHolderTxn(request proto.Message) bool {
-	txn, _ := request.(*conclavev1.TxnRequest)
-	ends := func(op *conclavev1.TxnOp) bool {
-		return op.GetAckJob() != nil || op.GetNackJob() != nil || op.GetReleaseLocks() != nil || op.GetResign() != nil || isHolderTxn(op.GetTxn())
-	}
-	return slices.ContainsFunc(txn.GetSuccess(), ends) || slices.ContainsFunc(txn.GetFailure(), ends)
-}
-
-func (l Limits) orDefaults() Limits {
-	return Limits{
-		Calls: cmp.Or(l.Calls, 256<<10),
-		Unary: cmp.Or(l.Unary, 32<<10),
-		Waits: cmp.Or(l.Waits, 256<<10),
-		Bytes: cmp.Or(l.Bytes, 256<<20),
-
-		Streams: cmp.Or(l.Streams, 256<<10),
-	}
 }
 
 // Limits on what goes over the wire in one message.

@@ -46,6 +46,7 @@ func (h electionHandler) observe(ctx context.Context, req *conclavev1.ObserveEle
 		return apierror.Unanswered(ctx, err)
 	}
 	defer sub.Close()
+	sub.Charge(ctx)
 	told, err := h.tellLeader(ctx, where, req.GetName(), linearizable, send)
 	if err != nil {
 		return err

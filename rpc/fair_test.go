@@ -7,13 +7,12 @@ import (
 
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rpc"
 )
 
 // While the pipelines of one namespace exceed the node's limit on calls, another's is never rejected.
 func TestQuietPipelineBesideFlood(t *testing.T) {
 	testtier.Slow(t)
-	s := serveWithin(t, newSite(t).node, rpc.Limits{Calls: 64})
+	s := serveWithin(t, newSite(t).node, smallBudget())
 	s.ok("NamespaceService/CreateNamespace", `{"name":"quiet"}`)
 	stream := s.upgraded().stream
 	var quiet sync.WaitGroup

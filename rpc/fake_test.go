@@ -10,7 +10,6 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
-	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -46,7 +45,7 @@ func newFake() (f *fake, c *core, drain context.CancelFunc) {
 	return f, &core{
 		now:     time.Now,
 		cluster: f,
-		edge:    edge.New(draining, budget.New(1<<10, 1<<20), nil, zerolog.Nop()),
+		edge:    edge.New(draining, nil, nil, zerolog.Nop()),
 		leaders: leaders.New(f, false),
 	}, drain
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/net/listener"
 )
 
@@ -41,8 +42,9 @@ type (
 	tlsStateKey   struct{}
 )
 
-// rememberConnection gives the requests of a connection what connectionOf and restoreTLS need.
+// rememberConnection gives the requests of a connection what connectionOf, restoreTLS and the budget need.
 func rememberConnection(ctx context.Context, conn net.Conn) context.Context {
+	ctx = budget.WithConn(ctx, budget.Under(conn))
 	return rememberTLS(context.WithValue(ctx, connectionKey{}, listener.TrackedUnder(conn)), conn)
 }
 

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/internal/streamlimit"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
@@ -33,11 +35,16 @@ func (h leaseHandler) WatchLease(ctx context.Context, req *conclavev1.WatchLease
 	if err != nil {
 		return err
 	}
-	serve := func() error { return h.watchLease(ctx, req, stream.Send) }
 	if req.GetPresence() == nil {
-		return h.streams.Watch(ctx, req.GetNamespace(), serve)
+		err = streamlimit.Watch(ctx, req.GetNamespace())
+	} else {
+		err = streamlimit.Presence(ctx, req.GetNamespace(), func() bool { return h.attachedBefore(ctx, req) })
 	}
-	return h.streams.Presence(ctx, req.GetNamespace(), func() bool { return h.attachedBefore(ctx, req) }, serve)
+	if err != nil {
+		return err
+	}
+	budget.AccountOf(ctx).Exempt() // a loss must not wait
+	return h.watchLease(ctx, req, stream.Send)
 }
 
 // watchLosses is WatchLease on a pipeline, where the end of a stream says nothing about a connection.
@@ -83,6 +90,7 @@ func (w *leaseWatch) serveLosses(ctx context.Context) error {
 
 // follow sends the session's losses. It returns nil only when the session has ended.
 func (w *leaseWatch) follow(ctx context.Context) error {
+	budget.AccountOf(ctx).Settle(0) // what was read of the session is not needed any more
 	for {
 		batch, err := w.next(ctx)
 		if errors.Is(err, feed.ErrLagging) || errors.Is(err, feed.ErrReset) {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/conclavehq/conclave/cluster/api"
@@ -186,7 +187,8 @@ func TestWatchInstances(t *testing.T) {
 		next := make(chan struct{}, 10)
 		go func() {
 			_ = registryHandler{c}.watchInstances(t.Context(), &conclavev1.WatchInstancesRequest{Service: "web"},
-				func(m *conclavev1.WatchInstancesResponse) error {
+				func(shared proto.Message) error {
+					m := shared.ProtoReflect().Interface().(*conclavev1.WatchInstancesResponse)
 					line := fmt.Sprintf("%d %v", m.GetRevision(), m.GetSnapshot())
 					for _, change := range m.GetChanges() {
 						line += fmt.Sprintf(" %s/%v", change.GetInstance().GetId(), change.GetRemoved())

@@ -2,16 +2,16 @@ package rpc_test
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/statemachine/store"
 	"github.com/conclavehq/conclave/test/sim/simtest"
 )
@@ -66,10 +66,9 @@ func (f *flood) note(reply *conclavev1.Reply, took time.Duration) {
 func TestOverload(t *testing.T) {
 	testtier.Slow(t)
 	simtest.Real(t)
-	limits := rpc.Limits{Calls: 256, Bytes: 4 << 20, Unary: 8}
 	t.Run("latency", func(t *testing.T) {
 		testtier.Timed(t)
-		f := serveWithin(t, newSite(t).node, limits).flood()
+		f := serveWithin(t, newSite(t).node, smallBudget()).flood()
 		slowest, middle := f.accepted[len(f.accepted)*99/100], f.refused[len(f.refused)/2]
 		t.Logf("%d accepted, 99 of 100 in %v; %d late; %d refused, half of them in %v",
 			len(f.accepted), slowest, f.late, len(f.refused), middle)
@@ -80,7 +79,7 @@ func TestOverload(t *testing.T) {
 		}
 	})
 	t.Run("memory", withExactCollector(func(t *testing.T) { // separately, because the measurement slows the node
-		s := serveWithin(t, newSite(t).node, limits)
+		s := serveWithin(t, newSite(t).node, smallBudget())
 		growth := sync.OnceValue(watchHeap())
 		defer growth()
 		s.flood()
@@ -180,33 +179,13 @@ func (f *flood) run(stream line, client int) {
 	}
 }
 
-// Calls that wait and did not come over a pipeline take up no more than their
-// share, and the next one hears so at once.
-func TestUnaryCallsAreBounded(t *testing.T) {
-	s := serveWithin(t, newSite(t).node, rpc.Limits{Unary: 2})
-	poll := `{"span":{"key":"k"},"wait":"3s"}`
-	var polls sync.WaitGroup
-	for range 2 {
-		polls.Go(func() { // the reads below may be in its way at first
-			code, answer := http.StatusTooManyRequests, ""
-			for code == http.StatusTooManyRequests {
-				code, answer = s.post("WatchService/PollWatch", poll)
-			}
-			if code != http.StatusOK {
-				t.Errorf("a poll that was let in: %d %s", code, answer)
-			}
-		})
-	}
-	ctx := within(t)
-	for code := 0; code != http.StatusTooManyRequests; {
-		var answer string
-		if code, answer = s.post("KVService/Get", `{"key":"k"}`); code == http.StatusTooManyRequests && !strings.Contains(answer, "OVERLOADED") {
-			t.Errorf("refused with %s", answer)
-		}
-		if ctx.Err() != nil {
-			t.Fatal("nothing is refused while two polls wait")
-		}
-	}
+// At a node that is full, calls are rejected at once, but renewals and releases pass.
+func TestFullNodeServesHolders(t *testing.T) {
+	shares := smallBudget()
+	s := serveWithin(t, newSite(t).node, shares)
+	freeOpen, freeCalls := fill(&shares.Open, "default"), fill(&shares.Calls, "default")
+	s.refused("KVService/Get", `{"key":"k"}`, "resource_exhausted", "OVERLOADED")
+	s.refused("KVService/Txn", `{}`, "resource_exhausted", "OVERLOADED")
 	s.refused("LeaseService/RenewLease", `{"lease_id":"1"}`, "not_found", "LEASE_NOT_FOUND") // not OVERLOADED
 	const claim = `{"queue":"q","job_id":"1","receipt":"1"}`
 	s.refused("QueueService/BuryJob", claim, "not_found", "JOB_NOT_FOUND")
@@ -214,34 +193,38 @@ func TestUnaryCallsAreBounded(t *testing.T) {
 		s.ok("KVService/Txn", `{"success":[{"txn":{"failure":[{`+op+`}]}}]}`)
 	}
 	p := s.upgraded()
-	p.send(put(1, "k"))
-	p.ok(1, &conclavev1.PutResponse{})
-	polls.Wait()
+	resign := &conclavev1.TxnOp{Op: &conclavev1.TxnOp_Resign{Resign: &conclavev1.ResignRequest{Name: "e", Term: 1}}}
+	p.send(put(1, "k"), call(2, conclavev1.Procedure_PROCEDURE_LEASE_RENEW_LEASE, &conclavev1.RenewLeaseRequest{LeaseId: 1}),
+		call(3, conclavev1.Procedure_PROCEDURE_KV_TXN, &conclavev1.TxnRequest{Failure: []*conclavev1.TxnOp{resign}}))
+	for id, want := range map[uint64]conclavev1.ErrorReason{1: conclavev1.ErrorReason_ERROR_REASON_OVERLOADED, 2: conclavev1.ErrorReason_ERROR_REASON_LEASE_NOT_FOUND, 3: 0} {
+		if failure := p.reply(id).GetError(); failure.GetInfo().GetReason() != want {
+			t.Errorf("call %d gets %v, want %v", id, failure, want)
+		}
+	}
+	freeOpen()
+	freeCalls()
 	s.ok("KVService/Put", `{"key":"k"}`)
+	wantIdle(t, shares)
 }
 
-// What such calls hold is bounded, too, not their number alone.
-func TestRequestsOfUnaryCallsAreBounded(t *testing.T) {
-	testtier.Slow(t)
-	s := serveWithin(t, newSite(t).node, rpc.Limits{Bytes: 1000})
-	poll := make(chan int, 1)
-	go func() {
-		code := http.StatusTooManyRequests
-		for code == http.StatusTooManyRequests { // the put may have come first
-			code, _ = s.post("WatchService/PollWatch", `{"span":{"key":"other"},"wait":"3s"}`)
-		}
-		poll <- code
-	}()
-	large := fmt.Sprintf(`{"key":"k","value":{"text":%q}}`, strings.Repeat("v", 1000))
-	ctx := within(t)
-	for code := 0; code != http.StatusTooManyRequests; {
-		code, _ = s.post("KVService/Put", large) // alone it fits
-		if ctx.Err() != nil {
-			t.Fatal("a large request beside one that waits is not refused")
+// A call that must wait needs room for that, and keeps its position if there is none. One that need not wait succeeds.
+func TestWaitsAreBounded(t *testing.T) {
+	shares := smallBudget()
+	s := serveWithin(t, newSite(t).node, shares)
+	free := fill(&shares.Open, "default")
+	p := s.upgraded()
+	acquire := func(id uint64) *conclavev1.Call {
+		return call(id, conclavev1.Procedure_PROCEDURE_MUTEX_ACQUIRE_MUTEX, &conclavev1.AcquireMutexRequest{Name: "m", LeaseId: s.newLease(), WaitForever: true})
+	}
+	p.send(acquire(1))
+	p.ok(1, &conclavev1.AcquireMutexResponse{})
+	p.send(acquire(2), call(3, conclavev1.Procedure_PROCEDURE_WATCH_POLL_WATCH, &conclavev1.PollWatchRequest{Span: &conclavev1.Span{Key: "k"}, Wait: durationpb.New(time.Minute)}))
+	for id, want := range map[uint64]conclavev1.ErrorReason{2: conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN, 3: conclavev1.ErrorReason_ERROR_REASON_OVERLOADED} {
+		if failure := p.reply(id).GetError(); failure.GetInfo().GetReason() != want || !strings.Contains(failure.GetMessage(), "--memory-limit") {
+			t.Errorf("call %d gets %v, want %v", id, failure, want)
 		}
 	}
-	if code := <-poll; code != http.StatusOK {
-		t.Errorf("the poll: %d", code)
-	}
-	s.ok("KVService/Put", large)
+	s.refused("WatchService/PollWatch", `{"span":{"key":"k"},"wait":"60s"}`, "resource_exhausted", "OVERLOADED")
+	free()
+	wantIdle(t, shares)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/api"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/internal/streamlimit"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
@@ -63,7 +64,7 @@ func (p poll) ask(ctx context.Context, s *core) (*queryv1.Answer, error) {
 		wait = min(wait, maybePause)
 	}
 
-	if err := s.streams.MayWait(ctx); err != nil {
+	if err := streamlimit.MayWait(ctx); err != nil {
 		return nil, err
 	}
 	index, err := nextChange(ctx, sub, min(p.after, answer.GetRevision()), wait)

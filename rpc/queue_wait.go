@@ -9,6 +9,7 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/internal/streamlimit"
 	"github.com/conclavehq/conclave/rpc/internal/translate"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
@@ -70,7 +71,7 @@ func (h queueHandler) awaitJob(ctx context.Context, where api.Namespace, req *co
 	defer sub.Close()
 	res, err := h.jobOutcome(ctx, where, linearizable, req, 0)
 	for err == nil && res.GetOutcome() == conclavev1.JobOutcome_JOB_OUTCOME_PENDING {
-		if err := h.streams.MayWait(ctx); err != nil {
+		if err := streamlimit.MayWait(ctx); err != nil {
 			return nil, err
 		}
 		var batch feed.Batch

@@ -3,17 +3,16 @@ package rpc
 import (
 	"context"
 	"errors"
+	"slices"
 
-	"github.com/conclavehq/conclave/cluster/api"
+	"google.golang.org/protobuf/proto"
+
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/internal/translate"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
-
-// snapshotPage is how many instances one query of a snapshot reads.
-const snapshotPage = 10_000
 
 // instanceFilter selects a service, or all of them.
 func instanceFilter(namespace uint32, service string) feed.Filter {
@@ -49,7 +48,7 @@ func (h registryHandler) pollInstances(ctx context.Context, req *conclavev1.List
 
 // watchInstances sends all instances, then each change. Changes that happen while a message
 // is being sent are sent together.
-func (h registryHandler) watchInstances(ctx context.Context, req *conclavev1.WatchInstancesRequest, send func(*conclavev1.WatchInstancesResponse) error) error {
+func (h registryHandler) watchInstances(ctx context.Context, req *conclavev1.WatchInstancesRequest, send func(proto.Message) error) error {
 	where, err := h.cluster.Namespace(ctx, req.GetNamespace())
 	if err != nil {
 		return apierror.Unanswered(ctx, err)
@@ -61,6 +60,7 @@ func (h registryHandler) watchInstances(ctx context.Context, req *conclavev1.Wat
 		return apierror.Unanswered(ctx, err)
 	}
 	defer sub.Close()
+	sub.Charge(ctx)
 
 	read := linearizable
 	for {
@@ -68,7 +68,7 @@ func (h registryHandler) watchInstances(ctx context.Context, req *conclavev1.Wat
 		if err != nil {
 			return apierror.Unanswered(ctx, err)
 		}
-		err = tellChanges(ctx, sub, told, send)
+		err = h.tellChanges(ctx, serviceKey{where.ID, req.GetService()}, sub, told, send)
 		if !errors.Is(err, feed.ErrLagging) && !errors.Is(err, feed.ErrReset) {
 			return apierror.Unanswered(ctx, err)
 		}
@@ -76,58 +76,38 @@ func (h registryHandler) watchInstances(ctx context.Context, req *conclavev1.Wat
 	}
 }
 
-// tellInstances sends a snapshot and returns its revision. A snapshot of many pages may
-// include later changes, which are then sent again.
-func (h registryHandler) tellInstances(ctx context.Context, where api.Namespace, service string, read api.ReadOptions, send func(*conclavev1.WatchInstancesResponse) error) (int64, error) {
-	snapshot := &conclavev1.WatchInstancesResponse{Snapshot: true}
-	page := &queryv1.ListInstances{Service: service, Limit: snapshotPage}
-	for {
-		answer, err := h.ask(ctx, where, read, &queryv1.Query{
-			Body: &queryv1.Query_ListInstances{ListInstances: page},
-		})
-		if err != nil {
-			return 0, err
-		}
-		if snapshot.Revision == 0 {
-			snapshot.Revision = answer.GetRevision()
-		}
-		list := answer.GetListInstances()
-		for _, i := range list.GetInstances() {
-			snapshot.Changes = append(snapshot.Changes, &conclavev1.InstanceChange{Instance: translate.Instance(i)})
-		}
-		if !list.GetMore() || len(list.GetInstances()) == 0 {
-			return snapshot.Revision, send(snapshot)
-		}
-		last := list.GetInstances()[len(list.GetInstances())-1]
-		page = &queryv1.ListInstances{
-			Service:      service,
-			AfterService: last.GetService(),
-			AfterId:      last.GetId(),
-			Limit:        snapshotPage,
-		}
-	}
+// changesKey identifies the changes of a service from one revision to another, which have so many events.
+type changesKey struct {
+	serviceKey
+	first, last int64
+	events      int
 }
 
 // tellChanges sends the changes after a revision until an error occurs.
-func tellChanges(ctx context.Context, sub *feed.Subscription, told int64, send func(*conclavev1.WatchInstancesResponse) error) error {
+func (h registryHandler) tellChanges(ctx context.Context, of serviceKey, sub *feed.Subscription, told int64, send func(proto.Message) error) error {
 	for {
 		batch, err := sub.Next(ctx)
 		if err != nil {
 			return err
 		}
-		changes := coalesce(batch.Events, told)
-		if len(changes) == 0 {
+		first := slices.IndexFunc(batch.Events, func(e *queryv1.Event) bool { return e.GetRevision() > told })
+		if first < 0 {
 			continue
 		}
-		told = batch.Events[len(batch.Events)-1].GetRevision()
-		if err := send(&conclavev1.WatchInstancesResponse{Revision: told, Changes: changes}); err != nil {
+		events := batch.Events[first:]
+		last := events[len(events)-1].GetRevision()
+		told = last
+		err = send(h.encodings.Find(changesKey{of, events[0].GetRevision(), last, len(events)}, func() proto.Message {
+			return &conclavev1.WatchInstancesResponse{Revision: last, Changes: coalesce(events)}
+		}))
+		if err != nil {
 			return err
 		}
 	}
 }
 
 // coalesce returns the last change of each instance, in order.
-func coalesce(events []*queryv1.Event, after int64) []*conclavev1.InstanceChange {
+func coalesce(events []*queryv1.Event) []*conclavev1.InstanceChange {
 	type name struct{ service, id string }
 	last := make(map[name]int, len(events))
 	for i, event := range events {
@@ -138,7 +118,7 @@ func coalesce(events []*queryv1.Event, after int64) []*conclavev1.InstanceChange
 	for i, event := range events {
 		change := event.GetInstance()
 		id := name{change.GetInstance().GetService(), change.GetInstance().GetId()}
-		if event.GetRevision() <= after || last[id] != i {
+		if last[id] != i {
 			continue
 		}
 		changes = append(changes, &conclavev1.InstanceChange{

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testport"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/rpc"
 	"github.com/conclavehq/conclave/test/rig/inprocess"
 	"github.com/conclavehq/conclave/test/sim/simtest"
@@ -35,6 +37,9 @@ type site struct {
 	server   *rpc.Server
 	registry *prometheus.Registry
 	client   *http.Client
+	web      *http.Server
+	// conn, if set, is the share of the budget for all connections.
+	conn atomic.Pointer[budget.Conn]
 	// token, if set, authenticates the requests of post.
 	token string
 }
@@ -48,12 +53,12 @@ func newSite(t *testing.T) *site {
 }
 
 // serve lets a server answer on a port of its own.
-func serve(t *testing.T, n *cluster.Cluster) *site { return serveWithin(t, n, rpc.Limits{}) }
+func serve(t *testing.T, n *cluster.Cluster) *site { return serveWithin(t, n, nil) }
 
-// serveWithin does so within limits.
-func serveWithin(t *testing.T, n *cluster.Cluster, limits rpc.Limits) *site {
+// serveWithin does so within a budget.
+func serveWithin(t *testing.T, n *cluster.Cluster, shares *budget.Node) *site {
 	t.Helper()
-	return serveConfig(t, n, rpc.Config{Limits: limits})
+	return serveConfig(t, n, rpc.Config{Budget: shares})
 }
 
 // serveConfig does so with a configuration, to which it adds the version, the registry and, unless it has one, a guard.
@@ -67,7 +72,11 @@ func serveConfig(t *testing.T, n *cluster.Cluster, config rpc.Config) *site {
 	s.server = rpc.New(config)
 	listener := testport.Listen(t)
 	s.url = "http://" + listener.Addr().String()
-	web := rpc.HTTPServer(s.server.Handler())
+	handler := s.server.Handler()
+	web := rpc.HTTPServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler.ServeHTTP(w, r.WithContext(budget.WithConn(r.Context(), s.conn.Load())))
+	}))
+	s.web = web
 	done := make(chan struct{})
 	go func() {
 		_ = web.Serve(listener)

@@ -7,7 +7,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,9 +14,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
-	"github.com/conclavehq/conclave/rpc"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -54,28 +53,31 @@ func wantOverloaded(t *testing.T, err error, remedy string) {
 	}
 }
 
-// New sessions get half of the limit, and the others all of it. A rejection does not disconnect a session.
+// Sessions that have had a stream may use the reserve. A rejection does not disconnect a session.
 func TestPresenceStreamsAreLimited(t *testing.T) {
-	s, ctx := serveWithin(t, newSite(t).node, rpc.Limits{Streams: 4}), within(t)
+	shares := smallBudget()
+	s, ctx := serveWithin(t, newSite(t).node, shares), within(t)
 	first, second, third := s.newLease(), s.newLease(), s.newLease()
 	testkit.Must(t, errors.Join(s.attach(ctx, first, 0, 1), s.attach(ctx, second, 0, 1)))
+	free := fill(&shares.Open, "default")
 	wantOverloaded(t, s.attach(ctx, third, 0, 1), "--memory-limit")
 	testkit.Must(t, errors.Join(s.attach(ctx, first, 1, 1), s.attach(ctx, second, 1, 1)))
+	reserve := shares.Open.Force(shares.Open.Size())
 	for index := range uint32(2) {
-		wantOverloaded(t, s.attach(ctx, first, index, 2), "presence streams")
+		wantOverloaded(t, s.attach(ctx, first, index, 2), "streams")
 	}
 	if renewal := s.ok("LeaseService/RenewLease", fmt.Sprintf(`{"lease_id":"%d"}`, first)); renewal["disconnected"] != nil {
 		t.Errorf("after its streams were rejected, the session's renewal is %v", renewal)
 	}
-	for _, lease := range []int64{first, second} {
-		s.ok("LeaseService/RevokeLease", fmt.Sprintf(`{"lease_id":"%d"}`, lease))
-	}
+	reserve.Release()
+	free()
 	testkit.Eventually(t, patience, func(context.Context) error { return s.attach(ctx, third, 0, 2) })
 }
 
-// All kinds of watches share a limit, which affects neither presence streams nor calls.
+// All kinds of watches share the room for what stays open, which calls do not need.
 func TestWatchesAreLimited(t *testing.T) {
-	s, ctx := serveWithin(t, newSite(t).node, rpc.Limits{Streams: 1}), within(t)
+	shares := smallBudget()
+	s, ctx := serveWithin(t, newSite(t).node, shares), within(t)
 	lease := s.newLease()
 	kinds := []func(context.Context) error{
 		func(ctx context.Context) error {
@@ -91,57 +93,63 @@ func TestWatchesAreLimited(t *testing.T) {
 			return opened(conclavev1connect.NewLeaseServiceClient(s.client, s.url).WatchLease(ctx, &conclavev1.WatchLeaseRequest{LeaseId: lease}))
 		},
 	}
-	for _, admitted := range kinds {
-		open, end := context.WithCancel(ctx)
-		testkit.Eventually(t, patience, func(context.Context) error { return admitted(open) })
-		for _, rejected := range kinds {
-			wantOverloaded(t, rejected(ctx), "--memory-limit")
-		}
-		testkit.Eventually(t, patience, func(context.Context) error { return s.attach(ctx, lease, 0, 1) })
-		s.ok("LeaseService/RevokeLease", fmt.Sprintf(`{"lease_id":"%d"}`, lease))
-		end()
-		lease = s.newLease()
+	free := fill(&shares.Open, "default")
+	for _, rejected := range kinds {
+		wantOverloaded(t, rejected(ctx), "--memory-limit")
 	}
+	s.ok("KVService/Put", `{"key":"k"}`)
+	free()
+	open, end := context.WithCancel(ctx)
+	for _, admitted := range kinds {
+		testkit.Must(t, admitted(open))
+	}
+	end()
+	wantIdle(t, shares)
 }
 
 // The SDK multiplexes its watches. One beyond the limit waits for room, and misses no change.
 func TestMultiplexedWatchesAreLimited(t *testing.T) {
-	s, ctx := serveWithin(t, newSite(t).node, rpc.Limits{Streams: 1}), within(t)
+	shares := smallBudget()
+	s, ctx := serveWithin(t, newSite(t).node, shares), within(t)
 	c := testkit.Value(conclave.Dial(ctx, []string{s.url}))(t)
 	defer c.Close()
 	revision := testkit.Value(c.Put(ctx, "k", "v"))(t)
-	open, end := context.WithCancel(ctx)
-	defer end()
-	testkit.Must(t, opened(conclavev1connect.NewWatchServiceClient(s.client, s.url).Watch(open, &conclavev1.WatchRequest{Span: &conclavev1.Span{Key: "other"}})))
-	ended := time.AfterFunc(300*time.Millisecond, end)
+	ended := time.AfterFunc(300*time.Millisecond, fill(&shares.Open, "default"))
 	for event, err := range c.Watch(ctx, "k", conclave.FromRevision(revision)) {
 		if early := ended.Stop(); early || err != nil {
-			t.Errorf("got %+v, %v; the other watch was still open: %t", event, err, early)
+			t.Errorf("got %+v, %v; the budget was still full: %t", event, err, early)
 		}
 		return
 	}
 	t.Error("the watch has ended without a change")
 }
 
+func accept(shares *budget.Node, connections int) {
+	for range connections {
+		shares.Accept(0, func() {})
+	}
+}
+
 // Streams leave some connections for renewals and releases.
 func TestStreamsLeaveConnections(t *testing.T) {
-	var percent atomic.Int32
-	node := newSite(t).node
-	s, ctx := serveConfig(t, node, rpc.Config{ConnectionsUsed: func() float64 { return float64(percent.Load()) / 100 }}), within(t)
+	shares := budget.New(budget.DefaultBytes, 100)
+	s, ctx := serveWithin(t, newSite(t).node, shares), within(t)
 	lease := s.newLease()
 	testkit.Must(t, s.attach(ctx, lease, 0, 1))
-	percent.Store(85)
+	accept(shares, 85)
 	wantOverloaded(t, s.attach(ctx, s.newLease(), 0, 1), "connections")
 	wantOverloaded(t, opened(conclavev1connect.NewLeaseServiceClient(s.client, s.url).WatchLease(ctx, &conclavev1.WatchLeaseRequest{LeaseId: lease})), "connections")
 	testkit.Must(t, s.attach(ctx, lease, 1, 1))
-	percent.Store(95)
+	accept(shares, 10)
 	wantOverloaded(t, s.attach(ctx, lease, 1, 2), "connections")
 	s.ok("LeaseService/RenewLease", fmt.Sprintf(`{"lease_id":"%d"}`, lease))
 }
 
 // A call gives up its connection only if it would block, and a waiter keeps its position.
 func TestWaitsLeaveConnections(t *testing.T) {
-	s := serveConfig(t, newSite(t).node, rpc.Config{ConnectionsUsed: func() float64 { return 0.85 }})
+	shares := budget.New(budget.DefaultBytes, 100)
+	accept(shares, 85)
+	s := serveWithin(t, newSite(t).node, shares)
 	acquire := func(lease int64) string {
 		return fmt.Sprintf(`{"name":"m","lease_id":"%d","wait":"60s","request_id":{"client":"c%[1]d","sequence":"1"}}`, lease)
 	}

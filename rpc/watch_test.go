@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/conclavehq/conclave/cluster/api"
@@ -21,8 +22,8 @@ var allKeys = &conclavev1.Span{Extent: &conclavev1.Span_Prefix{Prefix: true}}
 func watching(ctx context.Context, c *core, req *conclavev1.WatchRequest) (<-chan *conclavev1.WatchResponse, <-chan error) {
 	messages, ended := make(chan *conclavev1.WatchResponse, 100), make(chan error, 1)
 	go func() {
-		ended <- watchHandler{c}.watch(ctx, req, func(m *conclavev1.WatchResponse) error {
-			messages <- m
+		ended <- watchHandler{c}.watch(ctx, req, func(m proto.Message) error {
+			messages <- m.ProtoReflect().Interface().(*conclavev1.WatchResponse)
 			return nil
 		})
 	}()

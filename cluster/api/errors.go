@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -18,7 +19,7 @@ var (
 	// ErrStopped means that this node is stopping.
 	ErrStopped = fmt.Errorf("%w: this node is stopping", ErrUnavailable)
 	// ErrOverloaded means that too many commands are waiting.
-	ErrOverloaded = errors.New("overloaded: too many commands are waiting")
+	ErrOverloaded = budget.ErrOverloaded
 	// ErrNoSpace means that a node's disk is too full for a command that grows the
 	// state or deletes much at once.
 	ErrNoSpace = errors.New("no space: a node is low on disk space")

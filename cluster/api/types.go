@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -43,6 +44,8 @@ type ReadOptions struct {
 	Serializable bool
 	// MinIndex is the log index, e.g. of a Result, that the result must include.
 	MinIndex uint64
+	// Turns, if set, has the queries read in a turn, which begins after they have waited for the leader.
+	Turns *budget.Turns
 }
 
 // ShardStatus is a node's view of one shard.

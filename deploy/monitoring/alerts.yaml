@@ -167,7 +167,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has reached its connection limit."
-          description: "Find the client that opens too many, or raise the descriptor limit if it is below 20,000, or the memory limit if it is below 320 MiB."
+          description: "Find the client that opens too many, or raise the descriptor limit if it is below 20,000, or the memory limit."
           manual: docs/limits.md#overload-and-backpressure
       - alert: ConclaveReplicasDiffer
         expr: sum by (job) (increase(conclave_corruptions_total[6h])) > 0

@@ -14,13 +14,10 @@ type Budget struct {
 	Unapplied int64
 	// Queue limits each queue between nodes, and the commands that wait for a shard's leader.
 	Queue int64
-	// Requests limits the in-flight requests of each kind, on each API.
-	Requests int64
-	// Calls and Streams limit the number of in-flight requests outside of pipelines, and Pipelined
-	// and Waits the number in pipelines. All but Pipelined have a goroutine each. Waits also limits native streams.
-	Calls, Streams, Pipelined, Waits int64
-	// Connections limits those of clients. It exceeds Calls and Streams, so that neither can take them all.
-	Connections int
+	// Clients limits the connections, requests and responses of all clients. It is 0 without a limit.
+	Clients int64
+	// Window limits the unread request data of an HTTP/2 stream.
+	Window int64
 	// WatchBuffer limits the undelivered events of a watch. Beyond it, the watch reads from disk.
 	WatchBuffer int64
 	// DNSCache limits the services that the DNS server caches, if it is enabled.
@@ -43,9 +40,8 @@ type Budget struct {
 // parts have their largest sizes.
 func Divide(limit Limit) Budget {
 	b := Budget{
-		Limit: limit, LogBuffer: 4 * mib, Unapplied: 128 * mib, Queue: 64 * mib, Requests: 256 * mib,
-		Calls: 32 << 10, Streams: 50_000, Pipelined: 256 << 10, Waits: 256 << 10, WatchBuffer: 16 * mib, GCHeadroom: 48 * mib,
-		DNSCache: 32 * mib, Connections: 10_000,
+		Limit: limit, LogBuffer: 4 * mib, Unapplied: 128 * mib, Queue: 64 * mib, Window: mib,
+		WatchBuffer: 16 * mib, GCHeadroom: 48 * mib, DNSCache: 32 * mib,
 	}
 	if limit.Bytes == 0 {
 		return b
@@ -57,12 +53,7 @@ func Divide(limit Limit) Budget {
 	b.LogBuffer = share(64, 4*mib, 32*mib)
 	b.Unapplied = share(4, 32*mib, b.Unapplied) // more than the largest entry
 	b.Queue = share(16, 0, b.Queue)
-	b.Requests = share(16, 0, b.Requests)
-	b.Calls = share(64*kib, 0, b.Calls)
-	b.Streams = share(64*kib, 0, b.Streams)
-	b.Waits = share(64*kib, 0, b.Waits)
-	b.Pipelined = share(8*kib, 0, b.Pipelined)
-	b.Connections = int(share(32*kib, 0, int64(b.Connections)))
+	b.Window = share(2048, 0, b.Window)
 	b.WatchBuffer = share(128, 0, b.WatchBuffer)
 	b.DNSCache = share(32, 0, b.DNSCache)
 	b.Range = total / 5
@@ -71,8 +62,9 @@ func Divide(limit Limit) Budget {
 	// The rest is for what the runtime does not count, and for overshoot of its soft limit.
 	usable := total / 100 * 85
 	// The state exists twice while a snapshot replaces it. At other times, the second half is left
-	// to garbage and to the queues, which are seldom full at once.
-	b.State = (usable - processBytes - b.tables - b.recent - 2*b.LogBuffer - b.Requests) / 2
+	// to clients, garbage and the queues, which are seldom full at once.
+	b.State = (usable - processBytes - b.tables - b.recent - 2*b.LogBuffer - share(16, 0, 256*mib)) / 2
+	b.Clients = min(total/5*2, total-total/64-processBytes-b.tables-b.recent-2*b.LogBuffer-b.State)
 	b.Runtime = usable
 	if !tablesOnHeap {
 		b.Runtime -= b.tables + 2*b.LogBuffer

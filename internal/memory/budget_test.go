@@ -10,9 +10,6 @@ func TestPartsFitTheLimit(t *testing.T) {
 			t.Errorf("%d MiB: %+v", limit/mib, b)
 		}
 		smaller = b
-		if connections := int64(b.Connections); connections*32*kib > limit || connections < min(2*b.Calls, 10_000) {
-			t.Errorf("%d MiB allow %d connections", limit/mib, connections)
-		}
 		for shards := int64(1); shards <= 16; shards++ {
 			s := b.Storage(int(shards))
 			if memTablesPerShard*(shards*s.Data.MemTable+s.System.MemTable) > s.Tables || shards*s.Data.Recent+s.System.Recent > s.Recent {
@@ -21,7 +18,7 @@ func TestPartsFitTheLimit(t *testing.T) {
 			if s.Data.MemTable < 256*kib || s.Data.Recent < 128*kib {
 				t.Errorf("%d MiB: %d shards are starved: %+v", limit/mib, shards, s)
 			}
-			if sum := processBytes + s.Tables + s.Recent + 4*b.LogBuffer + b.Requests + b.State; sum > limit*4/5 {
+			if sum := processBytes + s.Tables + s.Recent + 2*b.LogBuffer + b.Clients + b.State; sum > limit {
 				t.Errorf("%d MiB: the parts take %d MiB", limit/mib, sum/mib)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/internal/translate"
@@ -115,6 +116,12 @@ func From(err error) *Error {
 			"the request had no effect, because there is no quorum; try again, or use another node")
 	case errors.As(err, &over):
 		return explainQuota(over)
+	case errors.Is(err, budget.ErrCrowded):
+		f := Crowded("the request had no effect, because this node has too many connections; use another node, or try again in %v", crowdedPause)
+		f.Code = connect.CodeUnavailable // so clients use another node
+		return f
+	case errors.Is(err, budget.ErrNoRoom):
+		return Crowded("this node has no memory for more watches, streams or waits: use fewer, raise its --memory-limit, or add nodes")
 	case errors.Is(err, api.ErrOverloaded):
 		f := New(conclavev1.ErrorReason_ERROR_REASON_OVERLOADED,
 			"the request had no effect, because too many requests are waiting; try again in %v", overloadPause)
@@ -187,5 +194,15 @@ func explainRefusal(r *logv1.Refusal) *Error {
 		f.Cause = fmt.Errorf("rejected with %v: %s", r.GetReason(), r.GetDetail())
 		f.Message = rule.sentence
 	}
+	return f
+}
+
+// crowdedPause is how long a client should wait at a node that has no room for what stays open.
+const crowdedPause = time.Second
+
+// Crowded returns the error of such a node.
+func Crowded(format string, args ...any) *Error {
+	f := New(conclavev1.ErrorReason_ERROR_REASON_OVERLOADED, format, args...)
+	f.Info.RetryAfter = durationpb.New(crowdedPause)
 	return f
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/net/listener"
 )
 
@@ -25,7 +26,9 @@ type Config struct {
 	MaxStale time.Duration
 	// CacheBytes limits the cache of services.
 	CacheBytes int
-	Log        zerolog.Logger
+	// Budget counts the TCP connections, which their own limit keeps few. It may be nil.
+	Budget *budget.Node
+	Log    zerolog.Logger
 }
 
 // Server serves DNS over UDP and TCP. It is safe for concurrent use.

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/pause"
 )
 
@@ -31,6 +32,9 @@ func (s *Server) acceptTCP(l net.Listener) {
 		leave, _ := s.conns.Add(conn)
 		s.tasks.Go(func() {
 			defer leave()
+			if s.cfg.Budget != nil {
+				defer s.cfg.Budget.Open.Force(budget.TaskBytes).Release()
+			}
 			defer func() { _ = conn.Close() }()
 			defer context.AfterFunc(s.ctx, func() { _ = conn.Close() })()
 			for s.exchangeTCP(conn) {
@@ -60,6 +64,9 @@ func (s *Server) exchangeTCP(conn net.Conn) bool {
 	response := s.respond(query, overTCP)
 	if response == nil || conn.SetWriteDeadline(time.Now().Add(tcpTimeout)) != nil {
 		return false
+	}
+	if s.cfg.Budget != nil {
+		defer s.cfg.Budget.Force(len(response)).Release()
 	}
 	binary.BigEndian.PutUint16(prefix[:], uint16(len(response)))
 	_, err := (&net.Buffers{prefix[:], response}).WriteTo(conn)

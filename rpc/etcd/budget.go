@@ -1,9 +1,9 @@
 package etcd
 
 import (
-	"cmp"
 	"context"
-	"math"
+	"errors"
+	"slices"
 	"strconv"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -13,72 +13,70 @@ import (
 	"github.com/conclavehq/conclave/internal/net/budget"
 )
 
-// Limits bound the calls that all clients of etcd's API together may have in progress at
-// a node. Beyond them, a call fails at once with etcd's "too many requests". The zero
-// value has the default limits.
-type Limits struct {
-	// Unanswered calls.
-	Calls int64
-	// Waits for a lock or an election, which do not count as calls.
-	Waits int64
-	// Bytes of requests, for each of these two.
-	Bytes int64
-	// Streams of watches, observers and snapshots, and as many of lease keep-alives.
-	Streams int64
-	// RangeBytes limits the keys and values in the response to one Range, which is in memory twice.
-	// Zero means no limit.
-	RangeBytes int64
+// waitingCalls may wait for long.
+var waitingCalls = []string{"/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"}
+
+// holderCalls keep or release what a client holds, and pass a full budget. The locks of etcd's own clients are
+// released by a delete.
+var holderCalls = []string{
+	pb.Lease_LeaseKeepAlive_FullMethodName, pb.Lease_LeaseRevoke_FullMethodName, pb.KV_DeleteRange_FullMethodName,
+	"/v3lockpb.Lock/Unlock", "/v3electionpb.Election/Resign",
 }
 
-// inProgress counts the calls, waits and streams of all clients.
-type inProgress struct{ calls, waits, streams, keepAlives *budget.Budget }
+// The paths of the JSON gateway for those calls, and for what stays open.
+var (
+	gatewayHolders = []string{"/v3/lease/keepalive", "/v3/lease/revoke", "/v3/kv/lease/revoke", "/v3/kv/deleterange", "/v3/lock/unlock", "/v3/election/resign"}
+	gatewayStreams = []string{"/v3/watch", "/v3/lock/lock", "/v3/election/campaign", "/v3/election/observe", "/v3/maintenance/snapshot"}
+)
 
-func newInProgress(l Limits) inProgress {
-	bytes := cmp.Or(l.Bytes, 256<<20)
-	return inProgress{
-		calls:      budget.New(cmp.Or(l.Calls, 32<<10), bytes),
-		waits:      budget.New(cmp.Or(l.Waits, 50_000), bytes),
-		streams:    budget.New(cmp.Or(l.Streams, 50_000), math.MaxInt64),
-		keepAlives: budget.New(cmp.Or(l.Streams, 50_000), math.MaxInt64),
+// MayHold reports whether a path is that of a renewal or a release.
+func MayHold(path string) bool {
+	return slices.Contains(holderCalls, path) || slices.Contains(gatewayHolders, path) || path == pb.KV_Txn_FullMethodName
+}
+
+// countCall counts a call in the account of ctx.
+func (s *Server) countCall(ctx context.Context, method string, req any) error {
+	message, _ := req.(proto.Message)
+	account := budget.AccountOf(ctx)
+	err := account.Admit(proto.Size(message), func() string { return s.shareOf(ctx) }, slices.Contains(holderCalls, method) || resigns(req))
+	if err == nil && slices.Contains(waitingCalls, method) {
+		err = account.Stand()
 	}
+	return rejected(err)
 }
 
-// waiting are the calls that may wait.
-var waiting = map[string]bool{
-	"/v3lockpb.Lock/Lock":             true,
-	"/v3electionpb.Election/Campaign": true,
+// resigns reports whether a request is a transaction that only deletes a key, as clients end a term.
+func resigns(req any) bool {
+	txn, _ := req.(*pb.TxnRequest)
+	return len(txn.GetSuccess()) == 1 && len(txn.GetFailure()) == 0 && txn.GetSuccess()[0].GetRequestDeleteRange() != nil
 }
 
-// call counts a call until done is called.
-func (p *inProgress) call(method string, req any, namespace func() string) (done func(), err error) {
-	size := 0
-	if message, ok := req.(proto.Message); ok {
-		size = proto.Size(message)
+// countStream counts a stream in the account of ctx.
+func (s *Server) countStream(ctx context.Context, method string) error {
+	account := budget.AccountOf(ctx)
+	switch method {
+	case pb.Lease_LeaseKeepAlive_FullMethodName:
+		budget.ConnOf(ctx).Renewing()
+		return rejected(account.HolderStream())
+	case pb.Maintenance_Snapshot_FullMethodName:
+		account.Patient()
+		return rejected(account.Stream(s.shareOf(ctx), budget.BackupBytes))
 	}
-	if waiting[method] {
-		return take(p.waits, size, namespace)
-	}
-	return take(p.calls, size, namespace)
+	return rejected(account.Stream(s.shareOf(ctx), budget.TaskBytes)) // it has further goroutines
 }
 
-// stream counts a stream until done is called. Keep-alives count separately, so that watches cannot
-// cost a client its leases.
-func (p *inProgress) stream(method string, namespace func() string) (done func(), err error) {
-	if method == pb.Lease_LeaseKeepAlive_FullMethodName {
-		return take(p.keepAlives, 0, namespace)
+// rejected translates an error of the budget.
+func rejected(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, budget.ErrCrowded):
+		return errNotSent
 	}
-	return take(p.streams, 0, namespace)
+	return rpctypes.ErrGRPCRequestTooManyRequests
 }
 
-func take(from *budget.Budget, size int, namespace func() string) (done func(), err error) {
-	claim, ok := from.ReserveFor(size, namespace)
-	if !ok {
-		return nil, rpctypes.ErrGRPCRequestTooManyRequests
-	}
-	return claim.Release, nil
-}
-
-// shareOf returns a function that names the caller's namespace for the budgets.
-func (s *Server) shareOf(ctx context.Context) func() string {
-	return func() string { return strconv.FormatUint(uint64(s.config.Rights.KnownMapping(ctx)), 10) }
+// shareOf names the caller's namespace for the budget.
+func (s *Server) shareOf(ctx context.Context) string {
+	return strconv.FormatUint(uint64(s.config.Rights.KnownMapping(ctx)), 10)
 }

@@ -133,11 +133,13 @@ var _ connect.Interceptor = connectEdge{}
 func (e connectEdge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (_ connect.AnyResponse, err error) {
 		defer e.server.metrics.begin(req.Spec().Procedure).end(&err)
-		done, err := e.server.open.call(req.Spec().Procedure, req.Any(), e.server.shareOf(ctx))
-		if err != nil {
+		message := req.Any()
+		if wrapped, ok := message.(*wire.Any); ok {
+			message = wrapped.Message
+		}
+		if err := e.server.countCall(ctx, req.Spec().Procedure, message); err != nil {
 			return nil, connectError(err)
 		}
-		defer done()
 		ctx = metadata.NewIncomingContext(ctx, headers(req.Header()))
 		if err := e.server.admit(ctx, req.Spec().Procedure); err != nil {
 			return nil, connectError(err)
@@ -151,11 +153,9 @@ func (e connectEdge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 func (e connectEdge) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) (err error) {
 		defer e.server.metrics.begin(conn.Spec().Procedure).end(&err)
-		done, err := e.server.open.stream(conn.Spec().Procedure, e.server.shareOf(ctx))
-		if err != nil {
+		if err := e.server.countStream(ctx, conn.Spec().Procedure); err != nil {
 			return connectError(err)
 		}
-		defer done()
 		ctx = metadata.NewIncomingContext(ctx, headers(conn.RequestHeader()))
 		if err := e.server.admit(ctx, conn.Spec().Procedure); err != nil {
 			return connectError(err)

@@ -10,8 +10,11 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	pbgw "go.etcd.io/etcd/api/v3/etcdserverpb/gw"
 	electiongw "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb/gw"
 	lockgw "go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb/gw"
@@ -20,7 +23,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/net/shape"
 	"github.com/conclavehq/conclave/rpc/internal/edge"
 )
@@ -48,7 +53,7 @@ func newGateway(native *grpc.Server, mark func(context.Context, *http.Request) m
 	g := gateway{
 		maxBytes: maxBytes,
 		// JSON as etcd writes it: names as in the protos, without default values.
-		mux: runtime.NewServeMux(runtime.WithMetadata(mark), runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.HTTPBodyMarshaler{
+		mux: runtime.NewServeMux(runtime.WithMetadata(mark), runtime.WithForwardResponseOption(chargeJSON), runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.HTTPBodyMarshaler{
 			Marshaler: boundedJSON{maxBytes: maxBytes, limit: tuning.elements(gatewayElements), JSONPb: &runtime.JSONPb{
 				MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
 				UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
@@ -65,6 +70,7 @@ func newGateway(native *grpc.Server, mark func(context.Context, *http.Request) m
 	g.conn, err = grpc.NewClient("passthrough:///gateway",
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return g.listener.DialContext(ctx) }),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(connWindow),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
 	if err != nil {
 		return g, fmt.Errorf("etcd: the JSON gateway's connection: %w", err)
@@ -82,6 +88,12 @@ func newGateway(native *grpc.Server, mark func(context.Context, *http.Request) m
 
 // ServeHTTP answers /v3/….
 func (g gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if err := countRequest(r); err != nil {
+		_, marshaler := runtime.MarshalerForRequest(g.mux, r)
+		runtime.HTTPError(r.Context(), g.mux, marshaler, w, r, rejected(err))
+		return
+	}
+	w = flushed{w, budget.AccountOf(r.Context())}
 	if !edge.Endless(r.URL.Path) { // in an endless body each message is bounded
 		r.Body = http.MaxBytesReader(w, r.Body, g.maxBytes)
 	} else if err := keepBody(w, r); err != nil {
@@ -89,6 +101,42 @@ func (g gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	g.mux.ServeHTTP(w, r)
+}
+
+// countRequest counts a request that stays open as a stream. Its call counts by itself.
+func countRequest(r *http.Request) error {
+	switch account := budget.AccountOf(r.Context()); {
+	case slices.Contains(gatewayStreams, r.URL.Path):
+		if strings.HasSuffix(r.URL.Path, "/snapshot") {
+			account.Patient()
+		}
+		return account.Stream(budget.Namespace(""), budget.RequestBytes) // for the gateway's own goroutines
+	case edge.Endless(r.URL.Path):
+		return account.HolderStream()
+	}
+	return nil
+}
+
+// chargeJSON holds room for a response that the gateway has received, until it is written.
+func chargeJSON(ctx context.Context, _ http.ResponseWriter, response proto.Message) error {
+	keys, _ := response.(*pb.RangeResponse)
+	budget.AccountOf(ctx).Settle(budget.Response(proto.Size(response), len(keys.GetKvs())))
+	return nil
+}
+
+// flushed releases the room of a stream's response once that is written.
+type flushed struct {
+	http.ResponseWriter
+	account *budget.Account
+}
+
+// Unwrap is for http.ResponseController.
+func (f flushed) Unwrap() http.ResponseWriter { return f.ResponseWriter }
+
+// FlushError is for http.ResponseController.
+func (f flushed) FlushError() error {
+	defer f.account.Settle(0)
+	return http.NewResponseController(f.ResponseWriter).Flush()
 }
 
 // shortBody is the largest body of a stream that is read before its first response.

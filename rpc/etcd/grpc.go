@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/reflection"
 
-	"github.com/conclavehq/conclave/internal/net/shape"
+	"github.com/conclavehq/conclave/internal/net/budget"
 )
 
 const (
@@ -29,6 +29,8 @@ const (
 	maxOverheadBytes = 512 << 10
 	// maxHeaderBytes bounds the metadata of a call; without it 16 MiB are allowed.
 	maxHeaderBytes = 64 << 10
+	// connWindow is what a connection may have in flight, and readBufferBytes what an idle one keeps.
+	connWindow, readBufferBytes = 16 << 20, 8 << 10
 )
 
 // streamWorkers is how many goroutines are reused for calls. A new goroutine would have
@@ -48,12 +50,15 @@ func (s *Server) newNative() *grpc.Server {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: t.KeepaliveInterval, Timeout: t.KeepaliveTimeout}),
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: t.KeepaliveMinTime}),
-		grpc.ForceServerCodecV2(newCodec(s.metrics, t.elements(shape.MaxElements))),
+		grpc.ForceServerCodecV2(s.codec),
+		grpc.StaticStreamWindowSize(streamWindow),
+		grpc.StaticConnWindowSize(connWindow),
+		grpc.ReadBufferSize(readBufferBytes),
 		grpc.WaitForHandlers(true),
 		grpc.UnaryInterceptor(s.unary),
 		grpc.StreamInterceptor(s.stream),
 	)
-	pb.RegisterKVServer(native, kvServer{Server: s})
+	pb.RegisterKVServer(uploading{native, s}, kvServer{Server: s})
 	pb.RegisterWatchServer(native, watchServer{Server: s})
 	pb.RegisterLeaseServer(native, leaseServer{Server: s})
 	pb.RegisterClusterServer(native, clusterServer{Server: s})
@@ -74,34 +79,41 @@ func (s *Server) newNative() *grpc.Server {
 // unary wraps every unary call.
 func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (_ any, err error) {
 	defer s.metrics.begin(info.FullMethod).end(&err)
-	ctx = s.identified(ctx)
-	done, err := s.open.call(info.FullMethod, req, s.shareOf(ctx))
-	if err != nil {
+	ctx, account := s.openAccount(s.identified(ctx))
+	defer account.Close()
+	if err := s.countCall(ctx, info.FullMethod, req); err != nil {
 		return nil, err
 	}
-	defer done()
 	if err := s.admit(ctx, info.FullMethod); err != nil {
 		return nil, err
 	}
+	var res any
 	if read, ok := req.(*pb.RangeRequest); ok && encodable(read) {
-		return s.rangeEncoded(ctx, read)
+		res, err = s.rangeEncoded(ctx, read)
+	} else {
+		res, err = handler(ctx, req)
 	}
-	return handler(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	return s.encode(ctx, res)
 }
 
 // stream wraps every stream.
 func (s *Server) stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) (err error) {
 	defer s.metrics.begin(info.FullMethod).end(&err)
-	known := identifiedStream{stream, s.identified(stream.Context())}
-	done, err := s.open.stream(info.FullMethod, s.shareOf(known.Context()))
-	if err != nil {
+	ctx, account := s.openAccount(s.identified(stream.Context()))
+	defer account.Close()
+	if ctx = budget.WithConn(ctx, connOf(ctx)); !strings.HasPrefix(info.FullMethod, "/"+nativePackage+".") { // the HTTP handler counts those
+		account.Transfer = s.config.Budget.Transfer(connOf(ctx).Cut)
+		if err := s.countStream(ctx, info.FullMethod); err != nil {
+			return err
+		}
+	}
+	if err := s.admit(ctx, info.FullMethod); err != nil {
 		return err
 	}
-	defer done()
-	if err := s.admit(known.Context(), info.FullMethod); err != nil {
-		return err
-	}
-	return handler(srv, known)
+	return handler(srv, chargedStream{identifiedStream{stream, ctx}, s})
 }
 
 // admit returns an error if this node is aside, or if the client requires a leader and this node knows none.

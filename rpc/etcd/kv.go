@@ -14,6 +14,7 @@ import (
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/rpc/internal/charge"
 )
 
 // kvServer is etcd's KV service.
@@ -36,12 +37,12 @@ func (s *Server) readRange(ctx context.Context, req *pb.RangeRequest, encode boo
 		return nil, nil, err
 	}
 	read := rangeQuery(req)
-	read.LimitBytes = s.config.Limits.RangeBytes
+	read.LimitBytes = s.config.RangeBytes
 	where, answer, err := s.ask(ctx, req.GetSerializable(), &queryv1.Query{EncodeKeys: encode, Body: &queryv1.Query_Range{Range: read}})
 	if err != nil {
 		return nil, nil, err
 	}
-	if result := answer.GetRange(); result.GetMore() && int64(len(result.GetKvs()))+answer.GetEncodedCount() != read.GetLimit() {
+	if answer.GetRange().GetMore() && charge.Keys(answer) != read.GetLimit() {
 		return nil, nil, status.Errorf(codes.ResourceExhausted,
 			"the response exceeds %d MiB, the most that this node's memory limit allows: read the range in pages with a limit, or raise --memory-limit",
 			read.GetLimitBytes()>>20)
@@ -150,7 +151,7 @@ func (s *Server) propose(ctx context.Context, req proto.Message, cmd *logv1.Comm
 		return where, nil, s.explain(ctx, err)
 	}
 	cmd.NamespaceId = where.ID
-	result, err := s.cluster.Propose(ctx, where.Shard, cmd)
+	result, err := charge.Propose(ctx, s.cluster.Propose, where.Shard, cmd)
 	return where, result, s.decided(ctx, result, err)
 }
 
@@ -161,6 +162,6 @@ func (s *Server) ask(ctx context.Context, serializable bool, q *queryv1.Query) (
 		return where, nil, s.explain(ctx, err)
 	}
 	q.NamespaceId = where.ID
-	answer, err := s.cluster.Query(ctx, where.Shard, api.ReadOptions{Serializable: serializable}, q)
+	answer, err := charge.Query(ctx, s.cluster.Query, where.Shard, api.ReadOptions{Serializable: serializable}, q)
 	return where, answer, s.answered(ctx, answer, err)
 }

@@ -60,6 +60,9 @@ func (c codec) Unmarshal(data mem.BufferSlice, message any) error {
 
 // Marshal encodes a message. The chunks of an encodedRange are released when they have been sent.
 func (c codec) Marshal(message any) (mem.BufferSlice, error) {
+	if encoded, ok := message.(encodedMessage); ok {
+		return mem.BufferSlice(encoded), nil
+	}
 	out, err := c.marshal(message)
 	c.metrics.sent.Add(float64(out.Len()))
 	return out, err

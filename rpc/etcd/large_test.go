@@ -21,7 +21,7 @@ import (
 // A range above the limit is rejected, never cut short. Pages and keys of it can be read.
 func TestRangeAboveTheMemoryLimit(t *testing.T) {
 	s := newSite(t)
-	conn := s.also(etcd.Config{Limits: etcd.Limits{RangeBytes: 1000}})
+	conn := s.also(etcd.Config{RangeBytes: 1000})
 	for i := range 10 {
 		write(t, conn, fmt.Sprint("k", i), strings.Repeat("v", 200), 0)
 	}

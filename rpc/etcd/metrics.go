@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -70,7 +71,7 @@ func (m *metrics) addMethods(service string, methods []grpc.MethodInfo) {
 		one := &methodMetrics{started: m.started.With(labels), handled: m.handled.MustCurryWith(labels)}
 		one.succeeded = one.handled.WithLabelValues(codes.OK.String())
 		one.handled.WithLabelValues(codes.Unavailable.String()) // so that a sum of failures is 0 instead of absent
-		if callType(method) == "unary" && !waiting[name] {
+		if callType(method) == "unary" && !slices.Contains(waitingCalls, name) {
 			one.seconds = m.seconds.MustCurryWith(labels)
 		}
 		m.methods[name] = one

@@ -17,6 +17,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/net/shape"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rpc/auth"
@@ -56,8 +57,10 @@ type Config struct {
 	Condition func() condition.Condition
 	// Tuning has etcd's own settings for its clients.
 	Tuning Tuning
-	// Limits bound the calls of all clients together.
-	Limits Limits
+	// Budget bounds what all clients take together. Default: budget.Default.
+	Budget *budget.Node
+	// RangeBytes limits the keys and values in the response to one Range. Zero means no limit.
+	RangeBytes int64
 	// Log receives failures of the server itself. The zero value discards them.
 	Log zerolog.Logger
 }
@@ -72,7 +75,7 @@ type Server struct {
 	serving  *serving.Gate
 	native   *grpc.Server
 	gateway  gateway
-	open     inProgress
+	codec    codec
 	metrics  *metrics
 	safe     safeVersions
 	ports    sync.Map // the numbers of the ports that Serve serves
@@ -94,7 +97,11 @@ func New(config Config) (*Server, error) {
 		config.Scratch = func(int64) (string, error) { return os.MkdirTemp("", "conclave-snapshot-") }
 	}
 	config.Tuning.fill()
-	s := &Server{config: config, cluster: config.Cluster, open: newInProgress(config.Limits), metrics: newMetrics()}
+	if config.Budget == nil {
+		config.Budget = budget.Default()
+	}
+	s := &Server{config: config, cluster: config.Cluster, metrics: newMetrics()}
+	s.codec = newCodec(s.metrics, config.Tuning.elements(shape.MaxElements))
 	s.draining, s.drain = context.WithCancel(context.Background())
 	s.serving = serving.NewGate(s.draining, config.Condition)
 	s.leaders = leaders.New(s.cluster, true)

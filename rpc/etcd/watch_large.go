@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
@@ -15,7 +16,7 @@ const frameBytes = 128
 // encodeParts returns the events of a large revision as encoded responses that each fit into a
 // fragment. etcd's clients need a revision in one response, or in consecutive fragments, and its
 // events take many times more memory as messages.
-func encodeParts(watcher *feed.Watcher, first feed.WatchBatch) (encoded [][]byte, err error) {
+func encodeParts(watcher *feed.Watcher, first feed.WatchBatch, account *budget.Account) (encoded [][]byte, err error) {
 	var one pb.WatchResponse
 	err = watcher.Parts(first, func(part feed.WatchBatch) (err error) {
 		events := watchEvents(part.Events)
@@ -29,6 +30,7 @@ func encodeParts(watcher *feed.Watcher, first feed.WatchBatch) (encoded [][]byte
 				return err
 			}
 		}
+		account.Cover(budget.Response(len(encoded)*maxFragment, 0))
 		return nil
 	})
 	return encoded, err

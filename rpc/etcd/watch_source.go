@@ -45,7 +45,6 @@ func (w *watchStream) begin(kind watchKind, start int64) (*source, error) {
 		NoPut:         kind.noPut,
 		NoDelete:      kind.noDelete,
 		Ready:         func() { w.ready.add(src) },
-		Budget:        w.budget,
 	})
 	if err != nil {
 		return nil, err
@@ -68,10 +67,11 @@ func (w *watchStream) serve(src *source) error {
 	if src.watcher == nil {
 		return nil
 	}
+	defer w.account.Settle(0)
 	batch, more, err := src.watcher.Poll()
 	var encoded [][]byte
 	if err == nil && batch.Partial {
-		encoded, err = encodeParts(src.watcher, batch)
+		encoded, err = encodeParts(src.watcher, batch, w.account)
 	}
 	switch {
 	case err != nil:

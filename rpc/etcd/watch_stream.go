@@ -3,7 +3,6 @@ package etcd
 import (
 	"context"
 	"errors"
-	"math"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -16,13 +15,8 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-const (
-	// invalidWatch is the ID in responses about no watch, or about all.
-	invalidWatch = -1
-	// maxStreamPending bounds the bytes in memory for a client that does not read.
-	// Beyond it, changes are read from disk again.
-	maxStreamPending = 4 << 20
-)
+// invalidWatch is the ID in responses about no watch, or about all.
+const invalidWatch = -1
 
 // etcd's reasons for refusing a watch.
 var (
@@ -44,10 +38,12 @@ type watchStream struct {
 	*Server
 	where api.Namespace
 	// open begins to watch keys for the caller of the stream.
-	open   func(feed.WatchRequest) (*feed.Watcher, error)
-	send   func(*pb.WatchResponse) error
-	budget *budget.Budget
-	ready  readySources
+	open func(feed.WatchRequest) (*feed.Watcher, error)
+	send func(*pb.WatchResponse) error
+	// account holds room for the changes that are being sent. share names the caller in the budget.
+	account *budget.Account
+	share   string
+	ready   readySources
 
 	watches map[int64]*watch
 	nextID  int64
@@ -59,7 +55,8 @@ type watchStream struct {
 
 // watch is one watch of a stream.
 type watch struct {
-	id int64
+	id    int64
+	claim budget.Claim
 	// least is the lowest revision that it may get as progress: the maximum of the
 	// requested one and the one in its creation response.
 	least int64
@@ -79,14 +76,21 @@ func newWatchStream(ctx context.Context, s *Server, where api.Namespace, send fu
 	return &watchStream{
 		Server: s,
 		where:  where,
-		open:   func(req feed.WatchRequest) (*feed.Watcher, error) { return s.cluster.Watch(ctx, where.Shard, req) },
+		open: func(req feed.WatchRequest) (*feed.Watcher, error) {
+			watcher, err := s.cluster.Watch(ctx, where.Shard, req)
+			if err == nil {
+				watcher.Charge(ctx)
+			}
+			return watcher, err
+		},
 		send: func(res *pb.WatchResponse) error {
 			if err := send(res); err != nil {
 				return brokenStream{err}
 			}
 			return nil
 		},
-		budget:  budget.New(math.MaxInt64, maxStreamPending),
+		account: budget.AccountOf(ctx),
+		share:   s.shareOf(ctx),
 		ready:   readySources{wake: make(chan struct{}, 1)},
 		watches: make(map[int64]*watch),
 		sources: make(map[*source]struct{}),
@@ -97,6 +101,9 @@ func newWatchStream(ctx context.Context, s *Server, where api.Namespace, send fu
 func (w *watchStream) close() {
 	for src := range w.sources {
 		src.watcher.Close()
+	}
+	for _, one := range w.watches {
+		one.claim.Release()
 	}
 }
 
@@ -132,8 +139,13 @@ func (w *watchStream) create(ctx context.Context, req *pb.WatchCreateRequest) er
 	if err != nil {
 		return err
 	}
+	claim, err := w.config.Budget.Watch(len(kind.key)+len(kind.end), w.share)
+	if err != nil {
+		w.drop(src)
+		return w.refuse(ctx, rpctypes.ErrTooManyRequests.Error())
+	}
 	one := &watch{
-		id: id, least: max(req.GetStartRevision(), src.watcher.Began()), fragment: req.GetFragment(),
+		id: id, claim: claim, least: max(req.GetStartRevision(), src.watcher.Began()), fragment: req.GetFragment(),
 		notify: req.GetProgressNotify(), quiet: true,
 	}
 	w.watches[id] = one
@@ -162,6 +174,7 @@ func (w *watchStream) cancel(ctx context.Context, id int64) error {
 		return nil
 	}
 	delete(w.watches, id)
+	one.claim.Release()
 	if src := one.source; src != nil {
 		if src.remove(one); len(src.members) == 0 {
 			w.drop(src)

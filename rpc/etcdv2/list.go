@@ -2,11 +2,14 @@ package etcdv2
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/rpc/internal/charge"
 )
 
 // firstPage is how many keys the first page of a listing has; each that follows
@@ -26,10 +29,15 @@ func (s *space) list(ctx context.Context, dir string, recursive bool) (*node, in
 		}
 	}
 	t.reset()
-	answer, err := s.ask(ctx, s.seen(), rangeQuery(&logv1.Range{Key: []byte(dirStart(dir)), RangeEnd: []byte(dirEnd(dir))}))
+	answer, err := s.ask(ctx, s.seen(), rangeQuery(&logv1.Range{Key: []byte(dirStart(dir)), RangeEnd: []byte(dirEnd(dir)), LimitBytes: s.rangeBytes}))
 	if err != nil {
 		return nil, 0, err
 	}
+	if answer.GetRange().GetMore() {
+		return nil, 0, fail(codeRaftInternal, fmt.Sprintf(
+			"conclave: the listing exceeds %d MiB, the most that this node's memory limit allows: list its directories one by one, or raise --memory-limit", s.rangeBytes>>20), 0)
+	}
+	ctx = budget.WithAccount(ctx, nil) // the account holds room for the keys
 	for _, kv := range answer.GetRange().GetKvs() {
 		if err := t.add(ctx, kv); err != nil {
 			return nil, 0, err
@@ -63,14 +71,17 @@ func (t *tree) reset() {
 // false when the namespace changed between two pages.
 func (t *tree) pages(ctx context.Context) (revision int64, whole bool, err error) {
 	t.reset()
-	next := dirStart(t.root)
+	next, cost := dirStart(t.root), 0
 	for limit := int64(firstPage); ; limit *= 2 {
 		answer, err := t.ask(ctx, t.seen(), rangeQuery(&logv1.Range{
-			Key: []byte(next), RangeEnd: []byte(dirEnd(t.root)), Limit: limit, Uncounted: true,
+			Key: []byte(next), RangeEnd: []byte(dirEnd(t.root)), Limit: limit, LimitBytes: t.rangeBytes, Uncounted: true,
 		}))
 		if err != nil {
 			return 0, false, err
 		}
+		cost += charge.Cost(answer)
+		budget.AccountOf(ctx).Cover(cost) // the earlier pages are in the tree
+		ctx := budget.WithAccount(ctx, nil)
 		if revision == 0 {
 			revision = answer.GetRevision()
 		}

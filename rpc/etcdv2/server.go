@@ -13,6 +13,7 @@ import (
 	"github.com/conclavehq/conclave/cluster"
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/rpc/auth"
@@ -39,6 +40,8 @@ type Config struct {
 	Guarded func() bool
 	// Condition returns the node's condition. While that is aside, clients are sent to other nodes. It may be nil.
 	Condition func() condition.Condition
+	// RangeBytes limits the keys and values of a recursive listing. Zero means no limit.
+	RangeBytes int64
 	// Log receives failures of the server itself. The zero value drops them.
 	Log zerolog.Logger
 }
@@ -100,6 +103,10 @@ func (s *Server) serveKeys(w http.ResponseWriter, r *http.Request) {
 		wrong.write(w)
 		return
 	}
+	if err := s.count(r, req); err != nil {
+		s.explain(r.Context(), err).write(w)
+		return
+	}
 	if req.wait {
 		s.wait(w, r, req)
 		return
@@ -124,6 +131,21 @@ func (s *Server) serveKeys(w http.ResponseWriter, r *http.Request) {
 		answer.Node, answer.PrevNode = nil, nil
 	}
 	_ = json.NewEncoder(w).Encode(answer)
+}
+
+// MayHold reports whether a path may be that of a renewal or a release.
+func MayHold(path string) bool { return strings.HasPrefix(path, keysPrefix) }
+
+// count counts a request against the node's budget. A client keeps a lock by a refresh or by a put that compares,
+// and releases it by a delete.
+func (s *Server) count(r *http.Request, req *request) error {
+	account := budget.AccountOf(r.Context())
+	share := func() string { return strconv.FormatUint(uint64(s.config.Rights.KnownMapping(r.Context())), 10) }
+	if req.wait {
+		return account.Stream(share(), 0)
+	}
+	renews := req.refresh || req.ttl != nil && (req.prevValue != "" || req.prevIndex != 0)
+	return account.Admit(len(req.path)+len(req.value)+len(req.prevValue), share, renews || req.method == http.MethodDelete)
 }
 
 // do carries a request out and returns the answer and the index that it shows.

@@ -6,6 +6,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/rpc/internal/charge"
 )
 
 // linearizable is how everything is read that an answer rests on, unless the
@@ -20,6 +21,8 @@ var local = api.ReadOptions{Serializable: true}
 type space struct {
 	cluster Cluster
 	where   api.Namespace
+	// rangeBytes is Config.RangeBytes.
+	rangeBytes int64
 	// index is the log index of what the request has done so far; it reads its
 	// own writes.
 	index uint64
@@ -41,7 +44,7 @@ func (s *Server) space(ctx context.Context) (*space, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &space{cluster: s.config.Cluster, where: where, leases: make(map[int64]*queryv1.LeaseInfo)}, nil
+	return &space{cluster: s.config.Cluster, where: where, rangeBytes: s.config.RangeBytes, leases: make(map[int64]*queryv1.LeaseInfo)}, nil
 }
 
 // seen reads this node's state once it has what the request has done.
@@ -52,7 +55,7 @@ func (s *space) seen() api.ReadOptions {
 // propose has a command applied. A refusal is an error.
 func (s *space) propose(ctx context.Context, cmd *logv1.Command) (*logv1.Result, error) {
 	cmd.NamespaceId = s.where.ID
-	result, err := s.cluster.Propose(ctx, s.where.Shard, cmd)
+	result, err := charge.Propose(ctx, s.cluster.Propose, s.where.Shard, cmd)
 	if err == nil && result.GetRefusal() != nil {
 		err = &api.RefusedError{Refusal: result.GetRefusal()}
 	}
@@ -62,7 +65,7 @@ func (s *space) propose(ctx context.Context, cmd *logv1.Command) (*logv1.Result,
 // ask asks a question. A refusal is an error.
 func (s *space) ask(ctx context.Context, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error) {
 	q.NamespaceId = s.where.ID
-	answer, err := s.cluster.Query(ctx, s.where.Shard, read, q)
+	answer, err := charge.Query(ctx, s.cluster.Query, s.where.Shard, read, q)
 	if err == nil && answer.GetRefusal() != nil {
 		err = &api.RefusedError{Refusal: answer.GetRefusal()}
 	}

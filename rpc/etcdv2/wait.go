@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
@@ -31,6 +32,7 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request, req *request) {
 		return
 	}
 	defer watcher.Close()
+	watcher.Charge(ctx)
 	defer context.AfterFunc(s.leaders.Lost(in.where.Shard), cancel)()
 	if s.config.Rights != nil {
 		go func() { // ends with ctx
@@ -51,7 +53,7 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request, req *request) {
 	}
 	t := &teller{space: in, path: req.path, recursive: req.recursive}
 	for changes := known; ; {
-		events, err := t.tell(ctx, changes)
+		events, err := t.tell(budget.WithAccount(ctx, nil), changes) // the account holds room for the changes
 		if err != nil {
 			panic(http.ErrAbortHandler)
 		}

@@ -14,6 +14,9 @@ const DefaultBuffer = 4096
 // maxPendingBytes is how many bytes of events a subscription may have pending by default.
 const maxPendingBytes = 16 << 20
 
+// What an event, a chunk and a reference to either take in memory beside their content.
+const eventBytes, chunkBytes, pointerBytes = 300, 48, 8
+
 // Progress is the revision that a namespace has reached.
 type Progress struct {
 	Namespace uint32
@@ -43,6 +46,11 @@ type Feed struct {
 		// sinks get everything that is published; see Relay.
 		sinks []Sink
 		ended endedTickets
+		// period counts the calls of sweepLocked, and delivered the memory of the events since the last.
+		// counted is the event that was added to it last.
+		period    uint64
+		delivered int
+		counted   *queryv1.Event
 	}
 }
 
@@ -94,7 +102,8 @@ func (f *Feed) PublishExcept(omitted []Filter, events []*queryv1.Event, progress
 		}
 	}
 	for i, t := range f.mu.touched {
-		chunk := chunk{events: t.matched, index: index}
+		chunk := &chunk{events: t.matched, index: index, period: f.mu.period}
+		f.mu.delivered += chunkBytes + pointerBytes*(len(t.matched)+len(t.subscribers))
 		for _, event := range t.matched {
 			chunk.bytes += event.SizeVT()
 		}
@@ -105,7 +114,10 @@ func (f *Feed) PublishExcept(omitted []Filter, events []*queryv1.Event, progress
 		}
 		t.matched, f.mu.touched[i] = nil, nil
 	}
-	f.mu.touched = f.mu.touched[:0]
+	f.mu.touched, f.mu.counted = f.mu.touched[:0], nil
+	if f.mu.delivered > 2*f.bufferBytes {
+		f.sweepLocked()
+	}
 
 	for _, keys := range omitted {
 		f.interruptLocked(keys)
@@ -165,6 +177,21 @@ func (f *Feed) addLocked(t *topic, event *queryv1.Event) {
 		f.mu.touched = append(f.mu.touched, t)
 	}
 	t.matched = append(t.matched, event)
+	if f.mu.counted != event {
+		f.mu.counted = event
+		f.mu.delivered += event.SizeVT() + eventBytes
+	}
+}
+
+// sweepLocked interrupts the subscriptions that have read nothing for a whole period. Subscriptions share their
+// events, so all of them together keep at most those of two periods in memory.
+func (f *Feed) sweepLocked() {
+	for _, t := range f.mu.topics {
+		for _, s := range t.subscribers {
+			s.dropBefore(f.mu.period)
+		}
+	}
+	f.mu.period, f.mu.delivered = f.mu.period+1, 0
 }
 
 // Subscribe returns a subscription to the events published from now on, after its start

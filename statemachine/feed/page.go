@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -117,4 +118,37 @@ func (w *Watcher) changes() (Changes, error) {
 		return w.history.Changes(w.request, w.next)
 	}
 	return w.parts.ChangesInParts(w.request, w.next, w.rest)
+}
+
+// Charge is Subscription.Charge for the changes from the feed and from the disk.
+func (w *Watcher) Charge(ctx context.Context) { w.sub.Charge(ctx) }
+
+// partsFactor is how many parts of a large revision a watcher holds room for.
+const partsFactor = 4
+
+// load is changes within the watcher's account.
+func (w *Watcher) load() (part Changes, err error) {
+	account, ctx := w.sub.account, w.sub.life
+	if account == nil || w.rest > 0 { // a revision keeps the room of its first part
+		return w.changes()
+	}
+	if err := account.Rest(ctx); err != nil {
+		return part, err
+	}
+	err = account.Load(ctx, func() (size int, err error) {
+		turns := account.Turns()
+		if err := turns.Enter(ctx); err != nil {
+			return 0, context.Cause(ctx)
+		}
+		defer turns.Leave()
+		part, err = w.changes()
+		for _, event := range part.Events {
+			size += EventBytes(event)
+		}
+		if size = budget.Response(size, len(part.Events)); part.Rest > 0 {
+			size *= partsFactor
+		}
+		return size, err
+	}, func() { part = Changes{} })
+	return part, err
 }

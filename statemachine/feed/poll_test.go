@@ -2,8 +2,8 @@ package feed
 
 import (
 	"errors"
-	"math"
 	"testing"
+	"testing/synctest"
 
 	"github.com/conclavehq/conclave/internal/net/budget"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -103,62 +103,58 @@ func TestPollFromNow(t *testing.T) {
 	}
 }
 
-// Subscriptions never hold more than their budget together, and read dropped events
-// from disk.
-func TestBudget(t *testing.T) {
-	f, s := New(0), &shelf{head: 1}
-	size := int64(kvEvent(1, 2, "a").SizeVT())
-	shared := budget.New(math.MaxInt64, 5*size)
-	used := func() int64 {
-		_, bytes := shared.Used()
-		return bytes
-	}
-	var watchers []*Watcher
-	for range 2 {
-		w, err := f.Watch(s, WatchRequest{Namespace: 1, Key: []byte("a"), Budget: shared})
-		if err != nil {
-			t.Fatal(err)
-		}
-		watchers = append(watchers, w)
-	}
-	for range 4 {
-		s.commit(f)
-		if used() > 5*size {
-			t.Errorf("%d bytes are used", used())
-		}
-	}
-	for i, w := range watchers {
-		told, more := 0, true
-		for polls := 0; more && polls < 100; polls++ {
-			var events int
-			events, _, more = poll(t, w)
-			told += events
-		}
-		if told != 4 || more {
-			t.Fatalf("watcher %d is told %d changes, and more: %v", i, told, more)
-		}
-	}
-	if used() != 0 {
-		t.Errorf("%d bytes are used by nobody", used())
-	}
-	s.commit(f)
-	for _, w := range watchers {
-		w.Close()
-	}
-	if used() != 0 {
-		t.Errorf("%d bytes are used by the closed", used())
-	}
-
-	tiny := budget.New(1, 1)
-	w, err := f.Watch(s, WatchRequest{Namespace: 1, Key: []byte("a"), Budget: tiny})
+// Watchers that do not read keep few events in memory together, and read the dropped ones from disk.
+func TestStalledWatchersAreSwept(t *testing.T) {
+	const commits = 20
+	f, s := NewSized(0, commits*kvEvent(1, 100, "a").SizeVT()), &shelf{head: 1} // the events fit in a subscription
+	w, err := f.Watch(s, WatchRequest{Namespace: 1, Key: []byte("a")})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer w.Close()
-	s.commit(f)
-	if events, _, more := poll(t, w); events != 1 || more {
-		t.Error("one event does not fit into an empty budget")
+	for range commits {
+		s.commit(f)
 	}
+	if pending := w.sub.mu.count; pending > 0 {
+		t.Errorf("%d events are pending", pending)
+	}
+	told, more := 0, true
+	for polls := 0; more && polls < 100; polls++ {
+		var events int
+		events, _, more = poll(t, w)
+		told += events
+	}
+	if told != commits || more {
+		t.Fatalf("the watcher is told %d changes, and more: %v", told, more)
+	}
+}
+
+// A subscriber takes events only when its account has room for them, and none that arrive while it waits.
+func TestChargedSubscription(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, s, shares := New(0), &shelf{head: 1}, budget.New(1<<20, 1)
+		account, others := shares.Account(nil, 0), shares.Force(200<<10)
+		sub := f.Subscribe(KV(1, []byte("a"), nil))
+		sub.Charge(budget.WithAccount(t.Context(), account))
+		for range 20 {
+			s.commit(f)
+		}
+		batches := make(chan Batch, 2)
+		go func() {
+			for range 2 {
+				batch, _ := sub.Next(t.Context())
+				batches <- batch
+			}
+		}()
+		if synctest.Wait(); len(batches) > 0 {
+			t.Fatal("the events had no room")
+		}
+		s.commit(f)
+		others.Release()
+		if first, second := <-batches, <-batches; len(first.Events) != 20 || first.Revision != 21 || len(second.Events) != 1 || second.Revision != 22 {
+			t.Errorf("got %d events up to %d, and %d up to %d", len(first.Events), first.Revision, len(second.Events), second.Revision)
+		}
+	})
 }
 
 // A lagging watcher reads from the first dropped event. A compaction before that does

@@ -3,6 +3,8 @@ package feed
 import (
 	"context"
 	"errors"
+	"math"
+	"slices"
 	"sync"
 
 	"github.com/conclavehq/conclave/internal/net/budget"
@@ -44,14 +46,15 @@ type Subscription struct {
 	// instead.
 	wake  chan struct{}
 	ready func()
-	// budget, if set, counts the pending chunks.
-	budget *budget.Budget
+	// account, if set, holds room for the events that were returned last. Waiting for it ends with life.
+	account *budget.Account
+	life    context.Context
 	// admit, if set, is asked before events are returned.
 	admit func() error
 
 	mu struct {
 		sync.Mutex
-		chunks []chunk
+		chunks []*chunk
 		// count and bytes are of all events in chunks.
 		count, bytes int
 		// interrupted is ErrLagging or ErrReset until Next returns it. reached is the
@@ -67,6 +70,7 @@ type chunk struct {
 	events []*queryv1.Event
 	bytes  int
 	index  uint64
+	period uint64
 }
 
 // StartIndex returns the log index after which the subscription has all events.
@@ -91,10 +95,35 @@ func (s *Subscription) Next(ctx context.Context) (Batch, error) {
 // they are dropped. It must be called before Next and Poll.
 func (s *Subscription) Admit(check func() error) { s.admit = check }
 
-// Poll is Next without waiting: ok is false if no event is pending. Even then, the
+// Charge makes Next and Poll hold room in the account of ctx for the events that they return, until the next call.
+// They wait for the room until ctx is done. It must be called before them.
+func (s *Subscription) Charge(ctx context.Context) { s.account, s.life = budget.AccountOf(ctx), ctx }
+
+// Poll is Next without waiting for events: ok is false if no event is pending. Even then, the
 // batch's Revision and Index show the subscription's progress.
 func (s *Subscription) Poll() (batch Batch, ok bool, err error) {
-	batch, ok, err = s.take()
+	if s.account == nil {
+		return s.poll(math.MaxInt)
+	}
+	if err := s.account.Rest(s.life); err != nil {
+		return Batch{}, false, err
+	}
+	// The events stay pending meanwhile, so that the feed can drop them.
+	s.mu.Lock()
+	chunks, cost := len(s.mu.chunks), cost(s.mu.bytes, s.mu.count)
+	s.mu.Unlock()
+	if err := s.account.Wait(s.life, cost); err != nil {
+		return Batch{}, false, err
+	}
+	return s.poll(chunks)
+}
+
+// cost returns the cost of sending events, of which one message at a time is built.
+func cost(bytes, events int) int { return budget.Response(bytes, min(events, fullEvents)) }
+
+// poll is Poll for at most so many chunks.
+func (s *Subscription) poll(chunks int) (batch Batch, ok bool, err error) {
+	batch, ok, err = s.take(chunks)
 	if ok && s.admit != nil {
 		if err := s.admit(); err != nil {
 			s.end(err)
@@ -104,8 +133,8 @@ func (s *Subscription) Poll() (batch Batch, ok bool, err error) {
 	return batch, ok, err
 }
 
-// take takes the pending events.
-func (s *Subscription) take() (batch Batch, ok bool, err error) {
+// take takes the events of at most so many pending chunks.
+func (s *Subscription) take(most int) (batch Batch, ok bool, err error) {
 	// Read the progress first: everything published up to it has been delivered, so it
 	// is included in what is taken below.
 	batch.Revision, batch.Index = s.feed.progress(s.filter.namespace)
@@ -123,17 +152,30 @@ func (s *Subscription) take() (batch Batch, ok bool, err error) {
 		return batch, false, nil
 	}
 
-	if len(s.mu.chunks) == 1 {
-		batch.Events = s.mu.chunks[0].events
-	} else {
+	taken := s.mu.chunks[:min(most, len(s.mu.chunks))]
+	if len(taken) < len(s.mu.chunks) { // the progress is not reached
+		batch = Batch{}
+		s.signal()
+	}
+	switch len(taken) {
+	case 0:
+		return batch, false, nil
+	case 1:
+		batch.Events = taken[0].events
+	default:
 		batch.Events = make([]*queryv1.Event, 0, s.mu.count)
-		for _, c := range s.mu.chunks {
+		for _, c := range taken {
 			batch.Events = append(batch.Events, c.events...)
 		}
 	}
-	batch.Index = max(batch.Index, s.mu.chunks[len(s.mu.chunks)-1].index)
+	batch.Index = max(batch.Index, taken[len(taken)-1].index)
 	batch.Revision = max(batch.Revision, batch.Events[len(batch.Events)-1].GetRevision())
-	s.dropLocked()
+	for _, c := range taken {
+		s.mu.count, s.mu.bytes = s.mu.count-len(c.events), s.mu.bytes-c.bytes
+	}
+	if s.mu.chunks = slices.Delete(s.mu.chunks, 0, len(taken)); s.mu.count == 0 {
+		s.dropLocked()
+	}
 	return batch, true, nil
 }
 
@@ -144,7 +186,7 @@ func (s *Subscription) Close() {
 }
 
 // deliver adds a chunk, or interrupts the subscription if it does not fit.
-func (s *Subscription) deliver(c chunk) {
+func (s *Subscription) deliver(c *chunk) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -154,7 +196,7 @@ func (s *Subscription) deliver(c chunk) {
 	// An empty buffer accepts a publication of any size. Otherwise its subscriber could
 	// never catch up.
 	full := s.mu.count+len(c.events) > s.feed.buffer || s.mu.bytes+c.bytes > s.feed.bufferBytes
-	if s.mu.count > 0 && full || !s.budget.Reserve(1, c.bytes) {
+	if s.mu.count > 0 && full {
 		s.interruptLocked(ErrLagging, c.events[0].GetRevision()-1)
 		return
 	}
@@ -166,13 +208,21 @@ func (s *Subscription) deliver(c chunk) {
 
 // dropLocked drops what is pending, but keeps some memory for reuse.
 func (s *Subscription) dropLocked() {
-	s.budget.Release(len(s.mu.chunks), s.mu.bytes)
 	clear(s.mu.chunks)
 	s.mu.chunks = s.mu.chunks[:0]
 	if cap(s.mu.chunks) > 4 {
 		s.mu.chunks = nil
 	}
 	s.mu.count, s.mu.bytes = 0, 0
+}
+
+// dropBefore interrupts the subscription if it has pending events from before a period of the feed.
+func (s *Subscription) dropBefore(period uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.count > 0 && s.mu.chunks[0].period < period {
+		s.interruptLocked(ErrLagging, math.MaxInt64)
+	}
 }
 
 // interrupt drops what is pending and has Next return err. Up to the revision reached,

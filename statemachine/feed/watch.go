@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
-	"github.com/conclavehq/conclave/internal/net/budget"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
@@ -38,9 +38,6 @@ type WatchRequest struct {
 	// Ready, if set, is called whenever Poll may return changes; Next must not be used
 	// then. It must not block or call the feed, because a commit waits for it.
 	Ready func()
-	// Budget, if not nil, limits the pending bytes of this and other watches together, e.g.
-	// those of a client that does not read. The watches that exceed it read from disk.
-	Budget *budget.Budget
 	// Admit, if set, is asked before changes are delivered. Its error ends the watch.
 	Admit func() error
 }
@@ -112,8 +109,7 @@ type Watcher struct {
 func (f *Feed) Watch(history History, req WatchRequest) (*Watcher, error) {
 	w := &Watcher{request: req, history: history}
 	w.sub = f.subscribe(&Subscription{
-		filter: KV(req.Namespace, req.Key, req.RangeEnd), ready: req.Ready, budget: req.Budget,
-		admit: req.Admit,
+		filter: KV(req.Namespace, req.Key, req.RangeEnd), ready: req.Ready, admit: req.Admit,
 	})
 	head, err := history.Head(req.Namespace)
 	if err != nil {
@@ -167,7 +163,7 @@ func (w *Watcher) Progress() int64 {
 	if !w.following || w.stash != nil {
 		return w.seen
 	}
-	batch, ok, err := w.sub.Poll()
+	batch, ok, err := w.sub.poll(math.MaxInt)
 	switch {
 	case err != nil:
 		w.following = false // a closed subscription fails again in Next
@@ -198,7 +194,7 @@ func (w *Watcher) batch(events []*queryv1.KVEvent) WatchBatch {
 
 // read reads the next part from the disk.
 func (w *Watcher) read() ([]*queryv1.KVEvent, error) {
-	part, err := w.changes()
+	part, err := w.load()
 	if err != nil {
 		return nil, err
 	}
@@ -241,7 +237,11 @@ func (w *Watcher) fresh(batch Batch) (events []*queryv1.KVEvent) {
 func (w *Watcher) nextBatch(ctx context.Context) (Batch, error) {
 	if batch := w.stash; batch != nil {
 		w.stash = nil
-		return *batch, nil
+		size := 0
+		for _, event := range batch.Events {
+			size += EventBytes(event.GetKv())
+		}
+		return *batch, w.sub.account.Wait(w.sub.life, cost(size, len(batch.Events)))
 	}
 	return w.sub.Next(ctx)
 }

@@ -1,52 +1,64 @@
-// Package budget limits what clients have in progress together, so that overload is refused
-// early instead of filling the memory.
 package budget
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+)
 
-// Budget counts the requests, or events, of one kind that are in progress, and their bytes.
-// It never blocks, and is safe for concurrent use. Reserve and Release accept a nil Budget,
-// which has no limit.
+// Budget counts the bytes of one part of a Node. It never blocks, and is safe for concurrent use.
 type Budget struct {
-	most, mostBytes int64
-
-	open, bytes atomic.Int64
-	shares      shares
+	most int64
+	used atomic.Int64
+	// rejected is when a claim last failed, in Unix nanoseconds.
+	rejected atomic.Int64
+	shares   shares
 }
 
-// New makes a budget for at most most requests with mostBytes bytes together.
-func New(most, mostBytes int64) *Budget { return &Budget{most: most, mostBytes: mostBytes} }
+// level is how far a kind of claim may fill a budget, in eighths of its size.
+type level int64
 
-// Reserve reserves count requests with bytes bytes, all or none, and reports whether they
-// fit. If nothing else is in progress, any size fits.
-func (b *Budget) Reserve(count, bytes int) bool {
-	if b == nil {
-		return true
+const (
+	// borrowed is for what another part has no room for.
+	borrowed level = 7
+	// kept is for the connections that sessions depend on. The rest of the reserve is left for their streams.
+	kept level = 9
+	// reserve is the end of the namespaces' reserve.
+	reserve level = 10
+	// Only renewals and releases go further, and the small ones furthest.
+	largeHolder, holder level = 11, 12
+)
+
+// within claims bytes if the budget then is at most at a level.
+func (b *Budget) within(bytes int, most level) (Claim, bool) {
+	if b.used.Add(int64(bytes)) <= b.most/8*int64(most) {
+		return Claim{budget: b, bytes: bytes}, true
 	}
-	open, size := b.open.Add(int64(count)), b.bytes.Add(int64(bytes))
-	if open == int64(count) || open <= b.most && size <= b.mostBytes {
-		return true
+	b.Release(bytes)
+	return Claim{}, false
+}
+
+// ReserveHolder claims bytes for a renewal or a release. Only other such calls can take its room.
+func (b *Budget) ReserveHolder(bytes int) (Claim, bool) {
+	if bytes > 2*RequestBytes {
+		return b.within(bytes, largeHolder)
 	}
-	b.Release(count, bytes)
-	return false
+	return b.within(bytes, holder)
 }
 
-// Force reserves count requests with bytes bytes, even if they exceed the budget.
-func (b *Budget) Force(count, bytes int) { b.Release(-count, -bytes) }
-
-// Release releases what Reserve or Force reserved.
-func (b *Budget) Release(count, bytes int) {
-	if b != nil {
-		b.open.Add(-int64(count))
-		b.bytes.Add(-int64(bytes))
-	}
+// Force claims bytes, even if they exceed the budget.
+func (b *Budget) Force(bytes int) Claim {
+	b.used.Add(int64(bytes))
+	return Claim{budget: b, bytes: bytes}
 }
 
-// Fits reports whether Reserve would accept one more request with so many bytes.
-func (b *Budget) Fits(bytes int) bool {
-	open := b.open.Load()
-	return open <= 0 || open < b.most && b.bytes.Load()+int64(bytes) <= b.mostBytes
-}
+// Release releases the bytes of many claims at once. See Claim.ReleaseShare.
+func (b *Budget) Release(bytes int) { b.used.Add(-int64(bytes)) }
 
-// Used returns what is in progress.
-func (b *Budget) Used() (open, bytes int64) { return b.open.Load(), b.bytes.Load() }
+// Fits reports whether so many more bytes are within the budget.
+func (b *Budget) Fits(bytes int) bool { return b.used.Load()+int64(bytes) <= b.most }
+
+// Size returns the size of the budget, without its reserves.
+func (b *Budget) Size() int { return int(min(b.most, 1<<31-1)) }
+
+// rejecting reports whether a claim has failed recently.
+func (b *Budget) rejecting() bool { return time.Since(time.Unix(0, b.rejected.Load())) < stallTime }

@@ -17,14 +17,15 @@ func flood(b *Budget, namespace string, bytes int) (claims []Claim) {
 }
 
 func TestFullBudgetAdmitsQuietNamespaces(t *testing.T) {
-	for _, c := range []struct{ bytes, fit int }{{1, 1000}, {1000, 100}} {
-		b := New(1000, 100_000)
+	for _, c := range []struct{ bytes, fit int }{{100, 1000}, {1000, 100}} {
+		b := &Budget{most: 100_000}
 		claims := flood(b, "loud", c.bytes)
 		if len(claims) != c.fit {
 			t.Errorf("a single namespace got %d requests of %d bytes, want %d", len(claims), c.bytes, c.fit)
 		}
 		claims = append(claims, flood(b, "louder", c.bytes)...)
-		if !b.FitsFor(c.bytes, func() string { return "quiet" }) || b.FitsFor(c.bytes, func() string { return "loud" }) {
+		quiet, fits := b.ReserveFor(c.bytes, named("quiet"))
+		if quiet.Release(); !fits || len(flood(b, "loud", c.bytes)) > 0 {
 			t.Errorf("requests of %d bytes: the quiet namespace must fit, and the loud one must not", c.bytes)
 		}
 		for i := range 100 {
@@ -36,8 +37,8 @@ func TestFullBudgetAdmitsQuietNamespaces(t *testing.T) {
 		for _, claim := range claims {
 			claim.Release()
 		}
-		if open, bytes := b.Used(); open != 0 || bytes != 0 || len(b.shares.of) != 0 {
-			t.Errorf("%d requests, %d bytes and %v remain", open, bytes, b.shares.of)
+		if bytes := b.used.Load(); bytes != 0 || len(b.shares.of) != 0 {
+			t.Errorf("%d bytes and %v remain", bytes, b.shares.of)
 		}
 	}
 }

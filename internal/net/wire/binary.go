@@ -25,6 +25,10 @@ func (c Binary) Marshal(message any) ([]byte, error) { return c.MarshalAppend(ni
 
 // MarshalAppend appends an encoded message to dst.
 func (Binary) MarshalAppend(dst []byte, message any) ([]byte, error) {
+	if shared := SharedIn(message); shared != nil {
+		encoded, err := shared.Binary()
+		return append(dst, encoded...), err
+	}
 	m, ok := message.(proto.Message)
 	if !ok {
 		return nil, errNoMessage

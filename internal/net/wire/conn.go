@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -27,10 +29,10 @@ const (
 	// A message follows a byte of flags, which is 0, and four bytes of length, as in a
 	// stream of Connect.
 	headBytes = 5
-	// keptBytes is the largest buffer that is kept for reuse.
+	// keptBytes is the largest send buffer that is kept for reuse.
 	keptBytes = 128 << 10
 	// readerBytes is the size of the read buffer. Larger messages bypass it.
-	readerBytes = 32 << 10
+	readerBytes = 1 << 10
 	// pieceBytes is how much of a large message must pass within the patience.
 	pieceBytes = 64 << 10
 	// A deadline is renewed after 1/renewals of the patience, not each time, because it
@@ -38,13 +40,27 @@ const (
 	renewals = 4
 )
 
+// buffers has send buffers, so that an idle connection has none.
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// Meter observes the messages of a Conn.
+type Meter interface {
+	// Arriving is called before a message of size bytes is read. Its error ends Receive.
+	Arriving(size int) error
+	// Received and Sent are called for each piece of a message.
+	Received(bytes int)
+	Sent(bytes int)
+}
+
 // Conn carries messages over its own connection, because HTTP/2 would cost four goroutines
 // a message on either side. One goroutine may send while another one receives. Close may
 // be called at any time.
 type Conn struct {
+	// Meter, if set before the first message, observes the connection.
+	Meter Meter
+
 	conn     net.Conn
 	in       *bufio.Reader
-	out      []byte
 	most     int // bytes of a received message
 	patience time.Duration
 	// read and write are when the deadlines were set.
@@ -61,14 +77,12 @@ type Conn struct {
 // nothing arrives, or nothing can be sent, for patience or up to a quarter longer. For a
 // large message, that applies to each piece.
 func NewConn(conn net.Conn, in *bufio.Reader, most int, patience time.Duration) *Conn {
-	if in == nil || in.Size() < readerBytes {
-		var rest io.Reader = conn
-		if in != nil && in.Buffered() > 0 {
-			rest = in
-		}
-		in = bufio.NewReaderSize(rest, readerBytes)
+	var rest io.Reader = conn
+	if in != nil && in.Buffered() > 0 {
+		early, _ := in.Peek(in.Buffered())
+		rest = io.MultiReader(bytes.NewReader(bytes.Clone(early)), conn)
 	}
-	return &Conn{conn: conn, in: in, most: most, patience: patience}
+	return &Conn{conn: conn, in: bufio.NewReaderSize(rest, readerBytes), most: most, patience: patience}
 }
 
 // Send sends a message, in one write unless it is large. After an error, all further
@@ -82,14 +96,16 @@ func (c *Conn) SendAfter(preface []byte, m Message) error {
 	}
 	var head [headBytes]byte
 	from := len(preface)
-	out := append(append(c.out[:0], preface...), head[:]...)
+	buffer := buffers.Get().(*[]byte)
+	defer buffers.Put(buffer)
+	out := append(append((*buffer)[:0], preface...), head[:]...)
 	out, err := Append(out, m)
 	if err != nil {
 		return err
 	}
 	binary.BigEndian.PutUint32(out[from+1:], uint32(len(out)-from-headBytes))
-	if c.out = out[:0]; cap(out) > keptBytes {
-		c.out = nil
+	if cap(out) <= keptBytes {
+		*buffer = out
 	}
 	for len(out) > 0 && c.unsent == nil {
 		piece := out[:min(len(out), pieceBytes)]
@@ -99,6 +115,9 @@ func (c *Conn) SendAfter(preface []byte, m Message) error {
 		}
 		if c.unsent == nil {
 			_, c.unsent = c.conn.Write(piece)
+		}
+		if c.Meter != nil {
+			c.Meter.Sent(len(piece))
 		}
 	}
 	return c.unsent
@@ -169,6 +188,11 @@ func (c *Conn) receive(m Message, extend func() error) error {
 		if uint64(size) > uint64(c.most) {
 			return fmt.Errorf("%w: %d bytes, at most %d are allowed", ErrTooLarge, size, c.most)
 		}
+		if c.Meter != nil {
+			if err := c.Meter.Arriving(int(size)); err != nil {
+				return err
+			}
+		}
 		_, _ = c.in.Discard(headBytes)
 		// The buffer grows with the data that arrives, not with the length that was sent.
 		c.size, c.data = int(size), make([]byte, 0, min(size, pieceBytes))
@@ -183,7 +207,9 @@ func (c *Conn) receive(m Message, extend func() error) error {
 		more := min(c.size-have, pieceBytes-have%pieceBytes)
 		c.data = slices.Grow(c.data, more)
 		n, err := c.in.Read(c.data[have : have+more])
-		c.data = c.data[:have+n]
+		if c.data = c.data[:have+n]; c.Meter != nil {
+			c.Meter.Received(n)
+		}
 		if err == io.EOF {
 			err = io.ErrUnexpectedEOF
 		}

@@ -1,90 +1,85 @@
-// Package connlimit limits how many connections clients have to a node, over all of its
-// ports. Connections beyond the limit get an error and are closed, because the others,
-// and the node's own files, need the descriptors. It calls internal/net/listener,
-// internal/net/rawtcp and internal/security/secure.
+// Package connlimit counts the connections of clients, over all of a node's ports, against the node's budget. It
+// also divides the process's file descriptors between clients, peers and the node's own files.
 package connlimit
 
 import (
 	"net"
-	"sync"
 	"sync/atomic"
 
 	"github.com/rs/zerolog"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/net/listener"
 	"github.com/conclavehq/conclave/internal/net/rawtcp"
-	"github.com/conclavehq/conclave/internal/security/secure"
 )
 
 // Limiter counts the connections that it accepted. It is safe for concurrent use.
 type Limiter struct {
-	limit    int64
-	open     atomic.Int64
+	budget   *budget.Node
 	rejected atomic.Int64
 	log      zerolog.Logger
-	// leaving has the rejected connections that have not got their response yet.
-	leaving *listener.Pending
 }
 
-// New returns a limiter for at most limit connections at a time. It logs each one that it
-// rejects.
-func New(limit int, log zerolog.Logger) *Limiter {
-	return &Limiter{limit: int64(limit), log: log, leaving: listener.NewPending(min(maxLeaving, limit/8))}
+// New returns a limiter. It logs each connection that the budget does not admit.
+func New(within *budget.Node, log zerolog.Logger) *Limiter { return &Limiter{budget: within, log: log} }
+
+// Open returns how many connections are admitted.
+func (d *Limiter) Open() int64 {
+	open, _ := d.budget.Connections()
+	return open
 }
 
-// Open returns how many connections are open.
-func (d *Limiter) Open() int64 { return d.open.Load() }
-
-// Used returns the share of the limit that is in use.
-func (d *Limiter) Used() float64 { return float64(d.open.Load()) / float64(d.limit) }
-
-// Rejected returns how many connections were rejected.
+// Rejected returns how many connections were not admitted when they arrived.
 func (d *Limiter) Rejected() int64 { return d.rejected.Load() }
 
-// Guard returns a listener that accepts connections within the limit. TLS is up to the
-// caller, but for rejected connections, which get their response through the gate.
-func (d *Limiter) Guard(l net.Listener, gate secure.Gate) net.Listener {
-	gate.Protocols, gate.Refused = []string{"http/1.1"}, func(net.Addr, error) {} // already logged
-	return &guardedListener{Listener: listener.Retrying(l, func(err error) { d.log.Error().Err(err).Msg(listener.AcceptFailed) }), limiter: d, gate: gate}
+// Guard returns a listener whose connections count against the budget. TLS is up to the caller.
+func (d *Limiter) Guard(l net.Listener, tls bool) net.Listener {
+	guarded := &guardedListener{Listener: listener.Retrying(l, func(err error) { d.log.Error().Err(err).Msg(listener.AcceptFailed) }), limiter: d}
+	if tls {
+		guarded.extra = budget.TLSBytes
+	}
+	return guarded
 }
 
 type guardedListener struct {
 	net.Listener
 	limiter *Limiter
-	gate    secure.Gate
+	// extra is added to the cost of each connection.
+	extra int
 }
 
-// Accept returns the next connection within the limit.
+// Accept returns the next connection, which may be provisional.
 func (l *guardedListener) Accept() (net.Conn, error) {
-	for {
-		conn, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		if l.limiter.open.Add(1) <= l.limiter.limit {
-			return &countedConn{Tracked: listener.Track(rawtcp.Wrap(conn)), limiter: l.limiter}, nil
-		}
-		l.limiter.open.Add(-1)
-		l.limiter.rejected.Add(1)
-		l.limiter.log.Warn().Int64("limit", l.limiter.limit).Stringer("from", conn.RemoteAddr()).
-			Msg("connection rejected: too many client connections")
-		l.limiter.reject(conn, l.gate)
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
 	}
+	limitUnsent(conn)
+	counted := &countedConn{Tracked: listener.Track(rawtcp.Wrap(conn))}
+	counted.share = l.limiter.budget.Accept(l.extra, func() { _ = conn.Close() })
+	if !counted.share.Admitted() {
+		l.limiter.rejected.Add(1)
+		l.limiter.log.Warn().Int64("open", l.limiter.Open()).Stringer("from", conn.RemoteAddr()).
+			Msg("connection rejected: too many client connections; it may only renew and release")
+	}
+	return counted, nil
 }
 
 // countedConn is a connection that is counted until it is closed.
 type countedConn struct {
 	*listener.Tracked
-	limiter *Limiter
-	once    sync.Once
+	share *budget.Conn
 }
 
 // NetConn returns the wrapped connection.
 func (g *countedConn) NetConn() net.Conn { return g.Tracked }
 
+// Budget returns the connection's share of the budget.
+func (g *countedConn) Budget() *budget.Conn { return g.share }
+
 // Close closes the connection, and stops counting it.
 func (g *countedConn) Close() error {
-	g.once.Do(func() { g.limiter.open.Add(-1) })
+	g.share.Close()
 	return g.Conn.Close()
 }
 

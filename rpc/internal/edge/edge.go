@@ -3,9 +3,9 @@
 package edge
 
 import (
-	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -13,7 +13,6 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/net/wire"
@@ -27,51 +26,24 @@ type Edge struct {
 	serving  *serving.Gate
 	// servedAside are the unary procedures that a node serves while it is aside.
 	servedAside []string
-	unary       *budget.Budget
-	// separate has the budgets that replace unary, by procedure.
-	separate map[string]*budget.Budget
-	// selected replaces unary for the requests that selects accepts, if that is set.
-	selected *budget.Budget
-	selects  func(proto.Message) bool
-	metrics  *metrics
-	log      zerolog.Logger
+	// holds reports whether a call keeps or releases what a session holds.
+	holds   func(procedure string, request proto.Message) bool
+	metrics *metrics
+	log     zerolog.Logger
 }
 
 var _ connect.Interceptor = (*Edge)(nil)
 
-// New returns the edge of a server that drains once draining is done. unary limits the
-// unary calls over Connect. registry may be nil.
-func New(draining context.Context, unary *budget.Budget, registry prometheus.Registerer, log zerolog.Logger) *Edge {
-	return &Edge{draining: draining, serving: serving.NewGate(draining, nil), unary: unary, metrics: newMetrics(registry), log: log}
+// New returns the edge of a server that drains once draining is done. holds selects the calls that pass
+// a full budget. It and registry may be nil.
+func New(draining context.Context, holds func(procedure string, request proto.Message) bool, registry prometheus.Registerer, log zerolog.Logger) *Edge {
+	return &Edge{draining: draining, serving: serving.NewGate(draining, nil), holds: holds, metrics: newMetrics(registry), log: log}
 }
 
 // StepAside makes the edge reject all calls but some while a condition is aside, and end streams and waits
 // as in a drain. It must be called before the edge is used.
 func (e *Edge) StepAside(current func() condition.Condition, served ...string) {
 	e.serving, e.servedAside = serving.NewGate(e.draining, current), served
-}
-
-// Separate counts the unary calls of some procedures against a budget of their own. It must be
-// called before the edge is used.
-func (e *Edge) Separate(own *budget.Budget, procedures ...string) {
-	if e.separate == nil {
-		e.separate = make(map[string]*budget.Budget)
-	}
-	for _, procedure := range procedures {
-		e.separate[procedure] = own
-	}
-}
-
-// SeparateIf is Separate for the requests that a function selects. It may be called once.
-func (e *Edge) SeparateIf(own *budget.Budget, selects func(request proto.Message) bool) {
-	e.selected, e.selects = own, selects
-}
-
-func (e *Edge) budgetOf(procedure string, request proto.Message) *budget.Budget {
-	if e.selects != nil && e.selects(request) {
-		return e.selected
-	}
-	return cmp.Or(e.separate[procedure], e.unary)
 }
 
 // WrapUnary wraps unary calls.
@@ -89,14 +61,17 @@ func (e *Edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if received, ok := req.Any().(*wire.Received); ok {
 			message = received.Request
 		}
-		claim, ok := e.budgetOf(procedure, message).ReserveFor(proto.Size(message), func() string { return namespaceOf(message) })
-		if !ok {
-			return nil, api.ErrOverloaded
+		account, holds := budget.AccountOf(ctx), e.holds != nil && e.holds(procedure, message)
+		if err := account.Admit(proto.Size(message), func() string { return namespaceOf(message) }, holds); err != nil {
+			return nil, err
 		}
-		defer claim.Release()
 		ctx, done := inTime(ctx)
 		defer done()
-		return next(ctx, req)
+		if res, err = next(ctx, req); err == nil {
+			response, _ := res.Any().(proto.Message)
+			account.Cover(budget.Response(proto.Size(response), 0))
+		}
+		return res, err
 	}
 }
 
@@ -118,6 +93,11 @@ func (e *Edge) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.S
 		return e.Stream(ctx, conn.Spec().Procedure, func(ctx context.Context) error {
 			if aside := e.Aside(); aside != nil {
 				return aside
+			}
+			if strings.HasPrefix(conn.Spec().Procedure, "/grpc.") { // the API's own handlers count their streams
+				if err := budget.AccountOf(ctx).Stream(budget.Namespace(""), 0); err != nil {
+					return err
+				}
 			}
 			return next(ctx, conn)
 		})

@@ -36,13 +36,26 @@ func (c Codec) MarshalAppend(dst []byte, message any) ([]byte, error) {
 	if !ok {
 		return nil, errNoMessage
 	}
+	encoded, err := Encode(m)
+	return append(dst, encoded...), err
+}
+
+// Encode encodes a message. The caller must not change the result, which may be shared.
+func Encode(m proto.Message) ([]byte, error) {
+	if shared := wire.SharedIn(m); shared != nil {
+		return shared.JSON(encode)
+	}
+	return encode(m)
+}
+
+func encode(m proto.Message) ([]byte, error) {
 	encoded, err := protojson.Marshal(m)
 	if err != nil {
 		return nil, err
 	}
 	// The library inserts spaces at random, so that nobody compares its output, but
 	// scripts do.
-	return append(dst, pretty.UglyInPlace(encoded)...), nil
+	return pretty.UglyInPlace(encoded), nil
 }
 
 // Unmarshal decodes a message.

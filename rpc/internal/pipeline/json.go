@@ -61,7 +61,11 @@ func encodeJSON(response *conclavev1.PipelineResponse) (wire.Encoded, error) {
 	if err != nil || len(response.GetReplies()) == 0 {
 		return rest, err
 	}
-	out := []byte(`{"replies":[`)
+	size := len(rest)
+	for _, reply := range response.GetReplies() {
+		size += len(reply.GetResponse()) + messageCost
+	}
+	out := append(make([]byte, 0, size+messageCost), `{"replies":[`...)
 	for _, reply := range response.GetReplies() {
 		if out, err = appendReply(out, reply); err != nil {
 			return nil, err

@@ -7,38 +7,50 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// load counts the unanswered calls of a stream.
+// load counts the unanswered calls of a stream, and their cost.
 type load struct {
-	mu           sync.Mutex
-	freed        sync.Cond
-	calls, bytes int
-	closed       bool
+	mu          sync.Mutex
+	freed       sync.Cond
+	calls, cost int
+	closed      bool
 	// node is what all streams share.
-	node *budget.Budget
+	node *budget.Node
 	// claims has the calls that count toward their namespace's share of node, by ID. It is nil under an
 	// ordinary load.
 	claims map[uint64]budget.Claim
 }
 
-func (l *load) init(node *budget.Budget) { l.freed.L, l.node = &l.mu, node }
+func (l *load) init(node *budget.Node) { l.freed.L, l.node = &l.mu, node }
+
+// costOf returns the cost of a call until it is answered.
+func (l *load) costOf(call *conclavev1.Call, procedure *Procedure) int {
+	if procedure.Call != nil && !procedure.Waits {
+		return l.node.Call(budget.TaskBytes, len(call.GetRequest()))
+	}
+	return l.node.Call(budget.CallBytes, len(call.GetRequest()))
+}
 
 // add waits until the stream has room, and divides the calls into those that the node admits and the
 // others, which do not count. open is false if the stream has ended.
+//
+// A stream may have a quarter of the node's room for calls. If the node is full, a stream first waits for its
+// own calls, so that only those without any are rejected.
 func (l *load) add(calls []*conclavev1.Call, procedures table) (admitted, rejected []*conclavev1.Call, open bool) {
-	bytes := 0
+	cost, holders, shared := 0, true, &l.node.Calls
 	for _, call := range calls {
-		bytes += len(call.GetRequest())
+		procedure := procedures.find(call.GetProcedure())
+		cost, holders = cost+l.costOf(call, procedure), holders && procedure.Holder
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for !l.closed && l.calls > 0 && (l.calls+len(calls) > maxCalls || l.bytes+bytes > maxBytes) {
+	for !l.closed && l.calls > 0 && (l.calls+len(calls) > maxCalls || l.cost+cost > shared.Size()/4 || !holders && !shared.Fits(cost)) {
 		l.freed.Wait()
 	}
 	if l.closed {
 		return nil, nil, false
 	}
-	if l.node.ReserveUncounted(len(calls), bytes) {
-		l.calls, l.bytes = l.calls+len(calls), l.bytes+bytes
+	if shared.ReserveUncounted(cost) {
+		l.calls, l.cost = l.calls+len(calls), l.cost+cost
 		return calls, nil, true
 	}
 	for _, call := range calls {
@@ -51,10 +63,13 @@ func (l *load) add(calls []*conclavev1.Call, procedures table) (admitted, reject
 	return admitted, rejected, true
 }
 
-// claimLocked adds a call if its namespace may use the node's budget.
+// claimLocked adds a call if its namespace may use the node's budget, or if it keeps or releases something.
 func (l *load) claimLocked(call *conclavev1.Call, procedure *Procedure) bool {
-	request := call.GetRequest()
-	claim, ok := l.node.ReserveFor(len(request), func() string { return procedure.share(request) })
+	request, cost := call.GetRequest(), l.costOf(call, procedure)
+	claim, ok := l.node.Calls.ReserveFor(cost, func() string { return procedure.share(request) })
+	if !ok && procedure.holds(request) {
+		claim, ok = l.node.Calls.ReserveHolder(cost)
+	}
 	if !ok {
 		return false
 	}
@@ -63,7 +78,7 @@ func (l *load) claimLocked(call *conclavev1.Call, procedure *Procedure) bool {
 	}
 	l.claims[call.GetCallId()].ReleaseShare() // if the client reuses an ID
 	l.claims[call.GetCallId()] = claim
-	l.calls, l.bytes = l.calls+1, l.bytes+len(request)
+	l.calls, l.cost = l.calls+1, l.cost+cost
 	return true
 }
 
@@ -94,11 +109,11 @@ func (l *load) unclaimLocked(id uint64) {
 	}
 }
 
-func (l *load) removeLocked(calls, bytes int) {
+func (l *load) removeLocked(calls, cost int) {
 	l.calls -= calls
-	l.bytes -= bytes
+	l.cost -= cost
 	if !l.closed {
-		l.node.Release(calls, bytes)
+		l.node.Calls.Release(cost)
 	}
 	l.freed.Signal()
 }
@@ -115,7 +130,7 @@ func (l *load) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.closed {
-		l.node.Release(l.calls, l.bytes) // what nobody will hear of
+		l.node.Calls.Release(l.cost) // what nobody will hear of
 	}
 	for _, claim := range l.claims {
 		claim.ReleaseShare()

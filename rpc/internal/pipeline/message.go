@@ -5,14 +5,13 @@ import (
 	"context"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
+	"github.com/conclavehq/conclave/rpc/internal/charge"
 	"github.com/conclavehq/conclave/rpc/internal/edge"
 )
 
@@ -20,7 +19,7 @@ import (
 type openCall struct {
 	id        uint64
 	procedure *Procedure
-	size      int
+	size      int // its cost in the load
 	timeout   time.Duration
 	where     api.Namespace
 	change    Change   // one of these two
@@ -35,6 +34,8 @@ type group struct {
 	queries  []*queryv1.Query
 	// minIndex is the log entry that this node must have applied before it runs the queries.
 	minIndex uint64
+	// committed is set if the queries follow changes, so that they must not be rejected.
+	committed bool
 }
 
 // groupKey identifies the group of a call. Changes that can be retried are kept apart from
@@ -44,6 +45,8 @@ type groupKey struct {
 	question   bool
 	local      bool // this node's state may answer
 	repeatable bool
+	// large is set for lists, and for changes that return values or jobs. They may have to wait for room.
+	large bool
 }
 
 // serve carries out the calls of one message.
@@ -56,9 +59,9 @@ func (p *pipe) serve(calls []*conclavev1.Call) {
 		open := openCall{
 			id:        call.GetCallId(),
 			procedure: p.procedures.find(call.GetProcedure()),
-			size:      len(call.GetRequest()),
 			timeout:   time.Duration(call.GetTimeoutMs()) * time.Millisecond,
 		}
+		open.size = p.load.costOf(call, open.procedure)
 		if !elements.admit(call.GetRequest(), open.procedure) {
 			refused.fail(open.procedure, open.id, open.size, api.ErrOverloaded)
 			continue
@@ -78,7 +81,7 @@ func (p *pipe) serve(calls []*conclavev1.Call) {
 		case open.where.Shard == 0:
 			p.later(began, open)
 		default:
-			groups = join(groups, open, len(calls))
+			groups = p.join(groups, open, len(calls))
 		}
 	}
 	p.put(refused)
@@ -103,9 +106,6 @@ var past = func() context.Context {
 func (p *pipe) plan(call *openCall, request []byte) (err error) {
 	defer func() { err = apierror.Recovered(recover(), err) }()
 	if call.procedure.Waits {
-		if p.waitCount.Load() > maxWaits || !p.Waits.MayFit(call.size) {
-			return api.ErrOverloaded
-		}
 		request = bytes.Clone(request) // it may be there for long, and the message is not to be
 	}
 	if call.procedure.Change != nil {
@@ -115,9 +115,6 @@ func (p *pipe) plan(call *openCall, request []byte) (err error) {
 	}
 	if err != nil {
 		return err
-	}
-	if call.procedure.Waits && !p.Waits.FitsFor(call.size, call.share) {
-		return api.ErrOverloaded
 	}
 	if where, err := p.Cluster.Namespace(past, call.namespace()); err == nil {
 		call.where = where
@@ -146,19 +143,22 @@ func (p *pipe) later(began time.Time, call openCall) {
 			return
 		}
 		call.where = where
-		p.run(began, join(nil, call, 1)[0])
+		p.run(began, p.join(nil, call, 1)[0])
 	})
 }
 
 // join adds a call to its group.
-func join(groups []*group, call openCall, expect int) []*group {
+func (p *pipe) join(groups []*group, call openCall, expect int) []*group {
 	key := groupKey{shard: call.where.Shard}
 	var command *logv1.Command
+	var query *queryv1.Query
 	if call.change != nil {
 		command = call.change.Proposal(call.where)
-		key.repeatable = command.GetRequestId() != nil
+		_, bound := charge.Bound(p.Budget, command)
+		key.repeatable, key.large = command.GetRequestId() != nil, bound > 0
 	} else {
-		key.question, key.local = true, call.question.Local()
+		query = call.question.Query(call.where)
+		key.question, key.local, key.large = true, call.question.Local(), charge.Lists(query)
 	}
 	var g *group
 	for _, known := range groups {
@@ -174,7 +174,7 @@ func join(groups []*group, call openCall, expect int) []*group {
 	if call.change != nil {
 		g.commands = append(g.commands, command)
 	} else {
-		g.queries = append(g.queries, call.question.Query(call.where))
+		g.queries = append(g.queries, query)
 	}
 	return groups
 }
@@ -183,10 +183,13 @@ func join(groups []*group, call openCall, expect int) []*group {
 func (p *pipe) run(began time.Time, g *group) {
 	ctx, cancel := g.bounded(p.life)
 	defer cancel()
-	if g.key.question {
+	switch {
+	case g.key.question:
 		p.ask(ctx, began, g)
-	} else {
-		p.propose(ctx, began, g)
+	case g.key.large:
+		p.proposeWithin(ctx, began, g)
+	default:
+		p.Cluster.ProposeAll(ctx, g.key.shard, g.commands, func(outcomes []api.Outcome) { p.put(p.decided(ctx, began, g, outcomes)) })
 	}
 }
 
@@ -202,61 +205,54 @@ func (g *group) bounded(ctx context.Context) (context.Context, context.CancelFun
 	return context.WithTimeout(ctx, edge.LeavingTime(longest))
 }
 
-// propose proposes the changes of a group.
-func (p *pipe) propose(ctx context.Context, began time.Time, g *group) {
-	p.Cluster.ProposeAll(ctx, g.key.shard, g.commands, func(outcomes []api.Outcome) {
-		answers := p.answers(began, len(outcomes))
-		answers.leader = p.Cluster.LeaderURLs(g.key.shard)
-		var reads []*group
-		applied := uint64(0)
-		for _, o := range outcomes {
-			call := &g.calls[o.Index]
-			result, err := apierror.Decided(ctx, o.Result, o.Err)
-			if err != nil {
-				answers.fail(call.procedure, call.id, call.size, err)
-			} else if ticket := call.change.Ticket(result); ticket != 0 {
-				p.stand(began, *call, ticket, result)
-			} else if question := followUp(call.change, result); question != nil {
-				read := *call
-				read.change, read.question = nil, question
-				reads, applied = join(reads, read, len(outcomes)), max(applied, result.GetIndex())
-			} else {
-				answers.add(call.procedure, call.id, call.size, call.change.Response(result))
-			}
+// decided returns the answers to changes of a group. Those that wait or read first are answered later.
+func (p *pipe) decided(ctx context.Context, began time.Time, g *group, outcomes []api.Outcome) *answers {
+	answers := p.answers(began, len(outcomes))
+	answers.leader = p.Cluster.LeaderURLs(g.key.shard)
+	var reads []*group
+	applied := uint64(0)
+	for _, o := range outcomes {
+		call := &g.calls[o.Index]
+		result, err := apierror.Decided(ctx, o.Result, o.Err)
+		if err != nil {
+			answers.fail(call.procedure, call.id, call.size, err)
+		} else if ticket := call.change.Ticket(result); ticket != 0 {
+			p.stand(began, *call, ticket, result)
+		} else if question := followUp(call.change, result); question != nil {
+			read := *call
+			read.change, read.question = nil, question
+			reads, applied = p.join(reads, read, len(outcomes)), max(applied, result.GetIndex())
+		} else {
+			answers.add(call.procedure, call.id, call.size, call.change.Response(result), budget.Hold{})
 		}
-		p.put(answers)
-		for _, read := range reads {
-			read.minIndex = applied
-			p.work.Go(func() { p.run(began, read) })
-		}
-	})
+	}
+	for _, read := range reads {
+		read.minIndex, read.committed = applied, true
+		p.work.Go(func() { p.run(began, read) })
+	}
+	return answers
 }
 
 // ask runs the queries of a group, and repeats those for which this node's state is too
 // old.
 func (p *pipe) ask(ctx context.Context, began time.Time, g *group) {
-	answers := p.answers(began, len(g.calls))
-	var again *group
-	settle := func(i int, answer *queryv1.Answer, err error) {
-		call := &g.calls[i]
-		var response proto.Message
-		if answer, err = apierror.Answered(ctx, answer, err); err == nil {
-			response, err = call.question.Response(answer)
+	if g.key.large && !g.committed {
+		if again := p.askWithin(ctx, began, g); again != nil {
+			p.ask(ctx, began, again)
 		}
-		switch {
-		case err == nil:
-			answers.add(call.procedure, call.id, call.size, response)
-		case g.key.local:
-			if again == nil {
-				again = &group{key: groupKey{shard: g.key.shard, question: true}}
-			}
-			again.calls = append(again.calls, *call)
-			again.queries = append(again.queries, g.queries[i])
-		default:
-			answers.fail(call.procedure, call.id, call.size, err)
+		return
+	}
+	answers := p.answers(began, len(g.calls))
+	var again, large *group
+	settle := func(i int, answer *queryv1.Answer, err error) {
+		hold, fits := p.Budget.Try(charge.Cost(answer))
+		if !fits && !g.committed {
+			large = g.move(large, i, groupKey{shard: g.key.shard, question: true, local: g.key.local, large: true})
+		} else if !answers.settle(ctx, g, i, answer, err, hold) {
+			again = g.retry(again, i)
 		}
 		if answers.bytes > maxMessageBytes {
-			p.put(answers)
+			p.putRead(g, answers)
 			answers = p.answers(began, len(g.calls)-i)
 		}
 	}
@@ -270,11 +266,32 @@ func (p *pipe) ask(ctx context.Context, began time.Time, g *group) {
 			settle(i, nil, err)
 		}
 	}
+	p.putRead(g, answers)
+	for _, rest := range [...]*group{again, large} {
+		if rest != nil {
+			p.ask(ctx, began, rest)
+		}
+	}
+}
+
+// putRead sends the answers to reads of a group.
+func (p *pipe) putRead(g *group, answers *answers) {
 	if p.ReadHint != nil {
 		answers.leader = p.ReadHint(g.key.shard)
 	}
 	p.put(answers)
-	if again != nil {
-		p.ask(ctx, began, again)
+}
+
+// retry adds a read to the group of those that need the latest state, which may be nil so far.
+func (g *group) retry(again *group, i int) *group {
+	return g.move(again, i, groupKey{shard: g.key.shard, question: true, large: g.key.large})
+}
+
+// move adds a read to another group, or to a new one with a key if that is nil.
+func (g *group) move(to *group, i int, key groupKey) *group {
+	if to == nil {
+		to = &group{key: key, committed: g.committed}
 	}
+	to.calls, to.queries = append(to.calls, g.calls[i]), append(to.queries, g.queries[i])
+	return to
 }

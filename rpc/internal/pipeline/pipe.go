@@ -8,24 +8,22 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/rpc/apierror"
 )
 
-// Bounds of one stream. Beyond the first two, the stream is not read, so that further calls
-// wait with the client.
+// Bounds of one stream.
 const (
+	// Beyond maxCalls, the stream is not read, so that further calls wait with the client. Calls that join
+	// a wait queue or wait for changes do not count, so that they never hold up renewals.
 	maxCalls = 16 << 10
-	maxBytes = 64 << 20
-	// maxWaits bounds the calls that join a wait queue or wait for changes. They do not count
-	// above, so that they never hold up renewals.
-	maxWaits = 128 << 10
-	// maxReplyBytes bounds the unread answers of a client, maxMessageBytes those in one
-	// message.
-	maxReplyBytes   = 64 << 20
+	// maxMessageBytes bounds the answers in one message, and keptReplies those for which an idle stream keeps memory.
 	maxMessageBytes = 1 << 20
-	// maxReaders is how many idle goroutines of a stream wait for messages. More are
+	keptReplies     = 64
+	// maxReaders is how many idle goroutines of a stream wait for messages, and readerLinger for how long. More are
 	// started while more messages are being carried out.
-	maxReaders = 4
+	maxReaders   = 4
+	readerLinger = 50 * time.Millisecond
 	// drainTimeout is how long calls in progress may take when the node drains.
 	drainTimeout = time.Second
 )
@@ -39,10 +37,11 @@ const (
 // Each message takes one goroutine, and one more for each further group in it. Only calls
 // that wait have goroutines of their own. The goroutine that reads a message carries it out,
 // while another one reads the next; the one that has answers for an idle stream sends them,
-// and leaves later ones to the writer. So a single call stays on one goroutine.
+// and leaves later ones to another. So a single call stays on one goroutine, and an idle stream has only one.
 type pipe struct {
 	*Server
 	stream Stream
+	conn   *budget.Conn
 	// sendAway ends the stream as a drain does.
 	sendAway context.CancelCauseFunc
 	// json is set if the requests and responses of the calls are JSON.
@@ -50,12 +49,13 @@ type pipe struct {
 	// life is done when the client no longer reads answers. patience, for calls that may
 	// take long, is also done when the node drains.
 	life, waitCtx context.Context
-	load          load
-	open          openWaits
-	windows       sync.Map // the *window of each call that is a stream, by ID
-	// waitCount is the number of waiting calls.
-	waitCount atomic.Int64
-	out       outbox
+	die           context.CancelFunc
+	// end begins the end of the stream. Only its first call counts.
+	end     func(error)
+	load    load
+	open    openWaits
+	windows sync.Map // the *window of each call that is a stream, by ID
+	out     outbox
 
 	// turn holds a token for the goroutine that receives. over is closed when none will
 	// receive again. readers is how many wait for their turn; they are reused because
@@ -69,50 +69,39 @@ type pipe struct {
 	work    sync.WaitGroup
 }
 
-// converse serves a stream until the client ends it or the node drains. Calls in progress
-// are answered before a drain ends it. over is closed once no goroutine receives, which may
+// converse serves a stream in the background, until the client ends it or the node drains. Calls in progress
+// are answered before a drain ends it. Then it calls ended. over is closed once no goroutine receives, which may
 // be later.
-func (s *Server) converse(ctx context.Context, stream Stream, json bool) (over <-chan struct{}, err error) {
-	ctx, sendAway := context.WithCancelCause(ctx)
-	defer sendAway(nil)
-	life, die := context.WithCancel(context.WithoutCancel(ctx))
-	defer die()
-	waitCtx, cut := context.WithCancelCause(life)
-	defer context.AfterFunc(ctx, func() { cut(context.Cause(ctx)) })()
-	p := &pipe{
-		Server: s, stream: stream, json: json, life: life, waitCtx: waitCtx, sendAway: sendAway,
-		turn: make(chan struct{}, 1), over: make(chan struct{}),
-	}
+func (s *Server) converse(ctx context.Context, stream Stream, json bool, ended func(over <-chan struct{}, err error)) {
+	p := &pipe{Server: s, stream: stream, conn: budget.ConnOf(ctx), json: json, turn: make(chan struct{}, 1), over: make(chan struct{})}
+	ctx, p.sendAway = context.WithCancelCause(ctx)
+	p.life, p.die = context.WithCancel(context.WithoutCancel(ctx))
+	waitCtx, cut := context.WithCancelCause(p.life)
+	p.waitCtx = waitCtx
 	p.turn <- struct{}{}
-	p.load.init(s.Calls)
-	p.out.init()
-	var writing sync.WaitGroup
-	writing.Go(func() {
-		p.write()
-		die() // nobody hears what becomes of the calls
+	p.load.init(s.Budget)
+	p.out.init(s.Budget)
+	conclude := func(err error) {
+		p.finish(ctx, err)
+		p.out.close()
+		p.load.close()
+		p.die()
+		if p.sendAway(nil); errors.Is(err, io.EOF) {
+			err = nil
+		}
+		ended(p.over, err)
+	}
+	var once sync.Once
+	p.end = func(err error) { once.Do(func() { go conclude(err) }) }
+	context.AfterFunc(ctx, func() {
+		cut(context.Cause(ctx))
+		p.end(context.Cause(ctx))
 	})
-	read := make(chan error, 1)
-	go p.read(read) // this reader and those that follow it end with the stream
-
-	select {
-	case err = <-read:
-	case <-ctx.Done():
-		err = context.Cause(ctx)
-	case <-life.Done(): // nothing can be sent any more
-		err = context.Canceled
-	}
-	p.finish(ctx, die, err)
-	p.out.close()
-	writing.Wait()
-	p.load.close()
-	if errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return p.over, err
+	go p.read() // this reader and those that follow it end with the stream
 }
 
 // finish accepts no more calls and waits for those in progress.
-func (p *pipe) finish(ctx context.Context, die context.CancelFunc, err error) {
+func (p *pipe) finish(ctx context.Context, err error) {
 	p.mu.Lock()
 	p.closing = true
 	p.mu.Unlock()
@@ -137,7 +126,7 @@ func (p *pipe) finish(ctx context.Context, die context.CancelFunc, err error) {
 		case <-waitCtx.C:
 		}
 	}
-	die()
+	p.die()
 	<-done
 }
 

@@ -34,6 +34,10 @@ type Procedure struct {
 	Stream   func(ctx context.Context, request []byte, send func(proto.Message) error) error
 	// Waits reports whether a call may wait, and can be canceled.
 	Waits bool
+	// Holder is set if each call keeps or releases what a session holds. Otherwise Holds, if set, reports whether
+	// a request does. Such calls pass a full budget.
+	Holder bool
+	Holds  func(request []byte) bool
 	// Brief reports whether a question that need not wait takes no longer than a change of
 	// goroutines.
 	Brief bool
@@ -102,6 +106,8 @@ func (p *Procedure) share(request []byte) string {
 	}
 	return budget.Namespace(string(name))
 }
+
+func (p *Procedure) holds(request []byte) bool { return p.Holder || p.Holds != nil && p.Holds(request) }
 
 // ok counts a successful call.
 func (p *Procedure) ok(e *edge.Edge, began time.Time) {

@@ -10,15 +10,10 @@ import (
 )
 
 // read receives messages in turn with other readers, and carries them out. It ends with the
-// stream, or when enough others wait for their turn.
-func (p *pipe) read(ended chan<- error) {
-	for p.mayWait() {
-		select {
-		case <-p.turn:
-		case <-p.over:
-			return
-		}
-		p.readers.Add(-1)
+// stream, or when it is not needed.
+func (p *pipe) read() {
+	linger := time.NewTimer(readerLinger)
+	for p.mayWait() && p.awaitTurn(linger) {
 		calls, err := p.receive()
 		for p.brief(calls) {
 			p.serve(calls)
@@ -27,15 +22,35 @@ func (p *pipe) read(ended chan<- error) {
 		}
 		if calls == nil {
 			close(p.over)
-			ended <- err
+			p.end(err)
 			return
 		}
-		if p.readers.Load() == 0 {
-			go p.read(ended)
+		// In this order, a reader that leaves either sees the turn, or is not counted.
+		needed := p.readers.Load() == 0
+		if p.turn <- struct{}{}; needed || p.readers.Load() == 0 && len(p.turn) > 0 {
+			go p.read()
 		}
-		p.turn <- struct{}{}
 		p.serve(calls)
 		p.work.Done()
+		linger.Reset(readerLinger)
+	}
+}
+
+// awaitTurn reports whether a counted reader has got the turn before it has lingered for long.
+func (p *pipe) awaitTurn(linger *time.Timer) bool {
+	select {
+	case <-p.turn:
+		p.readers.Add(-1)
+		return true
+	case <-linger.C:
+	case <-p.over:
+	}
+	p.readers.Add(-1)
+	select {
+	case <-p.turn:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -62,12 +77,13 @@ func (p *pipe) mayWait() bool {
 // returns nil when the stream ends.
 func (p *pipe) receive() ([]*conclavev1.Call, error) {
 	for {
+		p.out.awaitRoom()
 		request, err := p.stream.Receive()
 		if err != nil {
 			return nil, err
 		}
 		if len(request.GetCalls()) == 0 {
-			p.out.reassure()
+			p.reassure()
 			continue
 		}
 		if len(request.GetCalls()) > maxCalls {
@@ -97,7 +113,7 @@ func (p *pipe) receive() ([]*conclavev1.Call, error) {
 // accept cancels calls and resumes streams as requested, and returns the new calls.
 // From here on, those that may wait can be canceled.
 func (p *pipe) accept(calls []*conclavev1.Call) []*conclavev1.Call {
-	kept := calls[:0]
+	kept, admitted := calls[:0], p.conn.Admitted()
 	for _, call := range calls {
 		if call.GetCancel() {
 			p.open.cancel(call.GetCallId())
@@ -113,6 +129,13 @@ func (p *pipe) accept(calls []*conclavev1.Call) []*conclavev1.Call {
 				p.refuse([]*conclavev1.Call{call}, err)
 				continue
 			}
+		}
+		if !admitted {
+			if !procedure.holds(call.GetRequest()) {
+				p.refuse([]*conclavev1.Call{call}, p.conn.Reject())
+				continue
+			}
+			p.conn.Renewing()
 		}
 		if procedure.Waits {
 			p.open.add(call.GetCallId())
@@ -136,7 +159,8 @@ func (p *pipe) refuse(calls []*conclavev1.Call, why error) {
 func (p *pipe) turnAway(calls []*conclavev1.Call) {
 	answers, why := p.answers(time.Now(), len(calls)), cmp.Or(p.Edge.Aside(), apierror.ErrDraining)
 	for _, call := range calls {
-		answers.fail(p.procedures.find(call.GetProcedure()), call.GetCallId(), len(call.GetRequest()), why)
+		procedure := p.procedures.find(call.GetProcedure())
+		answers.fail(procedure, call.GetCallId(), p.load.costOf(call, procedure), why)
 	}
 	p.put(answers)
 }

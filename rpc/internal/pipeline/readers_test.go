@@ -64,9 +64,11 @@ func (a *asked) QueryAll(_ context.Context, _ uint64, _ api.ReadOptions, queries
 // question is a read of a key.
 type question struct{}
 
-func (question) Namespace() string                  { return "default" }
-func (question) Query(api.Namespace) *queryv1.Query { return &queryv1.Query{} }
-func (question) Local() bool                        { return false }
+func (question) Namespace() string { return "default" }
+func (question) Query(api.Namespace) *queryv1.Query {
+	return &queryv1.Query{Body: &queryv1.Query_GetHead{}}
+}
+func (question) Local() bool { return false }
 func (question) Response(*queryv1.Answer) (proto.Message, error) {
 	return &conclavev1.GetResponse{}, nil
 }
@@ -87,13 +89,12 @@ func TestReaderAnswersBriefly(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				roomy := func() *budget.Budget { return budget.New(1<<20, 1<<20) }
 				a := &asked{requests: make(chan *conclavev1.PipelineRequest), answers: make(chan int), current: c.current}
 				server := New(Config{
 					Cluster:    a,
 					Procedures: []*Procedure{{Number: get, Question: read, Brief: true}, {Number: list, Question: read}},
-					Edge:       edge.New(t.Context(), roomy(), nil, zerolog.Nop()),
-					Calls:      roomy(), Waits: roomy(),
+					Edge:       edge.New(t.Context(), nil, nil, zerolog.Nop()),
+					Budget:     budget.Default(),
 				})
 				served := make(chan error, 1)
 				go func() { served <- server.Serve(t.Context(), a) }()

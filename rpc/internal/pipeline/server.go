@@ -29,9 +29,8 @@ type Config struct {
 	Procedures []*Procedure
 	// Edge counts the calls and explains their errors.
 	Edge *edge.Edge
-	// Calls bounds the calls of all streams, Waits those among them that join a wait queue or
-	// wait for changes.
-	Calls, Waits *budget.Budget
+	// Budget bounds the calls and responses of all streams.
+	Budget *budget.Node
 	// MaxReadBytes bounds a message on a connection taken over from HTTP/1.1.
 	MaxReadBytes int
 }
@@ -43,7 +42,8 @@ type Cluster interface {
 	// ProposeAll proposes commands and calls decided with their outcomes as they are
 	// known. It returns once all are.
 	ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Command, decided func([]api.Outcome))
-	// QueryAll runs queries together.
+	// Query runs a query, and QueryAll several together.
+	Query(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
 	QueryAll(ctx context.Context, shard uint64, read api.ReadOptions, queries []*queryv1.Query,
 		answered func(i int, answer *queryv1.Answer)) error
 	// Current reports whether linearizable reads need not wait.
@@ -81,11 +81,15 @@ func (s *Server) Serve(ctx context.Context, stream Stream) error {
 	if s.Edge.Draining() {
 		return apierror.ErrDraining // who is not greeted keeps its calls
 	}
+	if err := budget.AccountOf(ctx).HolderStream(); err != nil {
+		return err
+	}
 	if err := stream.Send(&conclavev1.PipelineResponse{}); err != nil {
 		return err
 	}
-	_, err := s.converse(ctx, stream, false)
-	return err
+	ended := make(chan error, 1)
+	s.converse(ctx, stream, false, func(_ <-chan struct{}, err error) { ended <- err })
+	return <-ended
 }
 
 // Shutdown waits for the connections taken over from HTTP/1.1, once the server drains.

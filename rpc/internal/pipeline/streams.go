@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"math"
+	"runtime"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 )
@@ -57,45 +59,79 @@ func (p *pipe) processed(id, cost uint64) {
 	}
 }
 
-// follow serves a call that is a stream, in a goroutine of its own. The procedure limits how many are open.
+// follow serves a call that is a stream, in a goroutine of its own.
 func (p *pipe) follow(began time.Time, call openCall, request []byte) {
 	p.load.removeWaiting(call)
-	request = bytes.Clone(request) // it outlives the message
-	p.work.Go(func() {
-		ended := p.Edge.StreamBegan(call.procedure.Path)
+	ended := p.Edge.StreamBegan(call.procedure.Path)
+	end := func(err error) {
 		var failure *conclavev1.CallError
-		var counted error
-		if err := p.relay(began, call, request); err != nil {
+		if err != nil {
 			if errors.Is(err, apierror.ErrSlow) { // behind a load balancer, only a new connection reaches another node
 				p.sendAway(slowError{})
 			}
 			f := p.Edge.Explain(call.procedure.Path, err)
-			failure, counted = f.CallError(), apierror.Connect(f)
+			failure, err = f.CallError(), apierror.Connect(f)
 		}
-		ended(counted)
-		p.put(&answers{replies: []conclavev1.Reply{{CallId: call.id, Error: failure}}, bytes: messageCost})
-	})
+		ended(err)
+		p.put(&answers{replies: []conclavev1.Reply{{CallId: call.id, Error: failure}}, bytes: messageCost, smallBytes: messageCost})
+	}
+	account := p.Budget.Account(nil, budget.TaskBytes)
+	if err := account.Stream(call.procedure.share(request), 2*len(request)); err != nil {
+		p.open.remove(call.id)
+		end(err)
+		return
+	}
+	request = bytes.Clone(request) // it outlives the message
+	p.work.Go(func() { end(p.relay(began, call, request, account)) })
 }
 
-// relay sends the messages of a stream until it ends.
-func (p *pipe) relay(began time.Time, call openCall, request []byte) (err error) {
+// relay sends the messages of a stream until it ends, and closes its account.
+func (p *pipe) relay(began time.Time, call openCall, request []byte, account *budget.Account) (err error) {
+	defer account.Close()
 	defer func() { err = apierror.Recovered(recover(), err) }()
-	ctx, done := p.waiting(began, call)
+	ctx, done := p.waiting(began, call, account)
 	defer done()
 	w := &window{changed: make(chan struct{}, 1)}
 	p.windows.Store(call.id, w)
 	defer p.windows.Delete(call.id)
-	return call.procedure.Stream(ctx, request, func(message proto.Message) error {
-		if err := w.await(ctx); err != nil {
+	account.Pause = func(ctx context.Context) error {
+		p.out.awaitRoom()
+		return w.await(ctx)
+	}
+	return call.procedure.Stream(ctx, request, func(message proto.Message) error { return p.tell(ctx, call.id, w, account, message) })
+}
+
+// tell sends a message of a stream. If the account holds room for it, it waits until it is sent.
+func (p *pipe) tell(ctx context.Context, id uint64, w *window, account *budget.Account, message proto.Message) error {
+	held := account.Holds()
+	if held && w.unprocessed.Load() >= windowBytes { // the room is in use until the client catches up
+		stalled, cut := context.WithCancelCause(ctx)
+		defer cut(nil)
+		transfer := p.Budget.Transfer(func() { cut(budget.ErrOverloaded) })
+		transfer.Begin()
+		err := w.await(stalled)
+		if transfer.Close(); err != nil {
 			return err
 		}
-		encoded, err := p.encode(message)
-		if err != nil {
-			return err
-		}
-		cost := len(encoded) + messageCost
-		w.unprocessed.Add(int64(cost))
-		p.put(&answers{replies: []conclavev1.Reply{{CallId: call.id, Response: encoded, More: true, Cost: uint64(cost)}}, bytes: cost})
+	}
+	if err := account.Pause(ctx); err != nil {
+		return err
+	}
+	encoded, err := p.encode(message)
+	if err != nil {
+		return err
+	}
+	cost := len(encoded) + messageCost
+	w.unprocessed.Add(int64(cost))
+	a := &answers{replies: []conclavev1.Reply{{CallId: id, Response: encoded, More: true, Cost: uint64(cost)}}, bytes: cost}
+	if !held {
+		a.smallBytes = cost
+		p.put(a)
 		return nil
-	})
+	}
+	a.sent = make(chan struct{})
+	p.put(a)
+	<-a.sent
+	runtime.KeepAlive(message) // other streams may share it meanwhile
+	return nil
 }

@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/net/shape"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/net/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
@@ -127,100 +125,51 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, protocol string
 		http.Error(w, "this node is shutting down", http.StatusServiceUnavailable)
 		return
 	}
-	defer s.upgrades.work.Done()
 	conn, in, err := http.NewResponseController(w).Hijack()
 	if err != nil {
+		s.upgrades.work.Done()
 		http.Error(w, "this connection cannot be upgraded", http.StatusInternalServerError)
 		return
 	}
-	stream := upgraded{wire.NewConn(conn, in.Reader, s.MaxReadBytes, peerTimeout), s, protocol == wire.JSONProtocol}
+	// The handler returns, so that its goroutine and its buffers are freed.
+	ctx, drained := s.Edge.UntilDrained(context.WithoutCancel(r.Context()))
+	budget.ConnOf(ctx).Carries(budget.PipelineBytes)
+	stream := s.newUpgraded(ctx, wire.NewConn(conn, in.Reader, s.MaxReadBytes, peerTimeout), protocol == wire.JSONProtocol)
 	s.upgrades.add(stream.Conn)
-	defer s.upgrades.remove(stream.Conn)
-	_ = s.Edge.Stream(r.Context(), conclavev1connect.PipelineServicePipelineProcedure, func(ctx context.Context) error {
-		if aside := s.Edge.Aside(); aside != nil || s.Edge.Draining() { // who is not greeted keeps its calls
-			err := cmp.Or(aside, apierror.ErrDraining)
-			if stream.sendAfter(preface(protocol), farewell(err)) == nil {
-				over := make(chan struct{})
-				close(over) // nobody receives
-				stream.Leave(over, lastWords)
-			}
-			return err
+	counted := s.Edge.StreamBegan(conclavev1connect.PipelineServicePipelineProcedure)
+	end := func(err error) {
+		defer s.upgrades.work.Done()
+		drained()
+		stream.close()
+		s.upgrades.remove(stream.Conn)
+		if err != nil {
+			err = apierror.Connect(s.Edge.Explain(conclavev1connect.PipelineServicePipelineProcedure, err))
 		}
-		if err := stream.sendAfter(preface(protocol), &conclavev1.PipelineResponse{}); err != nil {
-			return goneError(err)
-		}
-		over, err := s.converse(ctx, stream, stream.json)
-		if errors.Is(err, errGone) {
-			return err
-		}
-		if stream.Send(farewell(err)) == nil {
+		counted(err)
+	}
+	if aside := s.Edge.Aside(); aside != nil || s.Edge.Draining() { // who is not greeted keeps its calls
+		err := cmp.Or(aside, apierror.ErrDraining)
+		if stream.sendAfter(preface(protocol), farewell(err)) == nil {
+			over := make(chan struct{})
+			close(over) // nobody receives
 			stream.Leave(over, lastWords)
 		}
-		return err
+		end(err)
+		return
+	}
+	if err := stream.sendAfter(preface(protocol), &conclavev1.PipelineResponse{}); err != nil {
+		end(goneError(err))
+		return
+	}
+	s.converse(ctx, stream, stream.json, func(over <-chan struct{}, err error) {
+		if !errors.Is(err, errGone) && stream.Send(farewell(err)) == nil {
+			stream.Leave(over, lastWords)
+		}
+		end(err)
 	})
 }
 
 // farewell returns the last message on an upgraded connection.
 func farewell(err error) *conclavev1.PipelineResponse {
 	return &conclavev1.PipelineResponse{Ended: apierror.From(err).CallError()}
-}
-
-// upgraded is a stream on an upgraded connection.
-type upgraded struct {
-	*wire.Conn
-	server *Server
-	json   bool
-}
-
-// Send sends a message.
-func (u upgraded) Send(response *conclavev1.PipelineResponse) error {
-	return u.sendAfter(nil, response)
-}
-
-func (u upgraded) sendAfter(preface []byte, response *conclavev1.PipelineResponse) error {
-	if !u.json {
-		return u.SendAfter(preface, response)
-	}
-	encoded, err := encodeJSON(response)
-	if err != nil {
-		return err
-	}
-	return u.SendAfter(preface, &encoded)
-}
-
-// Receive waits for a message.
-func (u upgraded) Receive() (*conclavev1.PipelineRequest, error) {
-	if u.json {
-		var encoded wire.Encoded
-		if err := u.receive(&encoded); err != nil {
-			return nil, err
-		}
-		return u.server.decodeJSON(encoded)
-	}
-	request := &conclavev1.PipelineRequest{}
-	return request, u.receive(request)
-}
-
-func (u upgraded) receive(message wire.Message) error {
-	err := u.Conn.Receive(message)
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, wire.ErrTooLarge):
-		return apierror.New(conclavev1.ErrorReason_ERROR_REASON_TOO_LARGE, "a message of the stream is larger than %d bytes", u.server.MaxReadBytes)
-	case errors.Is(err, shape.ErrTooComplex):
-		return apierror.Unreadable(err)
-	}
-	return goneError(err)
-}
-
-// errGone means that the caller has closed the connection. Unlike on a stream of Connect,
-// a caller that stops sending here has also stopped reading.
-var errGone = fmt.Errorf("pipeline: the client disconnected: %w", context.Canceled)
-
-func goneError(err error) error {
-	if errors.Is(err, io.EOF) {
-		return errGone
-	}
-	return fmt.Errorf("%w: %w", errGone, err)
 }

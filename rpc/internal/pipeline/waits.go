@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -19,12 +18,12 @@ import (
 // outlives the call (promise R4).
 func (p *pipe) stand(began time.Time, call openCall, ticket int64, result *logv1.Result) {
 	p.load.removeWaiting(call)
-	p.waitCount.Add(1)
-	claim := p.Waits.ForceFor(call.size, call.share)
+	account := p.Budget.Account(nil, budget.TaskBytes)
+	account.Carry((call.size-budget.CallBytes)/2, call.share())
+	account.Exempt()
 	p.work.Go(func() {
-		defer p.waitCount.Add(-1)
-		defer claim.Release()
-		ctx, done := p.waiting(began, call)
+		defer account.Close()
+		ctx, done := p.waiting(began, call, account)
 		defer done()
 		end, err := p.Await(ctx, call.where, call.change.Proposal(call.where), ticket, result)
 		var response proto.Message
@@ -41,26 +40,18 @@ func (p *pipe) stand(began time.Time, call openCall, ticket int64, result *logv1
 
 // alone carries out a call that is not grouped, in a goroutine of its own.
 func (p *pipe) alone(began time.Time, call openCall, request []byte) {
-	var claim budget.Claim
+	account := p.Budget.Account(nil, budget.TaskBytes)
 	if call.procedure.Waits {
 		p.load.removeWaiting(call)
-		fits := p.waitCount.Add(1) <= maxWaits
-		if fits {
-			claim, fits = p.Waits.ReserveFor(call.size, func() string { return call.procedure.share(request) })
-		}
-		if !fits {
-			p.waitCount.Add(-1)
-			p.answer(began, call, nil, api.ErrOverloaded)
+		request = bytes.Clone(request)
+		if err := account.Admit(len(request), func() string { return call.procedure.share(request) }, false); err != nil {
+			p.answer(began, call, nil, err)
 			return
 		}
-		request = bytes.Clone(request)
 	}
 	p.work.Go(func() {
-		if call.procedure.Waits {
-			defer p.waitCount.Add(-1)
-			defer claim.Release()
-		}
-		ctx, done := p.waiting(began, call)
+		defer account.Close()
+		ctx, done := p.waiting(began, call, account)
 		defer done()
 		response, err := p.protected(ctx, call.procedure, request)
 		p.answer(began, call, response, err)
@@ -79,7 +70,7 @@ func (p *pipe) answer(began time.Time, call openCall, response proto.Message, er
 	if err != nil {
 		answers.fail(call.procedure, call.id, call.size, err)
 	} else {
-		answers.add(call.procedure, call.id, call.size, response)
+		answers.add(call.procedure, call.id, call.size, response, budget.Hold{})
 	}
 	if call.procedure.Waits {
 		answers.calls, answers.size = 0, 0
@@ -89,8 +80,8 @@ func (p *pipe) answer(began time.Time, call openCall, response proto.Message, er
 
 // waiting returns the context of a call that may take long. It is done when the client
 // cancels the call, shortly before its timeout, and when the node drains.
-func (p *pipe) waiting(began time.Time, call openCall) (_ context.Context, done func()) {
-	ctx, cancel := context.WithCancel(p.waitCtx)
+func (p *pipe) waiting(began time.Time, call openCall, account *budget.Account) (_ context.Context, done func()) {
+	ctx, cancel := context.WithCancel(budget.WithAccount(p.waitCtx, account))
 	stop := cancel
 	if call.timeout > 0 {
 		ctx, stop = context.WithDeadline(ctx, began.Add(edge.LeavingTime(call.timeout)))

@@ -1,18 +1,12 @@
-// Package streamlimit limits the native API's watches and presence streams, each of which takes about
-// 40 KiB for as long as it is open. It also keeps these streams and blocked calls from taking the last
-// connections, which are for renewals, releases and other calls that do not wait.
+// Package streamlimit counts the native API's streams and waits against the node's budget. It also keeps them
+// from taking the last connections, which are for renewals, releases and other calls that do not wait.
 package streamlimit
 
 import (
 	"context"
-	"math"
 	"net/http"
-	"time"
-
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/conclavehq/conclave/internal/net/budget"
-	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 )
 
@@ -20,22 +14,9 @@ import (
 // are in use. The rest is left for calls.
 const newShare, replacementShare = 0.8, 0.9
 
-// Limiter is safe for concurrent use.
-type Limiter struct {
-	most              int64
-	watches, presence *budget.Budget
-	connectionsUsed   func() float64
-}
-
-// New returns a limiter for most watches, and as many presence streams. connectionsUsed returns the share
-// of the connection limit that is in use, and may be nil.
-func New(most int64, connectionsUsed func() float64) *Limiter {
-	return &Limiter{most, budget.New(most, math.MaxInt64/2), budget.New(most/2, math.MaxInt64/2), connectionsUsed}
-}
-
 type ownConnectionKey struct{}
 
-// MarkHTTP1 wraps the handler of a stream or a wait, so that the limiter knows whether it occupies a connection.
+// MarkHTTP1 wraps the handler of a stream or a wait, so that the package knows whether it occupies a connection.
 func MarkHTTP1(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 1 {
@@ -45,69 +26,65 @@ func MarkHTTP1(next http.Handler) http.Handler {
 	})
 }
 
-// MayWait returns an error if a call that is about to block must give up its connection instead.
-func (l *Limiter) MayWait(ctx context.Context) error {
-	return l.spareConnections(ctx, "waits over HTTP/1.1")
+// MayWait counts a call that is about to block as a wait. It returns an error if there is no room for that, or if
+// the call must give up its connection instead.
+func MayWait(ctx context.Context) error {
+	if err := spareConnections(ctx, "waits over HTTP/1.1"); err != nil {
+		return err
+	}
+	return budget.AccountOf(ctx).Stand()
 }
 
-func (l *Limiter) spareConnections(ctx context.Context, kind string) error {
-	if l.crowded(ctx, newShare) {
-		return overloaded("this node is near its limit of connections, and keeps the rest for calls: use fewer %s, or add nodes", kind)
+func spareConnections(ctx context.Context, kind string) error {
+	if crowded(ctx, newShare) {
+		return apierror.Crowded("this node is near its limit of connections, and keeps the rest for calls: use fewer %s, or add nodes", kind)
 	}
 	return nil
 }
 
-// Watch runs a watch of keys, an election, instances or a session, unless there are too many.
-func (l *Limiter) Watch(ctx context.Context, namespace string, run func() error) error {
-	claim, err := l.reserve(ctx, l.watches, namespace, "watches")
-	if err != nil {
+// Watch counts a watch of keys, an election, instances or a session, unless there are too many.
+func Watch(ctx context.Context, namespace string) error { return open(ctx, namespace, "watches") }
+
+// Presence is Watch for a presence stream. Sessions that have attached a stream before may use the reserves,
+// because they could be lost without it, as after the crash of a node.
+func Presence(ctx context.Context, namespace string, attachedBefore func() bool) error {
+	account := budget.AccountOf(ctx)
+	account.Patient() // its end would count as a disconnect
+	err := open(ctx, namespace, "presence streams (release_on_disconnect)")
+	if err == nil || !attachedBefore() || crowded(ctx, replacementShare) || !budget.ConnOf(ctx).Keep() {
 		return err
 	}
-	defer claim.Release()
-	return run()
+	return account.HolderStream()
 }
 
-// Presence is Watch for a presence stream. Half of the limit is kept for sessions that have attached a
-// stream before, because they could be lost without it, as after the crash of a node.
-func (l *Limiter) Presence(ctx context.Context, namespace string, attachedBefore func() bool, run func() error) error {
-	claim, err := l.reserve(ctx, l.presence, namespace, "presence streams (release_on_disconnect)")
-	if err != nil {
-		if !attachedBefore() {
-			return err
-		}
-		if open, _ := l.presence.Used(); open >= l.most || l.crowded(ctx, replacementShare) {
-			return err
-		}
-		claim = l.presence.ForceFor(0, func() string { return budget.Namespace(namespace) })
-	}
-	defer claim.Release()
-	return run()
+// Backup counts a backup, whose client may read slowly.
+func Backup(ctx context.Context) error {
+	account := budget.AccountOf(ctx)
+	account.Patient()
+	return account.Stream(Backups, budget.BackupBytes)
 }
 
-func (l *Limiter) reserve(ctx context.Context, from *budget.Budget, namespace, kind string) (budget.Claim, error) {
-	if err := l.spareConnections(ctx, kind); err != nil {
-		return budget.Claim{}, err
+// Backups is the name of backups and restores in the budget, so that they have a reserve as a namespace does.
+const Backups = "@backups"
+
+func open(ctx context.Context, namespace, kind string) error {
+	if err := spareConnections(ctx, kind); err != nil {
+		return err
 	}
-	claim, ok := from.ReserveFor(0, func() string { return budget.Namespace(namespace) })
-	if !ok {
-		return claim, overloaded("this node has no memory for more %s: use fewer, raise its --memory-limit, or add nodes", kind)
-	}
-	return claim, nil
+	return budget.AccountOf(ctx).Stream(budget.Namespace(namespace), 0)
 }
 
 // crowded reports whether a request occupies a connection beyond a share of the limit. That connection
 // is then closed after the response, because the client would keep it open.
-func (l *Limiter) crowded(ctx context.Context, share float64) bool {
+func crowded(ctx context.Context, share float64) bool {
 	response, occupies := ctx.Value(ownConnectionKey{}).(http.Header)
-	if !occupies || l.connectionsUsed == nil || l.connectionsUsed() <= share {
+	node := budget.AccountOf(ctx).Node()
+	if !occupies || node == nil {
+		return false
+	}
+	if _, used := node.Connections(); used <= share {
 		return false
 	}
 	response.Set("Connection", "close")
 	return true
-}
-
-func overloaded(format, kind string) error {
-	f := apierror.New(conclavev1.ErrorReason_ERROR_REASON_OVERLOADED, format, kind)
-	f.Info.RetryAfter = durationpb.New(time.Second)
-	return f
 }

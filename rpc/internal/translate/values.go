@@ -37,10 +37,10 @@ func ValueBytes(v *conclavev1.Value) []byte {
 	return nil
 }
 
-// value shows stored bytes as text where they are text.
+// value shows stored bytes as text where they are text. It shares their memory.
 func value(data []byte) *conclavev1.Value {
 	if utf8.Valid(data) {
-		return &conclavev1.Value{Kind: &conclavev1.Value_Text{Text: string(data)}}
+		return &conclavev1.Value{Kind: &conclavev1.Value_Text{Text: unsafe.String(unsafe.SliceData(data), len(data))}}
 	}
 	return &conclavev1.Value{Kind: &conclavev1.Value_Bytes{Bytes: data}}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -75,14 +76,22 @@ func (p *pipe) beginLocked(call *conclavev1.WatchCall, alike map[beginning]*coho
 	if err == nil && len(p.watches) >= maxWatches {
 		err = api.ErrOverloaded
 	}
+	var claim budget.Claim
+	if err == nil {
+		claim, err = p.Budget.Watch(call.GetWatch().SizeVT(), budget.Namespace(call.GetWatch().GetNamespace()))
+	}
 	if err != nil {
 		p.out.add(p.failed([]uint64{call.GetWatchId()}, err))
 		return
 	}
+	counted := p.Edge.StreamBegan(conclavev1connect.WatchServiceWatchProcedure)
 	w := &watch{
-		id:    call.GetWatchId(),
-		req:   call.GetWatch(),
-		ended: p.Edge.StreamBegan(conclavev1connect.WatchServiceWatchProcedure),
+		id:  call.GetWatchId(),
+		req: call.GetWatch(),
+		ended: func(err error) {
+			claim.Release()
+			counted(err)
+		},
 	}
 	p.watches[w.id] = w
 	p.enterLocked(w, w.req.GetStartRevision(), alike)

@@ -3,7 +3,11 @@ package watch
 import (
 	"context"
 	"errors"
+	"runtime"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/net/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -24,7 +28,7 @@ type cohort struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	watcher *feed.Watcher
-	// taken gets a token once a message is being sent. Until then, changes accumulate in
+	// taken gets a token once a message is sent. Until then, changes accumulate in
 	// the subscription.
 	taken chan struct{}
 
@@ -57,7 +61,9 @@ func (c *cohort) run() {
 
 func (c *cohort) follow() (err error) {
 	defer func() { err = apierror.Recovered(recover(), err) }()
-	return c.pipe.Follow(c.ctx, c.request, c.start.revision, c.read)
+	account := c.pipe.Budget.Account(nil, budget.TaskBytes)
+	defer account.Close()
+	return c.pipe.Follow(budget.WithAccount(c.ctx, account), c.request, c.start.revision, c.read)
 }
 
 // read sends the watcher's changes to the watches.
@@ -96,11 +102,7 @@ func (c *cohort) greet(ctx context.Context, namespace uint32) error {
 	if len(ids) == 0 {
 		return errDeserted
 	}
-	encoded, err := wire.Append(nil, first)
-	if err != nil {
-		return err
-	}
-	return c.send(ctx, ids, encoded)
+	return c.send(ctx, ids, first)
 }
 
 // next sends the next changes, or joins another cohort.
@@ -142,11 +144,7 @@ func (c *cohort) tell(ctx context.Context, page feed.WatchBatch) error {
 		return errDeserted
 	}
 	if feed.Fitting(page.Events) == len(page.Events) { // nothing, or one message
-		encoded, err := c.pipe.encodings.encode(c.start.kind, page)
-		if err != nil {
-			return err
-		}
-		return c.send(ctx, ids, encoded)
+		return c.send(ctx, ids, c.pipe.encodings.page(c.start.kind, page))
 	}
 	return c.pack(ctx, ids, page)
 }
@@ -162,17 +160,16 @@ func (c *cohort) tellParts(ctx context.Context, first feed.WatchBatch) error {
 
 // pack sends changes in as many messages as they need.
 func (c *cohort) pack(ctx context.Context, ids []uint64, page feed.WatchBatch) error {
-	return Pack(page, func(m *conclavev1.WatchResponse) error {
-		encoded, err := wire.Append(nil, m)
-		if err != nil {
-			return err
-		}
-		return c.send(ctx, ids, encoded)
-	})
+	return Pack(page, func(m *conclavev1.WatchResponse) error { return c.send(ctx, ids, m) })
 }
 
-// send adds a message to the newsbox and waits until it is being sent.
-func (c *cohort) send(ctx context.Context, ids []uint64, encoded []byte) error {
+// send adds a message to the newsbox and waits until it is sent.
+func (c *cohort) send(ctx context.Context, ids []uint64, message proto.Message) error {
+	defer runtime.KeepAlive(message) // other streams may share it meanwhile
+	encoded, err := wire.Encode(message)
+	if err != nil {
+		return err
+	}
 	news := &conclavev1.WatchNews{WatchIds: ids, Response: encoded, Cost: uint64(len(encoded))}
 	c.charge(ids, news.GetCost())
 	if !c.pipe.out.put(news, c.taken) {

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/conclavehq/conclave/internal/net/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
@@ -12,9 +13,11 @@ import (
 // What several streams send is encoded once, and only what is the same is taken
 // for the same.
 func TestEncodings(t *testing.T) {
-	var e encodings
+	var e Encodings
+	var inUse []proto.Message
 	encode := func(keys kind, told int64, revs ...int64) *byte {
-		data, err := e.encode(keys, feed.WatchBatch{Events: revisions(1, revs...), Revision: told})
+		inUse = append(inUse, e.page(keys, feed.WatchBatch{Events: revisions(1, revs...), Revision: told}))
+		data, err := wire.Encode(inUse[len(inUse)-1])
 		if err != nil {
 			t.Fatal(err)
 		}

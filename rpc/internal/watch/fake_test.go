@@ -7,7 +7,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/conclavehq/conclave/cluster/api"
-	"github.com/conclavehq/conclave/internal/net/budget"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -37,7 +36,7 @@ func (f *fake) server() *Server {
 			return nil
 		},
 		Follow: f.follow,
-		Edge:   edge.New(context.Background(), budget.New(1, 1), nil, zerolog.Nop()),
+		Edge:   edge.New(context.Background(), nil, nil, zerolog.Nop()),
 	})
 }
 

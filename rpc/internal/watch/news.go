@@ -6,25 +6,21 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-const (
-	// maxNewsBytes bounds the news that waits for the writer of a stream. Cohorts wait
-	// for room.
-	maxNewsBytes = 4 << 20
-	// maxMessageBytes bounds the news in one message.
-	maxMessageBytes = 1 << 20
-)
+// maxMessageBytes bounds the news in one message.
+const maxMessageBytes = 1 << 20
 
 // newsbox is the queue of news for the writer.
 type newsbox struct {
 	mu     sync.Mutex
 	change sync.Cond
 	queue  []posted
-	bytes  int
 	closed bool
 	leader []string // for the next message
+	// sending has the channels of the message that was taken last. Only the writer uses it.
+	sending []chan<- struct{}
 }
 
-// posted is news, and the channel to notify once it is being sent.
+// posted is news, and the channel to notify once it is sent.
 type posted struct {
 	news  *conclavev1.WatchNews
 	size  int
@@ -33,17 +29,14 @@ type posted struct {
 
 func (b *newsbox) init() { b.change.L = &b.mu }
 
-// put waits for room and adds news. It returns false if the stream has ended.
+// put adds news, of which each cohort has one at a time. It returns false if the stream has ended.
 func (b *newsbox) put(news *conclavev1.WatchNews, taken chan<- struct{}) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for b.bytes > maxNewsBytes && !b.closed {
-		b.change.Wait()
-	}
 	return b.putLocked(news, taken)
 }
 
-// add adds small news without waiting for room.
+// add adds news that nobody waits for.
 func (b *newsbox) add(news *conclavev1.WatchNews) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -65,7 +58,6 @@ func (b *newsbox) putLocked(news *conclavev1.WatchNews, taken chan<- struct{}) b
 		return false
 	}
 	p := posted{news: news, size: len(news.GetResponse()) + 2*len(news.GetWatchIds()), taken: taken}
-	b.bytes += p.size
 	b.queue = append(b.queue, p)
 	if len(b.queue) == 1 {
 		b.change.Broadcast()
@@ -73,7 +65,7 @@ func (b *newsbox) putLocked(news *conclavev1.WatchNews, taken chan<- struct{}) b
 	return true
 }
 
-// close ends the writer and all calls of put.
+// close ends the writer.
 func (b *newsbox) close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -94,7 +86,7 @@ func (b *newsbox) take(message *conclavev1.WatchManyResponse) bool {
 		size += b.queue[n].size
 		message.News = append(message.News, b.queue[n].news)
 		if taken := b.queue[n].taken; taken != nil {
-			taken <- struct{}{}
+			b.sending = append(b.sending, taken)
 		}
 		n++
 	}
@@ -102,11 +94,15 @@ func (b *newsbox) take(message *conclavev1.WatchManyResponse) bool {
 	if b.queue = b.queue[n:]; len(b.queue) == 0 {
 		b.queue = nil
 	}
-	if b.bytes > maxNewsBytes {
-		b.change.Broadcast()
-	}
-	b.bytes -= size
 	return !b.closed
+}
+
+// sent lets the cohorts of the last message continue.
+func (b *newsbox) sent() {
+	for _, taken := range b.sending {
+		taken <- struct{}{}
+	}
+	b.sending = b.sending[:0]
 }
 
 // write sends all news that is ready in one message, until the end.
@@ -116,6 +112,7 @@ func (b *newsbox) write(send func(*conclavev1.WatchManyResponse) error) error {
 		if err := send(&message); err != nil {
 			return err
 		}
+		b.sent()
 		clear(message.News)
 		message.News = message.News[:0]
 	}

@@ -73,6 +73,7 @@ func (r *watchRig) hear() {
 		}
 		var message conclavev1.WatchManyResponse
 		r.pipe.out.take(&message)
+		r.pipe.out.sent()
 		for _, news := range message.GetNews() {
 			r.note(news)
 		}

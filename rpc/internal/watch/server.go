@@ -5,12 +5,13 @@ package watch
 import (
 	"context"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/internal/edge"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// Config configures a Server. All fields but Hint and HistoryID are required.
+// Config configures a Server. All fields but Hint, HistoryID and Budget are required.
 type Config struct {
 	// Check validates a request.
 	Check func(*conclavev1.WatchRequest) error
@@ -21,6 +22,8 @@ type Config struct {
 	Hint func(ctx context.Context, namespace string) []string
 	// Edge counts the watches and explains their errors.
 	Edge *edge.Edge
+	// Budget bounds the watches and their messages.
+	Budget *budget.Node
 	// HistoryID returns the history_id for the first response of a watch.
 	HistoryID func(namespace uint32) uint64
 }
@@ -37,7 +40,7 @@ type Stream interface {
 // Server serves streams of watches. It is safe for concurrent use.
 type Server struct {
 	Config
-	encodings encodings
+	encodings Encodings
 }
 
 // New returns a server.

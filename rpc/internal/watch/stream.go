@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
@@ -58,6 +59,9 @@ type watch struct {
 
 // Serve serves one stream of watches until the client ends it or ctx is done.
 func (s *Server) Serve(ctx context.Context, stream Stream) error {
+	if err := budget.AccountOf(ctx).Stream(budget.Namespace(""), budget.TaskBytes); err != nil { // it has further goroutines
+		return err
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	p := newPipe(ctx, s, stream)

@@ -23,6 +23,10 @@ func (r *Replica) Query(ctx context.Context, opts api.ReadOptions, queries []*qu
 			return r.unavailable(ctx, err)
 		}
 	}
+	if err := opts.Turns.Enter(ctx); err != nil {
+		return err
+	}
+	defer opts.Turns.Leave()
 	return r.machine.QueryAll(ctx, queries, answered)
 }
 

@@ -46,7 +46,7 @@ func (h history) read(req *peerv1.HistoryRequest, readLocal func(feed.PartHistor
 			return part, err
 		}
 	}
-	response, err := t.read(ctx, &peerv1.ReadRequest{ShardId: t.shard, Serializable: true, History: req})
+	response, err := t.read(ctx, &peerv1.ReadRequest{ShardId: t.shard, Serializable: true, History: req}, nil)
 	switch {
 	case err == nil:
 		return response.Changes()

@@ -8,6 +8,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/peer/peers"
 	"github.com/conclavehq/conclave/cluster/internal/raft/replica"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/pause"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
@@ -50,7 +51,7 @@ func (r *Reader) QueryAll(ctx context.Context, shard uint64, opts api.ReadOption
 		}
 		req.Queries = append(req.Queries, encoded)
 	}
-	response, err := t.read(ctx, req)
+	response, err := t.read(ctx, req, opts.Turns)
 	if errors.Is(err, errLocal) {
 		return r.QueryAll(ctx, shard, opts, queries, answered)
 	}
@@ -70,7 +71,7 @@ func (r *Reader) QueryAll(ctx context.Context, shard uint64, opts api.ReadOption
 func (r *Reader) queryLocal(ctx context.Context, local *replica.Replica, opts api.ReadOptions, queries []*queryv1.Query,
 	answered func(i int, answer *queryv1.Answer)) error {
 	ctx, cancel := ctx, func() {}
-	if !opts.Serializable || opts.MinIndex > local.State().Applied() { // this may have to wait
+	if !opts.Serializable || opts.MinIndex > local.State().Applied() || opts.Turns != nil { // this may have to wait
 		ctx, cancel = api.WithDefaultTimeout(ctx)
 	}
 	defer cancel()
@@ -101,13 +102,17 @@ func usable(local *replica.Replica) bool { return local != nil && local.Serving(
 var errLocal = errors.New("this node has a replica now")
 
 // read has another node's replica serve a request, and records the position of the response.
-func (t *route) read(ctx context.Context, req *peerv1.ReadRequest) (Response, error) {
+func (t *route) read(ctx context.Context, req *peerv1.ReadRequest, turns *budget.Turns) (Response, error) {
 	ctx, cancel := api.WithDefaultTimeout(ctx)
 	defer cancel()
 	for wait := minPause; ; wait = min(2*wait, maxPause) {
 		req.MinIndex = max(req.GetMinIndex(), t.index())
 		for _, p := range t.reader.locator.Hosts(t.shard) {
+			if err := turns.Enter(ctx); err != nil {
+				return Response{}, err
+			}
 			response, err := t.readFrom(ctx, p, req)
+			turns.Leave()
 			switch {
 			case err == nil:
 				t.noteRemote(response.Position)

@@ -1,0 +1,97 @@
+package budget
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// While the node is short of room, a client must move PieceBytes, or a whole message, in each stallTime.
+const (
+	stallTime  = time.Second
+	PieceBytes = 256 * kib
+)
+
+// Transfer ends a read or a write that makes too little progress while other clients need its room. It is
+// safe for concurrent use.
+type Transfer struct {
+	node          *Node
+	active, moved atomic.Int64
+	armed         atomic.Bool
+
+	mu    sync.Mutex
+	cut   func() // nil after Close
+	timer *time.Timer
+	seen  int64
+}
+
+// Transfer returns a Transfer that calls cut, repeatedly if the message stays in progress.
+func (n *Node) Transfer(cut func()) *Transfer {
+	if n == nil {
+		return nil
+	}
+	return &Transfer{node: n, cut: cut}
+}
+
+// Begin marks a message as in progress until End.
+func (t *Transfer) Begin() {
+	if t == nil {
+		return
+	}
+	if t.active.Add(1); t.armed.Load() {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.armLocked()
+}
+
+// Moved records progress.
+func (t *Transfer) Moved(bytes int) {
+	if t != nil {
+		t.moved.Add(int64(bytes))
+	}
+}
+
+// End ends what Begin began.
+func (t *Transfer) End() {
+	if t != nil {
+		t.moved.Add(PieceBytes)
+		t.active.Add(-1)
+	}
+}
+
+// Close ends the checks. Once it returns, cut is not called.
+func (t *Transfer) Close() {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.cut = nil; t.timer != nil {
+		t.timer.Stop()
+	}
+}
+
+func (t *Transfer) armLocked() {
+	if t.cut == nil || t.armed.Swap(true) {
+		return
+	}
+	if t.seen = t.moved.Load(); t.timer == nil {
+		t.timer = time.AfterFunc(stallTime, t.check)
+	} else {
+		t.timer.Reset(stallTime)
+	}
+}
+
+func (t *Transfer) check() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.armed.Store(false); t.active.Load() == 0 || t.cut == nil {
+		return
+	}
+	if t.moved.Load()-t.seen < PieceBytes && t.node.Short() {
+		t.cut()
+	}
+	t.armLocked()
+}
