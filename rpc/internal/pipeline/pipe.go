@@ -63,6 +63,8 @@ type pipe struct {
 	turn    chan struct{}
 	over    chan struct{}
 	readers atomic.Int32
+	// serving is how many carry out a message.
+	serving atomic.Int32
 
 	mu      sync.Mutex // orders closing before work is awaited
 	closing bool

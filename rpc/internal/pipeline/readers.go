@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/net/budget"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
 )
@@ -30,10 +31,19 @@ func (p *pipe) read() {
 		if p.turn <- struct{}{}; needed || p.readers.Load() == 0 && len(p.turn) > 0 {
 			go p.read()
 		}
-		p.serve(calls)
+		p.serveBeside(calls)
 		p.work.Done()
 		linger.Reset(readerLinger)
 	}
+}
+
+// serveBeside is serve while the stream is read. Each further message in progress counts with its goroutine.
+func (p *pipe) serveBeside(calls []*conclavev1.Call) {
+	defer p.serving.Add(-1)
+	if p.serving.Add(1) > 1 {
+		defer p.Budget.Calls.Force(budget.TaskBytes).Release()
+	}
+	p.serve(calls)
 }
 
 // awaitTurn reports whether a counted reader has got the turn before it has lingered for long.

@@ -46,8 +46,8 @@ func loads(lease, oldest int64) []load {
 	value, text := []byte(noise(1<<20)), fmt.Sprintf(`{"key":"upload","value":{"text":%q}}`, noise(256<<10))
 	keys := &pb.RangeRequest{Key: []byte("/large/"), RangeEnd: []byte("/large0")}
 	return []load{
-		{"idle clients", false, 15_000, piped(true, 1, "LeaseService/WatchLease", fmt.Sprintf(`{"leaseId":%d}`, lease)), 0},
-		{"watchers of a large put", true, 5000, hot, 500_000},
+		{"idle clients", false, 20_000, piped(true, 1, "LeaseService/WatchLease", fmt.Sprintf(`{"leaseId":%d}`, lease)), 0},
+		{"watchers of a large put", true, 10_000, hot, 500_000},
 		{"slow watchers resume", false, 3000, piped(false, 1, "WatchService/Watch", resume), 0},
 		{"views of small keys", false, 2000, piped(true, 1, "KVService/Range", small), 0},
 		{"watchers of a large service", false, 4000, piped(true, 1, "RegistryService/WatchInstances", `{"service":"web"}`), 0},
@@ -94,7 +94,7 @@ func TestClientsStayWithinTheLimit(t *testing.T) {
 			stop := swarm(ctx, nodes, l.clients, l.client)
 			defer stop()
 			var most peaks
-			most.observe(t, c, nodes[0], time.Second+time.Duration(l.clients)*time.Millisecond/2)
+			most.observe(t, c, nodes[0], time.Second+time.Duration(l.clients)*time.Millisecond*3/4)
 			if l.put > 0 {
 				testkit.Eventually(t, time.Minute, func(ctx context.Context) error {
 					_, err := bystander.Put(ctx, "hot", noise(l.put))
