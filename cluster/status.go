@@ -82,7 +82,7 @@ func (c *Cluster) report() *peerv1.StatusResponse {
 		Name: c.id.Name, Version: c.cfg.Version, Binary: c.registrar.Binary(), UptimeMs: time.Since(c.started).Milliseconds(),
 		EtcdUrls: c.cfg.EtcdURLs, EtcdNamespace: c.cfg.EtcdNamespace, Shards: c.peers.Report(), Clocks: c.time.Report(),
 		NoSpace: disk.Short, SpareBytes: disk.Spare, MinFreeBytes: disk.Least, QuotaBytes: max(0, c.cfg.Quota),
-		MemoryPressure: c.gate.Pressure(), MemoryLimitBytes: c.cfg.StateMemory, MostMemory: c.gate.OwnMostMemory(),
+		MemoryPressure: c.gate.Pressure(), MemoryLimitBytes: c.cfg.StateMemory, MostMemory: c.gate.OwnMostMemory(), RejectsLarge: c.gate.RejectsLarge(),
 		NearNoSpace: disk.Near, ResultsAtLimit: disk.ResultsAtLimit, ReserveUsed: disk.ReserveUsed, Fitness: c.fitness.Report(),
 		Damage: c.repairer.Report(), RecentRebuilds: uint32(c.repairer.Stats().RecentRebuilds),
 		LastBackupMs: new(c.backups.Confirmed().Cluster.Load() * 1000), OpenPorts: c.cfg.OpenPorts,

@@ -76,7 +76,7 @@ func (c *Cluster) assemble(tolerate bool) {
 	c.gate = admission.New(admission.Options{
 		Name: cfg.Name, MemoryLimit: cfg.StateMemory, MemoryUsed: c.replicas.StateMemory, MostMemory: c.MostMemory,
 		Disk: c.fitness.Disk, DiskIn: c.fitness.DiskIn,
-		Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Log: cfg.Log,
+		Reports: c.peers.Reports, Tenant: c.quota.Tenant, Hosts: c.catalog.Hosts, Format: c.catalog.Format, Log: cfg.Log,
 		Learner: func(node string) bool { return catalog.IsLearner(c.catalog.Node(node)) },
 	})
 	c.router = router.New(stopping, c.replicas, c.catalog, c.locator, c.reader, c.gate)

@@ -28,6 +28,9 @@ func (h *inspectHandler) quotaFindings(s *overview.Scan) (found []*conclavev1.Fi
 				summary = "Namespace {} is near its size quota, so new jobs are rejected"
 			}
 			if a.OverSize {
+				summary = "Namespace {} is over its size quota, so new jobs and keys are rejected"
+			}
+			if a.RejectsLocks {
 				summary = "Namespace {} is over its size quota, so new locks, jobs and keys are rejected"
 			}
 			found = append(found, &conclavev1.Finding{

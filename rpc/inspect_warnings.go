@@ -94,6 +94,8 @@ func clusterWarnings(members []cluster.Member, placement api.Placement, alarms [
 	for _, alarm := range alarms {
 		if alarm.OverSize {
 			w.add("namespaces over their size quota: {}", alarm.Name)
+		} else if alarm.RejectsJobs {
+			w.add("namespaces whose size quota rejects new jobs: {}", alarm.Name)
 		} else if alarm.NearSize {
 			w.add("namespaces near their size quota: {}", alarm.Name)
 		}
@@ -158,6 +160,9 @@ func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 		w.add("members with little free disk space: {}; new jobs are rejected, so free some space", name)
 	case status.GetFreeBytes() > 0 && status.GetFreeBytes() < status.GetMinFreeBytes()*3/2:
 		w.add("members with little free disk space: {}; free some space before they step aside", name)
+	}
+	if status.GetRejectsLarge() {
+		w.add("members that have rejected a delete or a result for lack of disk space: {}; free some space, or delete in batches", name)
 	}
 	if limit := status.GetMemoryLimitBytes(); limit > 0 && memory > limit/100*nearPercent && status.GetMemoryPressure() == 0 {
 		w.add("members near their memory limit: {}; "+memoryAdvice, name)

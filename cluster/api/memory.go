@@ -18,7 +18,7 @@ type MemoryError struct {
 
 // Error returns the cause and the remedy.
 func (e *MemoryError) Error() string {
-	return fmt.Sprintf("node %s is at its memory limit, so new jobs and other writes that accumulate are rejected, and an eighth above it locks too: %s", e.Node, MemoryAdvice(e.Most))
+	return fmt.Sprintf("node %s is at its memory limit, so new jobs are rejected, then other writes that accumulate, and an eighth above it locks too: %s", e.Node, MemoryAdvice(e.Most))
 }
 
 // Unwrap returns ErrNoSpace.

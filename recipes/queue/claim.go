@@ -27,7 +27,7 @@ func ClaimJobs(tx core.Tx, cmd *logv1.ClaimJobs) (*logv1.ClaimJobsResult, *logv1
 		Confirms: cmd.GetConfirms(),
 	}
 	q := open(tx, cmd.GetQueue())
-	result := &logv1.ClaimJobsResult{AllowsAhead: cmd.GetConfirms() && q.allowsAhead()}
+	result := &logv1.ClaimJobsResult{AllowsAhead: cmd.GetConfirms() && !cmd.GetNoAhead() && q.allowsAhead()}
 	var jobs []*job
 	if q.canClaim() {
 		ahead := min(max(cmd.GetAhead(), 0), worker.Max)

@@ -37,6 +37,7 @@ func AckJob(tx core.Tx, cmd *logv1.AckJob) (*logv1.AckJobResult, *logv1.Refusal)
 	if cmd.GetAtLimit() {
 		q.makeSpace(j, cmd.GetResult(), retain > 0)
 	}
+	q.rec.AwaitsSpace = q.rec.AwaitsSpace || cmd.GetHoldQueue()
 	if retain == 0 && len(cmd.GetResult()) > 0 {
 		retain = defaultRetainMS
 	}

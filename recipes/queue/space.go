@@ -2,15 +2,14 @@ package queue
 
 import "github.com/conclavehq/conclave/recipes/core"
 
-// A result is stored at any limit (guarantee Q23). If it takes more space than its ack frees, the queue grants
-// no further jobs. Only the leader knows when there is space again, so the queue's timer keeps firing, and
-// the command that fires it has the answer. A queue without done jobs does not wait: its own backlog may be what
-// uses the space.
+// A result is stored at any limit (guarantee Q23). If the leader has no space for further results, the queue grants
+// no more jobs. Only the leader knows when there is space again, so the queue's timer keeps firing, and the command
+// that fires it has the answer. A queue without done jobs does not wait: its own backlog may be what uses the space.
 
 // spaceCheckMS is the period of that timer.
 const spaceCheckMS = 1_000
 
-// spaceBackoff returns the shortest delay of a job whose handler was rejected for lack of space: 5 s, and three
+// spaceBackoff returns the shortest delay of a job that has failed at a limit, which may have rejected its handler: 5 s, and three
 // times as long after each further attempt, up to an hour. The default attempts then outlast hours at a limit.
 func (j *job) spaceBackoff() int64 {
 	const first, longest = 5_000, 3_600_000
@@ -28,7 +27,7 @@ func (q *openQueue) makeSpace(j *job, result []byte, retained bool) {
 		freed, j.rec.BodyBytes = j.rec.BodyBytes, 0
 		q.tx.Set(jobBodyKey(q.tx, q.name, j.id), []byte{})
 	}
-	if int64(len(result)) > freed {
+	if !core.Since(q.tx, core.Format18) && int64(len(result)) > freed { // from then on, the leader decides
 		q.rec.AwaitsSpace = true
 	}
 }

@@ -71,6 +71,19 @@ func (d *DB) EachMemoryUse(visit func(keys.MemoryUse)) {
 	}
 }
 
+// CoordinationBytes returns the memory that the grants, waits and instances of a namespace take now. Sessions
+// do not count, because they cannot be told from the leases of keys.
+func (v *View) CoordinationBytes(ns keys.Namespace) (bytes int64) {
+	v.db.hotUse.mu.Lock()
+	defer v.db.hotUse.mu.Unlock()
+	if kinds := v.db.hotUse.namespaces[ns]; kinds != nil {
+		for _, kind := range []keys.Kind{keys.KindLocks, keys.KindElections, keys.KindInstances, keys.KindBarriers, keys.KindPartitions} {
+			bytes += kinds[kind].Load()
+		}
+	}
+	return bytes
+}
+
 // HotBytes estimates the memory that the hot and derived tables take.
 func (d *DB) HotBytes() int64 { return d.hotUse.total.Load() }
 

@@ -13,6 +13,7 @@ import (
 // EnqueueCommand returns the new job that a request asks for.
 func EnqueueCommand(req *conclavev1.EnqueueRequest) *logv1.Enqueue {
 	cmd := &logv1.Enqueue{
+		Continuing:  req.GetContinuing(),
 		Queue:       req.GetQueue(),
 		Body:        ValueBytes(req.GetBody()),
 		Priority:    req.GetPriority(),

@@ -49,6 +49,7 @@ var limitCases = map[string]func(*rig){
 
 	// No earlier attempt is in doubt, so the rejection is the outcome.
 	"NewRequestsOverQuota": func(r *rig) {
+		r.take("first") // this lock is most of what the namespace stores
 		r.exceedQuota()
 		r.start("lock", fields{"name": "m", "ttl_ms": longTTL}).fails("QUOTA_EXCEEDED")
 		r.start("register", fields{"name": "web", "key": "a", "value": "127.0.0.1:80", "ttl_ms": longTTL}).fails("QUOTA_EXCEEDED")

@@ -13,7 +13,7 @@ const backlogQuota, backlogBodyBytes = 512 << 10, 10 << 10
 
 // drainBacklogs checks that a backlog which has filled its quota still drains.
 func (s *site) drainBacklogs() {
-	// Each job has two attempts, and waits for a child that does not fit at first. Another client adds that.
+	// Each job has two attempts, and waits for a child that does not fit at first. Another client adds the child, with the handler's context.
 	producer, parents := s.fill("parents")
 	client := s.dial(conclave.WithNamespace("parents"))
 	s.drain(client, parents, func(ctx context.Context, job *conclave.Job) error {
@@ -32,6 +32,43 @@ func (s *site) drainBacklogs() {
 	s.drain(client, reports, func(ctx context.Context, job *conclave.Job) error {
 		return job.Ack(ctx, conclave.WithResult([]byte("ok")))
 	})
+
+	// The results are kept for an hour, but each ack frees more than it stores.
+	client, reports = s.fill("summaries")
+	must(s.root.SetQuota(s.ctx, "summaries", conclave.QuotaChange{MaxBytes: new(int64(backlogQuota * 3 / 4))}))
+	s.sleep(5 * time.Second)
+	s.drain(client, reports, func(ctx context.Context, job *conclave.Job) error {
+		return job.Ack(ctx, conclave.WithResult([]byte("ok")))
+	})
+	s.renderPages()
+}
+
+// renderPages checks that results stop within a quota, and stop no lock, although each is smaller than its body.
+// The bodies compress, and the results do not.
+func (s *site) renderPages() {
+	const pages = 3 * backlogQuota / backlogBodyBytes
+	must(s.root.CreateNamespaceWith(s.ctx, "pages", conclave.NamespaceOptions{MaxBytes: backlogQuota}))
+	client := s.dial(conclave.WithNamespace("pages"))
+	for range pages {
+		s.Accepted("Q23", "a job that compresses", errOf(client.Queue("backlog").Enqueue(s.ctx, make([]byte, 2*backlogBodyBytes))))
+	}
+	session := must(client.NewSession(s.ctx, conclave.WithTTL(time.Minute)))
+	var working sync.WaitGroup
+	working.Go(func() { // it ends with its session
+		_ = session.Worker("backlog").Work(s.ctx, 1, func(ctx context.Context, job *conclave.Job) error {
+			return job.Ack(ctx, conclave.WithResult(noise(backlogBodyBytes)))
+		})
+	})
+	defer working.Wait()
+	defer session.Detach()
+	s.sleep(30 * time.Second)
+	stats := must(client.Queue("backlog").Stats(s.ctx))
+	stored := stats.Done * backlogBodyBytes
+	s.Require("Q23", stats.HeldBy == conclave.HeldBySpace && backlogQuota/2 < stored && stored <= backlogQuota, "the results take %d bytes: %+v", stored, stats)
+
+	must(s.root.SetQuota(s.ctx, "pages", conclave.QuotaChange{MaxBytes: new(int64(backlogQuota / 2))}))
+	s.await("S6", "a put over the quota is rejected", func() any { return errors.Is(errOf(client.Put(s.ctx, "k", "")), conclave.ErrQuotaExceeded) }, true)
+	s.Accepted("S8", "a lock beside results", session.Mutex("m").Do(s.ctx, func(context.Context, *conclave.Hold) error { return nil }))
 }
 
 // fill creates a namespace, and adds jobs until its quota rejects one.

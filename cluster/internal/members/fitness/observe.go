@@ -108,6 +108,7 @@ func (m *Monitor) Report() *peerv1.Fitness {
 	if len(v.neededShards) > 0 && cramped(disk) && v.condition != condition.Stale {
 		report.NeededIn = &peerv1.NeededIn{
 			ShardIds: v.neededShards, NoSpace: disk.Short, NearNoSpace: disk.Near, ResultsAtLimit: disk.ResultsAtLimit, SpareBytes: disk.Spare,
+			ReserveUsed: disk.ReserveUsed,
 		}
 	}
 	if lag, known := m.Lag(); known {

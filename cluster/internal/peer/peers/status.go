@@ -146,7 +146,7 @@ func Totals(node *peerv1.StatusResponse) (bytes, memoryBytes int64) {
 
 // DiskLimits is how a node's disk and quota limit the writes of a shard. The fields are those of its status.
 type DiskLimits struct {
-	NoSpace, NearNoSpace, ResultsAtLimit bool
+	NoSpace, NearNoSpace, ResultsAtLimit, ReserveUsed bool
 	// SpareBytes is nil if its free space does not limit the shard.
 	SpareBytes *int64
 }
@@ -154,9 +154,9 @@ type DiskLimits struct {
 // DiskIn returns the limits that a node reports for a shard.
 func DiskIn(node *peerv1.StatusResponse, shard uint64) DiskLimits {
 	if in := node.GetFitness().GetNeededIn(); api.NeededIn(node, shard) {
-		return DiskLimits{in.NoSpace, in.NearNoSpace, in.ResultsAtLimit, in.SpareBytes}
+		return DiskLimits{in.NoSpace, in.NearNoSpace, in.ResultsAtLimit, in.ReserveUsed, in.SpareBytes}
 	}
-	return DiskLimits{node.NoSpace, node.NearNoSpace, node.ResultsAtLimit, node.SpareBytes}
+	return DiskLimits{node.NoSpace, node.NearNoSpace, node.ResultsAtLimit, node.ReserveUsed, node.SpareBytes}
 }
 
 // Condition returns the condition that a node reports.

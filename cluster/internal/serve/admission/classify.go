@@ -15,79 +15,72 @@ import (
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
-// limits is a set of limits.
-type limits uint8
-
-const (
-	// diskLimit is --min-free-space and --quota-backend-bytes.
-	diskLimit limits = 1 << iota
-	// memoryLimit is a node's share for state, and applies to what accumulates. criticalMemory is an eighth
-	// above that, and also applies to what sessions hold and wait for.
-	memoryLimit
-	criticalMemory
-	sizeQuota
-	writeQuota
-
-	memoryLimits = memoryLimit | criticalMemory
-	quotas       = sizeQuota | writeQuota
-	// storageLimits limit the bytes on disk, and spaceLimits those anywhere.
-	storageLimits = diskLimit | sizeQuota
-	spaceLimits   = storageLimits | memoryLimits
-	allLimits     = diskLimit | memoryLimits | quotas
-	// liveLimits apply to what ends with its session, and coldLimits to what takes no memory.
-	liveLimits = allLimits &^ memoryLimit
-	coldLimits = allLimits &^ memoryLimits
+// The demands of commands that store something.
+var (
+	newJob = demand{memory: newWork, jobSpace: newWork}
+	// A backlog could not drain without the jobs that its handlers add (guarantee Q23).
+	nextStep = demand{memory: continuing, jobSpace: continuing}
+	// stored takes no memory, and accumulating does.
+	stored       = demand{keySpace: continuing}
+	accumulating = demand{memory: continuing, keySpace: continuing}
+	// coordination ends with its session.
+	coordination = demand{headroom: continuing}
+	// leased is for the keys and leases that are the locks, terms and instances of etcd's clients. As in etcd, they
+	// stop with other keys.
+	leased = stored.and(coordination)
 )
 
 // liveTTL is the longest TTL that is usual for a session, and the default of etcd's. Longer leases mostly
 // give single keys a lifetime, so they accumulate.
 const liveTTL = time.Minute
 
-// classify returns the limits that apply to a command: those of its kind, and those that depend on the state.
-func (b *batch) classify(c *candidate, reached limits) (apply limits) {
+// classify returns the demand of a command. It reads the state only as far as the levels require.
+func (b *batch) classify(c *candidate, l levels) (d demand) {
 	command := c.decode()
 	if entry.MarksOf(c.encoded).Grows {
-		apply = b.classifyGrowing(command) & reached
+		if d = b.classifyGrowing(command); d != (demand{}) {
+			d[writes] = continuing
+		}
 	}
-	if apply != 0 || reached&spaceLimits == 0 {
-		return apply
+	if l[memory] != normal {
+		d[memory] = max(d[memory], b.classifyKick(command))
 	}
-	if reached&memoryLimits != 0 {
-		apply = b.classifyKick(command)
+	if l[keySpace] == full && b.storesLargeResponse(command) {
+		d[keySpace] = continuing
 	}
-	if reached&storageLimits != 0 {
-		apply |= b.classifyResponse(command)
+	if l[headroom] == full && b.createsQueue(command) { // not before, because workers may set a policy at every start
+		d[headroom] = continuing
 	}
-	return apply & reached
+	return d
 }
 
-// classifyKick returns the limits that apply to a command if it is a kick. A dead job takes no memory, and
-// a delayed one takes less than a ready one in a lane. Delayed jobs can always be kicked as fast as they drain.
-func (b *batch) classifyKick(command *logv1.Command) limits {
+// classifyKick returns what a command is to the memory if it is a kick. A dead job takes no memory, and
+// a delayed job takes less than a ready job in a lane. Delayed jobs can always be kicked as fast as they drain.
+func (b *batch) classifyKick(command *logv1.Command) work {
 	name, state := command.GetKickJobs().GetQueue(), logv1.JobState_JOB_STATE_UNSPECIFIED
 	if kick := command.GetKickSelectedJobs(); kick != nil {
 		name, state = kick.GetQueue(), cmp.Or(kick.GetState(), kick.GetOnlyState())
 	} else if command.GetKickJobs() == nil {
-		return 0
+		return ending
 	}
 	switch q := b.queue(command, name); {
 	case state == logv1.JobState_JOB_STATE_CLAIMED:
 	case state != logv1.JobState_JOB_STATE_DELAYED && q.GetDead() > 0:
-		return memoryLimits
+		return newWork
 	case q.GetReady() >= manyJobs && b.hasLanes(command, name):
-		return criticalMemory
+		return continuing
 	}
-	return 0
+	return ending
 }
 
 // smallResponse is how many bytes of keys and values a stored response may have at any limit.
 const smallResponse = 4 << 10
 
-// classifyResponse returns the limits that apply because the response to a request ID is stored on disk.
+// storesLargeResponse reports whether the response that is stored for a request ID has many keys and values.
 // Previous values do not count, because each can be returned only once.
-func (b *batch) classifyResponse(command *logv1.Command) limits {
+func (b *batch) storesLargeResponse(command *logv1.Command) bool {
 	if command.GetRequestId() == nil || onlyReads(command.GetTxn()) {
-		return 0
+		return false
 	}
 	var read int64
 	var puts []*logv1.Put // which later operations can read
@@ -113,10 +106,7 @@ func (b *batch) classifyResponse(command *logv1.Command) limits {
 			read += size(r.GetKey(), r.GetRangeEnd())
 		}
 	})
-	if read > smallResponse {
-		return storageLimits
-	}
-	return 0
+	return read > smallResponse
 }
 
 // isStored reports whether a schedule exists as it is put. Applications put theirs at every start.
@@ -126,68 +116,45 @@ func (b *batch) isStored(command *logv1.Command, put *logv1.PutSchedule) bool {
 	return stored != nil && proto.Equal(stored, put.GetSchedule())
 }
 
-// classifyGrowing returns the limits that apply to a command with the mark "grows" (see marks.proto).
-func (b *batch) classifyGrowing(command *logv1.Command) limits {
+// classifyGrowing returns the demand of a command with the mark "grows" (see marks.proto).
+func (b *batch) classifyGrowing(command *logv1.Command) demand {
+	d, exempt := accumulating, false
 	switch body := command.GetBody().(type) {
 	case *logv1.Command_Put, *logv1.Command_Txn, *logv1.Command_Enqueue:
-		return b.classifyWrites(command)
+		d = b.classifyWrites(command)
+	case *logv1.Command_RunSchedule, *logv1.Command_FireSchedule:
+		d = newJob
 	case *logv1.Command_GrantLease:
-		if body.GrantLease.GetTtlMs() > liveTTL.Milliseconds() && (b.nodes.nearCritical || b.fills(command, keys.KindSessions, keys.KindLeasedKeys)) {
-			return allLimits
+		if short := body.GrantLease.GetTtlMs() <= liveTTL.Milliseconds(); short && isSession(command) {
+			d = coordination
+		} else if short {
+			d = leased
 		}
-		return liveLimits
 	case *logv1.Command_AcquireMutex, *logv1.Command_AcquireLocks, *logv1.Command_Campaign,
 		*logv1.Command_Proclaim, *logv1.Command_RegisterInstance, *logv1.Command_AwaitCounter, *logv1.Command_EnterBarrier,
 		*logv1.Command_JoinGroup:
-		return liveLimits
+		d = coordination
 	case *logv1.Command_UpdateInstance:
-		if !addsMetadata(body.UpdateInstance) {
-			return 0
-		}
-		return liveLimits
+		d, exempt = coordination, !addsMetadata(body.UpdateInstance)
 	case *logv1.Command_AddCounter, *logv1.Command_TakeIds:
-		return coldLimits
+		d = stored
 	case *logv1.Command_SetCounter:
-		if body.SetCounter.GetValue() == 0 && !body.SetCounter.GetGiven() {
-			return 0 // it deletes the counter
-		}
-		return coldLimits
+		d, exempt = stored, body.SetCounter.GetValue() == 0 && !body.SetCounter.GetGiven()
 	case *logv1.Command_PutSchedule:
-		if b.isStored(command, body.PutSchedule) {
-			return 0
-		}
+		exempt = b.isStored(command, body.PutSchedule)
 	case *logv1.Command_SetRate:
-		if body.SetRate.GetRate() == nil {
-			return 0
-		}
+		exempt = body.SetRate.GetRate() == nil
 	case *logv1.Command_SetMutexLimit:
-		if body.SetMutexLimit.GetRemove() {
-			return 0
-		}
+		exempt = body.SetMutexLimit.GetRemove()
 	case *logv1.Command_RestoreNamespace:
-		if body.RestoreNamespace.GetAbandon() {
-			return 0
-		}
-		return allLimits &^ quotas // only an administrator of the cluster restores
+		exempt = body.RestoreNamespace.GetAbandon()
 	case *logv1.Command_CreateNamespace:
-		if body.CreateNamespace.GetName() == api.DefaultNamespace {
-			return 0 // a new cluster cannot start without it
-		}
+		exempt = body.CreateNamespace.GetName() == api.DefaultNamespace // a new cluster cannot start without it
 	}
-	return allLimits
-}
-
-// blocking returns those of the reached limits that reject a command.
-func (b *batch) blocking(c *candidate, reached limits) limits {
-	if reached == 0 {
-		return 0
+	if exempt {
+		return demand{}
 	}
-	command := c.decode()
-	reached = b.classify(c, reached)
-	if reached == 0 || b.resent(c) || isSession(command) && b.gate.sessions.takeSession(b.to, command, time.Now()) {
-		return 0
-	}
-	return reached
+	return d
 }
 
 // resent reports whether a request has been decided, so that applying it only returns its result. If its
@@ -210,28 +177,28 @@ func addsMetadata(update *logv1.UpdateInstance) bool {
 	return false
 }
 
-// classifyWrites returns the limits that apply to a put, a job, or both branches of a transaction. Leased keys are
-// the locks, terms and instances of etcd's clients, unless they are what fills the memory. Next steps fit until
-// memory is halfway to critical.
-func (b *batch) classifyWrites(command *logv1.Command) limits {
-	apply, stepsFit := coldLimits, !b.nodes.nearCritical && b.areNextSteps(command)
+// classifyWrites returns the demand of a put, a job, or both branches of a transaction. A job is a next step if its
+// client has marked it, or if its transaction acks a job or has a claim as a guard.
+func (b *batch) classifyWrites(command *logv1.Command) (d demand) {
+	inHandler := slices.ContainsFunc(command.GetTxn().GetGuards(), func(g *logv1.Guard) bool { return g.GetClaim() != nil })
+	eachOperation(command, func(op operation) { inHandler = inHandler || op.GetAckJob() != nil })
+	most := b.nodes.most // nil if a node has not reported it yet
+	keysFill := most == nil || most.GetNamespaceId() == command.GetNamespaceId() && most.GetKind() == keys.KindLeasedKeys.String()
 	eachOperation(command, func(op operation) {
-		switch leased := op.GetPut().GetLeaseId() != 0; {
-		case op.GetEnqueue() != nil && !stepsFit,
-			leased && (b.nodes.most == nil || b.fills(command, keys.KindLeasedKeys)):
-			apply = allLimits
-		case leased, op.GetEnqueue() != nil:
-			apply |= liveLimits
+		switch job, put := op.GetEnqueue(), op.GetPut(); {
+		case job != nil && (inHandler || job.GetContinuing()):
+			d = d.and(nextStep)
+		case job != nil:
+			d = d.and(newJob)
+		case put.GetLeaseId() != 0 && keysFill:
+			d = d.and(accumulating)
+		case put.GetLeaseId() != 0:
+			d = d.and(leased)
+		case put != nil:
+			d = d.and(stored)
 		}
 	})
-	return apply
-}
-
-// fills reports whether records of one of some kinds, in a command's namespace, take the most memory.
-func (b *batch) fills(command *logv1.Command, kinds ...keys.Kind) bool {
-	most := b.nodes.most
-	return most.GetNamespaceId() == command.GetNamespaceId() &&
-		slices.ContainsFunc(kinds, func(kind keys.Kind) bool { return kind.String() == most.GetKind() })
+	return d
 }
 
 // isSession reports whether a command grants a session of the native API. etcd's APIs send no request

@@ -1,10 +1,10 @@
-// Package admission decides which commands a leader logs while a node or a namespace is at a limit.
+// Package admission decides which commands a leader logs while a node or a namespace is near a limit.
 // Apply ignores the limits: every logged command is applied.
 //
-// Measurements (disk space, memory, the usage of namespaces) know nothing of commands. classify.go is the
-// only place that says which limits apply to a command, and testdata/table.golden shows the result.
-// exempt.go and queues.go bound what the admitted commands store, and jobs.go keeps jobs and results
-// from reaching a limit.
+// Each resource has a level (nodes.go and package quota), each command is a kind of work for each resource
+// (classify.go), and one table decides (table.go). testdata/table.golden shows the result for every command.
+// What the table admits at a limit stays bounded: exempt.go trims it, reserve.go counts new sessions,
+// and jobs.go and spare.go keep results and deletes from filling a disk.
 //
 // It may import api, replica, peers, diskspace and quota. Gate.Run owns its goroutine.
 package admission

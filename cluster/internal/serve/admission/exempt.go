@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclavehq/conclave/cluster/internal/serve/quota"
 	"github.com/conclavehq/conclave/internal/api/jobmeta"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -29,8 +30,10 @@ type operation interface {
 // eachOperation visits an operation and all that are nested in it, in both branches.
 func eachOperation(op operation, visit func(operation)) {
 	visit(op)
-	for _, nested := range slices.Concat(op.GetTxn().GetSuccess(), op.GetTxn().GetFailure()) {
-		eachOperation(nested, visit)
+	for _, branch := range [...][]*logv1.TxnOp{op.GetTxn().GetSuccess(), op.GetTxn().GetFailure()} {
+		for _, nested := range branch {
+			eachOperation(nested, visit)
+		}
 	}
 }
 
@@ -47,15 +50,25 @@ type trimmer struct {
 	changed bool
 }
 
-// trim removes what a command would store beyond the reached limits.
-func (b *batch) trim(c *candidate, reached limits) (err error) {
+// trim removes what a command would store beyond the levels of the memory and the space for jobs. tenant may be nil.
+func (b *batch) trim(c *candidate, tenant *quota.Tenant, l levels) (err error) {
 	t := trimmer{batch: b, command: c.decode()}
-	if t.command.GetRequestId() != nil && onlyReads(t.command.GetTxn()) && !b.resent(c) {
-		t.command.RequestId, t.changed = nil, true // its response need not be stored
+	if l != (levels{}) {
+		t.slowDown(tenant, l[jobSpace])
 	}
-	t.reasons()
-	eachOperation(t.command, func(op operation) { t.claim(op.GetClaimJobs(), reached) })
-	if reached&storageLimits != 0 {
+	if l[memory] == full || l[jobSpace] == full {
+		if t.command.GetRequestId() != nil && onlyReads(t.command.GetTxn()) && !b.resent(c) {
+			t.command.RequestId, t.changed = nil, true // its response need not be stored
+		}
+		t.reasons()
+		eachOperation(t.command, func(op operation) {
+			t.claim(op.GetClaimJobs())
+			if nack := op.GetNackJob(); nack.GetDelayMs() < 0 && !nack.GetNotFailed() { // the limit may have rejected its handler
+				nack.LackedSpace, t.changed = true, true
+			}
+		})
+	}
+	if l[jobSpace] == full {
 		t.jobs()
 	}
 	if t.changed {
@@ -91,7 +104,7 @@ func (t *trimmer) reasons() {
 
 // claim trims the card, which is copied to the wait and to each job. It also limits the number of jobs,
 // because a claimed job is larger than a ready one. claim may be nil.
-func (t *trimmer) claim(claim *logv1.ClaimJobs, reached limits) {
+func (t *trimmer) claim(claim *logv1.ClaimJobs) {
 	if card := claim.GetCard(); card.SizeVT() > shortText {
 		t.cut(&card.Identity, shortText)
 		t.cut(&card.Host, shortText)
@@ -101,7 +114,7 @@ func (t *trimmer) claim(claim *logv1.ClaimJobs, reached limits) {
 			card.Labels = map[string]string{jobmeta.ProcessLabel: process}
 		}
 	}
-	if claim.GetMax() > 1 && reached != memoryLimit && t.queue(t.command, claim.GetQueue()).GetClaimed() >= manyJobs {
+	if claim.GetMax() > 1 && t.queue(t.command, claim.GetQueue()).GetClaimed() >= manyJobs {
 		claim.Ahead = claim.Ahead / claim.Max // the one job is ahead only if all were
 		claim.Max, t.changed = 1, true
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -65,7 +64,7 @@ var exemptRows = []string{
 	`set_queue_policy{queue:"x" retain_done_ms:1000}; ` + withClaim + `ack_job` + theClaim,
 	`set_queue_policy{queue:"x" expire_dead_ms:1000}; ` + withClaim + `bury_job` + theClaim,
 	withJob + `purge_queue{queue:"x"}`, withJob + `delete_queue{queue:"x"}`,
-	`set_queue_policy{queue:"x" max_running:1}`, `pause_queue{queue:"x" for_ms:1000}`, `pause_queue{queue:"x"}; resume_queue{queue:"x"}`,
+	withJob + `set_queue_policy{queue:"x" max_running:1}`, withJob + `pause_queue{queue:"x" for_ms:1000}`, `pause_queue{queue:"x"}; resume_queue{queue:"x"}`,
 	withInstance + `update_instance{service:"x" id:"i"}`, withInstance + `update_instance{service:"x" id:"i" status:INSTANCE_STATUS_DOWN metadata{key:"k"}}`,
 	withInstance + `deregister_instance{service:"x" id:"i"}`,
 	`set_rate{name:"x"}`, withToken + withToken + `cancel_rate{name:"x" reservation{due_ms:1000 serial:2}}`, `set_counter{name:"x"}`,
@@ -148,14 +147,25 @@ func nest(command *logv1.Command) bool {
 	return true
 }
 
+// isExempt reports whether a command is admitted at the last level of the disk or of the memory.
+func isExempt(t *testing.T, text string) bool {
+	r := newRig(t)
+	return slices.ContainsFunc([]levels{noDisk, noMemory}, func(l levels) bool {
+		_, rejected := (&batch{gate: r.Gate, to: r}).decide(&candidate{encoded: encode(t, text)}, l)
+		return !rejected && len(r.sessions.taken) == 0
+	})
+}
+
+var noDisk, noMemory = levels{jobSpace: full, keySpace: full, headroom: full}, levels{memory: full, headroom: full}
+
 // Promise S6: with its largest payload, a command that a limit admits stores only a few small records.
 func TestExemptCommandsDoNotGrowTheState(t *testing.T) {
 	const bound = 640 // including the record of a new client
 	applied := slices.Clone(unmeasured)
-	measure := func(row string, reached limits, nested bool) {
+	measure := func(row string, reached levels, nested bool) {
 		s, commands := newApplying(t), strings.Split(row, "; ")
 		for _, text := range commands[:len(commands)-1] {
-			s.must(0, strings.Replace(text, `put{`, `put{value:"`+strings.Repeat("v", 2*smallResponse)+`" `, 1))
+			s.must(unlimited, strings.Replace(text, `put{`, `put{value:"`+strings.Repeat("v", 2*smallResponse)+`" `, 1))
 		}
 		command := s.parse(commands[len(commands)-1] + ` request_id{client:"c" sequence:1}`)
 		name, body := bodyOf(command)
@@ -168,26 +178,24 @@ func TestExemptCommandsDoNotGrowTheState(t *testing.T) {
 		}
 		applied = append(applied, string(name))
 		disk, memory := s.size()
-		if reached == diskLimit && disk-diskBefore > bound || reached == memoryLimits && memory-memoryBefore > bound {
-			t.Errorf("%s (nested: %t, limits: %b) adds %d bytes on disk and %d in memory", row, nested, reached, disk-diskBefore, memory-memoryBefore)
+		if reached == noDisk && disk-diskBefore > bound || reached == noMemory && memory-memoryBefore > bound {
+			t.Errorf("%s (nested: %t, levels: %v) adds %d bytes on disk and %d in memory", row, nested, reached, disk-diskBefore, memory-memoryBefore)
 		}
 	}
 	for _, row := range exemptRows {
-		for _, reached := range []limits{diskLimit, memoryLimits} {
+		for _, reached := range []levels{noDisk, noMemory} {
 			measure(row, reached, false)
 			measure(row, reached, true)
 		}
 	}
 	for _, text := range slices.Concat(eachOf(&logv1.Command{}, "body", "%s{}"), variants) {
 		name, _, _ := strings.Cut(text, "{")
-		// What only the memory limit admits is bounded by critical memory.
-		if slices.Contains(slices.Delete(verdicts(t, encode(t, text)), 1, 2), "ok") && !strings.Contains(text, "resent") && !slices.Contains(applied, name) {
+		if isExempt(t, text) && !strings.Contains(text, "resent") && !slices.Contains(applied, name) {
 			t.Errorf("%s is exempt from a limit, but no row applies it", text)
 		}
 	}
 	for _, name := range eachOf(&logv1.TxnOp{}, "op", "%s") {
-		exempt := slices.Contains(verdicts(t, encode(t, "txn{success{"+name+"{}}}")), "ok")
-		if exempt && !slices.ContainsFunc(exemptRows, func(row string) bool { return strings.Contains(row, name+"{") }) {
+		if isExempt(t, "txn{success{"+name+"{}}}") && !slices.ContainsFunc(exemptRows, func(row string) bool { return strings.Contains(row, name+"{") }) {
 			t.Errorf("the operation %s is exempt from a limit, but has no row", name)
 		}
 	}
@@ -196,7 +204,7 @@ func TestExemptCommandsDoNotGrowTheState(t *testing.T) {
 func TestRepeatedFailuresDoNotGrowAJob(t *testing.T) {
 	const attempt = `claim_jobs{queue:"x" lease_id:1}; nack_job{queue:"x" job_id:1 receipt:$rev reason:"r" stack:"s"}; `
 	s := newApplying(t)
-	s.must(0, withJob+attempt)
+	s.must(unlimited, withJob+attempt)
 	before, _ := s.size()
 	s.must(diskLimit, strings.Repeat(attempt, 8))
 	if after, _ := s.size(); after > before {
@@ -204,33 +212,29 @@ func TestRepeatedFailuresDoNotGrowAJob(t *testing.T) {
 	}
 }
 
-// Waits and policies for unused names end at their reserves, and the backlog still drains.
+// Without headroom, waits and policies for unused names end, and the backlog still drains.
 func TestUnusedQueuesAtALimit(t *testing.T) {
 	s := newApplying(t)
-	s.must(0, withJob+`enqueue{queue:"x" delay_ms:1000}`)
-	for command, want := range map[string]error{`claim_jobs{queue:"q%d" lease_id:2 wait_ms:1000}`: api.ErrOverloaded, `pause_queue{queue:"q%d"}`: api.ErrNoSpace} {
-		for i := range namespaceReserve {
-			s.must(memoryLimit, fmt.Sprintf(command, i))
-		}
-		if _, err := s.apply(memoryLimit, s.parse(fmt.Sprintf(command, -1))); !errors.Is(err, want) {
-			t.Errorf("%s beyond the reserve: %v", command, err)
+	s.must(unlimited, withJob)
+	for command, want := range map[string]error{`claim_jobs{queue:"q%d" lease_id:2 wait_ms:1000}`: api.ErrOverloaded, `pause_queue{queue:"p%d"}`: api.ErrNoSpace} {
+		s.must(levels{memory: full, jobSpace: full, keySpace: full}, fmt.Sprintf(command, 1))
+		if _, err := s.apply(exhausted, s.parse(fmt.Sprintf(command, 2))); !errors.Is(err, want) {
+			t.Errorf("%s: %v", command, err)
 		}
 	}
-	s.must(memoryLimit, `claim_jobs{queue:"x" lease_id:1 wait_ms:-1}; claim_jobs{queue:"x" lease_id:1 wait_ms:-1}; pause_queue{queue:"x"}`)
-	s.waits.sweep(t.Context(), func(uint64, uint32) bool { return true }, time.Now().Add(time.Minute))
-	s.must(memoryLimit, `claim_jobs{queue:"later" lease_id:2 wait_ms:1000}`)
+	s.must(exhausted, `claim_jobs{queue:"x" lease_id:1 wait_ms:-1}; pause_queue{queue:"x"}`)
 }
 
 // Kicks and claims make jobs larger in memory, so they only keep pace with the workers.
 func TestJobsDoNotAllGrowAtOnce(t *testing.T) {
 	const kick, claim = `kick_selected_jobs{queue:"x" state:JOB_STATE_DELAYED}`, `claim_jobs{queue:"x" lease_id:1 max:1000}`
 	s := newApplying(t)
-	s.must(0, strings.Repeat(`enqueue{queue:"x" lane:"l" delay_ms:1000}; `, manyJobs+5))
-	s.must(memoryLimits, kick)
-	if _, err := s.apply(memoryLimits, s.parse(kick)); !errors.Is(err, api.ErrNoSpace) {
+	s.must(unlimited, strings.Repeat(`enqueue{queue:"x" lane:"l" delay_ms:1000}; `, manyJobs+5))
+	s.must(memoryFull, kick)
+	if _, err := s.apply(memoryFull, s.parse(kick)); !errors.Is(err, api.ErrNoSpace) {
 		t.Errorf("a kick while many jobs are ready: %v", err)
 	}
-	if jobs := s.must(memoryLimits, claim+"; "+kick+"; "+claim).GetClaimJobs().GetJobs(); len(jobs) != 1 {
+	if jobs := s.must(memoryFull, claim+"; "+kick+"; "+claim).GetClaimJobs().GetJobs(); len(jobs) != 1 {
 		t.Errorf("a claim got %d jobs while many are claimed", len(jobs))
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/peer/peers"
 	"github.com/conclavehq/conclave/cluster/internal/raft/leader"
 	"github.com/conclavehq/conclave/cluster/internal/raft/replica"
@@ -38,7 +37,9 @@ type Options struct {
 	Hosts func(node string, shard uint64) bool
 	// Learner reports whether a node has no vote. It may be nil.
 	Learner func(node string) bool
-	Log     zerolog.Logger
+	// Format returns the active command format.
+	Format func() uint32
+	Log    zerolog.Logger
 }
 
 // Shard is the replica that proposes commands.
@@ -54,11 +55,10 @@ type Gate struct {
 	// pressure is this node's peerv1.MemoryPressure.
 	pressure atomic.Int32
 	// most is what takes the most memory on this node, nil while that is below half of the limit.
-	most    atomic.Pointer[peerv1.MemoryUse]
-	deletes deleteGrants
-	stalls  stalls
-	// The reserves of new sessions, of waits for jobs, and of queues that a policy or a pause creates.
-	sessions, waits, queues reserve
+	most     atomic.Pointer[peerv1.MemoryUse]
+	spare    spareGrants
+	fullAt   watermark
+	sessions reserve
 	// used is the last measurement of the memory.
 	used atomic.Int64
 	// grew is when that last rose quickly, and attributed when most was updated. They belong to Run.
@@ -67,15 +67,7 @@ type Gate struct {
 
 // New returns a gate that ignores this node's memory until Run.
 func New(opts Options) *Gate {
-	seldom := func() zerolog.Logger {
-		return opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second})
-	}
-	return &Gate{
-		opts:     opts,
-		sessions: reserve{of: "sessions", exhausted: seldom()},
-		waits:    reserve{of: "waits for jobs", exhausted: seldom()},
-		queues:   reserve{of: "new queues", exhausted: seldom()},
-	}
+	return &Gate{opts: opts, sessions: reserve{exhausted: opts.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: 30 * time.Second})}}
 }
 
 // Submit has a replica propose encoded commands, as leader.Leader.Submit does. Those that a limit rejects
@@ -121,71 +113,78 @@ type batch struct {
 	gate  *Gate
 	to    Shard
 	nodes nodes
-	// charged has a tenant for each write token that was taken, and granted the bytes reserved for deletes.
+	// charged has a tenant for each write token that was taken, and granted the spare bytes of the disks.
 	charged []*quota.Tenant
 	granted int64
 }
 
-// check returns why a command is rejected, or nil. It decodes the command only near a limit or under a size quota,
-// and may then trim it.
+// check returns why a command is rejected, or nil. It decodes the command only near a limit or under a quota,
+// and may then change it.
 func (b *batch) check(c *candidate) error {
 	tenant := b.gate.opts.Tenant(entry.NamespaceOf(c.encoded))
-	reached := b.nodes.reached
-	if tenant.OverSize() {
-		reached |= sizeQuota
+	if tenant != nil && c.decode().GetRestoreNamespace() != nil {
+		tenant = nil // only an administrator of the cluster restores
 	}
-	if reached != 0 || b.watchesJobs(tenant) {
-		if err := b.markStalls(c); err != nil {
+	if b.nodes.levels != (levels{}) || tenant.HasSizeQuota() {
+		if err := b.checkLevels(c, tenant); err != nil {
 			return err
 		}
-	}
-	if reached != 0 {
-		if err := b.checkSpace(c, tenant, reached); err != nil {
-			return err
-		}
-	}
-	if err := b.checkJobs(c, tenant); err != nil {
-		return err
 	}
 	if tenant != nil && entry.MarksOf(c.encoded).Grows {
 		if taken, wait := tenant.TakeWrite(); taken {
 			b.charged = append(b.charged, tenant)
-		} else if wait > 0 && b.blocking(c, writeQuota) != 0 {
-			return tenant.RejectByWrites(wait)
+		} else if wait > 0 {
+			if _, rejected := b.decide(c, levels{writes: full}); rejected {
+				return tenant.RejectByWrites(wait)
+			}
 		}
 	}
-	tenant.Admit(c.size)
-	if !b.nodes.tight {
-		return nil
+	err := b.checkSpare(c)
+	if err == nil {
+		tenant.Admit(c.size)
 	}
-	switch moved := movedBytes(b.to.State(), c.encoded); {
-	case moved <= smallDelete:
-	case b.gate.deletes.grant(moved, b.nodes.spare, time.Now()):
-		b.granted += moved
-	case !b.resent(c):
-		return api.ErrNoSpace
-	}
-	return nil
+	return err
 }
 
-// checkSpace checks and trims a command at some of the spaceLimits. tenant may be nil.
-func (b *batch) checkSpace(c *candidate, tenant *quota.Tenant, reached limits) error {
-	blocking := b.blocking(c, reached)
-	if blocking == 0 && !b.reserveQueue(c) {
-		blocking = reached
+// decide looks a command up in the table. A request that has been decided passes, and so does a session for which
+// there is a reserve.
+func (b *batch) decide(c *candidate, l levels) (_ resource, rejected bool) {
+	if l == (levels{}) {
+		return 0, false
 	}
-	switch {
-	case blocking&memoryLimits != 0:
-		return &api.MemoryError{Node: b.nodes.fullest, Most: b.nodes.most}
-	case blocking&sizeQuota != 0:
+	r, rejected := l.rejects(b.classify(c, l))
+	return r, rejected && !b.resent(c) && !(isSession(c.decode()) && b.gate.sessions.take(b.to, c.decode(), time.Now()))
+}
+
+// checkLevels checks a command against the nodes and the size quota, and trims it. tenant may be nil.
+func (b *batch) checkLevels(c *candidate, tenant *quota.Tenant) error {
+	c.size = storedSize(c)
+	own := levels{jobSpace: tenant.JobSpace(c.size), keySpace: fullIf(tenant.OverSize()), headroom: fullIf(tenant.RejectsLocks())}
+	if r, rejected := b.decide(c, b.nodes.levels); rejected {
+		return b.nodes.rejection(r)
+	}
+	switch r, rejected := b.decide(c, own); {
+	case !rejected:
+	case r == headroom:
+		return tenant.RejectLocks()
+	case own[keySpace] == full:
 		return tenant.RejectBySize()
-	case blocking&diskLimit != 0:
-		return api.ErrNoSpace
+	case b.classify(c, own)[jobSpace] == newWork:
+		return tenant.RejectJobs(c.size, high)
+	default:
+		return tenant.RejectJobs(c.size, full)
 	}
-	if err := b.trim(c, reached); err != nil {
-		return err
+	if (b.nodes.levels[headroom] == full || own[headroom] == full) && b.wouldWait(c) {
+		return errNoWaits
 	}
-	return b.reserveWait(c)
+	return b.trim(c, tenant, levels{memory: b.nodes.levels[memory], jobSpace: max(b.nodes.levels[jobSpace], own[jobSpace])})
+}
+
+func fullIf(condition bool) quota.Level {
+	if condition {
+		return full
+	}
+	return normal
 }
 
 // refund returns what was taken for commands that were not queued.
@@ -193,7 +192,7 @@ func (b *batch) refund() {
 	for _, tenant := range b.charged {
 		tenant.RefundWrite()
 	}
-	b.gate.deletes.refund(b.granted)
+	b.gate.spare.refund(b.granted)
 }
 
 // candidate is a command that is decoded at most once.

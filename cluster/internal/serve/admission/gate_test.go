@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	peerv1 "github.com/conclavehq/conclave/proto/gen/conclave/peer/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // rig is a gate with fixed measurements, and a shard whose leader queues commands but decides none.
@@ -32,14 +32,15 @@ type rig struct {
 	state   measured
 	leader  *leader.Leader
 	claims  chan []byte
+	format  uint32
 }
 
 func newRig(t *testing.T) *rig {
-	r := &rig{t: t, claims: make(chan []byte), state: measured{keyBytes: func(uint32, []byte, []byte) int64 { return 80 << 20 }}}
+	r := &rig{t: t, format: entry.Format, claims: make(chan []byte), state: measured{keyBytes: func(uint32, []byte, []byte) int64 { return 80 << 20 }}}
 	r.Gate = New(Options{
 		Name: "self", Disk: func() *diskspace.Measurement { return &r.disk }, Reports: func() peers.Reports { return r.reports },
 		Tenant: func(uint32) *quota.Tenant { return nil }, Hosts: func(node string, _ uint64) bool { return node != "elsewhere" },
-		DiskIn: func(uint64) *diskspace.Measurement { return &r.disk },
+		DiskIn: func(uint64) *diskspace.Measurement { return &r.disk }, Format: func() uint32 { return r.format },
 	})
 	r.leader = leader.New(r, r.state, leader.Config{MaxOps: 1 << 20, MaxBytes: 1 << 30})
 	return r
@@ -114,17 +115,18 @@ func TestWorstNodeOfAShard(t *testing.T) {
 		status *peerv1.StatusResponse
 		want   nodes
 	}{
-		{"x", &peerv1.StatusResponse{SpareBytes: new(int64(200))}, nodes{spare: math.MaxInt64}},
-		{"y", &peerv1.StatusResponse{SpareBytes: new(int64(199)), MemoryPressure: full}, nodes{reached: memoryLimit, fullest: "y", tight: true, spare: 199}},
-		{"near", &peerv1.StatusResponse{NearNoSpace: true}, nodes{reached: memoryLimit, fullest: "y", near: true, tight: true, spare: 199}},
-		{"z", worst, nodes{reached: diskLimit | memoryLimits, fullest: "z", most: worst.MostMemory, near: true, resultsAtLimit: true, tight: true, spare: 1}},
+		{"x", &peerv1.StatusResponse{SpareBytes: new(int64(200))}, nodes{spare: 200}},
+		{"y", &peerv1.StatusResponse{SpareBytes: new(int64(199)), MemoryPressure: atShare}, nodes{levels: memoryHigh, fullest: "y", pressure: atShare, tight: true, spare: 199}},
+		{"near", &peerv1.StatusResponse{NearNoSpace: true}, nodes{levels: levels{memory: high, jobSpace: high}, fullest: "y", pressure: atShare, tight: true, spare: 199}},
+		{"short", &peerv1.StatusResponse{NoSpace: true}, nodes{levels: levels{memory: high, jobSpace: full, keySpace: full}, fullest: "y", pressure: atShare, tight: true, spare: 199}},
+		{"z", worst, nodes{levels: exhausted, fullest: "z", pressure: critical, most: worst.MostMemory, tight: true, spare: 1}},
 	} {
 		r.reports = append(r.reports, peers.NodeStatus{Node: step.node, Status: step.status, Asked: now})
 		if got := r.nodesOf(2); got != step.want {
 			t.Errorf("with %s: %+v, want %+v", step.node, got, step.want)
 		}
 	}
-	if got := fmt.Sprint(r.Alarms()); got != "[elsewhere z] [elsewhere y z]" {
+	if got := fmt.Sprint(r.Alarms()); got != "[elsewhere short z] [elsewhere y z]" {
 		t.Errorf("alarms: %s", got)
 	}
 }
@@ -135,7 +137,7 @@ func TestAsideNodeLimitsTheShardsThatNeedIt(t *testing.T) {
 	r.reports = peers.Reports{{Node: "full", Asked: time.Now(), Status: &peerv1.StatusResponse{
 		Fitness: &peerv1.Fitness{Condition: "low_disk", NeededIn: &peerv1.NeededIn{ShardIds: []uint64{4}, NoSpace: true}},
 	}}}
-	if spared, needed, alarms := r.nodesOf(2).reached, r.nodesOf(4).reached, fmt.Sprint(r.Alarms()); spared != 0 || needed != diskLimit || alarms != "[full] []" {
+	if spared, needed, alarms := r.nodesOf(2).levels, r.nodesOf(4).levels, fmt.Sprint(r.Alarms()); spared != unlimited || needed != diskLimit || alarms != "[full] []" {
 		t.Errorf("the limits are %v and %v, and the alarms %s", spared, needed, alarms)
 	}
 }
@@ -146,7 +148,7 @@ func TestPressureFollowsTheState(t *testing.T) {
 	for _, step := range []struct {
 		used int64
 		want peerv1.MemoryPressure
-	}{{1599, none}, {1600, full}, {1799, full}, {1800, critical}, {1700, critical}, {1699, full}, {1500, full}, {1499, none}, {1599, none}} {
+	}{{1599, none}, {1600, atShare}, {1799, atShare}, {1800, critical}, {1700, critical}, {1699, atShare}, {1500, atShare}, {1499, none}, {1599, none}} {
 		used = step.used
 		if g.measureMemory(); g.Pressure() != step.want {
 			t.Fatalf("with %d bytes: %v, want %v", used, g.Pressure(), step.want)
@@ -169,7 +171,7 @@ func (measured) Query(_ context.Context, q *queryv1.Query) (*queryv1.Answer, err
 func TestReserveOfSessions(t *testing.T) {
 	r, last := newRig(t), 0
 	r.lead()
-	r.disk.Short = true
+	r.disk.ReserveUsed = true
 	open := func(namespace, sign, n, want int) {
 		t.Helper()
 		var grants []string
@@ -193,14 +195,14 @@ func TestReserveOfSessions(t *testing.T) {
 	}
 	open(99, 1, assured+1, assured)
 
-	r.disk.Short = false
+	r.disk.ReserveUsed = false
 	r.sessions.sweep(t.Context(), r.atLimit, time.Now().Add(2*time.Minute))
-	r.disk.Short = true
+	r.disk.ReserveUsed = true
 	open(1, 1, 1, 0) // the limit has only just ended
 
-	r.disk.Short = false
+	r.disk.ReserveUsed = false
 	r.sessions.sweep(t.Context(), r.atLimit, time.Now().Add(time.Hour))
-	r.disk.Short = true
+	r.disk.ReserveUsed = true
 	open(1, 1, namespaceReserve+1, namespaceReserve)
 }
 
@@ -208,7 +210,7 @@ func TestReserveOfSessions(t *testing.T) {
 func TestReserveBoundsTheState(t *testing.T) {
 	r := newRig(t)
 	r.lead()
-	r.disk.Short = true
+	r.disk.ReserveUsed = true
 	var grants []string
 	for i := range namespaceReserve {
 		grants = append(grants, fmt.Sprintf("request_id{sequence:1} grant_lease{lease_id:%d card{purpose:%q}}", -1-i, strings.Repeat("x", 9*slotBytes)))

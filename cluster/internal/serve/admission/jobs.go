@@ -1,83 +1,97 @@
 package admission
 
 import (
-	"time"
+	"sync"
 
-	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/serve/quota"
+	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
-// Jobs and results are kept for as long as was promised, so they must stop before a disk limit or size quota stops
-// the locks (guarantee Q23). New jobs are rejected a little before the limit. Halfway from there, an ack tells
-// apply that its result uses the reserve. That field is not part of a request's fingerprint.
+// A result is accepted at any level, and kept for as long as was promised (guarantee Q23). So the leader slows the
+// queues down instead: from high on, few jobs are in flight, and at full a result stops its queue.
+
+// marksFormat is the first command format with the fields that this file sets and clears.
+const marksFormat = 18
 
 // jobOverhead estimates what a job's records take beyond its command.
 const jobOverhead = 256
 
-// errReclaiming is an overload, because all clients retry that.
-var errReclaiming = &api.QuotaError{RetryAfter: 250 * time.Millisecond, Message: "a node is near its quota, and is reclaiming the space of deleted data; try again"}
-
-// watchesJobs reports whether new jobs may be rejected before other writes. tenant may be nil.
-func (b *batch) watchesJobs(tenant *quota.Tenant) bool {
-	return b.nodes.near || b.nodes.nearing || tenant.HasSizeQuota()
-}
-
-// checkJobs rejects a command that may add jobs near a limit, and marks its results. tenant may be nil.
-func (b *batch) checkJobs(c *candidate, tenant *quota.Tenant) (err error) {
-	if !b.watchesJobs(tenant) {
-		return nil
-	}
-	command, jobs := c.decode(), 0
-	if command.GetRunSchedule() != nil {
-		jobs++
-	}
-	eachOperation(command, func(op operation) {
+// storedSize returns the most that a command stores, before compression.
+func storedSize(c *candidate) int64 {
+	size := len(c.encoded)
+	eachOperation(c.decode(), func(op operation) {
 		if op.GetEnqueue() != nil {
-			jobs++
+			size += jobOverhead
 		}
 	})
-	c.size = int64(len(c.encoded) + jobs*jobOverhead)
-	if jobs > 0 {
-		if err := b.rejectJobs(tenant, c.size, b.areNextSteps(command)); err != nil && !b.resent(c) {
-			return err
-		}
+	return int64(size)
+}
+
+// FitFormat removes the mark of a next step while some node does not know it. The job is then new work.
+func (g *Gate) FitFormat(command *logv1.Command) {
+	if command.GetEnqueue() != nil || command.GetTxn() != nil {
+		eachOperation(command, func(op operation) {
+			if job := op.GetEnqueue(); job.GetContinuing() {
+				job.Continuing = g.opts.Format() >= marksFormat
+			}
+		})
 	}
-	marked := false
-	eachOperation(command, func(op operation) {
-		if ack := op.GetAckJob(); len(ack.GetResult()) > 0 && resultsAtLimit(b.nodes, tenant, c.size) {
-			ack.AtLimit, marked = true, true
+}
+
+// slowDown marks the claims and results of a command while a resource is high or full. tenant may be nil.
+func (t *trimmer) slowDown(tenant *quota.Tenant, space quota.Level) {
+	current := t.gate.opts.Format() >= marksFormat
+	eachOperation(t.command, func(op operation) {
+		if claim := op.GetClaimJobs(); claim.GetConfirms() && current {
+			claim.NoAhead, t.changed = true, true
+		}
+		if ack := op.GetAckJob(); len(ack.GetResult()) > 0 && (space == full || space == high && current) {
+			ack.AtLimit, ack.HoldQueue, t.changed = true, current && t.gate.holdsResults(t.nodes, tenant, int64(ack.SizeVT())), true
 		}
 	})
-	if marked {
-		c.trimmed = true
-		c.encoded, err = command.MarshalVT()
-	}
-	return err
 }
 
-// rejectJobs returns why new jobs of a size are rejected, or nil. A backlog could not drain without its
-// next steps, so those fit for as long as results do.
-func (b *batch) rejectJobs(tenant *quota.Tenant, size int64, nextSteps bool) error {
-	switch {
-	case b.nodes.resultsAtLimit, b.nodes.near && !nextSteps:
-		return api.ErrNoSpace
-	case b.nodes.nearing:
-		return errReclaiming
-	}
-	return tenant.CheckJobs(size, nextSteps)
+// holdsResults reports whether a result of a size must be the last one. A backlog whose acks free more than they
+// store still drains at a limit, because the sizes then fall below those at which the space became full.
+func (g *Gate) holdsResults(of nodes, tenant *quota.Tenant, size int64) bool {
+	return of.levels[jobSpace] == full && g.fullAt.reached(g.opts.Disk().State, size) || tenant.HoldsResults(size)
 }
 
-func resultsAtLimit(of nodes, tenant *quota.Tenant, size int64) bool {
-	return of.resultsAtLimit || tenant.ResultsAtLimit(size)
+// watermark is the size of this node's state when a disk became full.
+type watermark struct {
+	mu sync.Mutex
+	// added has the results that were admitted since the state was measured.
+	mark, measured, added int64
+}
+
+// reached adds bytes to a measurement of the state, and reports whether that is at the mark.
+func (w *watermark) reached(measured, bytes int64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.mark == 0 {
+		w.mark = measured
+	}
+	if measured != w.measured {
+		w.measured, w.added = measured, 0
+	}
+	w.added += bytes
+	return measured+w.added >= w.mark
+}
+
+func (w *watermark) clear() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mark = 0
 }
 
 // ResultsAtLimit reports whether the queues of a namespace that wait for space must continue to wait.
 func (g *Gate) ResultsAtLimit(shard uint64, namespace uint32) bool {
-	return resultsAtLimit(g.nodesOf(shard), g.opts.Tenant(namespace), 0)
+	return g.holdsResults(g.nodesOf(shard), g.opts.Tenant(namespace), 0)
 }
 
 // JobsAtLimit reports whether new jobs of a namespace are rejected for lack of space.
 func (g *Gate) JobsAtLimit(shard uint64, namespace uint32) bool {
-	of, tenant := g.nodesOf(shard), g.opts.Tenant(namespace)
-	return of.reached != 0 || of.near || tenant.OverSize() || tenant.JobsAtLimit()
+	of := g.nodesOf(shard)
+	r, rejected := of.levels.rejects(newJob)
+	return rejected && of.rejection(r) != errReclaiming || g.opts.Tenant(namespace).JobsAtLimit()
 }

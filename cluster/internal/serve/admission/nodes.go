@@ -24,69 +24,85 @@ const (
 
 const (
 	none     = peerv1.MemoryPressure_MEMORY_PRESSURE_UNSPECIFIED
-	full     = peerv1.MemoryPressure_MEMORY_PRESSURE_FULL
+	atShare  = peerv1.MemoryPressure_MEMORY_PRESSURE_FULL
 	critical = peerv1.MemoryPressure_MEMORY_PRESSURE_CRITICAL
 )
 
 // nodes is the worst state among the nodes that have a replica of a shard, since each must store what is logged.
 type nodes struct {
-	reached limits
+	levels levels
 	// fullest is the node with the highest memory pressure, and most what takes the most memory there.
-	fullest string
-	most    *peerv1.MemoryUse
-	// nearCritical is set if a node's memory is halfway from its limit to critical.
-	nearCritical bool
-	// These are as in diskspace.Measurement. Only this node's nearing is known.
-	near, nearing, resultsAtLimit bool
-	// tight is set if a command could delete more than spare, the bytes that may move to the history.
-	tight bool
+	fullest  string
+	pressure peerv1.MemoryPressure
+	most     *peerv1.MemoryUse
+	// reclaiming is set if the space for jobs is high only until this node has freed its deleted records.
+	reclaiming bool
+	// spare is how many bytes deletes and results may store. tight is set if one delete could move more.
 	spare int64
+	tight bool
+}
+
+// errReclaiming is an overload, because all clients retry that.
+var errReclaiming = &api.QuotaError{RetryAfter: 250 * time.Millisecond, Message: "a node is near its quota, and is reclaiming the space of deleted data; try again"}
+
+// rejection returns the error for a command that a resource rejects.
+func (n nodes) rejection(r resource) error {
+	switch {
+	case r == memory, r == headroom && n.pressure == critical:
+		return &api.MemoryError{Node: n.fullest, Most: n.most}
+	case r == jobSpace && n.reclaiming:
+		return errReclaiming
+	}
+	return api.ErrNoSpace
+}
+
+// add includes a node, whose state takes some memory.
+func (n *nodes) add(name string, d peers.DiskLimits, s *peerv1.StatusResponse, used int64) {
+	own := levels{keySpace: fullIf(d.NoSpace), jobSpace: fullIf(d.NoSpace || d.ResultsAtLimit), headroom: fullIf(d.ReserveUsed || s.MemoryPressure == critical)}
+	if d.NearNoSpace {
+		own[jobSpace] = max(own[jobSpace], high)
+	}
+	if limit := s.MemoryLimitBytes; s.MemoryPressure != none {
+		own[memory] = max(high, fullIf(s.MemoryPressure == critical || limit > 0 && used >= limit+limit/16))
+	}
+	for r := range resources {
+		n.levels[r] = max(n.levels[r], own[r])
+	}
+	if s.MemoryPressure > n.pressure {
+		n.fullest, n.most, n.pressure = name, s.MostMemory, s.MemoryPressure
+	}
+	if d.SpareBytes != nil {
+		n.spare = min(n.spare, *d.SpareBytes)
+	}
 }
 
 // nodesOf returns the state of a shard of which this node has a replica.
 func (g *Gate) nodesOf(shard uint64) nodes {
-	disk := g.opts.DiskIn(shard)
+	disk, worst := g.opts.DiskIn(shard), nodes{spare: math.MaxInt64}
 	// No delete moves more than the whole state. Twice that also covers the writes until the next measurement.
-	tight := func(spare *int64) bool { return spare != nil && (disk.State == 0 || *spare < 2*disk.State) }
-	worst, highest := nodes{spare: math.MaxInt64, nearing: disk.Nearing}, none
-	add := func(name string, d peers.DiskLimits, s *peerv1.StatusResponse, memory int64) {
-		if d.NoSpace {
-			worst.reached |= diskLimit
-		}
-		worst.near, worst.resultsAtLimit = worst.near || d.NearNoSpace, worst.resultsAtLimit || d.ResultsAtLimit
-		if limit := s.MemoryLimitBytes; s.MemoryPressure != none && limit > 0 && memory >= limit+limit/16 {
-			worst.nearCritical = true
-		}
-		if s.MemoryPressure > highest {
-			worst.fullest, worst.most, highest = name, s.MostMemory, s.MemoryPressure
-		}
-		if tight(d.SpareBytes) {
-			worst.tight, worst.spare = true, min(worst.spare, *d.SpareBytes)
-		}
-	}
-	own := peers.DiskLimits{NoSpace: disk.Short, NearNoSpace: disk.Near, ResultsAtLimit: disk.ResultsAtLimit, SpareBytes: disk.Spare}
-	add(g.opts.Name, own, &peerv1.StatusResponse{
+	tight := func(spare int64) bool { return spare < 2*disk.State || disk.State == 0 && spare < math.MaxInt64 }
+	own := peers.DiskLimits{NoSpace: disk.Short, NearNoSpace: disk.Near, ResultsAtLimit: disk.ResultsAtLimit, ReserveUsed: disk.ReserveUsed, SpareBytes: disk.Spare}
+	worst.add(g.opts.Name, own, &peerv1.StatusResponse{
 		MemoryPressure: g.Pressure(), MostMemory: g.most.Load(), MemoryLimitBytes: g.opts.MemoryLimit,
 	}, g.used.Load())
 	for _, r := range g.opts.Reports() {
 		s, d := r.Status, peers.DiskIn(r.Status, shard)
-		if (d.NoSpace || d.NearNoSpace || s.MemoryPressure != none || tight(d.SpareBytes)) && r.Node != g.opts.Name && g.Binds(r, shard) {
-			_, memory := peers.Totals(s)
-			add(r.Node, d, s, memory)
+		scarce := d.SpareBytes != nil && (*d.SpareBytes < ampleSpare || tight(*d.SpareBytes))
+		if (d.NoSpace || d.NearNoSpace || s.MemoryPressure != none || scarce) && r.Node != g.opts.Name && g.Binds(r, shard) {
+			_, used := peers.Totals(s)
+			worst.add(r.Node, d, s, used)
 		}
 	}
-	if highest >= critical {
-		worst.reached |= memoryLimits
-	} else if highest == full {
-		worst.reached |= memoryLimit
+	if worst.tight = tight(worst.spare); disk.Nearing && worst.levels[jobSpace] == normal {
+		worst.levels[jobSpace], worst.reclaiming = high, true
 	}
 	return worst
 }
 
-// atLimit reports whether a namespace of a shard is at any limit.
+// atLimit reports whether a resource of a namespace is full.
 func (g *Gate) atLimit(shard uint64, namespace uint32) bool {
-	tenant := g.opts.Tenant(namespace)
-	return g.nodesOf(shard).reached != 0 || tenant.OverSize() || tenant.Throttled()
+	l, tenant := g.nodesOf(shard).levels, g.opts.Tenant(namespace)
+	return slices.Contains(l[:], full) || tenant.JobSpace(0) == full || tenant.Throttled()
 }
 
 // Binds reports whether the limits in a status apply to the writes of a shard.
@@ -145,8 +161,11 @@ func (g *Gate) Run(ctx context.Context) {
 	var hadNoSpace, hadNoMemory []string
 	for ok := true; ok; ok = pause.For(ctx, g.nextCheck()) {
 		g.measureMemory()
-		for _, r := range []*reserve{&g.sessions, &g.waits, &g.queues} {
-			r.sweep(ctx, g.atLimit, time.Now())
+		g.sessions.sweep(ctx, g.atLimit, time.Now())
+		if !g.opts.Disk().ResultsAtLimit && !slices.ContainsFunc(g.opts.Reports(), func(r peers.NodeStatus) bool {
+			return g.binding(r) && (r.Status.GetResultsAtLimit() || r.Status.GetFitness().GetNeededIn().GetResultsAtLimit())
+		}) {
+			g.fullAt.clear()
 		}
 		noSpace, noMemory := g.Alarms()
 		g.logChanges(hadNoSpace, noSpace, "is low on disk space or over its quota")
@@ -180,7 +199,7 @@ func (g *Gate) measureMemory() {
 	case used >= limit+excess, before == critical && used >= limit+excess-slack:
 		now = critical
 	case used >= limit, before != none && used >= limit-slack:
-		now = full
+		now = atShare
 	}
 	if used < limit/2 || g.opts.MostMemory == nil {
 		g.most.Store(nil)

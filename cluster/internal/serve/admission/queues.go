@@ -14,41 +14,23 @@ import (
 // manyJobs is how many ready or claimed jobs of a queue suffice to drain it at a limit.
 const manyJobs = 1000
 
-// errTooManyWaits is an overload, because all clients retry that: the worker polls instead of waiting.
-var errTooManyWaits = &api.QuotaError{
-	RetryAfter: time.Second,
-	Message:    "no job is ready, and too many workers are waiting while the namespace is at a disk, memory or size limit; try again",
-}
+// errNoWaits is an overload, because all clients retry that: the worker polls instead of waiting.
+var errNoWaits = &api.QuotaError{RetryAfter: time.Second, Message: "no job is ready, and a worker cannot wait at this disk, memory or size limit; try again"}
 
-// reserveWait takes a claim that would wait from the reserve, or rejects it.
-func (b *batch) reserveWait(c *candidate) error {
-	command := c.decode()
-	claim := command.GetClaimJobs()
+// wouldWait reports whether a command is a claim that would join the waiting workers.
+func (b *batch) wouldWait(c *candidate) bool {
+	claim := c.decode().GetClaimJobs()
 	if claim.GetWaitMs() == 0 {
-		return nil
+		return false
 	}
-	q := b.queue(command, claim.GetQueue())
-	if q.GetReady() > 0 && q.GetHeldBy() == queryv1.HeldBy_HELD_BY_UNSPECIFIED || b.resent(c) {
-		return nil
-	}
-	timeout := time.Duration(claim.GetWaitMs()) * time.Millisecond
-	if q.GetReady()+q.GetBlocked()+q.GetDelayed() > 0 && q.GetWaitingWorkers() < assured || // a backlog never lacks a worker
-		b.gate.waits.take(b.to, command, claim.GetLeaseId(), timeout, time.Now()) {
-		return nil
-	}
-	return errTooManyWaits
+	q := b.queue(c.decode(), claim.GetQueue())
+	return (q.GetReady() == 0 || q.GetHeldBy() != queryv1.HeldBy_HELD_BY_UNSPECIFIED) && !b.resent(c)
 }
 
-// reserveQueue takes a queue that a policy or a pause would create from the reserve, and reports whether the
-// command is admitted. Workers may set a policy at every start.
-func (b *batch) reserveQueue(c *candidate) bool {
-	command := c.decode()
+// createsQueue reports whether a command is a policy or a pause for a queue that does not exist.
+func (b *batch) createsQueue(command *logv1.Command) bool {
 	name := cmp.Or(command.GetSetQueuePolicy().GetQueue(), command.GetPauseQueue().GetQueue())
-	if name == "" {
-		return true
-	}
-	q := b.queue(command, name)
-	return q.GetLastJobId() != 0 || q.GetPolicy() != nil || q.GetPause() != nil || b.resent(c) || b.gate.queues.take(b.to, command, 0, 0, time.Now())
+	return name != "" && b.queue(command, name) == nil
 }
 
 // queue returns the statistics of a queue in a command's namespace, or nil if there is no such queue.

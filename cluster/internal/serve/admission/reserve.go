@@ -28,25 +28,22 @@ const (
 	lingers = 5 * time.Minute
 )
 
-// reserve lets workers open sessions, or wait, at a limit, so that they can drain their queues. It is not a
+// reserve lets workers open sessions at a limit, so that they can drain their queues. It is not a
 // part of the limit, because a soft limit can be exceeded by any amount.
 type reserve struct {
-	of        string // what it admits
 	exhausted zerolog.Logger
 	swept     time.Time // belongs to the caller of sweep
 
-	mu     sync.Mutex // protects what follows
-	taken  map[occupant]*admitted
-	count  map[uint32]int
-	total  int
-	serial uint64
+	mu    sync.Mutex // protects what follows
+	taken map[occupant]*admitted
+	count map[uint32]int
+	total int
 }
 
-// occupant is a session or, with a serial, anything else. It ends with its lease, if it has one.
+// occupant is a session.
 type occupant struct {
 	namespace uint32
 	lease     int64
-	serial    uint64
 }
 
 type admitted struct {
@@ -54,45 +51,22 @@ type admitted struct {
 	slots int
 	// It counts at least until the time until. limited is when its namespace was last at a limit.
 	until, limited time.Time
-	// ends is when it times out, if it does.
-	ends time.Time
 }
 
-func newAdmitted(to Shard, command *logv1.Command, now time.Time) *admitted {
-	return &admitted{to: to, slots: 1 + command.SizeVT()/slotBytes, until: now.Add(commitTime), limited: now}
-}
-
-// takeSession reports whether there is capacity for a command's session. It is idempotent.
-func (r *reserve) takeSession(to Shard, command *logv1.Command, now time.Time) bool {
+// take reports whether there is capacity for a command's session. It is idempotent.
+func (r *reserve) take(to Shard, command *logv1.Command, now time.Time) bool {
 	s := occupant{namespace: command.GetNamespaceId(), lease: command.GetGrantLease().GetLeaseId()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, ok := r.taken[s]; ok {
 		return true
 	}
-	a := newAdmitted(to, command, now)
+	a := &admitted{to: to, slots: 1 + command.SizeVT()/slotBytes, until: now.Add(commitTime), limited: now}
 	if command.GetRequestId().GetSequence() == 1 {
 		a.until = now.Add(lingers)
 	}
-	return r.addLocked(s, a)
-}
-
-// take reports whether there is capacity for what a command creates. That ends with a lease unless it is 0, and
-// after a timeout if it is positive.
-func (r *reserve) take(to Shard, command *logv1.Command, lease int64, timeout time.Duration, now time.Time) bool {
-	a := newAdmitted(to, command, now)
-	if timeout > 0 {
-		a.ends = now.Add(timeout)
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.serial++
-	return r.addLocked(occupant{command.GetNamespaceId(), lease, r.serial}, a)
-}
-
-func (r *reserve) addLocked(s occupant, a *admitted) bool {
 	if count := r.count[s.namespace] + a.slots; count > namespaceReserve || count > assured && r.total+a.slots > nodeReserve {
-		r.exhausted.Warn().Uint32("namespace_id", s.namespace).Msg("rejecting " + r.of + ", because their reserve at a limit is used up: stop clients that do not drain the namespace")
+		r.exhausted.Warn().Uint32("namespace_id", s.namespace).Msg("rejecting sessions, because their reserve at a limit is used up: stop clients that do not drain the namespace")
 		return false
 	}
 	if r.taken == nil {
@@ -117,8 +91,7 @@ func (r *reserve) sweep(ctx context.Context, atLimit func(shard uint64, namespac
 		if atLimit(a.to.Shard(), s.namespace) {
 			a.limited = now
 		}
-		timedOut := !a.ends.IsZero() && now.After(a.ends)
-		if now.After(a.until) && (timedOut || now.Sub(a.limited) > lingers || s.lease != 0 && !s.lives(ctx, a.to)) {
+		if now.After(a.until) && (now.Sub(a.limited) > lingers || !s.lives(ctx, a.to)) {
 			r.free(s)
 		}
 	}

@@ -23,7 +23,7 @@ type applying struct {
 func newApplying(t *testing.T) *applying {
 	s := &applying{newRig(t), model.New()}
 	s.model.Format = entry.Format
-	s.must(0, "grant_lease{lease_id:1 ttl_ms:3600000}; grant_lease{lease_id:2 ttl_ms:3600000}")
+	s.must(unlimited, "grant_lease{lease_id:1 ttl_ms:3600000}; grant_lease{lease_id:2 ttl_ms:3600000}")
 	return s
 }
 
@@ -52,14 +52,14 @@ func (s *applying) parse(text string) *logv1.Command {
 
 // apply returns the gate's rejection of a command, or else applies it, which must succeed. Only ExpireTimers
 // advances the clock.
-func (s *applying) apply(reached limits, command *logv1.Command) (*logv1.Result, error) {
+func (s *applying) apply(reached levels, command *logv1.Command) (*logv1.Result, error) {
 	s.t.Helper()
 	encoded, err := command.MarshalVT()
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	c := candidate{encoded: encoded}
-	if err := (&batch{gate: s.Gate, to: s, nodes: nodes{reached: reached, near: reached&diskLimit != 0, resultsAtLimit: reached&diskLimit != 0}}).check(&c); err != nil {
+	if err := (&batch{gate: s.Gate, to: s, nodes: nodes{levels: reached, spare: ampleSpare}}).check(&c); err != nil {
 		return nil, err
 	}
 	if format := entry.MarksOf(c.encoded).Format; format > s.model.Format {
@@ -77,7 +77,7 @@ func (s *applying) apply(reached limits, command *logv1.Command) (*logv1.Result,
 }
 
 // must applies commands, which are separated by semicolons, and returns the last result.
-func (s *applying) must(reached limits, commands string) (last *logv1.Result) {
+func (s *applying) must(reached levels, commands string) (last *logv1.Result) {
 	s.t.Helper()
 	for text := range strings.SplitSeq(commands, "; ") {
 		if text == "" {

@@ -24,6 +24,14 @@ var update = flag.Bool("update", false, "rewrite testdata/table.golden")
 var variants = []string{
 	`campaign{} request_id{client:"new"}`,
 	`campaign{} request_id{client:"resent"}`,
+	`enqueue{continuing:true}`,
+	`txn{success{ack_job{}} success{enqueue{}}}`,
+	`txn{guards{claim{}} success{enqueue{}}}`,
+	`txn{guards{mutex{}} success{enqueue{}}}`,
+	`txn{success{enqueue{continuing:true}} success{enqueue{}}}`,
+	`enqueue{} request_id{client:"resent"}`,
+	`grant_lease{ttl_ms:61000}`,
+	`grant_lease{ttl_ms:61000 card{}}`,
 	`put{lease_id:1}`,
 	`txn{success{txn{failure{put{lease_id:1}}}}}`,
 	`txn{success{ack_job{}} success{put{}}}`,
@@ -37,7 +45,8 @@ var variants = []string{
 	`set_counter{given:true}`,
 	`set_rate{rate{}}`,
 	`set_mutex_limit{remove:true}`,
-	`set_queue_policy{max_running:1}`,
+	`set_queue_policy{queue:"new"}`,
+	`set_queue_policy{queue:"dead"}`,
 	`kick_jobs{queue:"dead"}`,
 	`kick_selected_jobs{queue:"dead"}`,
 	`kick_selected_jobs{queue:"dead" state:JOB_STATE_DELAYED}`,
@@ -71,12 +80,24 @@ func eachOf(m protoreflect.ProtoMessage, oneof protoreflect.Name, format string)
 	return commands
 }
 
+// The states of a shard's nodes that the tests use.
+var (
+	unlimited  = levels{}
+	nearDisk   = levels{jobSpace: high}
+	diskLimit  = levels{jobSpace: full, keySpace: full}
+	memoryHigh = levels{memory: high}
+	memoryFull = levels{memory: full}
+	exhausted  = levels{memory: full, jobSpace: full, keySpace: full, headroom: full}
+	// columns are those of the golden table.
+	columns = []levels{nearDisk, {jobSpace: full}, diskLimit, memoryHigh, memoryFull, exhausted, {writes: full}}
+)
+
 // verdicts returns a command's row of the table.
 func verdicts(t *testing.T, command []byte) (row []string) {
-	for _, reached := range []limits{diskLimit, memoryLimit, memoryLimits, sizeQuota, writeQuota} {
+	for _, l := range columns {
 		r, verdict := newRig(t), "ok"
 		backlog := nodes{most: &peerv1.MemoryUse{Kind: keys.KindJobs.String()}}
-		if (&batch{gate: r.Gate, to: r, nodes: backlog}).blocking(&candidate{encoded: command}, reached) != 0 {
+		if _, rejected := (&batch{gate: r.Gate, to: r, nodes: backlog}).decide(&candidate{encoded: command}, l); rejected {
 			verdict = "rejected"
 		} else if len(r.sessions.taken) > 0 {
 			verdict = "reserve"
@@ -86,12 +107,29 @@ func verdicts(t *testing.T, command []byte) (row []string) {
 	return row
 }
 
+// The manual prints the table that decides.
+func TestManualHasTheTable(t *testing.T) {
+	page, err := os.ReadFile("../../../../docs/limits.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for kind, name := range map[work]string{newWork: "New", continuing: "Continuing", ending: "Ending"} {
+		row := "| " + name + " |"
+		for _, admitted := range admits[kind] {
+			row += map[bool]string{true: " accepted |", false: " rejected |"}[admitted]
+		}
+		if !bytes.Contains(page, []byte(row)) {
+			t.Errorf("docs/limits.md lacks the row %q", row)
+		}
+	}
+}
+
 // Promise S5. Promise S6.
 func TestEveryCommandUnderEveryLimit(t *testing.T) {
 	const golden = "testdata/table.golden"
 	var got bytes.Buffer
 	table := tabwriter.NewWriter(&got, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "COMMAND\tDISK\tMEMORY\tMEMORY+1/8\tSIZE QUOTA\tWRITE QUOTA")
+	fmt.Fprintln(table, "COMMAND\tJOBS HIGH\tJOBS FULL\tKEYS FULL\tMEMORY HIGH\tMEMORY FULL\tALL FULL\tWRITES FULL")
 	for _, command := range slices.Concat(eachOf(&logv1.Command{}, "body", "%s{}"), eachOf(&logv1.TxnOp{}, "op", "txn{failure{%s{}}}"), variants) {
 		fmt.Fprintf(table, "%s\t%s\n", command, strings.Join(verdicts(t, encode(t, command)), "\t"))
 	}

@@ -19,10 +19,8 @@ type Alarm struct {
 	ID   uint32
 	// UsedBytes is its size, and MaxBytes and MaxWrites are its limits.
 	UsedBytes, MaxBytes, MaxWrites int64
-	// NearSize is also set if OverSize is. Throttled is set if it has recently exceeded its write quota.
-	NearSize, OverSize, Throttled bool
-	// RejectsJobs is set within 1% of the quota from the size that jobs may fill.
-	RejectsJobs bool
+	// Throttled is set if it has recently exceeded its write quota. Each of the others implies those before it.
+	Throttled, NearSize, RejectsJobs, OverSize, RejectsLocks bool
 }
 
 // Report returns the alarms that this node has measured, those that reject writes first. Its cost does not
@@ -37,8 +35,8 @@ func (m *Monitor) Report() []*peerv1.QuotaAlarm {
 			}
 			m.alarmed.Store(t, nil)
 		}
-		alarm := &peerv1.QuotaAlarm{NamespaceId: t.record.Load().GetId(), UsedBytes: t.size.used.Load(), Throttled: t.Throttled()}
-		if alarm.Throttled || t.OverSize() {
+		alarm := &peerv1.QuotaAlarm{NamespaceId: t.record.Load().GetId(), UsedBytes: t.size.used.Load(), Throttled: t.Throttled(), RejectsJobs: t.rejectsJobs(), RejectsLocks: t.RejectsLocks()}
+		if alarm.Throttled || alarm.RejectsJobs || t.OverSize() {
 			rejecting = append(rejecting, alarm)
 		} else {
 			others = append(others, alarm)
@@ -48,7 +46,7 @@ func (m *Monitor) Report() []*peerv1.QuotaAlarm {
 }
 
 func (m *Monitor) hasAlarm(t *Tenant) bool {
-	return m.Tenant(t.record.Load().GetId()) == t && (t.Throttled() || near(t.size.used.Load(), t.quota().GetMaxBytes()))
+	return m.Tenant(t.record.Load().GetId()) == t && (t.Throttled() || t.rejectsJobs() || near(t.size.used.Load(), t.quota().GetMaxBytes()))
 }
 
 // Alarms combines this node's report with those of others, and returns the alarms by name.
@@ -58,9 +56,10 @@ func (m *Monitor) Alarms(reported []*peerv1.QuotaAlarm) []Alarm {
 		ns, a := m.catalog.NamespaceByID(r.GetNamespaceId()), all[r.GetNamespaceId()]
 		a.Name, a.ID, a.MaxBytes, a.MaxWrites = ns.GetName(), ns.GetId(), ns.GetQuota().GetMaxBytes(), ns.GetQuota().GetMaxWrites()
 		a.UsedBytes, a.Throttled = max(a.UsedBytes, r.GetUsedBytes()), a.Throttled || r.GetThrottled() && a.MaxWrites > 0
-		a.NearSize = near(a.UsedBytes, a.MaxBytes)
-		a.RejectsJobs = a.NearSize && a.UsedBytes > jobsLimit(a.MaxBytes)-a.MaxBytes/100
-		if a.OverSize = a.NearSize && a.UsedBytes > a.MaxBytes; a.NearSize || a.Throttled {
+		a.OverSize = a.MaxBytes > 0 && a.UsedBytes > a.MaxBytes
+		a.RejectsLocks = a.OverSize && (a.RejectsLocks || r.GetRejectsLocks())
+		a.RejectsJobs = a.RejectsJobs || a.OverSize || r.GetRejectsJobs() && a.MaxBytes > 0
+		if a.NearSize = a.RejectsJobs || near(a.UsedBytes, a.MaxBytes); a.NearSize || a.Throttled {
 			all[a.ID] = a
 		}
 	}

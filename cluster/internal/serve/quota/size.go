@@ -30,12 +30,18 @@ type size struct {
 	// exceeded is set once used has been above the quota for sizeGrace, since above.
 	exceeded atomic.Bool
 	above    time.Time // belongs to Run
-	// admitted is what this node has admitted as the leader since it measured used.
+	// admitted is what this node has admitted as the leader, and used may lack. That includes the commands of the
+	// round before the last measurement, which may still have been in flight; carried is their part, and belongs to Run.
 	admitted atomic.Int64
+	carried  int64
+	// coordination is the size of the namespace's locks, terms and instances.
+	coordination atomic.Int64
 	// settled is the least size since the last reclaim, and so has no deleted records.
 	settled atomic.Int64
-	// wanted is the size of the last rejected jobs, until they would fit.
-	wanted atomic.Int64
+	// fullAt is the first settled size at which the space for jobs was full, and 0 while it is not full.
+	fullAt atomic.Int64
+	// wanted has the last rejected jobs, until they would fit.
+	wanted atomic.Pointer[rejection]
 
 	// reclaiming is held from the decision to reclaim until the end. It protects what follows.
 	reclaiming sync.Mutex
@@ -62,7 +68,7 @@ func (s *shard) measure(ctx context.Context, local *replica.Replica, reclaims *s
 }
 
 // measure updates a tenant's size, and starts a reclaim if one is due. It reports whether to measure
-// again even without a change: while the size is unknown, or jobs do not fit.
+// again even without a change: while the size is unknown, commands may be in flight, or jobs do not fit.
 func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *sync.WaitGroup) (again bool) {
 	ns := t.record.Load()
 	admitted := t.size.admitted.Load()
@@ -70,23 +76,31 @@ func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *
 	t.size.measured.Store(usage != nil)
 	limit, rejected := ns.GetQuota().GetMaxBytes(), t.size.exceeded.Load()
 	t.size.observe(usage.GetBytes(), limit, time.Now())
-	t.size.admitted.Add(-admitted)
+	t.size.admitted.Add(-t.size.carried)
+	t.size.carried = admitted - t.size.carried
+	t.size.coordination.Store(usage.GetCoordinationBytes())
+	if !t.exceeds(usage.GetBytes(), jobPercent[Full]) {
+		t.size.fullAt.Store(0)
+	}
 	if near(usage.GetBytes(), limit) {
 		t.monitor.alarmed.LoadOrStore(t, nil)
 	}
 	if !rejected && t.size.exceeded.Load() {
 		local.Log().Warn().Str("namespace", ns.GetName()).Int64("used_bytes", usage.GetBytes()).Int64("max_bytes", limit).
-			Msg("the namespace is over its size quota, so writes that add data are rejected")
+			Msg("the namespace is over its size quota, so new jobs and keys are rejected")
 	}
-	if limit == 0 || usage.GetBytes()+t.size.wanted.Load() <= jobsLimit(limit) {
-		t.size.wanted.Store(0)
-		return local != nil && usage == nil
+	if !t.exceeds(usage.GetBytes()+t.wantedBytes(), jobPercent[High]) {
+		t.size.wanted.Store(nil)
+		return local != nil && usage == nil || t.size.carried > 0
 	}
 	if local != nil && t.size.reclaiming.TryLock() {
 		reclaims.Go(func() {
 			defer t.size.reclaiming.Unlock()
 			if t.size.reclaimIfDue(ctx, local, ns.GetId()) {
-				t.size.settled.Store(usageOf(ctx, local, ns.GetId()).GetBytes())
+				settled := usageOf(ctx, local, ns.GetId()).GetBytes()
+				if t.size.settled.Store(settled); t.exceeds(settled, jobPercent[Full]) {
+					t.size.fullAt.CompareAndSwap(0, settled)
+				}
 			}
 		})
 	}

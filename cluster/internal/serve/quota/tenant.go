@@ -32,7 +32,16 @@ func (t *Tenant) quota() *logv1.Quota {
 
 // OverSize reports whether the namespace is over its size quota. The tenant may be nil.
 func (t *Tenant) OverSize() bool {
-	return t != nil && t.size.exceeded.Load() && t.exceeds(t.size.used.Load(), func(quota int64) int64 { return quota })
+	return t != nil && t.size.exceeded.Load() && t.exceeds(t.size.used.Load(), 100)
+}
+
+// coordinationPercent is the part of its quota that a namespace's locks, terms and instances can always take.
+const coordinationPercent = 50
+
+// RejectsLocks reports whether the namespace is over its size quota, and its locks, terms and instances take much
+// of it. The tenant may be nil.
+func (t *Tenant) RejectsLocks() bool {
+	return t.OverSize() && t.exceeds(t.size.coordination.Load(), coordinationPercent)
 }
 
 // TakeWrite takes a token of the write quota, or returns the time until the next one. It does neither
@@ -69,6 +78,13 @@ func (t *Tenant) RejectBySize() error {
 	t.rejectedBySize.Add(1)
 	return &api.QuotaError{Message: fmt.Sprintf("namespace %q uses %d bytes and is over its size quota of %d; finish jobs, delete and compact, or raise --max-size",
 		t.record.Load().GetName(), t.size.used.Load(), t.quota().GetMaxBytes())}
+}
+
+// RejectLocks counts a rejection for RejectsLocks, and returns its error.
+func (t *Tenant) RejectLocks() error {
+	t.rejectedBySize.Add(1)
+	return &api.QuotaError{Message: fmt.Sprintf("namespace %q is over its size quota of %d bytes, and its locks, terms and instances take more than half of that; release some, or raise --max-size",
+		t.record.Load().GetName(), t.quota().GetMaxBytes())}
 }
 
 // RejectByWrites counts a rejection by the write quota, and returns its error.

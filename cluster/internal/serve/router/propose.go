@@ -42,6 +42,7 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 			cmd.FirstRevision = r.catalog.NamespaceByID(id).GetFirstRevision()
 		}
 		r.keepHistory(cmd)
+		r.gate.FitFormat(cmd)
 		size += cmd.SizeVT()
 	}
 	encoded := make([]byte, size)

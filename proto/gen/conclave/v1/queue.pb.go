@@ -187,7 +187,10 @@ type EnqueueRequest struct {
 	DedupByKey bool `protobuf:"varint,16,opt,name=dedup_by_key,json=dedupByKey,proto3" json:"dedup_by_key,omitempty"`
 	// The job may have been finished before the restore, and its handler would then skip it. So a later job
 	// with its dedup_id is added too, and a cancellation by that ID removes both.
-	Replayed      bool `protobuf:"varint,17,opt,name=replayed,proto3" json:"replayed,omitempty"`
+	Replayed bool `protobuf:"varint,17,opt,name=replayed,proto3" json:"replayed,omitempty"`
+	// A handler adds the job as a part of its work. Near a limit, such a job is accepted for longer than
+	// others, so that a backlog can drain. The clients set this field inside a handler.
+	Continuing    bool `protobuf:"varint,18,opt,name=continuing,proto3" json:"continuing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -337,6 +340,13 @@ func (x *EnqueueRequest) GetDedupByKey() bool {
 func (x *EnqueueRequest) GetReplayed() bool {
 	if x != nil {
 		return x.Replayed
+	}
+	return false
+}
+
+func (x *EnqueueRequest) GetContinuing() bool {
+	if x != nil {
+		return x.Continuing
 	}
 	return false
 }
@@ -2906,7 +2916,7 @@ var File_conclave_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x17conclave/v1/queue.proto\x12\vconclave.v1\x1a\x16conclave/v1/rate.proto\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xcb\x05\n" +
+	"\x17conclave/v1/queue.proto\x12\vconclave.v1\x1a\x16conclave/v1/rate.proto\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xeb\x05\n" +
 	"\x0eEnqueueRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2927,7 +2937,10 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\atimeout\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12 \n" +
 	"\fdedup_by_key\x18\x10 \x01(\bR\n" +
 	"dedupByKey\x12\x1a\n" +
-	"\breplayed\x18\x11 \x01(\bR\breplayed\x1a:\n" +
+	"\breplayed\x18\x11 \x01(\bR\breplayed\x12\x1e\n" +
+	"\n" +
+	"continuing\x18\x12 \x01(\bR\n" +
+	"continuing\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\x01\n" +

@@ -229,7 +229,9 @@ type Enqueue struct {
 	// A job with another key is not a duplicate: this one takes its deduplication ID.
 	DedupByKey bool `protobuf:"varint,17,opt,name=dedup_by_key,json=dedupByKey,proto3" json:"dedup_by_key,omitempty"`
 	// The job may have been finished before, so a job with another key is never a duplicate of it.
-	Replayed      bool `protobuf:"varint,18,opt,name=replayed,proto3" json:"replayed,omitempty"`
+	Replayed bool `protobuf:"varint,18,opt,name=replayed,proto3" json:"replayed,omitempty"`
+	// A handler adds the job. Only the leader reads this field, to admit the job near a limit.
+	Continuing    bool `protobuf:"varint,19,opt,name=continuing,proto3" json:"continuing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -390,6 +392,13 @@ func (x *Enqueue) GetReplayed() bool {
 	return false
 }
 
+func (x *Enqueue) GetContinuing() bool {
+	if x != nil {
+		return x.Continuing
+	}
+	return false
+}
+
 type EnqueueResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	JobId uint64                 `protobuf:"varint,1,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
@@ -475,7 +484,9 @@ type ClaimJobs struct {
 	// The worker confirms an unconfirmed claim with ExtendClaim before it starts the job.
 	Confirms bool `protobuf:"varint,7,opt,name=confirms,proto3" json:"confirms,omitempty"`
 	// How many of max are for no free handler. They are granted only as claims that cost no attempt if they are lost.
-	Ahead         int32 `protobuf:"varint,8,opt,name=ahead,proto3" json:"ahead,omitempty"`
+	Ahead int32 `protobuf:"varint,8,opt,name=ahead,proto3" json:"ahead,omitempty"`
+	// Set by the leader near a limit: no job is granted ahead.
+	NoAhead       bool `protobuf:"varint,9,opt,name=no_ahead,json=noAhead,proto3" json:"no_ahead,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -564,6 +575,13 @@ func (x *ClaimJobs) GetAhead() int32 {
 		return x.Ahead
 	}
 	return 0
+}
+
+func (x *ClaimJobs) GetNoAhead() bool {
+	if x != nil {
+		return x.NoAhead
+	}
+	return false
 }
 
 type ClaimJobsResult struct {
@@ -922,8 +940,11 @@ type AckJob struct {
 	Result  []byte                 `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
 	// Only 0.6.0 sets it: the leader has removed the result at a limit.
 	ResultDropped bool `protobuf:"varint,5,opt,name=result_dropped,json=resultDropped,proto3" json:"result_dropped,omitempty"`
-	// Set by the leader if the result may have to use the reserve of a disk limit or size quota.
-	AtLimit       bool `protobuf:"varint,6,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
+	// Set by the leader near a disk limit or size quota: a job that is kept only for its result loses its body.
+	// Before format 18, a result that is larger than the dropped body also has the effect of hold_queue.
+	AtLimit bool `protobuf:"varint,6,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
+	// Set by the leader if there is no space for further results: the queue grants no jobs until there is.
+	HoldQueue     bool `protobuf:"varint,7,opt,name=hold_queue,json=holdQueue,proto3" json:"hold_queue,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1000,6 +1021,13 @@ func (x *AckJob) GetAtLimit() bool {
 	return false
 }
 
+func (x *AckJob) GetHoldQueue() bool {
+	if x != nil {
+		return x.HoldQueue
+	}
+	return false
+}
+
 type AckJobResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ResultDropped bool                   `protobuf:"varint,1,opt,name=result_dropped,json=resultDropped,proto3" json:"result_dropped,omitempty"`
@@ -1058,7 +1086,7 @@ type NackJob struct {
 	Stack     string `protobuf:"bytes,7,opt,name=stack,proto3" json:"stack,omitempty"`
 	// Set by the leader at a limit: the attempt replaces the oldest one in the job's history.
 	AtLimit bool `protobuf:"varint,8,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`
-	// Set by the leader if the handler has failed because a limit rejected its request. The job then waits longer.
+	// Set by the leader at a limit that rejects the requests of handlers. The job then waits longer.
 	LackedSpace   bool `protobuf:"varint,9,opt,name=lacked_space,json=lackedSpace,proto3" json:"lacked_space,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2862,7 +2890,7 @@ var File_conclave_log_v1_queue_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\xdc\x04\n" +
+	"\x1bconclave/log/v1/queue.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1aconclave/log/v1/rate.proto\x1a\x1bconclave/log/v1/types.proto\"\x86\x05\n" +
 	"\aEnqueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12\x1a\n" +
@@ -2885,7 +2913,10 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\bat_limit\x18\x10 \x01(\bR\aatLimit\x12 \n" +
 	"\fdedup_by_key\x18\x11 \x01(\bR\n" +
 	"dedupByKey\x12\x1a\n" +
-	"\breplayed\x18\x12 \x01(\bR\breplayed\x1a:\n" +
+	"\breplayed\x18\x12 \x01(\bR\breplayed\x12(\n" +
+	"\n" +
+	"continuing\x18\x13 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\n" +
+	"continuing\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +
@@ -2893,7 +2924,7 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x06job_id\x18\x01 \x01(\x04R\x05jobId\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12/\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x19.conclave.log.v1.JobStateR\x05state\x12\x10\n" +
-	"\x03key\x18\x04 \x01(\tR\x03key\"\xdf\x01\n" +
+	"\x03key\x18\x04 \x01(\tR\x03key\"\x84\x02\n" +
 	"\tClaimJobs\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x10\n" +
@@ -2902,7 +2933,8 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\await_ms\x18\x05 \x01(\x03R\x06waitMs\x12)\n" +
 	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x1a\n" +
 	"\bconfirms\x18\a \x01(\bR\bconfirms\x12\x14\n" +
-	"\x05ahead\x18\b \x01(\x05R\x05ahead\"}\n" +
+	"\x05ahead\x18\b \x01(\x05R\x05ahead\x12#\n" +
+	"\bno_ahead\x18\t \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\anoAhead\"}\n" +
 	"\x0fClaimJobsResult\x12/\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1b.conclave.log.v1.ClaimedJobR\x04jobs\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12!\n" +
@@ -2938,14 +2970,16 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\areceipt\x18\x03 \x01(\x03R\areceipt\x12\x19\n" +
 	"\bclaim_ms\x18\x04 \x01(\x03R\aclaimMs\x12\x12\n" +
 	"\x04note\x18\x05 \x01(\tR\x04note\"\x13\n" +
-	"\x11ExtendClaimResult\"\xa9\x01\n" +
+	"\x11ExtendClaimResult\"\xd2\x01\n" +
 	"\x06AckJob\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\x04R\x05jobId\x12\x18\n" +
 	"\areceipt\x18\x03 \x01(\x03R\areceipt\x12\x16\n" +
 	"\x06result\x18\x04 \x01(\fR\x06result\x12%\n" +
 	"\x0eresult_dropped\x18\x05 \x01(\bR\rresultDropped\x12\x19\n" +
-	"\bat_limit\x18\x06 \x01(\bR\aatLimit\"5\n" +
+	"\bat_limit\x18\x06 \x01(\bR\aatLimit\x12'\n" +
+	"\n" +
+	"hold_queue\x18\a \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\tholdQueue\"5\n" +
 	"\fAckJobResult\x12%\n" +
 	"\x0eresult_dropped\x18\x01 \x01(\bR\rresultDropped\"\xf6\x01\n" +
 	"\aNackJob\x12\x14\n" +

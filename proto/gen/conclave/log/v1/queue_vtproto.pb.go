@@ -42,6 +42,7 @@ func (m *Enqueue) CloneVT() *Enqueue {
 	r.AtLimit = m.AtLimit
 	r.DedupByKey = m.DedupByKey
 	r.Replayed = m.Replayed
+	r.Continuing = m.Continuing
 	if rhs := m.Body; rhs != nil {
 		tmpBytes := make([]byte, len(rhs))
 		copy(tmpBytes, rhs)
@@ -98,6 +99,7 @@ func (m *ClaimJobs) CloneVT() *ClaimJobs {
 	r.Card = m.Card.CloneVT()
 	r.Confirms = m.Confirms
 	r.Ahead = m.Ahead
+	r.NoAhead = m.NoAhead
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -223,6 +225,7 @@ func (m *AckJob) CloneVT() *AckJob {
 	r.Receipt = m.Receipt
 	r.ResultDropped = m.ResultDropped
 	r.AtLimit = m.AtLimit
+	r.HoldQueue = m.HoldQueue
 	if rhs := m.Result; rhs != nil {
 		tmpBytes := make([]byte, len(rhs))
 		copy(tmpBytes, rhs)
@@ -863,6 +866,18 @@ func (m *Enqueue) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Continuing {
+		i--
+		if m.Continuing {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x98
+	}
 	if m.Replayed {
 		i--
 		if m.Replayed {
@@ -1095,6 +1110,16 @@ func (m *ClaimJobs) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.NoAhead {
+		i--
+		if m.NoAhead {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
 	}
 	if m.Ahead != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Ahead))
@@ -1481,6 +1506,16 @@ func (m *AckJob) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.HoldQueue {
+		i--
+		if m.HoldQueue {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
 	}
 	if m.AtLimit {
 		i--
@@ -3252,6 +3287,9 @@ func (m *Enqueue) SizeVT() (n int) {
 	if m.Replayed {
 		n += 3
 	}
+	if m.Continuing {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3310,6 +3348,9 @@ func (m *ClaimJobs) SizeVT() (n int) {
 	}
 	if m.Ahead != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Ahead))
+	}
+	if m.NoAhead {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3464,6 +3505,9 @@ func (m *AckJob) SizeVT() (n int) {
 		n += 2
 	}
 	if m.AtLimit {
+		n += 2
+	}
+	if m.HoldQueue {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -4652,6 +4696,26 @@ func (m *Enqueue) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Replayed = bool(v != 0)
+		case 19:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Continuing", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Continuing = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5027,6 +5091,26 @@ func (m *ClaimJobs) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NoAhead", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.NoAhead = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -6066,6 +6150,26 @@ func (m *AckJob) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.AtLimit = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HoldQueue", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.HoldQueue = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -10740,6 +10844,26 @@ func (m *Enqueue) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.Replayed = bool(v != 0)
+		case 19:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Continuing", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Continuing = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -10978,6 +11102,26 @@ func (m *ClaimJobs) UnmarshalVTUnsafe(dAtA []byte) error {
 					break
 				}
 			}
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NoAhead", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.NoAhead = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -11354,6 +11498,26 @@ func (m *AckJob) UnmarshalVTUnsafe(dAtA []byte) error {
 				}
 			}
 			m.AtLimit = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HoldQueue", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.HoldQueue = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -1217,8 +1217,10 @@ type StatusResponse struct {
 	OpenPorts   *OpenPorts `protobuf:"bytes,60,opt,name=open_ports,json=openPorts,proto3" json:"open_ports,omitempty"`
 	// The node is at least halfway from near_no_space to no_space.
 	ResultsAtLimit bool `protobuf:"varint,59,opt,name=results_at_limit,json=resultsAtLimit,proto3" json:"results_at_limit,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// As a leader, the node has recently rejected a delete or a result that a disk could not hold.
+	RejectsLarge  bool `protobuf:"varint,63,opt,name=rejects_large,json=rejectsLarge,proto3" json:"rejects_large,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1482,6 +1484,13 @@ func (x *StatusResponse) GetResultsAtLimit() bool {
 	return false
 }
 
+func (x *StatusResponse) GetRejectsLarge() bool {
+	if x != nil {
+		return x.RejectsLarge
+	}
+	return false
+}
+
 // How a node compares with the others.
 type Fitness struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1609,6 +1618,7 @@ type NeededIn struct {
 	NearNoSpace    bool                   `protobuf:"varint,3,opt,name=near_no_space,json=nearNoSpace,proto3" json:"near_no_space,omitempty"`
 	ResultsAtLimit bool                   `protobuf:"varint,4,opt,name=results_at_limit,json=resultsAtLimit,proto3" json:"results_at_limit,omitempty"`
 	SpareBytes     *int64                 `protobuf:"varint,5,opt,name=spare_bytes,json=spareBytes,proto3,oneof" json:"spare_bytes,omitempty"`
+	ReserveUsed    bool                   `protobuf:"varint,6,opt,name=reserve_used,json=reserveUsed,proto3" json:"reserve_used,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1676,6 +1686,13 @@ func (x *NeededIn) GetSpareBytes() int64 {
 		return *x.SpareBytes
 	}
 	return 0
+}
+
+func (x *NeededIn) GetReserveUsed() bool {
+	if x != nil {
+		return x.ReserveUsed
+	}
+	return false
 }
 
 // MemoryUse is the memory that one kind of record takes in one namespace.
@@ -1953,7 +1970,11 @@ type QuotaAlarm struct {
 	NamespaceId uint32                 `protobuf:"varint,1,opt,name=namespace_id,json=namespaceId,proto3" json:"namespace_id,omitempty"`
 	UsedBytes   int64                  `protobuf:"varint,2,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
 	// The write quota has recently rejected a command.
-	Throttled     bool `protobuf:"varint,3,opt,name=throttled,proto3" json:"throttled,omitempty"`
+	Throttled bool `protobuf:"varint,3,opt,name=throttled,proto3" json:"throttled,omitempty"`
+	// No job fits the size quota, or a recently rejected job still would not.
+	RejectsJobs bool `protobuf:"varint,4,opt,name=rejects_jobs,json=rejectsJobs,proto3" json:"rejects_jobs,omitempty"`
+	// The size quota rejects locks, terms and instances.
+	RejectsLocks  bool `protobuf:"varint,5,opt,name=rejects_locks,json=rejectsLocks,proto3" json:"rejects_locks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2005,6 +2026,20 @@ func (x *QuotaAlarm) GetUsedBytes() int64 {
 func (x *QuotaAlarm) GetThrottled() bool {
 	if x != nil {
 		return x.Throttled
+	}
+	return false
+}
+
+func (x *QuotaAlarm) GetRejectsJobs() bool {
+	if x != nil {
+		return x.RejectsJobs
+	}
+	return false
+}
+
+func (x *QuotaAlarm) GetRejectsLocks() bool {
+	if x != nil {
+		return x.RejectsLocks
 	}
 	return false
 }
@@ -2461,7 +2496,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xb3\r\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xd8\r\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -2501,7 +2536,8 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\afitness\x18: \x01(\v2\x19.conclave.peer.v1.FitnessR\afitness\x12:\n" +
 	"\n" +
 	"open_ports\x18< \x01(\v2\x1b.conclave.peer.v1.OpenPortsR\topenPorts\x12(\n" +
-	"\x10results_at_limit\x18; \x01(\bR\x0eresultsAtLimit\x1a?\n" +
+	"\x10results_at_limit\x18; \x01(\bR\x0eresultsAtLimit\x12#\n" +
+	"\rrejects_large\x18? \x01(\bR\frejectsLarge\x1a?\n" +
 	"\x11DiskReservesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a<\n" +
@@ -2524,14 +2560,15 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11RoundTripsUsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\t\n" +
-	"\a_lag_us\"\xc6\x01\n" +
+	"\a_lag_us\"\xe9\x01\n" +
 	"\bNeededIn\x12\x1b\n" +
 	"\tshard_ids\x18\x01 \x03(\x04R\bshardIds\x12\x19\n" +
 	"\bno_space\x18\x02 \x01(\bR\anoSpace\x12\"\n" +
 	"\rnear_no_space\x18\x03 \x01(\bR\vnearNoSpace\x12(\n" +
 	"\x10results_at_limit\x18\x04 \x01(\bR\x0eresultsAtLimit\x12$\n" +
 	"\vspare_bytes\x18\x05 \x01(\x03H\x00R\n" +
-	"spareBytes\x88\x01\x01B\x0e\n" +
+	"spareBytes\x88\x01\x01\x12!\n" +
+	"\freserve_used\x18\x06 \x01(\bR\vreserveUsedB\x0e\n" +
 	"\f_spare_bytes\"v\n" +
 	"\tMemoryUse\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1c\n" +
@@ -2552,13 +2589,15 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x19\n" +
 	"\bshard_id\x18\x02 \x01(\x04R\ashardId\x12\x18\n" +
 	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x18\n" +
-	"\acopying\x18\x04 \x01(\bR\acopying\"l\n" +
+	"\acopying\x18\x04 \x01(\bR\acopying\"\xb4\x01\n" +
 	"\n" +
 	"QuotaAlarm\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x02 \x01(\x03R\tusedBytes\x12\x1c\n" +
-	"\tthrottled\x18\x03 \x01(\bR\tthrottled\"t\n" +
+	"\tthrottled\x18\x03 \x01(\bR\tthrottled\x12!\n" +
+	"\frejects_jobs\x18\x04 \x01(\bR\vrejectsJobs\x12#\n" +
+	"\rrejects_locks\x18\x05 \x01(\bR\frejectsLocks\"t\n" +
 	"\x06Binary\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x04R\x05start\x12)\n" +

@@ -576,9 +576,11 @@ func (*GetUsage) Descriptor() ([]byte, []int) {
 type GetUsageResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An estimate that includes the history, and the writes that are still in memory.
-	Bytes         int64 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Bytes int64 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// The memory that locks, elections, instances, barriers and partitions take.
+	CoordinationBytes int64 `protobuf:"varint,2,opt,name=coordination_bytes,json=coordinationBytes,proto3" json:"coordination_bytes,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *GetUsageResult) Reset() {
@@ -614,6 +616,13 @@ func (*GetUsageResult) Descriptor() ([]byte, []int) {
 func (x *GetUsageResult) GetBytes() int64 {
 	if x != nil {
 		return x.Bytes
+	}
+	return 0
+}
+
+func (x *GetUsageResult) GetCoordinationBytes() int64 {
+	if x != nil {
+		return x.CoordinationBytes
 	}
 	return 0
 }
@@ -755,9 +764,10 @@ const file_conclave_query_v1_system_proto_rawDesc = "" +
 	"\x06shards\x18\x02 \x03(\v2\x16.conclave.log.v1.ShardR\x06shards\x12\"\n" +
 	"\rlast_shard_id\x18\x03 \x01(\x04R\vlastShardId\"\n" +
 	"\n" +
-	"\bGetUsage\"&\n" +
+	"\bGetUsage\"U\n" +
 	"\x0eGetUsageResult\x12\x14\n" +
-	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\"A\n" +
+	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12-\n" +
+	"\x12coordination_bytes\x18\x02 \x01(\x03R\x11coordinationBytes\"A\n" +
 	"\vFindRequest\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\"-\n" +

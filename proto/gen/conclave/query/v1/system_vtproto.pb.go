@@ -587,6 +587,11 @@ func (m *GetUsageResult) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.CoordinationBytes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CoordinationBytes))
+		i--
+		dAtA[i] = 0x10
+	}
 	if m.Bytes != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Bytes))
 		i--
@@ -889,6 +894,9 @@ func (m *GetUsageResult) SizeVT() (n int) {
 	_ = l
 	if m.Bytes != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Bytes))
+	}
+	if m.CoordinationBytes != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.CoordinationBytes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1967,6 +1975,25 @@ func (m *GetUsageResult) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Bytes |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 2:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CoordinationBytes", wireType)
+			}
+			m.CoordinationBytes = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.CoordinationBytes |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -1865,6 +1865,8 @@ public final class Wire {
     public EnqueueRequest dedupByKey(boolean v) { dedupByKey = v; return this; }
     public boolean replayed = false;
     public EnqueueRequest replayed(boolean v) { replayed = v; return this; }
+    public boolean continuing = false;
+    public EnqueueRequest continuing(boolean v) { continuing = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
@@ -1883,6 +1885,7 @@ public final class Wire {
       if (timeout != null) { g.writeFieldName("timeout"); Json.writeDuration(g, timeout); }
       if (dedupByKey != false) { g.writeFieldName("dedupByKey"); g.writeBoolean(dedupByKey); }
       if (replayed != false) { g.writeFieldName("replayed"); g.writeBoolean(replayed); }
+      if (continuing != false) { g.writeFieldName("continuing"); g.writeBoolean(continuing); }
     }
     public static EnqueueRequest read(JsonParser p) throws IOException {
       var m = new EnqueueRequest();
@@ -1905,6 +1908,7 @@ public final class Wire {
           case "timeout" -> m.timeout = Json.readDuration(p);
           case "dedupByKey" -> m.dedupByKey = p.getBooleanValue();
           case "replayed" -> m.replayed = p.getBooleanValue();
+          case "continuing" -> m.continuing = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }

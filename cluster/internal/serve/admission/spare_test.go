@@ -1,11 +1,16 @@
 package admission
 
 import (
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/raft/replica"
+	"github.com/conclavehq/conclave/cluster/internal/serve/diskspace"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -79,7 +84,7 @@ func TestWhatACommandMoves(t *testing.T) {
 
 // A grant counts until the disks show the delete, and no longer.
 func TestGrantsPass(t *testing.T) {
-	var r deleteGrants
+	var r spareGrants
 	start := time.Now()
 	for _, step := range []struct {
 		after time.Duration
@@ -103,5 +108,24 @@ func TestGrantsPass(t *testing.T) {
 	r.refund(30)
 	if now := start.Add(5*grantLasts + 1); r.grant(31, 100, now) || !r.grant(30, 100, now) {
 		t.Error("what was given back is not there again")
+	}
+}
+
+// Promise S5: results that are in flight at a limit cannot fill a disk.
+func TestResultsNeedSpareSpace(t *testing.T) {
+	r := newRig(t)
+	r.disk = diskspace.Measurement{State: 1, Spare: new(int64(5 << 16))}
+	ack := func(size int, client string) error {
+		c := candidate{encoded: encode(t, fmt.Sprintf(`txn{success{ack_job{result:%q}}} request_id{client:%q}`, strings.Repeat("r", size), client))}
+		return (&batch{gate: r.Gate, to: r, nodes: r.nodesOf(2)}).check(&c)
+	}
+	if err := errors.Join(ack(1<<16, "new"), ack(1<<16, "new")); err != nil || r.RejectsLarge() {
+		t.Fatalf("results that fit: %v", err)
+	}
+	if err := ack(1<<16, "new"); !errors.Is(err, api.ErrOverloaded) || !r.RejectsLarge() {
+		t.Errorf("a result that does not fit: %v", err)
+	}
+	if err := errors.Join(ack(smallWrite, "new"), ack(1<<16, "resent")); err != nil {
+		t.Errorf("a small result and a retry: %v", err)
 	}
 }
